@@ -211,13 +211,13 @@ func (p *process) makeParts() error {
 		return err
 	}
 	p.region.Handle(methodHeartbeats, p.health.HandleHeartbeat)
-	p.region.Handle(server.MethodProxies, p.handleProxies)
-	p.region.Handle(server.MethodTraffic, p.handleTraffic)
-	p.region.Handle(server.MethodApplied, p.handleApplied)
-	p.region.Handle(server.MethodFirewall, p.handleFirewall)
-	p.region.Handle(server.MethodPreview, p.handlePreview)
-	p.region.Handle(server.MethodAsk, p.handleAsk)
-	p.region.Handle(server.MethodCertificate, p.handleCertificate)
+	p.region.Handle(server.MethodProxies, p.byAPI((*server.Server).HandleProxies))
+	p.region.Handle(server.MethodTraffic, p.byAPI((*server.Server).HandleTraffic))
+	p.region.Handle(server.MethodApplied, p.byAPI((*server.Server).HandleApplied))
+	p.region.Handle(server.MethodFirewall, p.byAPI((*server.Server).HandleFirewall))
+	p.region.Handle(server.MethodPreview, p.byAPI((*server.Server).HandlePreview))
+	p.region.Handle(server.MethodAsk, p.byAPI((*server.Server).HandleAsk))
+	p.region.Handle(server.MethodCertificate, p.byAPI((*server.Server).HandleCertificate))
 	return nil
 }
 
@@ -245,73 +245,15 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 	return nil
 }
 
-// handleProxies answers other nodes; one that asks before the API is made waits for it.
-func (p *process) handleProxies(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	select {
-	case <-p.assembled:
-		return p.api.HandleProxies(ctx, from, payload)
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// handleTraffic is handleProxies for what the node's Envoys handle.
-func (p *process) handleTraffic(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	select {
-	case <-p.assembled:
-		return p.api.HandleTraffic(ctx, from, payload)
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// handleApplied is handleProxies for how many of them have some records.
-func (p *process) handleApplied(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	select {
-	case <-p.assembled:
-		return p.api.HandleApplied(ctx, from, payload)
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// handleFirewall is handleProxies for what firewalls told the node.
-func (p *process) handleFirewall(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	select {
-	case <-p.assembled:
-		return p.api.HandleFirewall(ctx, from, payload)
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// handlePreview is handleProxies for what records would change for them.
-func (p *process) handlePreview(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	select {
-	case <-p.assembled:
-		return p.api.HandlePreview(ctx, from, payload)
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// handleCertificate is handleProxies for the certificate of this node.
-func (p *process) handleCertificate(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	select {
-	case <-p.assembled:
-		return p.api.HandleCertificate(ctx, from, payload)
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// handleAsk is handleProxies for questions about other regions.
-func (p *process) handleAsk(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	select {
-	case <-p.assembled:
-		return p.api.HandleAsk(ctx, from, payload)
-	case <-ctx.Done():
-		return nil, ctx.Err()
+// byAPI makes a method of the API a handler of the node channel. A node that asks before the API is made waits for it.
+func (p *process) byAPI(handle func(*server.Server, context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
+	return func(ctx context.Context, from string, payload []byte) ([]byte, error) {
+		select {
+		case <-p.assembled:
+			return handle(p.api, ctx, from, payload)
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
 }
 
