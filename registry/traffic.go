@@ -19,6 +19,7 @@ type TrafficPolicy interface {
 	placedMessage
 	GetTarget() *pb.Target
 	GetLocked() []string
+	GetRollout() *pb.Rollout
 }
 
 // TargetKey names what a traffic policy is for. The name is empty for a whole namespace or tenant, and GATEWAY/LISTENER for a listener.
@@ -151,7 +152,7 @@ func onlyOne(v *View, kind record.Kind, in NamespaceKey, m TrafficPolicy) error 
 func normalPolicy(message string, m TrafficPolicy, targets []pb.TargetKind) error {
 	fields := m.ProtoReflect().Descriptor().Fields()
 	for n, name := range m.GetLocked() {
-		if f := fields.ByName(protoreflect.Name(name)); f == nil || f.Number() < FirstSetting || name == "locked" || name == "meta" || name == "source" {
+		if f := fields.ByName(protoreflect.Name(name)); f == nil || f.Number() < FirstSetting || name == "locked" || name == "meta" || name == "source" || name == "rollout" {
 			return fault.Field(indexed(message+".locked", n), "%s is no setting of a %s", shown(name), message)
 		}
 	}

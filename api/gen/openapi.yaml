@@ -2563,6 +2563,10 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Source'
                     description: Where it was written and how old this copy is. Answers only.
+                rollout:
+                    allOf:
+                        - $ref: '#/components/schemas/Rollout'
+                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
             description: |-
                 Access lets in requests with a token, and of these those that a rule allows. Policies do not override each other: where several apply, each
                  must let a request in.
@@ -3599,6 +3603,10 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Source'
                     description: Where it was written and how old this copy is. Answers only.
+                rollout:
+                    allOf:
+                        - $ref: '#/components/schemas/Rollout'
+                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
             description: Fault delays or fails requests on purpose, until a time at which it ends by itself.
         FirewallEvent:
             type: object
@@ -4183,6 +4191,10 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Source'
                     description: Where it was written and how old this copy is. Answers only.
+                rollout:
+                    allOf:
+                        - $ref: '#/components/schemas/Rollout'
+                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
             description: Limit answers requests with 429 that come faster than it allows. Each proxy counts for itself.
         Link:
             type: object
@@ -4872,6 +4884,9 @@ components:
                     items:
                         type: string
                     description: What was accepted and is probably not meant, or is not honoured by all clients.
+                rolling_out:
+                    type: boolean
+                    description: 'The resource is a new version of a policy with `rollout`: it is stored once it has passed all steps.'
         PutRouteRequest:
             type: object
             properties:
@@ -5293,6 +5308,10 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Source'
                     description: Where it was written and how old this copy is. Answers only.
+                rollout:
+                    allOf:
+                        - $ref: '#/components/schemas/Rollout'
+                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
             description: |-
                 Resilience is a traffic policy. One for a route takes only what concerns single requests: `retry` without its budget, `timeouts` and
                  `balance.hash`. What gRPC clients do not honour the answer of a write says.
@@ -5450,6 +5469,30 @@ components:
                     $ref: '#/components/schemas/WriteHeader'
                 resource:
                     $ref: '#/components/schemas/Resource'
+        Rollout:
+            type: object
+            properties:
+                steps:
+                    type: array
+                    items:
+                        type: integer
+                        format: uint32
+                    description: The share of the proxies that have the new version in each step, in percent, rising; empty is 5, 50, 100.
+                wait:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: How long each step is watched at least, 1 s to 24 h; absent is 1 min.
+                max_errors:
+                    type: number
+                    description: By how many percentage points the share of answers 400 to 599 may be above that with the old version; absent is 1.
+                    format: double
+                min_requests:
+                    type: integer
+                    description: How many requests must succeed with the new version in each step; absent is 20. With 0 a step passes without traffic.
+                    format: uint32
+            description: |-
+                Rollout says how a new version of a policy reaches the proxies: in steps, each of which is watched. A version that proxies reject, or
+                 that causes errors, is rolled back.
         Route:
             type: object
             properties:
@@ -5877,6 +5920,10 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Source'
                     description: Where it was written and how old this copy is. Answers only.
+                rollout:
+                    allOf:
+                        - $ref: '#/components/schemas/Rollout'
+                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
             description: |-
                 Telemetry says what proxies write of requests and connections, and which requests they trace. Both stand in listeners, so a policy is for the
                  tenant, the namespace, a gateway or a listener. One for a service or a route has only `tracing.percent`, and an empty `access_log` or
@@ -6098,6 +6145,9 @@ components:
                     items:
                         type: string
                     description: What is probably not meant, and what gRPC clients ignore, as on writing it.
+                rollout:
+                    type: string
+                    description: 'Of a policy that is rolling out or was rolled back: the step, or the reason.'
             description: TrafficStatus is what became of a route, a gateway, a certificate, a traffic policy or the definition of a service.
         Transform:
             type: object
@@ -6134,6 +6184,10 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Source'
                     description: Where it was written and how old this copy is. Answers only.
+                rollout:
+                    allOf:
+                        - $ref: '#/components/schemas/Rollout'
+                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
             description: |-
                 Transform changes requests and responses. A request passes `request.body`, `lua`, `ext_proc` and `request.headers` in this order, its
                  response the same steps of `response` backwards, then `cors` and `compress`. An empty part, `{}`, takes away what a policy of a more
@@ -6343,6 +6397,10 @@ components:
                     items:
                         type: string
                     description: Methods that are allowed; empty is GET, HEAD, POST, PUT, PATCH, DELETE and OPTIONS.
+                rollout:
+                    allOf:
+                        - $ref: '#/components/schemas/Rollout'
+                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
             description: Waf has a firewall look at requests before services get them. `supercluster waf` is the program that does it.
         WafException:
             type: object

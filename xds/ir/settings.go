@@ -114,7 +114,7 @@ func eachSetting(m protoreflect.Message, within string, visit func(field, value 
 	for n := range fields.Len() {
 		f := fields.Get(n)
 		name := string(f.Name())
-		if !m.Has(f) || within == "" && (f.Number() < registry.FirstSetting || slices.Contains([]string{"locked", "meta", "source"}, name)) {
+		if !m.Has(f) || within == "" && (f.Number() < registry.FirstSetting || slices.Contains([]string{"locked", "meta", "source", "rollout"}, name)) {
 			continue
 		}
 		if f.Message() != nil && !f.IsList() && !f.IsMap() && f.Message().FullName().Parent() != "google.protobuf" {

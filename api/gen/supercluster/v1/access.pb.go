@@ -41,7 +41,9 @@ type Access struct {
 	Locked []string `protobuf:"bytes,14,rep,name=locked,proto3" json:"locked,omitempty"`
 	Meta   *Meta    `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
 	// Where it was written and how old this copy is. Answers only.
-	Source        *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	// Gives a new version to a share of the proxies first; absent: to all at once.
+	Rollout       *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -135,6 +137,13 @@ func (x *Access) GetMeta() *Meta {
 func (x *Access) GetSource() *Source {
 	if x != nil {
 		return x.Source
+	}
+	return nil
+}
+
+func (x *Access) GetRollout() *Rollout {
+	if x != nil {
+		return x.Rollout
 	}
 	return nil
 }
@@ -406,7 +415,7 @@ var File_supercluster_v1_access_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/access.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xac\x03\n" +
+	"\x1csupercluster/v1/access.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xe0\x03\n" +
 	"\x06Access\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -416,7 +425,8 @@ const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\x05allow\x18\x06 \x03(\v2\x1b.supercluster.v1.AccessRuleB\b\xbaH\x05\x92\x01\x02\x10 R\x05allow\x12 \n" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x00R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
-	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"\xa8\x01\n" +
+	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\xa8\x01\n" +
 	"\x03Jwt\x12 \n" +
 	"\x06issuer\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x06issuer\x12/\n" +
 	"\taudiences\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\bR\taudiences\x12\x1d\n" +
@@ -466,23 +476,25 @@ var file_supercluster_v1_access_proto_goTypes = []any{
 	(*Target)(nil),              // 6: supercluster.v1.Target
 	(*Meta)(nil),                // 7: supercluster.v1.Meta
 	(*Source)(nil),              // 8: supercluster.v1.Source
-	(*durationpb.Duration)(nil), // 9: google.protobuf.Duration
+	(*Rollout)(nil),             // 9: supercluster.v1.Rollout
+	(*durationpb.Duration)(nil), // 10: google.protobuf.Duration
 }
 var file_supercluster_v1_access_proto_depIdxs = []int32{
-	6, // 0: supercluster.v1.Access.target:type_name -> supercluster.v1.Target
-	1, // 1: supercluster.v1.Access.jwt:type_name -> supercluster.v1.Jwt
-	3, // 2: supercluster.v1.Access.allow:type_name -> supercluster.v1.AccessRule
-	7, // 3: supercluster.v1.Access.meta:type_name -> supercluster.v1.Meta
-	8, // 4: supercluster.v1.Access.source:type_name -> supercluster.v1.Source
-	2, // 5: supercluster.v1.Jwt.keys:type_name -> supercluster.v1.KeyService
-	9, // 6: supercluster.v1.KeyService.keep:type_name -> google.protobuf.Duration
-	5, // 7: supercluster.v1.AccessRule.claims:type_name -> supercluster.v1.AccessRule.ClaimsEntry
-	0, // 8: supercluster.v1.AccessLevels.levels:type_name -> supercluster.v1.Access
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	6,  // 0: supercluster.v1.Access.target:type_name -> supercluster.v1.Target
+	1,  // 1: supercluster.v1.Access.jwt:type_name -> supercluster.v1.Jwt
+	3,  // 2: supercluster.v1.Access.allow:type_name -> supercluster.v1.AccessRule
+	7,  // 3: supercluster.v1.Access.meta:type_name -> supercluster.v1.Meta
+	8,  // 4: supercluster.v1.Access.source:type_name -> supercluster.v1.Source
+	9,  // 5: supercluster.v1.Access.rollout:type_name -> supercluster.v1.Rollout
+	2,  // 6: supercluster.v1.Jwt.keys:type_name -> supercluster.v1.KeyService
+	10, // 7: supercluster.v1.KeyService.keep:type_name -> google.protobuf.Duration
+	5,  // 8: supercluster.v1.AccessRule.claims:type_name -> supercluster.v1.AccessRule.ClaimsEntry
+	0,  // 9: supercluster.v1.AccessLevels.levels:type_name -> supercluster.v1.Access
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_access_proto_init() }

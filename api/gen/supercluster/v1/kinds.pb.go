@@ -447,7 +447,9 @@ type PutResourceResponse struct {
 	// As it is stored. A config entry comes without its value.
 	Resource *Resource `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
 	// What was accepted and is probably not meant, or is not honoured by all clients.
-	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The resource is a new version of a policy with `rollout`: it is stored once it has passed all steps.
+	RollingOut    bool `protobuf:"varint,4,opt,name=rolling_out,json=rollingOut,proto3" json:"rolling_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -501,6 +503,13 @@ func (x *PutResourceResponse) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *PutResourceResponse) GetRollingOut() bool {
+	if x != nil {
+		return x.RollingOut
+	}
+	return false
 }
 
 type GetResourceRequest struct {
@@ -1499,11 +1508,13 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\vcreate_only\x18\x03 \x01(\bR\n" +
 	"createOnly\x127\n" +
 	"\aoptions\x18\x04 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x14\n" +
-	"\x05force\x18\x05 \x01(\bR\x05force\"\x9e\x01\n" +
+	"\x05force\x18\x05 \x01(\bR\x05force\"\xbf\x01\n" +
 	"\x13PutResourceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x125\n" +
 	"\bresource\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xe9\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x1f\n" +
+	"\vrolling_out\x18\x04 \x01(\bR\n" +
+	"rollingOut\"\xe9\x01\n" +
 	"\x12GetResourceRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +

@@ -39,7 +39,9 @@ type Limit struct {
 	Locked []string `protobuf:"bytes,14,rep,name=locked,proto3" json:"locked,omitempty"`
 	Meta   *Meta    `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
 	// Where it was written and how old this copy is. Answers only.
-	Source        *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	// Gives a new version to a share of the proxies first; absent: to all at once.
+	Rollout       *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -130,6 +132,13 @@ func (x *Limit) GetSource() *Source {
 	return nil
 }
 
+func (x *Limit) GetRollout() *Rollout {
+	if x != nil {
+		return x.Rollout
+	}
+	return nil
+}
+
 // Rate is so many requests in a time.
 type Rate struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -207,7 +216,7 @@ var File_supercluster_v1_limit_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_limit_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/limit.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xfd\x02\n" +
+	"\x1bsupercluster/v1/limit.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xb1\x03\n" +
 	"\x05Limit\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -216,7 +225,8 @@ const file_supercluster_v1_limit_proto_rawDesc = "" +
 	"\x05rates\x18\x05 \x03(\v2\x15.supercluster.v1.RateB\b\xbaH\x05\x92\x01\x02\x10\bR\x05rates\x12 \n" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x10R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
-	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"\xa6\x01\n" +
+	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\xa6\x01\n" +
 	"\x04Rate\x12)\n" +
 	"\brequests\x18\x01 \x01(\rB\r\xbaH\n" +
 	"*\b\x18\x80\x94\xeb\xdc\x03(\x01R\brequests\x12+\n" +
@@ -245,19 +255,21 @@ var file_supercluster_v1_limit_proto_goTypes = []any{
 	(*Target)(nil),              // 2: supercluster.v1.Target
 	(*Meta)(nil),                // 3: supercluster.v1.Meta
 	(*Source)(nil),              // 4: supercluster.v1.Source
-	(*durationpb.Duration)(nil), // 5: google.protobuf.Duration
+	(*Rollout)(nil),             // 5: supercluster.v1.Rollout
+	(*durationpb.Duration)(nil), // 6: google.protobuf.Duration
 }
 var file_supercluster_v1_limit_proto_depIdxs = []int32{
 	2, // 0: supercluster.v1.Limit.target:type_name -> supercluster.v1.Target
 	1, // 1: supercluster.v1.Limit.rates:type_name -> supercluster.v1.Rate
 	3, // 2: supercluster.v1.Limit.meta:type_name -> supercluster.v1.Meta
 	4, // 3: supercluster.v1.Limit.source:type_name -> supercluster.v1.Source
-	5, // 4: supercluster.v1.Rate.per:type_name -> google.protobuf.Duration
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	5, // 4: supercluster.v1.Limit.rollout:type_name -> supercluster.v1.Rollout
+	6, // 5: supercluster.v1.Rate.per:type_name -> google.protobuf.Duration
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_limit_proto_init() }

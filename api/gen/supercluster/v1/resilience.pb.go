@@ -217,7 +217,9 @@ type Resilience struct {
 	Locked []string `protobuf:"bytes,14,rep,name=locked,proto3" json:"locked,omitempty"`
 	Meta   *Meta    `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
 	// Where it was written and how old this copy is. Answers only.
-	Source        *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	// Gives a new version to a share of the proxies first; absent: to all at once.
+	Rollout       *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -339,6 +341,13 @@ func (x *Resilience) GetMeta() *Meta {
 func (x *Resilience) GetSource() *Source {
 	if x != nil {
 		return x.Source
+	}
+	return nil
+}
+
+func (x *Resilience) GetRollout() *Rollout {
+	if x != nil {
+		return x.Rollout
 	}
 	return nil
 }
@@ -812,7 +821,7 @@ var File_supercluster_v1_resilience_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_resilience_proto_rawDesc = "" +
 	"\n" +
-	" supercluster/v1/resilience.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1dsupercluster/v1/traffic.proto\"\x80\x05\n" +
+	" supercluster/v1/resilience.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xb4\x05\n" +
 	"\n" +
 	"Resilience\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -828,7 +837,8 @@ const file_supercluster_v1_resilience_proto_rawDesc = "" +
 	" \x01(\v2\x17.supercluster.v1.BoundsR\x06bounds\x12 \n" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x10R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
-	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"\xe3\x01\n" +
+	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\xe3\x01\n" +
 	"\aBalance\x12@\n" +
 	"\x06policy\x18\x01 \x01(\x0e2\x1e.supercluster.v1.BalancePolicyB\b\xbaH\x05\x82\x01\x02\x10\x01R\x06policy\x12)\n" +
 	"\x04hash\x18\x02 \x01(\v2\x15.supercluster.v1.HashR\x04hash\x128\n" +
@@ -925,7 +935,8 @@ var file_supercluster_v1_resilience_proto_goTypes = []any{
 	(*Timeouts)(nil),            // 11: supercluster.v1.Timeouts
 	(*Meta)(nil),                // 12: supercluster.v1.Meta
 	(*Source)(nil),              // 13: supercluster.v1.Source
-	(*durationpb.Duration)(nil), // 14: google.protobuf.Duration
+	(*Rollout)(nil),             // 14: supercluster.v1.Rollout
+	(*durationpb.Duration)(nil), // 15: google.protobuf.Duration
 }
 var file_supercluster_v1_resilience_proto_depIdxs = []int32{
 	10, // 0: supercluster.v1.Resilience.target:type_name -> supercluster.v1.Target
@@ -937,20 +948,21 @@ var file_supercluster_v1_resilience_proto_depIdxs = []int32{
 	9,  // 6: supercluster.v1.Resilience.bounds:type_name -> supercluster.v1.Bounds
 	12, // 7: supercluster.v1.Resilience.meta:type_name -> supercluster.v1.Meta
 	13, // 8: supercluster.v1.Resilience.source:type_name -> supercluster.v1.Source
-	0,  // 9: supercluster.v1.Balance.policy:type_name -> supercluster.v1.BalancePolicy
-	5,  // 10: supercluster.v1.Balance.hash:type_name -> supercluster.v1.Hash
-	14, // 11: supercluster.v1.Balance.slow_start:type_name -> google.protobuf.Duration
-	14, // 12: supercluster.v1.Hash.ttl:type_name -> google.protobuf.Duration
-	1,  // 13: supercluster.v1.Retry.on:type_name -> supercluster.v1.RetryOn
-	14, // 14: supercluster.v1.Retry.backoff:type_name -> google.protobuf.Duration
-	14, // 15: supercluster.v1.Breaker.recovery:type_name -> google.protobuf.Duration
-	2,  // 16: supercluster.v1.Breaker.probe:type_name -> supercluster.v1.Probe
-	14, // 17: supercluster.v1.Outliers.recovery:type_name -> google.protobuf.Duration
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	14, // 9: supercluster.v1.Resilience.rollout:type_name -> supercluster.v1.Rollout
+	0,  // 10: supercluster.v1.Balance.policy:type_name -> supercluster.v1.BalancePolicy
+	5,  // 11: supercluster.v1.Balance.hash:type_name -> supercluster.v1.Hash
+	15, // 12: supercluster.v1.Balance.slow_start:type_name -> google.protobuf.Duration
+	15, // 13: supercluster.v1.Hash.ttl:type_name -> google.protobuf.Duration
+	1,  // 14: supercluster.v1.Retry.on:type_name -> supercluster.v1.RetryOn
+	15, // 15: supercluster.v1.Retry.backoff:type_name -> google.protobuf.Duration
+	15, // 16: supercluster.v1.Breaker.recovery:type_name -> google.protobuf.Duration
+	2,  // 17: supercluster.v1.Breaker.probe:type_name -> supercluster.v1.Probe
+	15, // 18: supercluster.v1.Outliers.recovery:type_name -> google.protobuf.Duration
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resilience_proto_init() }

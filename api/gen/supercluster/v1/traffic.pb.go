@@ -154,6 +154,80 @@ func (x *Target) GetGateway() string {
 	return ""
 }
 
+// Rollout says how a new version of a policy reaches the proxies: in steps, each of which is watched. A version that proxies reject, or
+// that causes errors, is rolled back.
+type Rollout struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The share of the proxies that have the new version in each step, in percent, rising; empty is 5, 50, 100.
+	Steps []uint32 `protobuf:"varint,1,rep,packed,name=steps,proto3" json:"steps,omitempty"`
+	// How long each step is watched at least, 1 s to 24 h; absent is 1 min.
+	Wait *durationpb.Duration `protobuf:"bytes,2,opt,name=wait,proto3" json:"wait,omitempty"`
+	// By how many percentage points the share of answers 400 to 599 may be above that with the old version; absent is 1.
+	MaxErrors *float64 `protobuf:"fixed64,3,opt,name=max_errors,json=maxErrors,proto3,oneof" json:"max_errors,omitempty"`
+	// How many requests must succeed with the new version in each step; absent is 20. With 0 a step passes without traffic.
+	MinRequests   *uint32 `protobuf:"varint,4,opt,name=min_requests,json=minRequests,proto3,oneof" json:"min_requests,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rollout) Reset() {
+	*x = Rollout{}
+	mi := &file_supercluster_v1_traffic_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rollout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rollout) ProtoMessage() {}
+
+func (x *Rollout) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_traffic_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
+func (*Rollout) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_traffic_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Rollout) GetSteps() []uint32 {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *Rollout) GetWait() *durationpb.Duration {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
+func (x *Rollout) GetMaxErrors() float64 {
+	if x != nil && x.MaxErrors != nil {
+		return *x.MaxErrors
+	}
+	return 0
+}
+
+func (x *Rollout) GetMinRequests() uint32 {
+	if x != nil && x.MinRequests != nil {
+		return *x.MinRequests
+	}
+	return 0
+}
+
 // Fault delays or fails requests on purpose, until a time at which it ends by itself.
 type Fault struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -173,14 +247,16 @@ type Fault struct {
 	Locked []string `protobuf:"bytes,14,rep,name=locked,proto3" json:"locked,omitempty"`
 	Meta   *Meta    `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
 	// Where it was written and how old this copy is. Answers only.
-	Source        *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	// Gives a new version to a share of the proxies first; absent: to all at once.
+	Rollout       *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_supercluster_v1_traffic_proto_msgTypes[1]
+	mi := &file_supercluster_v1_traffic_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -192,7 +268,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_traffic_proto_msgTypes[1]
+	mi := &file_supercluster_v1_traffic_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -205,7 +281,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_traffic_proto_rawDescGZIP(), []int{1}
+	return file_supercluster_v1_traffic_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Fault) GetTenant() string {
@@ -285,6 +361,13 @@ func (x *Fault) GetSource() *Source {
 	return nil
 }
 
+func (x *Fault) GetRollout() *Rollout {
+	if x != nil {
+		return x.Rollout
+	}
+	return nil
+}
+
 var File_supercluster_v1_traffic_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_traffic_proto_rawDesc = "" +
@@ -294,7 +377,16 @@ const file_supercluster_v1_traffic_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.supercluster.v1.TargetKindB\n" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00R\x04kind\x12\x1b\n" +
 	"\x04name\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04name\x12!\n" +
-	"\agateway\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\agateway\"\x87\x04\n" +
+	"\agateway\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\agateway\"\xc4\x01\n" +
+	"\aRollout\x12\x1e\n" +
+	"\x05steps\x18\x01 \x03(\rB\b\xbaH\x05\x92\x01\x02\x10\n" +
+	"R\x05steps\x12-\n" +
+	"\x04wait\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\"\n" +
+	"\n" +
+	"max_errors\x18\x03 \x01(\x01H\x00R\tmaxErrors\x88\x01\x01\x12&\n" +
+	"\fmin_requests\x18\x04 \x01(\rH\x01R\vminRequests\x88\x01\x01B\r\n" +
+	"\v_max_errorsB\x0f\n" +
+	"\r_min_requests\"\xbb\x04\n" +
 	"\x05Fault\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -306,7 +398,8 @@ const file_supercluster_v1_traffic_proto_rawDesc = "" +
 	"\x05until\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12 \n" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x10R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
-	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06sourceB\n" +
+	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arolloutB\n" +
 	"\n" +
 	"\b_percent*\xbf\x01\n" +
 	"\n" +
@@ -333,28 +426,31 @@ func file_supercluster_v1_traffic_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_traffic_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_supercluster_v1_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_supercluster_v1_traffic_proto_goTypes = []any{
 	(TargetKind)(0),               // 0: supercluster.v1.TargetKind
 	(*Target)(nil),                // 1: supercluster.v1.Target
-	(*Fault)(nil),                 // 2: supercluster.v1.Fault
-	(*durationpb.Duration)(nil),   // 3: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 4: google.protobuf.Timestamp
-	(*Meta)(nil),                  // 5: supercluster.v1.Meta
-	(*Source)(nil),                // 6: supercluster.v1.Source
+	(*Rollout)(nil),               // 2: supercluster.v1.Rollout
+	(*Fault)(nil),                 // 3: supercluster.v1.Fault
+	(*durationpb.Duration)(nil),   // 4: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 5: google.protobuf.Timestamp
+	(*Meta)(nil),                  // 6: supercluster.v1.Meta
+	(*Source)(nil),                // 7: supercluster.v1.Source
 }
 var file_supercluster_v1_traffic_proto_depIdxs = []int32{
 	0, // 0: supercluster.v1.Target.kind:type_name -> supercluster.v1.TargetKind
-	1, // 1: supercluster.v1.Fault.target:type_name -> supercluster.v1.Target
-	3, // 2: supercluster.v1.Fault.delay:type_name -> google.protobuf.Duration
-	4, // 3: supercluster.v1.Fault.until:type_name -> google.protobuf.Timestamp
-	5, // 4: supercluster.v1.Fault.meta:type_name -> supercluster.v1.Meta
-	6, // 5: supercluster.v1.Fault.source:type_name -> supercluster.v1.Source
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	4, // 1: supercluster.v1.Rollout.wait:type_name -> google.protobuf.Duration
+	1, // 2: supercluster.v1.Fault.target:type_name -> supercluster.v1.Target
+	4, // 3: supercluster.v1.Fault.delay:type_name -> google.protobuf.Duration
+	5, // 4: supercluster.v1.Fault.until:type_name -> google.protobuf.Timestamp
+	6, // 5: supercluster.v1.Fault.meta:type_name -> supercluster.v1.Meta
+	7, // 6: supercluster.v1.Fault.source:type_name -> supercluster.v1.Source
+	2, // 7: supercluster.v1.Fault.rollout:type_name -> supercluster.v1.Rollout
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_traffic_proto_init() }
@@ -364,13 +460,14 @@ func file_supercluster_v1_traffic_proto_init() {
 	}
 	file_supercluster_v1_resource_proto_init()
 	file_supercluster_v1_traffic_proto_msgTypes[1].OneofWrappers = []any{}
+	file_supercluster_v1_traffic_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_traffic_proto_rawDesc), len(file_supercluster_v1_traffic_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

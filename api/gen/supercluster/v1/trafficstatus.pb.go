@@ -37,6 +37,8 @@ const (
 	TrafficState_TRAFFIC_STATE_TARGET_MISSING TrafficState = 5 // what a policy is for does not exist
 	TrafficState_TRAFFIC_STATE_CONFLICT       TrafficState = 6 // another policy, whose name is smaller, counts for the same target
 	TrafficState_TRAFFIC_STATE_ENDED          TrafficState = 7 // a fault is over
+	TrafficState_TRAFFIC_STATE_ROLLING_OUT    TrafficState = 8 // a new version of a policy is on trial; `applied` counts the clients that have that one
+	TrafficState_TRAFFIC_STATE_ROLLED_BACK    TrafficState = 9 // the last version that was written is not in force; `applied` counts the clients that have the one before
 )
 
 // Enum value maps for TrafficState.
@@ -50,6 +52,8 @@ var (
 		5: "TRAFFIC_STATE_TARGET_MISSING",
 		6: "TRAFFIC_STATE_CONFLICT",
 		7: "TRAFFIC_STATE_ENDED",
+		8: "TRAFFIC_STATE_ROLLING_OUT",
+		9: "TRAFFIC_STATE_ROLLED_BACK",
 	}
 	TrafficState_value = map[string]int32{
 		"TRAFFIC_STATE_UNSPECIFIED":    0,
@@ -60,6 +64,8 @@ var (
 		"TRAFFIC_STATE_TARGET_MISSING": 5,
 		"TRAFFIC_STATE_CONFLICT":       6,
 		"TRAFFIC_STATE_ENDED":          7,
+		"TRAFFIC_STATE_ROLLING_OUT":    8,
+		"TRAFFIC_STATE_ROLLED_BACK":    9,
 	}
 )
 
@@ -107,7 +113,9 @@ type TrafficStatus struct {
 	// At most 20 of each node.
 	Rejections []*TrafficRejection `protobuf:"bytes,9,rep,name=rejections,proto3" json:"rejections,omitempty"`
 	// What is probably not meant, and what gRPC clients ignore, as on writing it.
-	Warnings      []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Of a policy that is rolling out or was rolled back: the step, or the reason.
+	Rollout       string `protobuf:"bytes,11,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -210,6 +218,13 @@ func (x *TrafficStatus) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *TrafficStatus) GetRollout() string {
+	if x != nil {
+		return x.Rollout
+	}
+	return ""
 }
 
 // TrafficRejection is that a client rejects something that a record affects.
@@ -685,7 +700,7 @@ var File_supercluster_v1_trafficstatus_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_trafficstatus_proto_rawDesc = "" +
 	"\n" +
-	"#supercluster/v1/trafficstatus.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bsupercluster/v1/kinds.proto\"\xd3\x02\n" +
+	"#supercluster/v1/trafficstatus.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bsupercluster/v1/kinds.proto\"\xed\x02\n" +
 	"\rTrafficStatus\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
@@ -699,7 +714,8 @@ const file_supercluster_v1_trafficstatus_proto_rawDesc = "" +
 	"rejections\x18\t \x03(\v2!.supercluster.v1.TrafficRejectionR\n" +
 	"rejections\x12\x1a\n" +
 	"\bwarnings\x18\n" +
-	" \x03(\tR\bwarnings\"\xe9\x01\n" +
+	" \x03(\tR\bwarnings\x12\x18\n" +
+	"\arollout\x18\v \x01(\tR\arollout\"\xe9\x01\n" +
 	"\x10TrafficRejection\x12\x14\n" +
 	"\x05proxy\x18\x01 \x01(\tR\x05proxy\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
@@ -735,7 +751,7 @@ const file_supercluster_v1_trafficstatus_proto_rawDesc = "" +
 	"\x16PreviewTrafficResponse\x128\n" +
 	"\achanges\x18\x01 \x03(\v2\x1e.supercluster.v1.TrafficChangeR\achanges\x12!\n" +
 	"\fsilent_nodes\x18\x02 \x03(\tR\vsilentNodes\x12!\n" +
-	"\fnot_computed\x18\x03 \x01(\tR\vnotComputed*\xf2\x01\n" +
+	"\fnot_computed\x18\x03 \x01(\tR\vnotComputed*\xb0\x02\n" +
 	"\fTrafficState\x12\x1d\n" +
 	"\x19TRAFFIC_STATE_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16TRAFFIC_STATE_ACCEPTED\x10\x01\x12\x19\n" +
@@ -744,7 +760,9 @@ const file_supercluster_v1_trafficstatus_proto_rawDesc = "" +
 	"\x16TRAFFIC_STATE_REJECTED\x10\x04\x12 \n" +
 	"\x1cTRAFFIC_STATE_TARGET_MISSING\x10\x05\x12\x1a\n" +
 	"\x16TRAFFIC_STATE_CONFLICT\x10\x06\x12\x17\n" +
-	"\x13TRAFFIC_STATE_ENDED\x10\aB\xbb\x01\n" +
+	"\x13TRAFFIC_STATE_ENDED\x10\a\x12\x1d\n" +
+	"\x19TRAFFIC_STATE_ROLLING_OUT\x10\b\x12\x1d\n" +
+	"\x19TRAFFIC_STATE_ROLLED_BACK\x10\tB\xbb\x01\n" +
 	"\x13com.supercluster.v1B\x12TrafficstatusProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
 var (

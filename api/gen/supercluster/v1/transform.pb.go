@@ -201,7 +201,9 @@ type Transform struct {
 	Locked []string `protobuf:"bytes,14,rep,name=locked,proto3" json:"locked,omitempty"`
 	Meta   *Meta    `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
 	// Where it was written and how old this copy is. Answers only.
-	Source        *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	// Gives a new version to a share of the proxies first; absent: to all at once.
+	Rollout       *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,6 +325,13 @@ func (x *Transform) GetMeta() *Meta {
 func (x *Transform) GetSource() *Source {
 	if x != nil {
 		return x.Source
+	}
+	return nil
+}
+
+func (x *Transform) GetRollout() *Rollout {
+	if x != nil {
+		return x.Rollout
 	}
 	return nil
 }
@@ -755,7 +764,7 @@ var File_supercluster_v1_transform_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_transform_proto_rawDesc = "" +
 	"\n" +
-	"\x1fsupercluster/v1/transform.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xf4\x04\n" +
+	"\x1fsupercluster/v1/transform.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xa8\x05\n" +
 	"\tTransform\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -770,7 +779,8 @@ const file_supercluster_v1_transform_proto_rawDesc = "" +
 	" \x01(\v2\x18.supercluster.v1.ExtProcR\aextProc\x12 \n" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x10R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
-	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"y\n" +
+	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"y\n" +
 	"\rMessageChange\x127\n" +
 	"\aheaders\x18\x01 \x01(\v2\x1d.supercluster.v1.HeaderChangeR\aheaders\x12/\n" +
 	"\x04body\x18\x02 \x01(\v2\x1b.supercluster.v1.BodyChangeR\x04body\"\xa8\x02\n" +
@@ -863,7 +873,8 @@ var file_supercluster_v1_transform_proto_goTypes = []any{
 	(*Target)(nil),              // 14: supercluster.v1.Target
 	(*Meta)(nil),                // 15: supercluster.v1.Meta
 	(*Source)(nil),              // 16: supercluster.v1.Source
-	(*durationpb.Duration)(nil), // 17: google.protobuf.Duration
+	(*Rollout)(nil),             // 17: supercluster.v1.Rollout
+	(*durationpb.Duration)(nil), // 18: google.protobuf.Duration
 }
 var file_supercluster_v1_transform_proto_depIdxs = []int32{
 	14, // 0: supercluster.v1.Transform.target:type_name -> supercluster.v1.Target
@@ -874,23 +885,24 @@ var file_supercluster_v1_transform_proto_depIdxs = []int32{
 	9,  // 5: supercluster.v1.Transform.ext_proc:type_name -> supercluster.v1.ExtProc
 	15, // 6: supercluster.v1.Transform.meta:type_name -> supercluster.v1.Meta
 	16, // 7: supercluster.v1.Transform.source:type_name -> supercluster.v1.Source
-	5,  // 8: supercluster.v1.MessageChange.headers:type_name -> supercluster.v1.HeaderChange
-	6,  // 9: supercluster.v1.MessageChange.body:type_name -> supercluster.v1.BodyChange
-	10, // 10: supercluster.v1.HeaderChange.set:type_name -> supercluster.v1.HeaderChange.SetEntry
-	11, // 11: supercluster.v1.HeaderChange.add:type_name -> supercluster.v1.HeaderChange.AddEntry
-	12, // 12: supercluster.v1.BodyChange.rename:type_name -> supercluster.v1.BodyChange.RenameEntry
-	13, // 13: supercluster.v1.BodyChange.pick:type_name -> supercluster.v1.BodyChange.PickEntry
-	17, // 14: supercluster.v1.Cors.max_age:type_name -> google.protobuf.Duration
-	0,  // 15: supercluster.v1.Compress.with:type_name -> supercluster.v1.Compression
-	17, // 16: supercluster.v1.ExtProc.timeout:type_name -> google.protobuf.Duration
-	1,  // 17: supercluster.v1.ExtProc.on_error:type_name -> supercluster.v1.OnError
-	2,  // 18: supercluster.v1.ExtProc.request_body:type_name -> supercluster.v1.BodyMode
-	2,  // 19: supercluster.v1.ExtProc.response_body:type_name -> supercluster.v1.BodyMode
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	17, // 8: supercluster.v1.Transform.rollout:type_name -> supercluster.v1.Rollout
+	5,  // 9: supercluster.v1.MessageChange.headers:type_name -> supercluster.v1.HeaderChange
+	6,  // 10: supercluster.v1.MessageChange.body:type_name -> supercluster.v1.BodyChange
+	10, // 11: supercluster.v1.HeaderChange.set:type_name -> supercluster.v1.HeaderChange.SetEntry
+	11, // 12: supercluster.v1.HeaderChange.add:type_name -> supercluster.v1.HeaderChange.AddEntry
+	12, // 13: supercluster.v1.BodyChange.rename:type_name -> supercluster.v1.BodyChange.RenameEntry
+	13, // 14: supercluster.v1.BodyChange.pick:type_name -> supercluster.v1.BodyChange.PickEntry
+	18, // 15: supercluster.v1.Cors.max_age:type_name -> google.protobuf.Duration
+	0,  // 16: supercluster.v1.Compress.with:type_name -> supercluster.v1.Compression
+	18, // 17: supercluster.v1.ExtProc.timeout:type_name -> google.protobuf.Duration
+	1,  // 18: supercluster.v1.ExtProc.on_error:type_name -> supercluster.v1.OnError
+	2,  // 19: supercluster.v1.ExtProc.request_body:type_name -> supercluster.v1.BodyMode
+	2,  // 20: supercluster.v1.ExtProc.response_body:type_name -> supercluster.v1.BodyMode
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_transform_proto_init() }

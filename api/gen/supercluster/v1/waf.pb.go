@@ -218,7 +218,9 @@ type Waf struct {
 	// The largest body in bytes, up to 1 MiB; 0 is 64 KiB. Larger ones are refused with 413.
 	MaxBody uint32 `protobuf:"varint,17,opt,name=max_body,json=maxBody,proto3" json:"max_body,omitempty"`
 	// Methods that are allowed; empty is GET, HEAD, POST, PUT, PATCH, DELETE and OPTIONS.
-	Methods       []string `protobuf:"bytes,18,rep,name=methods,proto3" json:"methods,omitempty"`
+	Methods []string `protobuf:"bytes,18,rep,name=methods,proto3" json:"methods,omitempty"`
+	// Gives a new version to a share of the proxies first; absent: to all at once.
+	Rollout       *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -375,6 +377,13 @@ func (x *Waf) GetMaxBody() uint32 {
 func (x *Waf) GetMethods() []string {
 	if x != nil {
 		return x.Methods
+	}
+	return nil
+}
+
+func (x *Waf) GetRollout() *Rollout {
+	if x != nil {
+		return x.Rollout
 	}
 	return nil
 }
@@ -964,7 +973,7 @@ var File_supercluster_v1_waf_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_waf_proto_rawDesc = "" +
 	"\n" +
-	"\x19supercluster/v1/waf.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xe4\x06\n" +
+	"\x19supercluster/v1/waf.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\x98\a\n" +
 	"\x03Waf\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -988,7 +997,8 @@ const file_supercluster_v1_waf_proto_rawDesc = "" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x12$\n" +
 	"\bmax_body\x18\x11 \x01(\rB\t\xbaH\x06*\x04\x18\x80\x80@R\amaxBody\x12*\n" +
 	"\amethods\x18\x12 \x03(\tB\x10\xbaH\r\x92\x01\n" +
-	"\x10 \"\x06r\x04\x10\x01\x18 R\amethods\"\xe8\x01\n" +
+	"\x10 \"\x06r\x04\x10\x01\x18 R\amethods\x122\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\xe8\x01\n" +
 	"\aWafRule\x12\x1b\n" +
 	"\x02id\x18\x01 \x01(\rB\v\xbaH\b*\x06\x18\x9f\x8d\x06(\x01R\x02id\x12$\n" +
 	"\apattern\x18\x02 \x01(\tB\n" +
@@ -1086,7 +1096,8 @@ var file_supercluster_v1_waf_proto_goTypes = []any{
 	(OnError)(0),                         // 14: supercluster.v1.OnError
 	(*Meta)(nil),                         // 15: supercluster.v1.Meta
 	(*Source)(nil),                       // 16: supercluster.v1.Source
-	(*timestamppb.Timestamp)(nil),        // 17: google.protobuf.Timestamp
+	(*Rollout)(nil),                      // 17: supercluster.v1.Rollout
+	(*timestamppb.Timestamp)(nil),        // 18: google.protobuf.Timestamp
 }
 var file_supercluster_v1_waf_proto_depIdxs = []int32{
 	12, // 0: supercluster.v1.Waf.target:type_name -> supercluster.v1.Target
@@ -1097,21 +1108,22 @@ var file_supercluster_v1_waf_proto_depIdxs = []int32{
 	14, // 5: supercluster.v1.Waf.on_error:type_name -> supercluster.v1.OnError
 	15, // 6: supercluster.v1.Waf.meta:type_name -> supercluster.v1.Meta
 	16, // 7: supercluster.v1.Waf.source:type_name -> supercluster.v1.Source
-	1,  // 8: supercluster.v1.WafRule.severity:type_name -> supercluster.v1.WafSeverity
-	2,  // 9: supercluster.v1.WafRule.action:type_name -> supercluster.v1.WafAction
-	10, // 10: supercluster.v1.ReportFirewallEventsRequest.events:type_name -> supercluster.v1.FirewallEvent
-	10, // 11: supercluster.v1.ListFirewallEventsResponse.events:type_name -> supercluster.v1.FirewallEvent
-	17, // 12: supercluster.v1.FirewallEvent.time:type_name -> google.protobuf.Timestamp
-	11, // 13: supercluster.v1.FirewallEvent.matches:type_name -> supercluster.v1.FirewallMatch
-	6,  // 14: supercluster.v1.FirewallService.ReportFirewallEvents:input_type -> supercluster.v1.ReportFirewallEventsRequest
-	8,  // 15: supercluster.v1.FirewallService.ListFirewallEvents:input_type -> supercluster.v1.ListFirewallEventsRequest
-	7,  // 16: supercluster.v1.FirewallService.ReportFirewallEvents:output_type -> supercluster.v1.ReportFirewallEventsResponse
-	9,  // 17: supercluster.v1.FirewallService.ListFirewallEvents:output_type -> supercluster.v1.ListFirewallEventsResponse
-	16, // [16:18] is the sub-list for method output_type
-	14, // [14:16] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	17, // 8: supercluster.v1.Waf.rollout:type_name -> supercluster.v1.Rollout
+	1,  // 9: supercluster.v1.WafRule.severity:type_name -> supercluster.v1.WafSeverity
+	2,  // 10: supercluster.v1.WafRule.action:type_name -> supercluster.v1.WafAction
+	10, // 11: supercluster.v1.ReportFirewallEventsRequest.events:type_name -> supercluster.v1.FirewallEvent
+	10, // 12: supercluster.v1.ListFirewallEventsResponse.events:type_name -> supercluster.v1.FirewallEvent
+	18, // 13: supercluster.v1.FirewallEvent.time:type_name -> google.protobuf.Timestamp
+	11, // 14: supercluster.v1.FirewallEvent.matches:type_name -> supercluster.v1.FirewallMatch
+	6,  // 15: supercluster.v1.FirewallService.ReportFirewallEvents:input_type -> supercluster.v1.ReportFirewallEventsRequest
+	8,  // 16: supercluster.v1.FirewallService.ListFirewallEvents:input_type -> supercluster.v1.ListFirewallEventsRequest
+	7,  // 17: supercluster.v1.FirewallService.ReportFirewallEvents:output_type -> supercluster.v1.ReportFirewallEventsResponse
+	9,  // 18: supercluster.v1.FirewallService.ListFirewallEvents:output_type -> supercluster.v1.ListFirewallEventsResponse
+	17, // [17:19] is the sub-list for method output_type
+	15, // [15:17] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_waf_proto_init() }
