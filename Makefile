@@ -54,9 +54,10 @@ generate-check: ## fail when the committed generated code is stale
 bench: build ## measure against the peers: make bench BENCH=write|read|xds|envoy|traffic|start|federation|gate
 	tools/bench.sh $(BENCH)
 
-chaos: build tools ## three regions in one process under 20 plans of faults, then three servers that lose their leader 20 times (5 minutes)
+chaos: build tools ## three regions in one process under 20 plans of faults, then three servers that lose their leader 20 times, and a global limit (6 minutes)
 	go run -pgo=$(PGO) ./chaos inproc --seeds 20
 	go run -pgo=$(PGO) ./chaos leaders --binary bin/supercluster
+	go run -pgo=$(PGO) ./chaos rates --binary bin/supercluster --rate 500 --window 8s
 
 chaos-full: build ## real processes: 12 plans of faults, and the seeded bugs (25 minutes): SEEDS=n FROM=m make chaos-full
 	go run -pgo=$(PGO) ./chaos full --binary bin/supercluster --seeds $(SEEDS) --from $(FROM)

@@ -19,6 +19,7 @@ import (
 	"supercluster/chaos/leaders"
 	"supercluster/chaos/load"
 	"supercluster/chaos/power"
+	"supercluster/chaos/rates"
 	"supercluster/chaos/regions"
 )
 
@@ -36,6 +37,7 @@ var scenes = []scene{
 	{"full", "the same for real processes: killed, stopped, cut off, with broken disks and clocks; as root", 0, full.Scene},
 	{"bugs", "whether the tests and the seeds find the seeded bugs", 0, bugs.Scene},
 	{"leaders", "leaders, and servers that Envoy is connected to, killed under load", 10 * time.Minute, leaders.Scene},
+	{"rates", "a global limit of 1,000 requests a second over three servers and two Envoys, while each server is killed in turn", 5 * time.Minute, rates.Scene},
 	{"power", "power losses of one server and of three at once, and changed bytes in the files of a replica; as root", 0, power.Scene},
 	{"regions", "a region lost, and one cut off, while Envoy and gRPC clients send requests; as root", 10 * time.Minute, regions.Scene},
 	{"federation", "servers of three regions killed, a region cut off while 100,000 keys change, and relays killed", 15 * time.Minute, federation.Scene},

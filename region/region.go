@@ -278,5 +278,12 @@ func (r *Region) Handle(method uint8, fn func(ctx context.Context, from string, 
 // Alive lists the nodes heard within 2 s, this one included, by name.
 func (r *Region) Alive() []string { return r.wire.Alive() }
 
+// Connected lists the other members that can be called now, and reports whether they and this node are a majority. A process that ends is out
+// at once, a silent machine after wire.DeadAfter.
+func (r *Region) Connected() (others []string, majority bool) {
+	others = r.wire.Reachable()
+	return others, 2*(len(others)+1) > len(r.cfg.Members)
+}
+
 // LastHeard says how long ago a node was last heard; false when never.
 func (r *Region) LastHeard(node string) (time.Duration, bool) { return r.wire.LastHeard(node) }

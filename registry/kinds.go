@@ -164,7 +164,7 @@ var kinds = [...]Kind{
 	record.KindTelemetry: trafficKind(record.KindTelemetry, pb.Kind_KIND_TELEMETRY, Words{"telemetry", "telemetry policy", "telemetry policies", nil},
 		allTargets, normalTelemetry),
 	record.KindWAF:    trafficKind(record.KindWAF, pb.Kind_KIND_WAF, Words{"waf", "waf", "wafs", nil}, serviceTargets, normalWAF),
-	record.KindLimit:  trafficKind(record.KindLimit, pb.Kind_KIND_LIMIT, Words{"limit", "limit", "limits", nil}, []pb.TargetKind{pb.TargetKind_TARGET_KIND_ROUTE}, normalLimit),
+	record.KindLimit:  trafficKind(record.KindLimit, pb.Kind_KIND_LIMIT, Words{"limit", "limit", "limits", nil}, serviceTargets, normalLimit),
 	record.KindAccess: trafficKind(record.KindAccess, pb.Kind_KIND_ACCESS, Words{"access", "access policy", "access policies", nil}, serviceTargets, normalAccess),
 	record.KindSummary: {
 		Words{"summary", "summary", "summaries", nil},

@@ -1,48 +1,157 @@
 package registry
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
+	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/region/record"
 )
 
-// The words of the key of a rate.
+// The words of the key of a limit. Those with a colon are followed by a name.
 const (
-	// KeyClient is the address of the client.
-	KeyClient = "client"
-	// KeyHeader begins the name of a header.
-	KeyHeader = "header:"
+	KeyTenant   = "tenant"
+	KeyRoute    = "route"
+	KeyClient   = "client" // the address
+	KeyHeader   = "header:"
+	KeyConsumer = "consumer"
+	KeyClaim    = "claim:"
 )
 
-const maxRates = 8
+// RateStep divides the time of every rate. Envoy wants one that divides all those of a host.
+const RateStep = 100 * time.Millisecond
+
+const (
+	maxRates = 8
+	// maxLimits bounds the policies for a target, since each costs every request. Those for single tenants of a gateway do not count.
+	maxLimits = 8
+	maxPer    = 31 * 24 * time.Hour
+)
 
 func normalLimit(m *pb.Limit) error {
+	if len(m.GetRates()) == 0 && m.GetConnections() == nil && m.GetBandwidth() == nil && m.GetCost() == 0 {
+		return fault.Field("limit", "limits nothing").WithHint("give rates: [{requests: 100, per: 1s, key: [client]}], connections, bandwidth or a cost")
+	}
+	if len(m.GetTenants()) > 0 && m.GetTarget().GetKind() != pb.TargetKind_TARGET_KIND_GATEWAY {
+		return fault.Field("limit.tenants", "is taken for a gateway alone").WithHint("every other target has the requests of one tenant")
+	}
+	global := m.GetScope() == pb.LimitScope_LIMIT_SCOPE_GLOBAL
+	if !global && (m.GetOnError() != 0 || m.GetTimeout() != nil || m.GetConnections() != nil) {
+		return fault.Field("limit.scope", "is local, and connections, on_error and timeout are about what the servers count").WithHint("write scope: global")
+	}
+	if global {
+		m.OnError = cmp.Or(m.GetOnError(), pb.OnError_ON_ERROR_ALLOW)
+		if err := duration("limit.timeout", &m.Timeout, 250*time.Millisecond, 10*time.Millisecond, 10*time.Second); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(eachLabel("limit.tenants", m.GetTenants()), normalRates(m, global), normalConnections(m.GetConnections()), normalBandwidth(m.GetBandwidth()))
+}
+
+func normalRates(m *pb.Limit, global bool) error {
 	const field = "limit.rates"
-	switch n := len(m.GetRates()); {
-	case n == 0:
-		return fault.Field(field, "is empty").WithHint("such as rates: [{requests: 100, per: 1s, key: [client]}]")
-	case n > maxRates:
+	if n := len(m.GetRates()); n > maxRates {
 		return fault.Field(field, "has %d entries, the limit is %d", n, maxRates)
 	}
 	for i, r := range m.GetRates() {
 		at := indexed(field, i)
-		if r.GetRequests() == 0 {
-			return fault.Field(at+".requests", "is missing").WithHint("to refuse all requests, give the route an answer")
-		}
-		if err := duration(at+".per", &r.Per, time.Second, 100*time.Millisecond, 24*time.Hour); err != nil {
+		if err := normalRate(at, r, global); err != nil {
 			return err
 		}
-		for n, key := range r.GetKey() {
-			name, header := strings.CutPrefix(key, KeyHeader)
-			if key != KeyClient && (!header || !httpguts.ValidHeaderFieldName(name)) {
-				return fault.Field(indexed(at+".key", n), "%s tells no clients apart", shown(key)).WithHint("use client, or header:x-api-key")
-			}
-			r.Key[n] = strings.ToLower(key)
+		if burst := cmp.Or(r.GetBurst(), r.GetRequests()); m.GetCost() > burst {
+			return fault.Field("limit.cost", "%d is more than the %d that %s allows at once", m.GetCost(), burst, at)
 		}
+		if first := slices.IndexFunc(m.GetRates()[:i], func(o *pb.Rate) bool { return proto.Equal(o, r) }); first >= 0 {
+			return fault.Field(at, "is the same as %s", indexed(field, first))
+		}
+	}
+	return nil
+}
+
+func normalRate(field string, r *pb.Rate, global bool) error {
+	if r.GetRequests() == 0 {
+		return fault.Field(field+".requests", "is missing").WithHint("to refuse all requests, give the route an answer")
+	}
+	if err := cmp.Or(
+		duration(field+".per", &r.Per, time.Second, RateStep, maxPer), eachLabel(field+".plans", r.GetPlans()),
+		normalKey(field+".key", r.GetKey(), KeyTenant, KeyRoute, KeyClient, KeyHeader, KeyConsumer, KeyClaim),
+	); err != nil {
+		return err
+	}
+	if per := r.GetPer().AsDuration(); per%RateStep != 0 {
+		return fault.Field(field+".per", "%v is no multiple of %v", per, RateStep)
+	}
+	identifies := func(key string) bool { return key == KeyConsumer || strings.HasPrefix(key, KeyClaim) }
+	if !global && (len(r.GetPlans()) > 0 || slices.ContainsFunc(r.GetKey(), identifies)) {
+		return fault.Field(field, "goes by who sends a request, and local rates are counted before that is known").WithHint("write scope: global")
+	}
+	return nil
+}
+
+func normalConnections(c *pb.ConnectionLimit) error {
+	if c != nil && c.GetMax() == 0 {
+		return fault.Field("limit.connections.max", "is missing")
+	}
+	return normalKey("limit.connections.key", c.GetKey(), KeyTenant, KeyRoute, KeyClient, KeyConsumer)
+}
+
+func normalBandwidth(b *pb.Bandwidth) error {
+	const field = "limit.bandwidth"
+	if b != nil && b.GetUpload() == 0 && b.GetDownload() == 0 {
+		return fault.Field(field, "has neither upload nor download").WithHint("in bytes a second: {download: 1048576}")
+	}
+	for _, n := range []uint32{b.GetUpload(), b.GetDownload()} {
+		if n > 0 && n < 1024 {
+			return fault.Field(field, "%d is below 1024", n).WithHint("the unit is bytes a second")
+		}
+	}
+	return normalKey(field+".key", b.GetKey(), KeyTenant, KeyRoute)
+}
+
+// normalKey checks that a key is made of some words. Only the names of claims have a letter case.
+func normalKey(field string, key []string, words ...string) error {
+	for n, part := range key {
+		word, name, hasName := strings.Cut(part, ":")
+		if word, name = strings.ToLower(word), strings.TrimSpace(name); hasName {
+			word += ":"
+		}
+		if !slices.Contains(words, word) || hasName && !httpguts.ValidHeaderFieldName(name) || word == KeyClaim && slices.Contains(strings.Split(name, "."), "") {
+			return fault.Field(indexed(field, n), "%s is nothing to count by", shown(part)).
+				WithHint("use %s", strings.ReplaceAll(strings.Join(words, ", "), ":", ":NAME"))
+		}
+		if key[n] = word + name; word != KeyClaim {
+			key[n] = strings.ToLower(key[n])
+		}
+	}
+	return nil
+}
+
+func eachLabel(field string, names []string) error {
+	for n, name := range names {
+		if err := label(indexed(field, n), name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// roomForLimit refuses a limit for a target that has maxLimits others.
+func roomForLimit(v *View, in NamespaceKey, m TrafficPolicy) error {
+	forAll := func(p TrafficPolicy) bool { return len(p.(*pb.Limit).GetTenants()) == 0 }
+	others := 0
+	for p := range v.TrafficPoliciesFor(record.KindLimit, in.targetOf(m.GetTarget())) {
+		if p.Policy.GetName() != m.GetName() && forAll(p.Policy) {
+			others++
+		}
+	}
+	if others >= maxLimits && forAll(m) {
+		return fault.Field("limit.target", "has %d limits already", others).WithHint("add rates to one of them, or delete one: supercluster get limit")
 	}
 	return nil
 }

@@ -1,41 +1,70 @@
 package registry
 
 import (
+	"fmt"
 	"strings"
 	"testing"
-	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
 
+func limitFrom(t *testing.T, name, text string) *pb.Resource {
+	t.Helper()
+	m := &pb.Limit{}
+	if err := prototext.Unmarshal([]byte(text), m); err != nil {
+		t.Fatal(err)
+	}
+	m.Name, m.Target = name, &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}
+	return &pb.Resource{Value: &pb.Resource_Limit{Limit: m}}
+}
+
 func TestPutLimit(t *testing.T) {
+	const global = "scope: LIMIT_SCOPE_GLOBAL "
 	s := newStore(t)
-	route := pb.TargetKind_TARGET_KIND_ROUTE
-	for _, tt := range []struct {
-		name string
-		of   pb.TargetKind
-		in   []*pb.Rate
-		want string // "": it is taken
-	}{
-		{"a rate", route, []*pb.Rate{{Requests: 100}}, ""},
-		{"for each key", route, []*pb.Rate{{Requests: 100, Key: []string{"client", "header:X-Api-Key"}}}, ""},
-		{"nothing", route, nil, "limit.rates: is empty"},
-		{"for a namespace", pb.TargetKind_TARGET_KIND_NAMESPACE, []*pb.Rate{{Requests: 1}}, "limit.target.kind"},
-		{"no request", route, []*pb.Rate{{Burst: 5}}, "limit.rates[0].requests"},
-		{"a short time", route, []*pb.Rate{{Requests: 1, Per: durationpb.New(time.Millisecond)}}, "limit.rates[0].per"},
-		{"no key", route, []*pb.Rate{{Requests: 1, Key: []string{"client", "cookie:a"}}}, "limit.rates[0].key[1]"},
-		{"no header", route, []*pb.Rate{{Requests: 1, Key: []string{"header:a b"}}}, "limit.rates[0].key[0]"},
-		{"too many", route, make([]*pb.Rate, 9), "the limit is 8"},
+	for text, want := range map[string]string{ // "": it is taken
+		`rates {requests: 100}`: "",
+		`rates {requests: 100 key: ["Client", "header: X-Api-Key"]}`:                "",
+		global + `rates {requests: 1 key: ["consumer", "claim:a.b"] plans: "gold"}`: "",
+		`cost: 5`:          "",
+		``:                 "limits nothing",
+		`rates {burst: 5}`: "limit.rates[0].requests",
+		`rates {requests: 1 per {nanos: 1000000}}`:        "limit.rates[0].per",
+		`rates {requests: 1 per {nanos: 150000000}}`:      "no multiple of 100ms",
+		`rates {requests: 1 key: ["client", "cookie:a"]}`: "limit.rates[0].key[1]",
+		`rates {requests: 1 key: "header:a b"}`:           "limit.rates[0].key[0]",
+		global + `rates {requests: 1 key: "claim:a..b"}`:  "limit.rates[0].key[0]",
+		`rates {requests: 1 key: "consumer"}`:             "before that is known",
+		`rates {requests: 1 plans: "gold"}`:               "before that is known",
+		`rates {requests: 1} rates {requests: 1}`:         "is the same as",
+		`rates {requests: 4} cost: 5`:                     "limit.cost",
+		`rates {requests: 1} tenants: "acme"`:             "for a gateway alone",
+		`rates {requests: 1} on_error: ON_ERROR_DENY`:     "limit.scope",
+		`connections {max: 5}`:                            "limit.scope",
+		global + `connections {}`:                         "limit.connections.max",
+		`bandwidth {}`:                                    "neither upload nor download",
+		`bandwidth {download: 10}`:                        "below 1024",
+		`bandwidth {download: 2048 key: "client"}`:        "limit.bandwidth.key[0]",
+		strings.Repeat(`rates {} `, 9):                    "the limit is 8",
 	} {
-		target := &pb.Target{Kind: tt.of}
-		if tt.of == route {
-			target.Name = "shop"
+		_, _, err := PutResourceOp(s.view, limitFrom(t, "shop", text), Condition{}, Write{})
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", text, err, want)
 		}
-		_, _, err := PutResourceOp(s.view, &pb.Resource{Value: &pb.Resource_Limit{Limit: &pb.Limit{Name: "shop", Target: target, Rates: tt.in}}}, Condition{}, Write{})
-		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
-		}
+	}
+}
+
+func TestPutLimit_SeveralForATarget(t *testing.T) {
+	var all []*pb.Resource
+	for n := range maxLimits {
+		all = append(all, limitFrom(t, fmt.Sprint("l", n), "cost: 1"))
+	}
+	full, _, err := newStore(t).view.With(append(all, all[0]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := PutResourceOp(full, limitFrom(t, "more", "cost: 1"), Condition{}, Write{}); err == nil || !strings.Contains(err.Error(), "has 8 limits already") {
+		t.Error(err)
 	}
 }

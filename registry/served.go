@@ -119,6 +119,7 @@ func (v *View) OwnersOf(k GatewayKey) *HostOwners {
 type sharedGateway struct {
 	in       namespaceIDs
 	name     string
+	proxies  []string
 	serves   []*pb.ServedHosts
 	hosts    map[string]*pb.ServedHosts
 	imported bool
@@ -141,13 +142,24 @@ func (s *step) share(k *record.Key, now policyView) {
 		s.next.sharing.Delete(sharingIndex(in, k.Name))
 		return
 	}
-	x := sharedGateway{in, k.Name, g.Message.GetServes(), map[string]*pb.ServedHosts{}, g.Origin != nil}
+	x := sharedGateway{in, k.Name, g.Message.GetProxies(), g.Message.GetServes(), map[string]*pb.ServedHosts{}, g.Origin != nil}
 	for _, e := range g.Message.GetServes() {
 		for _, h := range e.GetHosts() {
 			x.hosts[h] = e
 		}
 	}
 	s.next.sharing.Set(sharingIndex(in, k.Name), x)
+}
+
+// Serves reports whether a proxy of a tenant, by the name in its certificate, may be a gateway that has hosts of another tenant.
+func (v *View) Serves(own, proxy, tenant string) (serves bool) {
+	v.sharing.Scan(func(_ string, g sharedGateway) bool {
+		c, ok := v.contentsByID.Get(g.in.packed())
+		serves = ok && c.key.Tenant == own && !g.imported && (slices.Contains(g.proxies, proxy) || slices.Contains(g.proxies, "*")) &&
+			slices.ContainsFunc(g.serves, func(e *pb.ServedHosts) bool { return e.GetTenant() == tenant })
+		return !serves
+	})
+	return serves
 }
 
 // NotServed says which gateways of several namespaces do not serve hosts by the routes of one of them, since the hosts belong to others there.

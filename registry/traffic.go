@@ -91,7 +91,7 @@ func (v *View) TrafficPolicyFor(kind record.Kind, target TargetKey) (*PolicyView
 	return nil, false
 }
 
-// TrafficPoliciesFor lists the policies of a kind for a target by name. Only the first counts.
+// TrafficPoliciesFor lists the policies of a kind for a target by name, also those that do not count.
 func (v *View) TrafficPoliciesFor(kind record.Kind, target TargetKey) iter.Seq[*PolicyView] {
 	return func(yield func(*PolicyView) bool) {
 		s, ok := v.contents(target.Tenant, target.Namespace)
@@ -109,6 +109,20 @@ func (v *View) TrafficPoliciesFor(kind record.Kind, target TargetKey) iter.Seq[*
 		})
 	}
 }
+
+// PoliciesInForce lists those of them that count: all limits, and of other kinds the first.
+func (v *View) PoliciesInForce(kind record.Kind, target TargetKey) iter.Seq[*PolicyView] {
+	return func(yield func(*PolicyView) bool) {
+		for p := range v.TrafficPoliciesFor(kind, target) {
+			if !yield(p) || !Repeats(kind) {
+				return
+			}
+		}
+	}
+}
+
+// Repeats reports whether a target may have several policies of a kind.
+func Repeats(kind record.Kind) bool { return kind == record.KindLimit }
 
 // targetIndex orders policies by their kind, target and name.
 func targetIndex(kind record.Kind, target TargetKey, name string) string {
@@ -140,6 +154,9 @@ func trafficKind[M TrafficPolicy](kind record.Kind, event pb.Kind, words Words, 
 
 // onlyOne refuses a second policy of a kind for a target.
 func onlyOne(v *View, kind record.Kind, in NamespaceKey, m TrafficPolicy) error {
+	if Repeats(kind) {
+		return roomForLimit(v, in, m)
+	}
 	first, taken := v.TrafficPolicyFor(kind, in.targetOf(m.GetTarget()))
 	if !taken || first.Policy.GetName() == m.GetName() {
 		return nil

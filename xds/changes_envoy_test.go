@@ -147,9 +147,13 @@ func trafficChange(rnd *rand.Rand, plain *pb.GatewayListener, other uint32) (str
 	case 6: // nobody runs the firewall
 		return "waf " + name, &pb.Resource{Value: &pb.Resource_Waf{Waf: &pb.Waf{Name: name, Target: target, Paranoia: 1 + rnd.Uint32N(4), OnError: pb.OnError_ON_ERROR_ALLOW}}}
 	case 7:
-		return "limit shop", &pb.Resource{Value: &pb.Resource_Limit{Limit: &pb.Limit{
-			Name: "shop", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_ROUTE, Name: "shop"}, Rates: []*pb.Rate{{Requests: 10_000 + rnd.Uint32N(10)}},
-		}}}
+		m := &pb.Limit{
+			Name: name, Target: target, Rates: []*pb.Rate{{Requests: 10_000 + rnd.Uint32N(10)}}, Bandwidth: &pb.Bandwidth{Download: (1 + rnd.Uint32N(3)) << 20},
+		}
+		if rnd.IntN(2) == 0 {
+			m.Scope, m.Connections = pb.LimitScope_LIMIT_SCOPE_GLOBAL, &pb.ConnectionLimit{Max: 10_000}
+		}
+		return "limit " + name, &pb.Resource{Value: &pb.Resource_Limit{Limit: m}}
 	default:
 		g := &pb.Gateway{Name: "edge", Listeners: []*pb.GatewayListener{plain}}
 		if rnd.IntN(2) == 0 {

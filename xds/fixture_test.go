@@ -219,8 +219,9 @@ func everyone(context.Context) access.Principal {
 // running is a server that listens on a port.
 type running struct {
 	*Server
-	address string
-	stop    func()
+	address  string
+	stop     func()
+	counting *counting
 }
 
 func testConfig(r *registryOf) Config {
@@ -250,6 +251,7 @@ func startWith(t testing.TB, cfg Config, options ...grpc.ServerOption) *running 
 	}
 	g := grpc.NewServer(append(ServerOptions(), options...)...)
 	s.Register(g)
+	counts := newCounting(t, cfg.Views, g)
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup
 	parts.Go(func() {
@@ -265,7 +267,7 @@ func startWith(t testing.TB, cfg Config, options ...grpc.ServerOption) *running 
 	stop := sync.OnceFunc(func() { cancel(); g.Stop(); parts.Wait() })
 	t.Cleanup(stop)
 	eventually(t, "the first view", s.publisher.ready)
-	return &running{Server: s, address: l.Addr().String(), stop: stop}
+	return &running{Server: s, address: l.Addr().String(), stop: stop, counting: counts}
 }
 
 func eventually(t testing.TB, what string, ok func() bool) {

@@ -2711,6 +2711,21 @@ components:
                     type: boolean
                     description: A proxy prefers the instances of its own zone, and shares requests with the others of the region as these fail.
             description: Balance says which instance gets a request.
+        Bandwidth:
+            type: object
+            properties:
+                upload:
+                    type: integer
+                    format: uint32
+                download:
+                    type: integer
+                    format: uint32
+                key:
+                    type: array
+                    items:
+                        type: string
+                    description: 'What has a bandwidth of its own: `tenant`, `route`.'
+            description: Bandwidth slows bodies down, in each proxy. Values are bytes a second, from 1,024 on and rounded down to whole KiB; 0 is no limit.
         BodyChange:
             type: object
             properties:
@@ -3066,6 +3081,18 @@ components:
                     type: boolean
                     description: The version is a deletion.
             description: ConfigVersion is one kept version of a config entry.
+        ConnectionLimit:
+            type: object
+            properties:
+                max:
+                    type: integer
+                    format: uint32
+                key:
+                    type: array
+                    items:
+                        type: string
+                    description: 'What is counted apart: `tenant`, `route`, `client`, `consumer`.'
+            description: 'ConnectionLimit bounds what is open at a time in all proxies of a region: WebSockets, streams and requests that are not answered yet.'
         Cors:
             type: object
             properties:
@@ -4172,19 +4199,42 @@ components:
                 name:
                     type: string
                 target:
-                    allOf:
-                        - $ref: '#/components/schemas/Target'
-                    description: A route.
+                    $ref: '#/components/schemas/Target'
                 rates:
                     type: array
                     items:
                         $ref: '#/components/schemas/Rate'
                     description: A request must be within all of them.
+                scope:
+                    type: integer
+                    description: Who counts the rates.
+                    format: enum
+                cost:
+                    type: integer
+                    description: How many requests one request counts as, in all rates of this tenant that apply to it; 0 is what a more general policy says, or 1.
+                    format: uint32
+                on_error:
+                    type: integer
+                    description: What happens to a request whose global rates cannot be counted; absent is `allow`.
+                    format: enum
+                timeout:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: How long a proxy waits for the servers, 10 ms to 10 s; absent is 250 ms.
+                connections:
+                    $ref: '#/components/schemas/ConnectionLimit'
+                bandwidth:
+                    $ref: '#/components/schemas/Bandwidth'
+                tenants:
+                    type: array
+                    items:
+                        type: string
+                    description: 'In a policy for a gateway: it holds only for the hosts of these tenants. Empty is all.'
                 locked:
                     type: array
                     items:
                         type: string
-                    description: Fields that no policy of a more special target overrides.
+                    description: Fields that no policy of a more special target overrides. Only `cost` could be.
                 meta:
                     $ref: '#/components/schemas/Meta'
                 source:
@@ -4195,7 +4245,7 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Rollout'
                     description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
-            description: Limit answers requests with 429 that come faster than it allows. Each proxy counts for itself.
+            description: 'Limit bounds requests, connections and bandwidth. Limits do not override each other: all that apply hold, and a target may have several.'
         Link:
             type: object
             properties:
@@ -4960,7 +5010,7 @@ components:
                 per:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 100 ms to 24 h; absent is 1 s.
+                    description: Whole tenths of a second, up to 31 days; absent is 1 s.
                 burst:
                     type: integer
                     description: How many may come at once; 0 is `requests`.
@@ -4970,8 +5020,13 @@ components:
                     items:
                         type: string
                     description: |-
-                        Who has a rate of his own: `client`, the address, and `header:NAME`, the value of a header; of several each combination. Requests
-                         without such a header share one. Empty: all share one.
+                        What is counted apart: `tenant`, `route`, `client` (the address), `header:NAME`, and in global rates `consumer` and `claim:NAME`; of
+                         several each combination. Requests without such a value are counted together. Empty: all are.
+                plans:
+                    type: array
+                    items:
+                        type: string
+                    description: 'In a global rate: it holds only for consumers with one of these plans. Empty is everybody.'
             description: Rate is so many requests in a time.
         ReachRow:
             type: object

@@ -61,6 +61,9 @@ func callFrom(ctx context.Context) *call {
 	return c
 }
 
+// Caller is who makes a call, for services that are registered from outside.
+func Caller(ctx context.Context) access.Principal { return callFrom(ctx).Principal }
+
 // requestIDHeader carries the request id in both directions, over HTTP and as gRPC metadata.
 const requestIDHeader = "x-request-id"
 

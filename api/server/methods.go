@@ -123,6 +123,8 @@ var methodTable = []row{
 	{"/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources", access.VerbDiscover, access.KindXDS, classOpen, batch, slog.LevelDebug, false},
 	{"/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources", access.VerbDiscover, access.KindXDS, classOpen, batch, slog.LevelDebug, false},
 	{"/envoy.service.metrics.v3.MetricsService/StreamMetrics", access.VerbDiscover, access.KindXDS, classOpen, batch, slog.LevelDebug, false},
+	{"/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit", access.VerbDiscover, access.KindXDS, classRead, batch, slog.LevelDebug, false},
+	{"/envoy.service.ext_proc.v3.ExternalProcessor/Process", access.VerbDiscover, access.KindXDS, classRead, medium, slog.LevelDebug, false},
 
 	{"/grpc.health.v1.Health/Check", access.VerbGet, access.Part("health"), classFree, small, slog.LevelDebug, true},
 	{"/grpc.health.v1.Health/List", access.VerbList, access.Part("health"), classFree, small, slog.LevelDebug, true},

@@ -13,7 +13,9 @@ import (
 	"testing"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	extprocv3 "github.com/envoyproxy/go-control-plane/envoy/service/ext_proc/v3"
 	metricsv3 "github.com/envoyproxy/go-control-plane/envoy/service/metrics/v3"
+	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -27,7 +29,7 @@ import (
 
 var update = flag.Bool("update", false, "write golden files")
 
-// withADS registers xDS as the composition root does.
+// withADS registers xDS and limits as the composition root does.
 func withADS(t testing.TB) *Server {
 	t.Helper()
 	region := newFakeRegion(t)
@@ -37,6 +39,8 @@ func withADS(t testing.TB) *Server {
 	}
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(s, discoveryv3.UnimplementedAggregatedDiscoveryServiceServer{})
 	metricsv3.RegisterMetricsServiceServer(s, metricsv3.UnimplementedMetricsServiceServer{})
+	rlsv3.RegisterRateLimitServiceServer(s, rlsv3.UnimplementedRateLimitServiceServer{})
+	extprocv3.RegisterExternalProcessorServer(s, extprocv3.UnimplementedExternalProcessorServer{})
 	return s
 }
 

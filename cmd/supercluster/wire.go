@@ -22,6 +22,7 @@ import (
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/telemetry"
 	"supercluster/internal/tlsfiles"
+	"supercluster/limits"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry/access"
@@ -74,6 +75,7 @@ type process struct {
 	live   *live.Runner
 	health *health.Runner
 	xds    *xds.Server
+	limits *limits.Service
 	api    *server.Server
 	dns    *dns.Server
 	// assembled is closed when api is set, serving when its ports are open.
@@ -111,6 +113,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "api", Run: p.runAPI, Ready: p.serving},
 		// The API would wait for these streams: their clients never end them.
 		{Name: "xds streams", Run: p.xds.Drain},
+		{Name: "limits", Run: p.limits.Run},
 	}
 	if p.federation != nil {
 		parts = append(parts,
@@ -198,6 +201,12 @@ func (p *process) makeParts() error {
 		Views: p.live, Reaches: p.reaches(), Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node, Secrets: p.secrets, Synced: p.synced, Recent: p.recent,
 		Log: t.Log().With("part", "xds"), Meter: t.Meter("xds"),
 	})
+	if p.limits, err = limits.New(limits.Config{
+		Node: c.Node, Nodes: p.region, View: p.live.View, Caller: server.Caller, Meter: t.Meter("limits"),
+	}); err != nil {
+		return err
+	}
+	p.region.Handle(limits.Method, p.limits.Handle)
 	p.dns = dns.New(dns.Config{
 		View: p.live.View, Reach: p.reaches().Reach, Region: c.Region, Domain: c.DNS.Domain, Aliases: c.DNS.Aliases, Addr: c.Listen.DNS,
 		TTL: c.DNS.TTL, RatePerSource: c.DNS.Rate, Ages: p.ages, Log: t.Log().With("part", "dns"), Meter: t.Meter("dns"),
@@ -240,6 +249,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 		return err
 	}
 	p.xds.Register(p.api)
+	p.limits.Register(p.api)
 	close(p.assembled)
 	<-ctx.Done()
 	return nil

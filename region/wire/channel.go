@@ -27,6 +27,7 @@ const (
 	MethodApplied     uint8 = 12 // api/server: how many of the node's proxies have some records
 	MethodFirewall    uint8 = 13 // api/server: what firewalls told the node
 	MethodPreview     uint8 = 14 // api/server: what records would change for the node's proxies
+	MethodCounters    uint8 = 15 // limits: tokens and connections, to the node that owns their key
 )
 
 const (

@@ -102,7 +102,8 @@ func ParseFigure(name string) (in registry.NamespaceKey, route string) {
 // Treated reports whether there are policies for a gateway that change its hosts.
 func (m *Mesh) Treated(v *registry.View, gateway registry.TargetKey) bool {
 	locks := len(merged[*pb.Telemetry](m, v, record.KindTelemetry, []registry.TargetKey{gateway}).GetLocked()) > 0
-	return locks || m.policies(v, gateway) != Policies{}
+	_, limited := v.TrafficPolicyFor(record.KindLimit, gateway) // also if only for other tenants
+	return locks || limited || m.policies(v, gateway) != Policies{}
 }
 
 // Forwards returns the clusters that the listeners of a gateway lead to, existing or not.

@@ -19,7 +19,7 @@ type Policies struct {
 	Resilience *pb.Resilience
 	Transform  *pb.Transform
 	WAF        *pb.Waf
-	Limit      *pb.Limit
+	Limit      *pb.LimitLevels  // each holds
 	Access     *pb.AccessLevels // each lets a request in
 	Telemetry  *pb.Telemetry    // without what listeners do
 	// ExtProc and Firewall are the clusters of these services by the names that the proxies of a gateway have for them; empty: the usual ones.
@@ -49,7 +49,7 @@ func (m *Mesh) policies(v *registry.View, targets ...registry.TargetKey) Policie
 		Resilience: merged[*pb.Resilience](m, v, record.KindResilience, targets),
 		Transform:  merged[*pb.Transform](m, v, record.KindTransform, targets),
 		WAF:        merged[*pb.Waf](m, v, record.KindWAF, targets),
-		Limit:      merged[*pb.Limit](m, v, record.KindLimit, targets),
+		Limit:      limits(v, targets),
 		Access:     access(v, targets),
 		Telemetry:  m.requestTelemetry(v, targets),
 	}
@@ -121,12 +121,12 @@ var addsUp = map[protoreflect.FullName]bool{"supercluster.v1.Waf.rules": true, "
 func override(general, special protoreflect.Message, locked []string) {
 	special.Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		switch {
+		case slices.Contains(locked, string(f.Name())):
 		case f.Name() == "locked" || addsUp[f.FullName()]:
 			list := general.Mutable(f).List()
 			for i := range value.List().Len() {
 				list.Append(value.List().Get(i))
 			}
-		case slices.Contains(locked, string(f.Name())):
 		case f.Message() == nil || f.IsList() || f.IsMap() || f.Message().FullName().Parent() == "google.protobuf" || !general.Has(f) || isEmpty(value.Message()):
 			general.Set(f, value)
 		default:

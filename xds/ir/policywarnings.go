@@ -36,8 +36,9 @@ func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind rec
 		all = append(all, extProcWarnings(p.GetExtProc(), targets)...)
 	case *pb.Telemetry:
 		all = append(all, collectorWarnings(p, targets)...)
-	}
-	if p, ok := p.(*pb.Waf); ok {
+	case *pb.Limit:
+		all = append(all, limitWarnings(p)...)
+	case *pb.Waf:
 		all = append(all, wafWarnings(p, targets)...)
 	}
 	if t.Protocol == pb.Protocol_PROTOCOL_HTTP || t.Protocol == pb.Protocol_PROTOCOL_TCP {

@@ -52,7 +52,29 @@ func Settings(v *registry.View, now time.Time, targets []registry.TargetKey) []S
 	at := Mesh{now: now}
 	var all []Setting
 	for _, kind := range registry.TrafficKinds() {
-		all = append(all, at.settings(v, kind, targets)...)
+		if kind == record.KindLimit || kind == record.KindAccess {
+			all = append(all, levelSettings(v, kind, targets)...)
+		} else {
+			all = append(all, at.settings(v, kind, targets)...)
+		}
+	}
+	return all
+}
+
+// levelSettings returns the settings of a kind whose policies all hold.
+func levelSettings(v *registry.View, kind record.Kind, targets []registry.TargetKey) []Setting {
+	var all []Setting
+	for _, t := range targets {
+		for p := range v.PoliciesInForce(kind, t) {
+			if limit, is := p.Policy.(*pb.Limit); is && !isForTenant(limit, targets[0].Tenant) {
+				continue
+			}
+			eachSetting(p.Policy.ProtoReflect(), "", func(field, value string) {
+				if field != "tenants" { // no tenant learns the names of others
+					all = append(all, Setting{field, value, p})
+				}
+			})
+		}
 	}
 	return all
 }
@@ -81,7 +103,7 @@ func (m *Mesh) settings(v *registry.View, kind record.Kind, targets []registry.T
 			had := slices.IndexFunc(all, func(s Setting) bool { return s.Field == field })
 			switch s := (Setting{field, value, p}); {
 			case slices.Contains(held, top):
-			case had >= 0:
+			case had >= 0 && !addsUp[policy.ProtoReflect().Descriptor().FullName().Append(protoreflect.Name(field))]:
 				all[had] = s
 			default:
 				all = append(all, s)

@@ -125,8 +125,10 @@ func (s *Shapers) policies(t registry.TargetKey, kinds []record.Kind, visit func
 	refs, known := s.found[t]
 	if !known {
 		for _, kind := range s.kinds {
-			if p, ok := s.view.TrafficPolicyFor(kind, t); ok && !s.at.ended(p) {
-				refs = append(refs, registry.RefTo(kind, t.Tenant, t.Namespace, p.Policy.GetName()))
+			for p := range s.view.PoliciesInForce(kind, t) {
+				if !s.at.ended(p) {
+					refs = append(refs, registry.RefTo(kind, t.Tenant, t.Namespace, p.Policy.GetName()))
+				}
 			}
 		}
 		s.found[t] = refs
@@ -148,6 +150,9 @@ func PolicyState(v *registry.View, now time.Time, p *registry.PolicyView) (state
 		if o.Policy.GetName() != p.Policy.GetName() {
 			others = append(others, o.Policy.GetName())
 		}
+	}
+	if registry.Repeats(p.Kind) {
+		counts, others = p.Policy.GetName(), nil
 	}
 	at, there := Mesh{now: now}, true
 	switch in := p.Target.NamespaceKey; p.Target.Kind {

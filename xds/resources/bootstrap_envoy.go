@@ -141,6 +141,9 @@ func dynamicResources() object {
 	}
 }
 
+// maxServerCalls bounds the calls of an Envoy to the servers that are under way.
+const maxServerCalls = 65_536
+
 // serverCluster returns the cluster of the SuperCluster servers.
 func serverCluster(servers []string, tls *TLS) (object, error) {
 	addresses, err := parseServers(servers)
@@ -163,6 +166,11 @@ func serverCluster(servers []string, tls *TLS) (object, error) {
 		"type":            kind,
 		"connect_timeout": "1s",
 		"lb_policy":       "ROUND_ROBIN",
+		// Global limits ask the servers for each request, and hold a stream for each connection that they count.
+		"circuit_breakers": object{"thresholds": []any{object{"max_requests": maxServerCalls, "max_pending_requests": maxServerCalls, "max_retries": maxServerCalls}}},
+		"outlier_detection": object{
+			"consecutive_5xx": 10, "interval": "1s", "base_ejection_time": "3s", "max_ejection_time": "10s", "max_ejection_percent": 50, "enforcing_success_rate": 0,
+		},
 		"load_assignment": object{
 			"cluster_name": serverClusterName,
 			"endpoints":    []any{object{"lb_endpoints": endpoints}},

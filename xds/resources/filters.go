@@ -5,8 +5,11 @@ import (
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	corsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/cors/v3"
 	faultv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/fault/v3"
+	chainv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/filter_chain/v3"
 	headersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
+	localv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/local_ratelimit/v3"
 	routerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/router/v3"
+	setmetadatav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/set_metadata/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -20,7 +23,7 @@ type httpFilter struct {
 	name string
 	// idle is the configuration in the listener.
 	idle proto.Message
-	// of returns the configuration for a route; nil leaves the filter disabled.
+	// of returns the configuration for a route; nil leaves the filter disabled. Without the function the virtual host configures it.
 	of func(p ir.Policies) (proto.Message, error)
 	// grpc: gRPC clients know it, too.
 	grpc bool
@@ -28,11 +31,13 @@ type httpFilter struct {
 
 // httpFilters are in the order in which requests pass them.
 var httpFilters = []httpFilter{
-	{compressName, compressIdle(), compressOf, false},     // outside of all that changes bodies, or they pass compressed and unchanged
-	{corsName, &corsv3.Cors{}, corsOf, false},             // before what refuses requests: preflights have no credentials
-	{limitName, &compositev3.Composite{}, limitOf, false}, // before what costs more
+	{compressName, compressIdle(), compressOf, false}, // outside of all that changes bodies, or they pass compressed and unchanged
+	{corsName, &corsv3.Cors{}, corsOf, false},         // before what refuses requests: preflights have no credentials
+	{ratesName, &setmetadatav3.Config{}, ratesOf, false},
+	{limitName, &localv3.LocalRateLimit{StatPrefix: limitName}, nil, false}, // before what costs more
 	{accessName, &compositev3.Composite{}, accessOf, false},
-	{wafName, &compositev3.Composite{}, wafOf, false}, // before what changes requests, and so hides what a client sent
+	{quotaName, &chainv3.FilterChainConfig{}, quotaOf, false}, // after access, which knows the consumer
+	{wafName, &compositev3.Composite{}, wafOf, false},         // before what changes requests, and so hides what a client sent
 	{luaName, luaIdle(), luaOf, false},
 	{extProcName, &compositev3.Composite{}, extProcOf, false},
 	{headersName, &headersv3.HeaderMutation{}, headersOf, false},
@@ -84,7 +89,7 @@ func enable(out *routev3.Route, r ir.Route) (err error) {
 func enabled(p ir.Policies, grpc bool) (map[string]*anypb.Any, error) {
 	var all map[string]*anypb.Any
 	for _, f := range httpFilters {
-		if grpc && !f.grpc {
+		if grpc && !f.grpc || f.of == nil {
 			continue
 		}
 		config, err := f.of(p)

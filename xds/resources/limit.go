@@ -2,83 +2,131 @@ package resources
 
 import (
 	"cmp"
-	"fmt"
+	"slices"
 	"strings"
-	"time"
 
-	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
-	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
-	localv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/local_ratelimit/v3"
-	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
+	metadatav3 "github.com/envoyproxy/go-control-plane/envoy/type/metadata/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/limits/rule"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 )
 
+// Where the filters of access policies leave who sent a request.
 const (
-	limitName = "limit"
-	// maxKeys is how many clients an Envoy counts apart for each rate. It forgets the one that was silent for longest.
-	maxKeys = 10_000
+	consumerMetadata = "envoy.filters.http.ext_authz"
+	consumerField    = "consumer"
+	planField        = "plan"
 )
 
-// limitOf returns the filters that count the requests of a route, one for each rate.
-func limitOf(p ir.Policies) (proto.Message, error) {
-	if len(p.Limit.GetRates()) == 0 {
-		return nil, nil
-	}
-	chain := &compositev3.FilterChainConfiguration{}
-	for n, r := range p.Limit.GetRates() {
-		filter, err := pack(counting(r))
-		if err != nil {
-			return nil, err
-		}
-		chain.TypedConfig = append(chain.TypedConfig, &corev3.TypedExtensionConfig{Name: fmt.Sprintf("rate-%d", n), TypedConfig: filter})
-	}
-	run, err := execute(&compositev3.ExecuteFilterAction{FilterChain: chain})
-	if err != nil {
-		return nil, err
-	}
-	return &compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: run}}, nil
+// noValue stands for a part of a key that a request lacks.
+const noValue = "-"
+
+// rate is one rate of a policy, for the requests of a route.
+type rate struct {
+	rule.Rule
+	key  []string
+	cost uint32
 }
 
-func counting(r *pb.Rate) *localv3.LocalRateLimit {
-	all := &corev3.RuntimeFractionalPercent{DefaultValue: &typev3.FractionalPercent{Numerator: 100}}
-	m := &localv3.LocalRateLimit{
-		StatPrefix: limitName, TokenBucket: bucket(r), FilterEnabled: all, FilterEnforced: all,
-		EnableXRatelimitHeaders: ratelimitv3.XRateLimitHeadersRFCVersion_DRAFT_VERSION_03, EnableRetryAfterHeader: true,
-		RateLimitedAsResourceExhausted: true, // for gRPC
-	}
-	if len(r.GetKey()) == 0 {
-		return m
-	}
-	own, by := &ratelimitv3.LocalRateLimitDescriptor{TokenBucket: m.GetTokenBucket()}, &routev3.RateLimit{}
-	for _, key := range r.GetKey() {
-		action := &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_RemoteAddress_{RemoteAddress: &routev3.RateLimit_Action_RemoteAddress{}}}
-		entry := "remote_address" // what Envoy calls it
-		if name, header := strings.CutPrefix(key, registry.KeyHeader); header {
-			entry = key
-			action.ActionSpecifier = &routev3.RateLimit_Action_RequestHeaders_{RequestHeaders: &routev3.RateLimit_Action_RequestHeaders{HeaderName: name, DescriptorKey: key}}
+func isGlobal(p *pb.Limit) bool { return p.GetScope() == pb.LimitScope_LIMIT_SCOPE_GLOBAL }
+
+// ratesIn returns the global rates of some limits, or the local ones.
+func ratesIn(all *pb.LimitLevels, global bool) []rate {
+	var rates []rate
+	for _, p := range all.GetLevels() {
+		if isGlobal(p) != global {
+			continue
 		}
-		own.Entries = append(own.Entries, &ratelimitv3.RateLimitDescriptor_Entry{Key: entry})
-		by.Actions = append(by.Actions, action)
+		for _, r := range p.GetRates() {
+			x := ruleOf(all, p, cmp.Or(r.GetBurst(), r.GetRequests()), r.GetKey())
+			x.Requests, x.Per, x.Plans = r.GetRequests(), r.GetPer().AsDuration(), r.GetPlans()
+			rates = append(rates, rate{x, r.GetKey(), min(ir.CostIn(all, p), x.Burst)})
+		}
 	}
-	m.Descriptors, m.RateLimits = []*ratelimitv3.LocalRateLimitDescriptor{own}, []*routev3.RateLimit{by}
-	m.MaxDynamicDescriptors = wrapperspb.UInt32(maxKeys)
-	m.AlwaysConsumeDefaultTokenBucket = wrapperspb.Bool(false) // that is the one of requests without the header
-	return m
+	return rates
 }
 
-// bucket holds as many requests as may come at once, and gets new ones evenly.
-func bucket(r *pb.Rate) *typev3.TokenBucket {
-	return &typev3.TokenBucket{
-		MaxTokens: cmp.Or(r.GetBurst(), r.GetRequests()), TokensPerFill: wrapperspb.UInt32(r.GetRequests()),
-		FillInterval: durationpb.New(cmp.Or(r.GetPer().AsDuration(), time.Second)),
+// ruleOf names what a policy counts. Tenant and route are the same for all requests of a route, so they are part of the name.
+func ruleOf(all *pb.LimitLevels, p *pb.Limit, most uint32, key []string) rule.Rule {
+	parts := slices.Clone(key)
+	for n, word := range parts {
+		switch word {
+		case registry.KeyTenant:
+			parts[n] += "=" + all.GetTenant()
+		case registry.KeyRoute:
+			parts[n] += "=" + all.GetRoute()
+		}
 	}
+	return rule.Rule{Tenant: p.GetTenant(), Namespace: p.GetNamespace(), Policy: p.GetName(), Burst: most, Key: strings.Join(parts, ",")}
+}
+
+// keyPart is how Envoy finds one value of a key, and the name of its entry in a descriptor.
+type keyPart struct {
+	entry  string
+	action *routev3.RateLimit_Action
+}
+
+// keyForms returns the forms of a key, of which each request has exactly one. Envoy does not count a request that lacks a header, so those
+// have a form without the headers.
+func (r rate) keyForms() [][]keyPart {
+	var always, headers []keyPart
+	var present []*routev3.HeaderMatcher
+	for _, word := range r.key {
+		switch _, name, _ := strings.Cut(word, ":"); strings.TrimSuffix(word, name) {
+		case registry.KeyClient: // one machine usually has a whole /64
+			always = append(always, keyPart{"masked_remote_address", &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_MaskedRemoteAddress_{
+				MaskedRemoteAddress: &routev3.RateLimit_Action_MaskedRemoteAddress{V6PrefixMaskLen: wrapperspb.UInt32(64)},
+			}}})
+		case registry.KeyConsumer:
+			always = append(always, fromMetadata(word, noValue, consumerMetadata, consumerField))
+		case registry.KeyClaim:
+			always = append(always, fromMetadata(word, noValue, jwtMetadata, strings.Split(tokenClaims+"."+name, ".")...))
+		case registry.KeyHeader:
+			present = append(present, &routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: &routev3.HeaderMatcher_PresentMatch{PresentMatch: true}})
+			headers = append(headers, keyPart{word, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_RequestHeaders_{
+				RequestHeaders: &routev3.RateLimit_Action_RequestHeaders{HeaderName: name, DescriptorKey: word},
+			}}})
+		}
+	}
+	if len(r.Plans) > 0 {
+		always = append(always, fromMetadata(rule.PlanEntry, noValue, consumerMetadata, planField))
+	}
+	if len(headers) == 0 {
+		return [][]keyPart{always}
+	}
+	lacking := keyPart{"header_match", &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_HeaderValueMatch_{
+		HeaderValueMatch: &routev3.RateLimit_Action_HeaderValueMatch{DescriptorValue: noValue, ExpectMatch: wrapperspb.Bool(false), Headers: present},
+	}}}
+	return [][]keyPart{slices.Concat(always, headers), append(always, lacking)}
+}
+
+// fromMetadata finds a text in the dynamic metadata of a request. Without it and a fallback the request is not counted.
+func fromMetadata(entry, fallback, namespace string, path ...string) keyPart {
+	key := &metadatav3.MetadataKey{Key: namespace}
+	for _, p := range path {
+		key.Path = append(key.Path, &metadatav3.MetadataKey_PathSegment{Segment: &metadatav3.MetadataKey_PathSegment_Key{Key: p}})
+	}
+	return keyPart{entry, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_Metadata{
+		Metadata: &routev3.RateLimit_Action_MetaData{DescriptorKey: entry, MetadataKey: key, DefaultValue: fallback},
+	}}}
+}
+
+// descriptors returns how Envoy describes a request for a rate. first gives the entry with the rule.
+func (r rate) descriptors(first *routev3.RateLimit_Action) []*routev3.RateLimit {
+	var all []*routev3.RateLimit
+	for _, form := range r.keyForms() {
+		d := &routev3.RateLimit{Actions: []*routev3.RateLimit_Action{first}}
+		for _, part := range form {
+			d.Actions = append(d.Actions, part.action)
+		}
+		if r.cost > 1 {
+			d.HitsAddend = &routev3.RateLimit_HitsAddend{Number: wrapperspb.UInt64(uint64(r.cost))}
+		}
+		all = append(all, d)
+	}
+	return all
 }

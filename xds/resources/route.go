@@ -38,7 +38,7 @@ func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*r
 		observeRoute(out, r.Policies.Telemetry)
 		vh.Routes = append(append(vh.Routes, retry.entries(out, r)...), preflights(out, r)...)
 	}
-	return vh, nil
+	return vh, limitHost(vh, host)
 }
 
 // route returns the entry of a route.

@@ -43,7 +43,12 @@ node:
     sc.tenant: acme
 static_resources:
   clusters:
-  - connect_timeout: 1s
+  - circuit_breakers:
+      thresholds:
+      - max_pending_requests: 65536
+        max_requests: 65536
+        max_retries: 65536
+    connect_timeout: 1s
     dns_lookup_family: V4_PREFERRED
     lb_policy: ROUND_ROBIN
     load_assignment:
@@ -66,6 +71,13 @@ static_resources:
                 address: 10.0.0.3
                 port_value: 8502
     name: supercluster
+    outlier_detection:
+      base_ejection_time: 3s
+      consecutive_5xx: 10
+      enforcing_success_rate: 0
+      interval: 1s
+      max_ejection_percent: 50
+      max_ejection_time: 10s
     transport_socket:
       name: envoy.transport_sockets.tls
       typed_config:

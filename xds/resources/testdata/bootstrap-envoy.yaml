@@ -43,7 +43,12 @@ node:
     sc.tenant: default
 static_resources:
   clusters:
-  - connect_timeout: 1s
+  - circuit_breakers:
+      thresholds:
+      - max_pending_requests: 65536
+        max_requests: 65536
+        max_retries: 65536
+    connect_timeout: 1s
     lb_policy: ROUND_ROBIN
     load_assignment:
       cluster_name: supercluster
@@ -60,6 +65,13 @@ static_resources:
                 address: ::1
                 port_value: 8512
     name: supercluster
+    outlier_detection:
+      base_ejection_time: 3s
+      consecutive_5xx: 10
+      enforcing_success_rate: 0
+      interval: 1s
+      max_ejection_percent: 50
+      max_ejection_time: 10s
     type: STATIC
     typed_extension_protocol_options:
       envoy.extensions.upstreams.http.v3.HttpProtocolOptions:

@@ -60,13 +60,22 @@ filter_chains:
         typed_config:
           '@type': type.googleapis.com/envoy.extensions.filters.http.cors.v3.Cors
       - disabled: true
+        name: rates
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.set_metadata.v3.Config
+      - disabled: true
         name: limit
         typed_config:
-          '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.Composite
+          '@type': type.googleapis.com/envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+          stat_prefix: limit
       - disabled: true
         name: access
         typed_config:
           '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.Composite
+      - disabled: true
+        name: quota
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.filter_chain.v3.FilterChainConfig
       - disabled: true
         name: waf
         typed_config:

@@ -25,17 +25,78 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Limit answers requests with 429 that come faster than it allows. Each proxy counts for itself.
+// LimitScope is who counts requests.
+type LimitScope int32
+
+const (
+	LimitScope_LIMIT_SCOPE_UNSPECIFIED LimitScope = 0 // the same as local
+	LimitScope_LIMIT_SCOPE_LOCAL       LimitScope = 1 // each proxy, for each host
+	LimitScope_LIMIT_SCOPE_GLOBAL      LimitScope = 2 // the servers, for all proxies of their region
+)
+
+// Enum value maps for LimitScope.
+var (
+	LimitScope_name = map[int32]string{
+		0: "LIMIT_SCOPE_UNSPECIFIED",
+		1: "LIMIT_SCOPE_LOCAL",
+		2: "LIMIT_SCOPE_GLOBAL",
+	}
+	LimitScope_value = map[string]int32{
+		"LIMIT_SCOPE_UNSPECIFIED": 0,
+		"LIMIT_SCOPE_LOCAL":       1,
+		"LIMIT_SCOPE_GLOBAL":      2,
+	}
+)
+
+func (x LimitScope) Enum() *LimitScope {
+	p := new(LimitScope)
+	*p = x
+	return p
+}
+
+func (x LimitScope) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LimitScope) Descriptor() protoreflect.EnumDescriptor {
+	return file_supercluster_v1_limit_proto_enumTypes[0].Descriptor()
+}
+
+func (LimitScope) Type() protoreflect.EnumType {
+	return &file_supercluster_v1_limit_proto_enumTypes[0]
+}
+
+func (x LimitScope) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LimitScope.Descriptor instead.
+func (LimitScope) EnumDescriptor() ([]byte, []int) {
+	return file_supercluster_v1_limit_proto_rawDescGZIP(), []int{0}
+}
+
+// Limit bounds requests, connections and bandwidth. Limits do not override each other: all that apply hold, and a target may have several.
 type Limit struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// A route.
-	Target *Target `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
+	Target    *Target                `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
 	// A request must be within all of them.
 	Rates []*Rate `protobuf:"bytes,5,rep,name=rates,proto3" json:"rates,omitempty"`
-	// Fields that no policy of a more special target overrides.
+	// Who counts the rates.
+	Scope LimitScope `protobuf:"varint,6,opt,name=scope,proto3,enum=supercluster.v1.LimitScope" json:"scope,omitempty"`
+	// How many requests one request counts as, in all rates of this tenant that apply to it; 0 is what a more general policy says, or 1.
+	Cost uint32 `protobuf:"varint,7,opt,name=cost,proto3" json:"cost,omitempty"`
+	// What happens to a request whose global rates cannot be counted; absent is `allow`.
+	OnError OnError `protobuf:"varint,8,opt,name=on_error,json=onError,proto3,enum=supercluster.v1.OnError" json:"on_error,omitempty"`
+	// How long a proxy waits for the servers, 10 ms to 10 s; absent is 250 ms.
+	Timeout     *durationpb.Duration `protobuf:"bytes,9,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Connections *ConnectionLimit     `protobuf:"bytes,10,opt,name=connections,proto3" json:"connections,omitempty"`
+	Bandwidth   *Bandwidth           `protobuf:"bytes,11,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`
+	// In a policy for a gateway: it holds only for the hosts of these tenants. Empty is all.
+	Tenants []string `protobuf:"bytes,12,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	// Fields that no policy of a more special target overrides. Only `cost` could be.
 	Locked []string `protobuf:"bytes,14,rep,name=locked,proto3" json:"locked,omitempty"`
 	Meta   *Meta    `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
 	// Where it was written and how old this copy is. Answers only.
@@ -111,6 +172,55 @@ func (x *Limit) GetRates() []*Rate {
 	return nil
 }
 
+func (x *Limit) GetScope() LimitScope {
+	if x != nil {
+		return x.Scope
+	}
+	return LimitScope_LIMIT_SCOPE_UNSPECIFIED
+}
+
+func (x *Limit) GetCost() uint32 {
+	if x != nil {
+		return x.Cost
+	}
+	return 0
+}
+
+func (x *Limit) GetOnError() OnError {
+	if x != nil {
+		return x.OnError
+	}
+	return OnError_ON_ERROR_UNSPECIFIED
+}
+
+func (x *Limit) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *Limit) GetConnections() *ConnectionLimit {
+	if x != nil {
+		return x.Connections
+	}
+	return nil
+}
+
+func (x *Limit) GetBandwidth() *Bandwidth {
+	if x != nil {
+		return x.Bandwidth
+	}
+	return nil
+}
+
+func (x *Limit) GetTenants() []string {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
 func (x *Limit) GetLocked() []string {
 	if x != nil {
 		return x.Locked
@@ -143,13 +253,15 @@ func (x *Limit) GetRollout() *Rollout {
 type Rate struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Requests uint32                 `protobuf:"varint,1,opt,name=requests,proto3" json:"requests,omitempty"`
-	// 100 ms to 24 h; absent is 1 s.
+	// Whole tenths of a second, up to 31 days; absent is 1 s.
 	Per *durationpb.Duration `protobuf:"bytes,2,opt,name=per,proto3" json:"per,omitempty"`
 	// How many may come at once; 0 is `requests`.
 	Burst uint32 `protobuf:"varint,3,opt,name=burst,proto3" json:"burst,omitempty"`
-	// Who has a rate of his own: `client`, the address, and `header:NAME`, the value of a header; of several each combination. Requests
-	// without such a header share one. Empty: all share one.
-	Key           []string `protobuf:"bytes,4,rep,name=key,proto3" json:"key,omitempty"`
+	// What is counted apart: `tenant`, `route`, `client` (the address), `header:NAME`, and in global rates `consumer` and `claim:NAME`; of
+	// several each combination. Requests without such a value are counted together. Empty: all are.
+	Key []string `protobuf:"bytes,4,rep,name=key,proto3" json:"key,omitempty"`
+	// In a global rate: it holds only for consumers with one of these plans. Empty is everybody.
+	Plans         []string `protobuf:"bytes,5,rep,name=plans,proto3" json:"plans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -212,27 +324,238 @@ func (x *Rate) GetKey() []string {
 	return nil
 }
 
+func (x *Rate) GetPlans() []string {
+	if x != nil {
+		return x.Plans
+	}
+	return nil
+}
+
+// ConnectionLimit bounds what is open at a time in all proxies of a region: WebSockets, streams and requests that are not answered yet.
+type ConnectionLimit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Max   uint32                 `protobuf:"varint,1,opt,name=max,proto3" json:"max,omitempty"`
+	// What is counted apart: `tenant`, `route`, `client`, `consumer`.
+	Key           []string `protobuf:"bytes,2,rep,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConnectionLimit) Reset() {
+	*x = ConnectionLimit{}
+	mi := &file_supercluster_v1_limit_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConnectionLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConnectionLimit) ProtoMessage() {}
+
+func (x *ConnectionLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_limit_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConnectionLimit.ProtoReflect.Descriptor instead.
+func (*ConnectionLimit) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_limit_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ConnectionLimit) GetMax() uint32 {
+	if x != nil {
+		return x.Max
+	}
+	return 0
+}
+
+func (x *ConnectionLimit) GetKey() []string {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+// Bandwidth slows bodies down, in each proxy. Values are bytes a second, from 1,024 on and rounded down to whole KiB; 0 is no limit.
+type Bandwidth struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Upload   uint32                 `protobuf:"varint,1,opt,name=upload,proto3" json:"upload,omitempty"`
+	Download uint32                 `protobuf:"varint,2,opt,name=download,proto3" json:"download,omitempty"`
+	// What has a bandwidth of its own: `tenant`, `route`.
+	Key           []string `protobuf:"bytes,3,rep,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Bandwidth) Reset() {
+	*x = Bandwidth{}
+	mi := &file_supercluster_v1_limit_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Bandwidth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Bandwidth) ProtoMessage() {}
+
+func (x *Bandwidth) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_limit_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Bandwidth.ProtoReflect.Descriptor instead.
+func (*Bandwidth) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_limit_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Bandwidth) GetUpload() uint32 {
+	if x != nil {
+		return x.Upload
+	}
+	return 0
+}
+
+func (x *Bandwidth) GetDownload() uint32 {
+	if x != nil {
+		return x.Download
+	}
+	return 0
+}
+
+func (x *Bandwidth) GetKey() []string {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+// LimitLevels are the limits that apply to some requests, the most general first.
+type LimitLevels struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Levels []*Limit               `protobuf:"bytes,1,rep,name=levels,proto3" json:"levels,omitempty"`
+	// The values of the keys `tenant` and `route` for these requests.
+	Tenant        string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Route         string `protobuf:"bytes,3,opt,name=route,proto3" json:"route,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitLevels) Reset() {
+	*x = LimitLevels{}
+	mi := &file_supercluster_v1_limit_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitLevels) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitLevels) ProtoMessage() {}
+
+func (x *LimitLevels) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_limit_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitLevels.ProtoReflect.Descriptor instead.
+func (*LimitLevels) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_limit_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *LimitLevels) GetLevels() []*Limit {
+	if x != nil {
+		return x.Levels
+	}
+	return nil
+}
+
+func (x *LimitLevels) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *LimitLevels) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
 var File_supercluster_v1_limit_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_limit_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/limit.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xb1\x03\n" +
+	"\x1bsupercluster/v1/limit.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xac\x06\n" +
 	"\x05Limit\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
 	"\x04name\x18\x03 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x127\n" +
 	"\x06target\x18\x04 \x01(\v2\x17.supercluster.v1.TargetB\x06\xbaH\x03\xc8\x01\x01R\x06target\x125\n" +
-	"\x05rates\x18\x05 \x03(\v2\x15.supercluster.v1.RateB\b\xbaH\x05\x92\x01\x02\x10\bR\x05rates\x12 \n" +
+	"\x05rates\x18\x05 \x03(\v2\x15.supercluster.v1.RateB\b\xbaH\x05\x92\x01\x02\x10\bR\x05rates\x12;\n" +
+	"\x05scope\x18\x06 \x01(\x0e2\x1b.supercluster.v1.LimitScopeB\b\xbaH\x05\x82\x01\x02\x10\x01R\x05scope\x12\x1d\n" +
+	"\x04cost\x18\a \x01(\rB\t\xbaH\x06*\x04\x18\xc0\x84=R\x04cost\x12=\n" +
+	"\bon_error\x18\b \x01(\x0e2\x18.supercluster.v1.OnErrorB\b\xbaH\x05\x82\x01\x02\x10\x01R\aonError\x123\n" +
+	"\atimeout\x18\t \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12B\n" +
+	"\vconnections\x18\n" +
+	" \x01(\v2 .supercluster.v1.ConnectionLimitR\vconnections\x128\n" +
+	"\tbandwidth\x18\v \x01(\v2\x1a.supercluster.v1.BandwidthR\tbandwidth\x12+\n" +
+	"\atenants\x18\f \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\xe8\a\"\x06r\x04\x10\x01\x18?R\atenants\x12 \n" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x10R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
-	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\xa6\x01\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\xce\x01\n" +
 	"\x04Rate\x12)\n" +
 	"\brequests\x18\x01 \x01(\rB\r\xbaH\n" +
 	"*\b\x18\x80\x94\xeb\xdc\x03(\x01R\brequests\x12+\n" +
 	"\x03per\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03per\x12!\n" +
 	"\x05burst\x18\x03 \x01(\rB\v\xbaH\b*\x06\x18\x80\x94\xeb\xdc\x03R\x05burst\x12#\n" +
-	"\x03key\x18\x04 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x04\"\ar\x05\x10\x01\x18\x80\x01R\x03keyB\xb3\x01\n" +
+	"\x03key\x18\x04 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x04\"\ar\x05\x10\x01\x18\x80\x01R\x03key\x12&\n" +
+	"\x05plans\x18\x05 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\b\"\x06r\x04\x10\x01\x18?R\x05plans\"S\n" +
+	"\x0fConnectionLimit\x12\x1b\n" +
+	"\x03max\x18\x01 \x01(\rB\t\xbaH\x06*\x04\x18\xc0\x84=R\x03max\x12#\n" +
+	"\x03key\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x04\"\ar\x05\x10\x01\x18\x80\x01R\x03key\"d\n" +
+	"\tBandwidth\x12\x16\n" +
+	"\x06upload\x18\x01 \x01(\rR\x06upload\x12\x1a\n" +
+	"\bdownload\x18\x02 \x01(\rR\bdownload\x12#\n" +
+	"\x03key\x18\x03 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x02\"\ar\x05\x10\x01\x18\x80\x01R\x03key\"k\n" +
+	"\vLimitLevels\x12.\n" +
+	"\x06levels\x18\x01 \x03(\v2\x16.supercluster.v1.LimitR\x06levels\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x14\n" +
+	"\x05route\x18\x03 \x01(\tR\x05route*X\n" +
+	"\n" +
+	"LimitScope\x12\x1b\n" +
+	"\x17LIMIT_SCOPE_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11LIMIT_SCOPE_LOCAL\x10\x01\x12\x16\n" +
+	"\x12LIMIT_SCOPE_GLOBAL\x10\x02B\xb3\x01\n" +
 	"\x13com.supercluster.v1B\n" +
 	"LimitProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
@@ -248,28 +571,40 @@ func file_supercluster_v1_limit_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_limit_proto_rawDescData
 }
 
-var file_supercluster_v1_limit_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_supercluster_v1_limit_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_supercluster_v1_limit_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_supercluster_v1_limit_proto_goTypes = []any{
-	(*Limit)(nil),               // 0: supercluster.v1.Limit
-	(*Rate)(nil),                // 1: supercluster.v1.Rate
-	(*Target)(nil),              // 2: supercluster.v1.Target
-	(*Meta)(nil),                // 3: supercluster.v1.Meta
-	(*Source)(nil),              // 4: supercluster.v1.Source
-	(*Rollout)(nil),             // 5: supercluster.v1.Rollout
-	(*durationpb.Duration)(nil), // 6: google.protobuf.Duration
+	(LimitScope)(0),             // 0: supercluster.v1.LimitScope
+	(*Limit)(nil),               // 1: supercluster.v1.Limit
+	(*Rate)(nil),                // 2: supercluster.v1.Rate
+	(*ConnectionLimit)(nil),     // 3: supercluster.v1.ConnectionLimit
+	(*Bandwidth)(nil),           // 4: supercluster.v1.Bandwidth
+	(*LimitLevels)(nil),         // 5: supercluster.v1.LimitLevels
+	(*Target)(nil),              // 6: supercluster.v1.Target
+	(OnError)(0),                // 7: supercluster.v1.OnError
+	(*durationpb.Duration)(nil), // 8: google.protobuf.Duration
+	(*Meta)(nil),                // 9: supercluster.v1.Meta
+	(*Source)(nil),              // 10: supercluster.v1.Source
+	(*Rollout)(nil),             // 11: supercluster.v1.Rollout
 }
 var file_supercluster_v1_limit_proto_depIdxs = []int32{
-	2, // 0: supercluster.v1.Limit.target:type_name -> supercluster.v1.Target
-	1, // 1: supercluster.v1.Limit.rates:type_name -> supercluster.v1.Rate
-	3, // 2: supercluster.v1.Limit.meta:type_name -> supercluster.v1.Meta
-	4, // 3: supercluster.v1.Limit.source:type_name -> supercluster.v1.Source
-	5, // 4: supercluster.v1.Limit.rollout:type_name -> supercluster.v1.Rollout
-	6, // 5: supercluster.v1.Rate.per:type_name -> google.protobuf.Duration
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	6,  // 0: supercluster.v1.Limit.target:type_name -> supercluster.v1.Target
+	2,  // 1: supercluster.v1.Limit.rates:type_name -> supercluster.v1.Rate
+	0,  // 2: supercluster.v1.Limit.scope:type_name -> supercluster.v1.LimitScope
+	7,  // 3: supercluster.v1.Limit.on_error:type_name -> supercluster.v1.OnError
+	8,  // 4: supercluster.v1.Limit.timeout:type_name -> google.protobuf.Duration
+	3,  // 5: supercluster.v1.Limit.connections:type_name -> supercluster.v1.ConnectionLimit
+	4,  // 6: supercluster.v1.Limit.bandwidth:type_name -> supercluster.v1.Bandwidth
+	9,  // 7: supercluster.v1.Limit.meta:type_name -> supercluster.v1.Meta
+	10, // 8: supercluster.v1.Limit.source:type_name -> supercluster.v1.Source
+	11, // 9: supercluster.v1.Limit.rollout:type_name -> supercluster.v1.Rollout
+	8,  // 10: supercluster.v1.Rate.per:type_name -> google.protobuf.Duration
+	1,  // 11: supercluster.v1.LimitLevels.levels:type_name -> supercluster.v1.Limit
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_limit_proto_init() }
@@ -279,18 +614,20 @@ func file_supercluster_v1_limit_proto_init() {
 	}
 	file_supercluster_v1_resource_proto_init()
 	file_supercluster_v1_traffic_proto_init()
+	file_supercluster_v1_transform_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_limit_proto_rawDesc), len(file_supercluster_v1_limit_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   2,
+			NumEnums:      1,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_supercluster_v1_limit_proto_goTypes,
 		DependencyIndexes: file_supercluster_v1_limit_proto_depIdxs,
+		EnumInfos:         file_supercluster_v1_limit_proto_enumTypes,
 		MessageInfos:      file_supercluster_v1_limit_proto_msgTypes,
 	}.Build()
 	File_supercluster_v1_limit_proto = out.File

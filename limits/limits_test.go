@@ -1,0 +1,203 @@
+package limits
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"supercluster/internal/bubble"
+	"supercluster/internal/fault"
+	"supercluster/limits/rule"
+)
+
+// offer sends requests at random times for a second, and returns how many were admitted.
+func (r *region) offer(rnd *rand.Rand, perSecond int, of rule.Rule, to func() int) (admitted, sent int) {
+	var count atomic.Int64
+	var requests sync.WaitGroup
+	for end := time.Now().Add(time.Second); time.Now().Before(end); sent++ {
+		s := r.node(to())
+		requests.Go(func() {
+			if r.request(s, "", of).admitted {
+				count.Add(1)
+			}
+		})
+		time.Sleep(min(time.Until(end), time.Duration(rnd.ExpFloat64()*float64(time.Second)/float64(perSecond))))
+	}
+	requests.Wait()
+	return int(count.Load()), sent
+}
+
+// Once the burst is used up, each second admits 99 to 101 % of the rate: however the load is spread, while any node dies, and when it is back.
+func TestRate_OverThreeNodes(t *testing.T) {
+	for seed := range uint64(6) {
+		bubble.Test(t, func(t *testing.T) {
+			r, rnd, rate := newRegion(t), rand.New(rand.NewPCG(seed, 1)), rateOf(1000, time.Second)
+			to := func() int { return rnd.IntN(6) }
+			if seed >= 3 { // all of it jumps from node to node
+				to = func() int { return int(time.Now().UnixMilli() / 300) }
+			}
+			r.offer(rnd, 3000, rate, to)
+			for second := range 6 {
+				switch victim := nodeNames[seed%3]; second {
+				case 2:
+					time.AfterFunc(500*time.Millisecond, func() { r.cut(victim) })
+				case 4:
+					time.AfterFunc(500*time.Millisecond, func() { r.start(victim) })
+				}
+				if n, _ := r.offer(rnd, 2000, rate, to); n < 990 || n > 1010 {
+					t.Errorf("seed %d, second %d: %d admitted", seed, second, n)
+				}
+			}
+		})
+	}
+}
+
+func TestRate_LeasesSpareTheOwner(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, rnd := newRegion(t), rand.New(rand.NewPCG(1, 1))
+		admitted, sent := r.offer(rnd, 9000, rateOf(10_000, time.Second), func() int { return rnd.IntN(3) })
+		if calls := int(r.calls.Load()); admitted != sent || calls > sent/15 {
+			t.Errorf("%d of %d admitted, with %d calls between nodes", admitted, sent, calls)
+		}
+	})
+}
+
+func TestRate_UnusedLeasesGoBack(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, rate := newRegion(t), rateOf(6000, 744*time.Hour)
+		n := r.admitted(100, "", rate)
+		time.Sleep(3 * sweepEvery)
+		for r.request(r.node(0), "", rate).admitted {
+			n++
+		}
+		if n != 6000 {
+			t.Errorf("%d admitted", n)
+		}
+	})
+}
+
+func TestRate_ARefusedRequestUsesUpNoOtherRate(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, wide, narrow := newRegion(t), rateOf(10, time.Hour), rateOf(2, time.Hour)
+		both := r.admitted(50, "", wide, narrow)
+		if rest := r.admitted(50, "", wide); both != 2 || rest != 8 {
+			t.Errorf("%d admitted by both, then %d by the wider one", both, rest)
+		}
+	})
+}
+
+// Quotas outlast a restart of all nodes, one after the other, though nobody uses them meanwhile. Full buckets are forgotten.
+func TestRate_SurvivesARollingRestart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, rate := newRegion(t), rateOf(5, 10*time.Minute)
+		for k := range 30 {
+			r.admitted(1+k%3, fmt.Sprint(k), rate)
+		}
+		for _, name := range nodeNames {
+			time.Sleep(3 * sweepEvery)
+			r.start(name)
+		}
+		time.Sleep(3 * sweepEvery)
+		for k := range 30 {
+			if n := r.admitted(9, fmt.Sprint(k), rate); n != 4-k%3 {
+				t.Errorf("key %d: %d more admitted, want %d", k, n, 4-k%3)
+			}
+		}
+		time.Sleep(rate.Per + 2*keepTable)
+		synctest.Wait()
+		for n := range 3 {
+			if s := r.node(n); s.keys.Load() != 0 || len(s.tables) != 0 {
+				t.Errorf("%s still has %d keys in %d tables", s.cfg.Node, s.keys.Load(), len(s.tables))
+			}
+		}
+	})
+}
+
+func TestRate_WithoutTheOwner(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, rate := newRegion(t), rateOf(10, time.Second)
+		owner := slices.Index(nodeNames, ownerOf("", rate))
+		alone, other := r.node(owner), r.node(owner+1)
+		r.mu.Lock()
+		r.silent = alone.cfg.Node
+		r.mu.Unlock()
+		began := time.Now()
+		if v := r.request(other, "", rate); v.err == nil || time.Since(began) > 250*time.Millisecond {
+			t.Errorf("with a silent owner: %+v after %v", v, time.Since(began))
+		}
+		r.cut(alone.cfg.Node)
+		if v := r.request(alone, "", rate); !fault.Is(v.err, fault.Unavailable) {
+			t.Errorf("at a node that is cut off: %+v", v)
+		}
+		if n := r.admitted(20, "", rate); n != 10 {
+			t.Errorf("the others admit %d", n)
+		}
+	})
+}
+
+// Keys that a client makes up take bounded memory, and free nobody from the limit.
+func TestRate_FloodOfKeys(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, rate := newRegion(t), rateOf(5, time.Hour)
+		s := r.node(0)
+		r.admitted(9, "ann", rate)
+		ann := r.charges(s, "ann", rate)[0]
+		ann.mu.Lock()
+		defer ann.mu.Unlock()
+		for k := range 2 * maxRuleKeys {
+			s.counterOf(ann.table, key{byte(k), byte(k >> 8), byte(k >> 16)}).bucket.Take(&rate, s.now(), 1, 0)
+		}
+		if n := len(ann.counters); n != maxRuleKeys || s.keys.Load() != maxRuleKeys || ann.counters[ann.key] == nil {
+			t.Errorf("%d keys, and ann's is %v", n, ann.counters[ann.key])
+		}
+		clear(ann.counters) // the last sweep would copy them
+	})
+}
+
+func TestConnections_OverThreeNodes(t *testing.T) {
+	for _, victim := range nodeNames {
+		bubble.Test(t, func(t *testing.T) {
+			r, limit := newRegion(t), rule.Rule{Tenant: "acme", Burst: 6}
+			opened := func() (n int) {
+				for i := range 10 {
+					if ok, _ := r.node(i).connect(t.Context(), r.charges(r.node(i), "", limit)); ok {
+						n++
+					}
+				}
+				return n
+			}
+			first := opened()
+			time.Sleep(time.Minute)
+			later := opened()
+			r.node(0).disconnect(r.charges(r.node(0), "", limit)...)
+			afterEnd := opened()
+			r.cut(victim) // with two of them
+			time.Sleep(shareLife + sweepEvery)
+			if got := fmt.Sprint(first, later, afterEnd, opened()); got != "6 0 1 2" {
+				t.Errorf("%s dies: %s were opened, want 6 0 1 2", victim, got)
+			}
+		})
+	}
+}
+
+func TestService_RefusesWrongCalls(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, others := newRegion(t).node(0), rateOf(1, time.Second)
+		others.Tenant = "beta"
+		for text, want := range map[string]fault.Kind{others.String(): fault.Denied, "": fault.Invalid, rule.Rule{Tenant: "acme", Burst: 1}.String(): fault.Invalid} {
+			if _, err := s.chargeOf(t.Context(), text, true); !fault.Is(err, want) {
+				t.Errorf("%q: %v, want %v", text, err, want)
+			}
+		}
+		for _, payload := range []string{"\xff", "\x0a\x00"} {
+			if _, err := s.Handle(t.Context(), "n2", []byte(payload)); !fault.Is(err, fault.Invalid) {
+				t.Errorf("%q: %v", payload, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,54 @@
+package limits
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+)
+
+type metrics struct {
+	decisions metric.Int64Counter
+	evicted   atomic.Int64
+}
+
+func (s *Service) measure(m metric.Meter) error {
+	value := func(n *atomic.Int64) metric.Int64ObservableOption {
+		return metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error { o.Observe(n.Load()); return nil })
+	}
+	var errs [4]error
+	s.metrics.decisions, errs[0] = m.Int64Counter("supercluster.limits.decisions",
+		metric.WithDescription("Requests that this node counted for global limits, by tenant, namespace, policy, unit (requests, connections) and result (admitted, refused, failed)."))
+	_, errs[1] = m.Int64ObservableGauge("supercluster.limits.keys", value(&s.keys),
+		metric.WithDescription("Keys of global limits that this node has a count of."))
+	_, errs[2] = m.Int64ObservableGauge("supercluster.limits.connections", value(&s.streams),
+		metric.WithDescription("Open connections that this node counts for limits."))
+	_, errs[3] = m.Int64ObservableCounter("supercluster.limits.evicted", value(&s.metrics.evicted),
+		metric.WithDescription("Keys of global limits that were forgotten to make room for others."))
+	return errors.Join(errs[:]...)
+}
+
+// count counts a request once for each policy of some limits.
+func (m *metrics) count(all []charge, admitted bool, err error) {
+	result := "refused"
+	if err != nil {
+		result = "failed"
+	} else if admitted {
+		result = "admitted"
+	}
+	var last [3]string // the rates of a policy follow each other
+	for _, x := range all {
+		policy, unit := [3]string{x.rule.Tenant, x.rule.Namespace, x.rule.Policy}, "connections"
+		if policy == last {
+			continue
+		}
+		if last = policy; x.rule.IsRate() {
+			unit = "requests"
+		}
+		m.decisions.Add(context.Background(), 1, metric.WithAttributes(
+			attribute.String("namespace", policy[1]), attribute.String("policy", policy[2]), attribute.String("result", result),
+			attribute.String("tenant", policy[0]), attribute.String("unit", unit)))
+	}
+}
