@@ -1,8 +1,9 @@
 package registry
 
 import (
-	"encoding/json"
+	"cmp"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,76 +11,137 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/access"
 )
 
+const (
+	// AuthService is the service that `supercluster auth` registers as, in the namespace `default`.
+	AuthService = access.AuthService
+	// AuthCheckMetadata is the gRPC metadata in which proxies send it a pb.AuthCheck, in base64url without padding.
+	AuthCheckMetadata = "supercluster-auth-check"
+)
+
+// The headers that tell a service who sent a request. Proxies remove those of clients.
+const (
+	HeaderConsumer = "verified-consumer" // TENANT/NAMESPACE/NAME
+	HeaderPlan     = "verified-plan"
+	HeaderSubject  = "verified-subject"
+	HeaderClaims   = "verified-claims" // JSON in base64url without padding
+)
+
+// IdentityHeaders lists them.
+func IdentityHeaders() []string {
+	return []string{HeaderConsumer, HeaderPlan, HeaderSubject, HeaderClaims}
+}
+
+// ScopeClaims lists the claims whose text is a list of words.
+func ScopeClaims() []string { return []string{"scope", "scp"} }
+
+// TakesConsumers reports whether a policy checks keys or passwords.
+func TakesConsumers(m *pb.Access) bool { return m.GetApiKey() != nil || m.GetBasic() != nil }
+
+// TakesClaims reports whether a policy checks tokens or logins.
+func TakesClaims(m *pb.Access) bool { return m.GetJwt() != nil || m.GetLogin() != nil }
+
+// NeedsAuthService reports whether proxies ask `supercluster auth` for a policy.
+func NeedsAuthService(m *pb.Access) bool {
+	return TakesConsumers(m) || TakesClaims(m) && !ProxyVerifies(m.GetJwt())
+}
+
 func normalAccess(m *pb.Access) error {
-	if m.GetJwt() == nil && len(m.GetAllow()) == 0 {
-		return fault.Field("access", "lets in everybody").WithHint("give jwt, the tokens that requests need, or allow, the rules")
+	if !TakesClaims(m) && !TakesConsumers(m) && m.GetExternal() == nil && len(m.GetAllow()) == 0 {
+		return fault.Field("access", "lets in everybody").WithHint("name credentials (jwt, api_key: {}, basic: {}, login), rules (allow) or a service (external)")
 	}
-	if err := normalJWT("access.jwt", m.GetJwt()); err != nil {
-		return err
+	if m.GetLogin() != nil && ProxyVerifies(m.GetJwt()) {
+		return fault.Field("access.jwt", "takes neither jwks nor keys.service beside login").WithHint("leave them out, or give keys.url")
+	}
+	if k := m.GetApiKey(); k != nil {
+		k.Header = cmp.Or(k.GetHeader(), "x-api-key")
+		if err := accessHeader("access.api_key.header", &k.Header); err != nil {
+			return err
+		}
+	}
+	if realm := m.GetBasic().GetRealm(); !unquoted(strings.ReplaceAll(realm, " ", "")) {
+		return fault.Field("access.basic.realm", "%s cannot stand in a header", shown(realm)).WithHint("use ASCII without quotes and backslashes")
 	}
 	for i, r := range m.GetAllow() {
-		if err := normalAccessRule(indexed("access.allow", i), r); err != nil {
+		if err := cmp.Or(normalAccessRule(indexed("access.allow", i), r), ruleConsumers(indexed("access.allow", i), r)); err != nil {
 			return err
 		}
+	}
+	return cmp.Or(normalJWT("access.jwt", m.GetJwt()), normalLogin("access.login", m.GetLogin()), normalExternal("access.external", m.GetExternal()))
+}
+
+// unquoted reports whether a text has only visible ASCII characters, and neither quotes nor backslashes.
+func unquoted(text string) bool {
+	return !strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c > '~' || c == '"' || c == '\\' })
+}
+
+// requestTarget checks a path that proxies send or compare as it is. It may be empty.
+func requestTarget(field, path string) error {
+	if path != "" && (path[0] != '/' || !unquoted(path) || strings.Contains(path, "#")) {
+		return fault.Field(field, "%s is no path", shown(path)).WithHint("begin with /, and escape what a URL cannot have")
 	}
 	return nil
 }
 
-func normalJWT(field string, j *pb.Jwt) error {
-	if j == nil {
+// accessHeader checks the name of a header that a policy reads or sets, and writes it in small letters.
+func accessHeader(field string, name *string) error {
+	*name = strings.ToLower(*name)
+	if strings.HasPrefix(strings.ReplaceAll(*name, "_", "-"), "verified-") {
+		return fault.Field(field, "%s is reserved for what proxies verified", shown(*name)).WithHint("choose another header")
+	}
+	return changedHeader(field, *name)
+}
+
+func normalLogin(field string, l *pb.Login) error {
+	if l == nil {
 		return nil
 	}
-	if j.GetIssuer() == "" {
-		return fault.Field(field+".issuer", "is missing").WithHint("write the claim `iss` of the tokens, such as https://id.example")
+	l.Callback, l.Logout = cmp.Or(l.GetCallback(), "/oauth2/callback"), cmp.Or(l.GetLogout(), "/oauth2/logout")
+	switch {
+	case !IsHTTPS(l.GetIssuer()):
+		return fault.Field(field+".issuer", "is no https URL").WithHint("write what stands before /.well-known/openid-configuration, such as https://id.example")
+	case l.GetClientId() == "":
+		return fault.Field(field+".client_id", "is missing").WithHint("register the application with the provider, which gives it one")
+	case !unquoted(strings.Join(l.GetScopes(), "")):
+		return fault.Field(field+".scopes", "has one that is not a single word").WithHint("such as [email, profile]")
+	case l.GetCallback() == l.GetLogout() || strings.Contains(l.GetCallback()+l.GetLogout(), "?"):
+		return fault.Field(field+".callback", "and logout must be two paths without a query")
 	}
-	if err := oneOf(field, named{"jwks", j.GetJwks() != ""}, named{"keys", j.GetKeys() != nil}); err != nil {
-		return err
-	}
-	if k := j.GetKeys(); k != nil {
-		if err := destination(field+".keys", k.GetService(), "", k.GetPort()); err != nil {
-			return err
-		}
-		if k.GetPath() != "" && (!strings.HasPrefix(k.GetPath(), "/") || !httpguts.ValidHeaderFieldValue(k.GetPath())) {
-			return fault.Field(field+".keys.path", "%s is no path", shown(k.GetPath())).WithHint("begin with /")
-		}
-		return duration(field+".keys.keep", &k.Keep, 5*time.Minute, 10*time.Second, 24*time.Hour)
-	}
-	return checkJWKS(field+".jwks", j.GetJwks())
+	return cmp.Or(requestTarget(field+".callback", l.GetCallback()), requestTarget(field+".logout", l.GetLogout()),
+		duration(field+".session", &l.Session, 8*time.Hour, time.Minute, 30*24*time.Hour))
 }
 
-// checkJWKS refuses what has no public key that proxies know, with which they would refuse the whole host.
-func checkJWKS(field, text string) error {
-	if text == "" {
-		return fault.Field(field, "is missing").WithHint("write the document with the issuer's public keys, or name the service that has it in keys")
+func normalExternal(field string, x *pb.ExternalAuthorization) error {
+	if x == nil {
+		return nil
 	}
-	var set struct {
-		Keys []map[string]any `json:"keys"`
-	}
-	if err := json.Unmarshal([]byte(text), &set); err != nil {
-		return fault.Field(field, "is no JSON: %v", err)
-	}
-	need := map[string][]string{"RSA": {"n", "e"}, "EC": {"crv", "x", "y"}, "OKP": {"crv", "x"}}
-	usable := 0
-	for _, k := range set.Keys {
-		if k["d"] != nil || k["kty"] == "oct" {
-			return fault.Field(field, "has a private key").WithHint("take it out, and use another one: who can read this policy has it")
-		}
-		kind, _ := k["kty"].(string)
-		parts, known := need[kind]
-		for _, part := range parts {
-			value, _ := k[part].(string)
-			known = known && value != ""
-		}
-		if known {
-			usable++
+	for i := range x.GetSend() {
+		if err := accessHeader(indexed(field+".send", i), &x.Send[i]); err != nil {
+			return err
 		}
 	}
-	if usable == 0 {
-		return fault.Field(field, "has no public key").WithHint(`such as {"keys": [{"kty": "RSA", "kid": "1", "n": "...", "e": "AQAB"}]}`)
+	for i := range x.GetTake() {
+		if err := accessHeader(indexed(field+".take", i), &x.Take[i]); err != nil {
+			return err
+		}
+		if slices.Contains(x.GetSend(), x.Take[i]) {
+			return fault.Field(indexed(field+".take", i), "is in send too, but is removed before the service is asked").WithHint("use two headers")
+		}
 	}
-	return nil
+	return cmp.Or(destination(field, x.GetService(), "", x.GetPort()), requestTarget(field+".path", x.GetPath()),
+		duration(field+".timeout", &x.Timeout, time.Second, time.Millisecond, time.Minute))
+}
+
+func ruleConsumers(field string, r *pb.AccessRule) (err error) {
+	for i, name := range r.GetConsumers() {
+		err = cmp.Or(err, label(indexed(field+".consumers", i), name))
+	}
+	for i, plan := range r.GetPlans() {
+		err = cmp.Or(err, label(indexed(field+".plans", i), plan))
+	}
+	return err
 }
 
 func normalAccessRule(field string, r *pb.AccessRule) error {
@@ -92,6 +154,9 @@ func normalAccessRule(field string, r *pb.AccessRule) error {
 	for i, p := range r.GetPaths() {
 		if !strings.HasPrefix(p, "/") {
 			return fault.Field(indexed(field+".paths", i), "%s does not begin with /", shown(p))
+		}
+		if strings.ContainsAny(p, "*?#") {
+			return fault.Field(indexed(field+".paths", i), "%s has a pattern or a query", shown(p)).WithHint("a path stands for all below it: /items")
 		}
 	}
 	for _, claim := range sortedKeys(r.GetClaims()) {

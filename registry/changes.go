@@ -14,6 +14,8 @@ type Changes struct {
 	Gateways map[GatewayKey]struct{}
 	// Targets are what traffic policies that differ are or were for.
 	Targets map[TargetKey]struct{}
+	// Consumers that differ, gone ones included.
+	Consumers map[ConsumerKey]struct{}
 	// Tenancy: tenants or namespaces came, went or changed.
 	Tenancy bool
 	// Nodes: the servers of the region differ.
@@ -24,7 +26,8 @@ type Changes struct {
 
 // IsEmpty reports whether nothing changed.
 func (c *Changes) IsEmpty() bool {
-	return !c.All && !c.Tenancy && !c.Nodes && !c.Regions && len(c.Services) == 0 && len(c.Routes) == 0 && len(c.Gateways) == 0 && len(c.Targets) == 0
+	return !c.All && !c.Tenancy && !c.Nodes && !c.Regions && len(c.Services) == 0 && len(c.Routes) == 0 && len(c.Gateways) == 0 && len(c.Targets) == 0 &&
+		len(c.Consumers) == 0
 }
 
 // Merge adds the changes of a later step. o stays as it is and is not kept.
@@ -37,6 +40,7 @@ func (c *Changes) Merge(o Changes) {
 	mergeKeys(&c.Routes, o.Routes)
 	mergeKeys(&c.Gateways, o.Gateways)
 	mergeKeys(&c.Targets, o.Targets)
+	mergeKeys(&c.Consumers, o.Consumers)
 }
 
 // mergeKeys adds keys to a set that may be nil.

@@ -78,6 +78,9 @@ func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 		s.changes.gateway(GatewayKey{p.key, k.Name})
 		s.share(k, now)
 	}
+	if k.Kind == record.KindConsumer {
+		addKey(&s.changes.Consumers, ConsumerKey{p.key, k.Name})
+	}
 	if k.Kind == record.KindCertificate {
 		s.certificate(p, k.Name)
 	}

@@ -22,6 +22,7 @@ import (
 type issuer struct {
 	name string
 	key  *rsa.PrivateKey
+	id   string // of the key
 }
 
 func newIssuer(t *testing.T, name string) *issuer {
@@ -30,12 +31,12 @@ func newIssuer(t *testing.T, name string) *issuer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &issuer{name, key}
+	return &issuer{name, key, "1"}
 }
 
 func (i *issuer) keys() string {
 	part := base64.RawURLEncoding.EncodeToString
-	return fmt.Sprintf(`{"keys": [{"kty": "RSA", "alg": "RS256", "kid": "1", "n": %q, "e": %q}]}`, part(i.key.N.Bytes()), part(big.NewInt(int64(i.key.E)).Bytes()))
+	return fmt.Sprintf(`{"keys": [{"kty": "RSA", "alg": "RS256", "kid": %q, "n": %q, "e": %q}]}`, i.id, part(i.key.N.Bytes()), part(big.NewInt(int64(i.key.E)).Bytes()))
 }
 
 // token is the header of a request with a token that says some claims.
@@ -43,7 +44,9 @@ func (i *issuer) token(t *testing.T, claims map[string]any) string {
 	t.Helper()
 	all := map[string]any{"iss": i.name, "exp": time.Now().Add(time.Hour).Unix()}
 	for name, value := range claims {
-		all[name] = value
+		if all[name] = value; value == nil {
+			delete(all, name)
+		}
 	}
 	part := func(v any) string {
 		text, err := json.Marshal(v)
@@ -52,7 +55,7 @@ func (i *issuer) token(t *testing.T, claims map[string]any) string {
 		}
 		return base64.RawURLEncoding.EncodeToString(text)
 	}
-	signed := part(map[string]string{"alg": "RS256", "kid": "1"}) + "." + part(all)
+	signed := part(map[string]string{"alg": "RS256", "kid": i.id}) + "." + part(all)
 	sum := sha256.Sum256([]byte(signed))
 	signature, err := rsa.SignPKCS1v15(rand.Reader, i.key, crypto.SHA256, sum[:])
 	if err != nil {
@@ -125,4 +128,28 @@ func TestEnvoy_Access(t *testing.T) {
 		}
 	}
 	requireNoNacks(t, s)
+}
+
+// A path that a service may read as another one passes neither a rule nor, by another route, a policy.
+func TestEnvoy_AmbiguousPaths(t *testing.T) {
+	envoyBinary(t)
+	r := newRegistry(t)
+	public := []*pb.AccessRule{{Paths: []string{"/admin/public", "/admin/café"}}}
+	e := guardedEnvoy(t, r, map[string]*pb.Access{"admin": {Allow: public}})
+	for _, path := range []string{"//admin", "/%2Fadmin", "/admin%2fusers", "/admin;x/users", "/x/..%5Cadmin"} {
+		e.wants("another route", "400", path)
+	}
+	for _, path := range []string{"/x/../admin", "/x/..;/admin", "/%61dmin", "/admin/public/%2e%2e/users"} {
+		e.wants("a path that Envoy resolves", "403", path)
+	}
+	e.wants("a query", "200", "/admin/public?next=https://a.example/%2F;")
+	e.wants("an escaped path", "200", "/admin/caf%C3%A9")
+
+	r.guardRoutes(t, map[string]*pb.Access{"admin": {Allow: public, LiteralPaths: true}})
+	eventually(t, "literal paths", func() bool { return e.outcome("/admin/public/a%2Fb") == "200" })
+	r.policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: &pb.Access{Name: "admin", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, Allow: public}}})
+	eventually(t, "the policy of the namespace", func() bool { return e.outcome("/") == "403" })
+	for _, path := range []string{"/admin/public/..%2Fusers", "/admin/public/..;/users"} {
+		e.wants("a rule", "403", path)
+	}
 }

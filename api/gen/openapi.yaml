@@ -2546,12 +2546,31 @@ components:
                 jwt:
                     allOf:
                         - $ref: '#/components/schemas/Jwt'
-                    description: 'The tokens that requests need; absent: none.'
+                    description: Takes tokens of an issuer.
                 allow:
                     type: array
                     items:
                         $ref: '#/components/schemas/AccessRule'
-                    description: 'A request must match one of them; empty: every request may come in that has the token.'
+                    description: 'A request must match one of them; empty: every request may come in that has credentials.'
+                api_key:
+                    allOf:
+                        - $ref: '#/components/schemas/ApiKey'
+                    description: Takes the keys of the consumers of its namespace.
+                basic:
+                    allOf:
+                        - $ref: '#/components/schemas/BasicAuth'
+                    description: Takes the names and passwords of these consumers.
+                login:
+                    allOf:
+                        - $ref: '#/components/schemas/Login'
+                    description: Sends browsers to an OpenID Connect provider.
+                external:
+                    allOf:
+                        - $ref: '#/components/schemas/ExternalAuthorization'
+                    description: A service that must allow each request, too.
+                literal_paths:
+                    type: boolean
+                    description: The service takes `//`, `;`, `%2F` and `%5C` in a path literally. Otherwise such paths are refused where the path decides about access.
                 locked:
                     type: array
                     items:
@@ -2568,8 +2587,8 @@ components:
                         - $ref: '#/components/schemas/Rollout'
                     description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
             description: |-
-                Access lets in requests with a token, and of these those that a rule allows. Policies do not override each other: where several apply, each
-                 must let a request in.
+                Access lets in requests with credentials, and of these those that a rule and the external service allow. One of the credentials that it names
+                 (`jwt`, `api_key`, `basic`, `login`) is enough. Policies do not override each other: where several apply, each must let a request in.
         AccessLog:
             type: object
             properties:
@@ -2616,6 +2635,16 @@ components:
                     items:
                         type: string
                     description: 'Addresses of clients: IP addresses and networks such as 10.0.0.0/8; empty is all.'
+                consumers:
+                    type: array
+                    items:
+                        type: string
+                    description: 'Names of consumers, one of them; empty: no consumer is needed.'
+                plans:
+                    type: array
+                    items:
+                        type: string
+                    description: 'Plans of consumers, one of them; empty: no plan is needed.'
             description: AccessRule allows requests for which all of it holds.
         Answer:
             type: object
@@ -2630,6 +2659,13 @@ components:
                     type: string
                     description: Default `text/plain`.
             description: Answer is what the proxy answers itself.
+        ApiKey:
+            type: object
+            properties:
+                header:
+                    type: string
+                    description: Default `x-api-key`. In `authorization` the key follows `Bearer `.
+            description: ApiKey says where requests have the key of a consumer.
         Backend:
             type: object
             properties:
@@ -2726,6 +2762,13 @@ components:
                         type: string
                     description: 'What has a bandwidth of its own: `tenant`, `route`.'
             description: Bandwidth slows bodies down, in each proxy. Values are bytes a second, from 1,024 on and rounded down to whole KiB; 0 is no limit.
+        BasicAuth:
+            type: object
+            properties:
+                realm:
+                    type: string
+                    description: What browsers keep passwords by; default the name of the policy.
+            description: BasicAuth is HTTP basic authentication (RFC 7617).
         BodyChange:
             type: object
             properties:
@@ -3093,6 +3136,52 @@ components:
                         type: string
                     description: 'What is counted apart: `tenant`, `route`, `client`, `consumer`.'
             description: 'ConnectionLimit bounds what is open at a time in all proxies of a region: WebSockets, streams and requests that are not answered yet.'
+        Consumer:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                name:
+                    type: string
+                plan:
+                    type: string
+                    description: A label that rules and limits may name.
+                keys:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/ConsumerKey'
+                username:
+                    type: string
+                    description: The name in basic authentication; default `name`.
+                password_hash:
+                    type: string
+                    description: A bcrypt hash with a cost of at most 12, as `htpasswd -B` writes it.
+                disabled:
+                    type: boolean
+                    description: Its keys and its password are refused.
+                meta:
+                    $ref: '#/components/schemas/Meta'
+                source:
+                    allOf:
+                        - $ref: '#/components/schemas/Source'
+                    description: Where it was written and how old this copy is. Answers only.
+            description: 'Consumer is a caller that the access policies of its namespace know. It has hashes only: keys and passwords never reach a server.'
+        ConsumerKey:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: Tells it from the other keys of the consumer.
+                hash:
+                    type: string
+                    description: '`sha256:` and the SHA-256 of the key in 64 hexadecimal digits.'
+                expires:
+                    type: string
+                    description: 'From when it is refused; absent: never.'
+                    format: date-time
+            description: ConsumerKey is an API key.
         Cors:
             type: object
             properties:
@@ -3313,6 +3402,8 @@ components:
                     $ref: '#/components/schemas/Limit'
                 access:
                     $ref: '#/components/schemas/Access'
+                consumer:
+                    $ref: '#/components/schemas/Consumer'
                 previous_config:
                     allOf:
                         - $ref: '#/components/schemas/Config'
@@ -3592,6 +3683,36 @@ components:
                     type: integer
                     format: enum
             description: ExtProc has a service look at requests and responses, and change them. It speaks Envoy's `ext_proc` over gRPC.
+        ExternalAuthorization:
+            type: object
+            properties:
+                service:
+                    type: string
+                port:
+                    type: string
+                    description: The named port; empty is the default port.
+                path:
+                    type: string
+                    description: 'The path at which it is asked over HTTP. Empty: it is asked over gRPC, as envoy.service.auth.v3.Authorization.'
+                send:
+                    type: array
+                    items:
+                        type: string
+                    description: Headers of the request that an HTTP service gets beside `authorization`, `cookie` and `accept`. A gRPC service gets all.
+                take:
+                    type: array
+                    items:
+                        type: string
+                    description: Headers of its answer that are put into the request. What a client sent under these names is removed first.
+                timeout:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: 1 ms to 1 min; absent is 1 s.
+                on_error:
+                    type: integer
+                    description: 'What becomes of a request when the service fails or is late: `deny` answers 503.'
+                    format: enum
+            description: ExternalAuthorization is a service of the namespace that decides about requests by their headers.
         Fault:
             type: object
             properties:
@@ -4171,13 +4292,21 @@ components:
                 keys:
                     allOf:
                         - $ref: '#/components/schemas/KeyService'
-                    description: 'Instead of `jwks`: a service of the namespace that answers with the keys.'
+                    description: 'Instead of `jwks`: where the keys are fetched. Without both, `supercluster auth` finds them by OpenID Connect discovery at the issuer.'
+                header:
+                    type: string
+                    description: Another header, whose whole value is the token.
+                clock_skew:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: How far the clock of the issuer may differ, 1 s to 10 min; absent is 1 min.
             description: 'Jwt describes the JSON Web Tokens that are taken, as `authorization: Bearer TOKEN`.'
         KeyService:
             type: object
             properties:
                 service:
                     type: string
+                    description: A service of the namespace, which proxies ask.
                 port:
                     type: string
                     description: The named port; empty is the default port.
@@ -4187,8 +4316,14 @@ components:
                 keep:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long proxies keep them, 10 s to 24 h; absent is 5 min.
-            description: KeyService is where proxies get the keys of an issuer.
+                    description: How long they are kept, 10 s to 24 h; absent is 5 min.
+                host:
+                    type: string
+                    description: The Host header for the service; default its name.
+                url:
+                    type: string
+                    description: 'Instead of a service: an https URL, which `supercluster auth` asks.'
+            description: KeyService is where the keys of an issuer are fetched.
         Limit:
             type: object
             properties:
@@ -4504,6 +4639,30 @@ components:
                     description: A share of all, in percent.
                     format: double
             description: 'Logged says what is logged: whatever one of these holds for.'
+        Login:
+            type: object
+            properties:
+                issuer:
+                    type: string
+                    description: The https URL of the provider.
+                client_id:
+                    type: string
+                scopes:
+                    type: array
+                    items:
+                        type: string
+                    description: What is asked for beside `openid`.
+                callback:
+                    type: string
+                    description: The path that the provider sends browsers back to; default `/oauth2/callback`. The policy must apply to it.
+                logout:
+                    type: string
+                    description: The path that ends a session; default `/oauth2/logout`.
+                session:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: How long a login holds, 1 min to 30 days; absent is 8 h.
+            description: Login is the authorization code flow of OpenID Connect, with PKCE. The client secret is in a file of `supercluster auth`.
         LookupResponse:
             type: object
             properties:
@@ -5407,6 +5566,8 @@ components:
                     $ref: '#/components/schemas/Limit'
                 access:
                     $ref: '#/components/schemas/Access'
+                consumer:
+                    $ref: '#/components/schemas/Consumer'
                 author:
                     type: string
                     description: |-
@@ -6614,7 +6775,7 @@ tags:
     - name: ResourceService
       description: |-
         ResourceService puts, reads, lists and deletes records of any kind that users write, shows their history and brings back
-         what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
+         what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
          namespace means `default`; a tenant is in neither, a namespace only in a tenant. The name of a placement is its prefix, that of a whole
          namespace `/`. Revisions of tenants, namespaces and placements are those of shard 0 (system).
     - name: TenantService

@@ -76,6 +76,9 @@ func (v visit) principal() (access.Principal, error) {
 		return access.Principal{}, fault.New(fault.Unsupported, "this region takes no calls of others")
 	}
 	claimed, _ := access.RoleNamed(f.Role)
+	if claimed == access.RoleAuthenticator { // it ranks below a reader, yet writes instances: in its own region only
+		claimed = access.RoleAnonymous
+	}
 	return access.Principal{Name: f.Principal + "@" + f.OriginName, Role: s.cfg.ForwardedRole(f, claimed)}, nil
 }
 

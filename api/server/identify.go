@@ -11,7 +11,7 @@ import (
 )
 
 // Lists are the names in certificates by what their owners may do, as the configuration has them.
-type Lists struct{ Operators, Readers, Proxies []string }
+type Lists struct{ Operators, Readers, Proxies, Authenticators []string }
 
 // listedName is a name of a certificate, with its kind.
 type listedName struct {
@@ -37,9 +37,9 @@ func Identify(lists Lists, isRegion func(string) bool) func(ctx context.Context)
 	for _, list := range []struct {
 		names []string
 		role  access.Role
-	}{{lists.Proxies, access.RoleProxy}, {lists.Readers, access.RoleReader}, {lists.Operators, access.RoleOperator}} {
+	}{{lists.Proxies, access.RoleProxy}, {lists.Authenticators, access.RoleAuthenticator}, {lists.Readers, access.RoleReader}, {lists.Operators, access.RoleOperator}} {
 		for _, text := range list.names {
-			e := access.ParseEntry(text, list.role == access.RoleProxy)
+			e := access.ParseEntry(text, list.role < access.RoleReader)
 			for _, kind := range []access.NameKind{access.NameDNS, access.NameURI, access.NameAddress, access.NameMail} {
 				if e.Matches(kind) { // later lists are more trusted
 					grants[listedName{kind, e.Name}] = grant{list.role, e.Tenant, e.Namespace, e.Region}

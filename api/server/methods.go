@@ -83,6 +83,8 @@ var methodTable = []row{
 	{v1 + "ResourceService/RollbackResource", access.VerbPut, access.KindConfig, classWrite, small, slog.LevelInfo, false},
 	{v1 + "ResourceService/WatchResources", access.VerbWatch, access.KindConfig, classOpen, small, slog.LevelDebug, false},
 
+	{v1 + "ConsumerService/FollowConsumers", access.VerbDiscover, access.KindConsumer, classOpen, small, slog.LevelDebug, false},
+
 	{v1 + "WatchService/Watch", access.VerbWatch, access.KindEvents, classOpen, small, slog.LevelDebug, false},
 
 	{v1 + "ClusterService/GetStatus", access.VerbGet, access.KindCluster, classRead, small, slog.LevelDebug, false},

@@ -183,6 +183,7 @@ func (s *Server) registerServices() {
 	pb.RegisterClusterServiceServer(s, clusterService{s: s})
 	pb.RegisterProxyServiceServer(s, proxyService{s: s})
 	pb.RegisterFederationServiceServer(s, federationService{s: s})
+	pb.RegisterConsumerServiceServer(s, consumerService{s: s})
 	pb.RegisterFirewallServiceServer(s, firewallService{s: s})
 	grpc_health_v1.RegisterHealthServer(s, healthService{s: s})
 	reflection.Register(s)

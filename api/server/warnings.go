@@ -33,6 +33,8 @@ func warningsOf(v *registry.View, answer *pb.Resource) []string {
 		return append(missingCertificates(v, m), missingNamespaces(v, m)...)
 	case *pb.TLSCertificate:
 		return registry.CertificateWarnings(m, time.Now())
+	case *pb.Consumer:
+		return registry.ConsumerWarnings(m)
 	default:
 		return nil
 	}

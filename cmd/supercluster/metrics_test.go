@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"supercluster/auth"
 	"supercluster/internal/telemetry"
 )
 
@@ -60,6 +61,12 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	comparePage(t, page.String())
+	if _, err := auth.New(auth.Config{Meter: tel.Meter("auth")}); err != nil { // a process of its own, whose page names its metrics
+		t.Fatal(err)
+	}
+	for _, i := range tel.Instruments() {
+		known[i.Name] = true
+	}
 	found := 0
 	for _, path := range documents(t) {
 		text, err := os.ReadFile(path)

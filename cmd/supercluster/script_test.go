@@ -46,6 +46,7 @@ func TestMain(m *testing.M) {
 //	watch FILE CMD...         run supercluster in the background with its output in FILE
 //	waitfor FILE REGEXP       wait until the file matches
 //	fetch URL [NAME]          print an HTTP answer, status line and body; over TLS with ca.pem and the certificate NAME
+//	answers STATUS URL [FILE] ask until the status comes, with the API key that a file has
 //	resolve NAME              print the addresses that DNS has for a name
 //	ports N                   set P1..PN to free ports
 //	proxy ID                  connect over xDS as an Envoy does and ask for all clusters
@@ -114,7 +115,7 @@ func commands() map[string]func(ts *testscript.TestScript, neg bool, args []stri
 		"dev": cmdDev, "start": cmdStart, "serve": cmdServe, "halt": cmdHalt, "crash": cmdCrash, "ended": cmdEnded, "said": cmdSaid, "silent": cmdSilent, "backend": cmdBackend, "eventually": cmdEventually,
 		"watch": cmdWatch, "waitfor": cmdWaitFor, "fetch": cmdFetch, "resolve": cmdResolve, "ports": cmdPorts, "certs": cmdCerts,
 		"proxy": cmdProxy, "ack": cmdACK, "nack": cmdNACK, "sources": cmdSources, "envoy": cmdEnvoy,
-		"hangup": cmdHangup,
+		"hangup": cmdHangup, "answers": cmdAnswers,
 	}
 }
 
@@ -405,6 +406,26 @@ func cmdFetch(ts *testscript.TestScript, neg bool, args []string) {
 	body, err := io.ReadAll(r.Body)
 	ts.Check(err)
 	fmt.Fprintf(ts.Stdout(), "%s\n%s", r.Status, body)
+}
+
+func cmdAnswers(ts *testscript.TestScript, _ bool, args []string) {
+	req, err := http.NewRequest(http.MethodGet, args[1], nil)
+	ts.Check(err)
+	if len(args) > 2 {
+		req.Header.Set("x-api-key", strings.TrimSpace(ts.ReadFile(args[2])))
+	}
+	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	for end := time.Now().Add(15 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		r, err := client.Do(req)
+		ts.Check(err)
+		r.Body.Close()
+		if strconv.Itoa(r.StatusCode) == args[0] {
+			return
+		}
+		if time.Now().After(end) {
+			ts.Fatalf("%s still answers %s", args[1], r.Status)
+		}
+	}
 }
 
 func cmdResolve(ts *testscript.TestScript, _ bool, args []string) {

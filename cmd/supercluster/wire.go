@@ -278,7 +278,7 @@ func (p *process) principal() func(context.Context) (access.Principal, error) {
 			return access.Principal{Name: "loopback", Role: access.RoleOperator}, nil
 		}
 	default:
-		return server.Identify(server.Lists{Operators: p.config.Operators, Readers: p.config.Readers, Proxies: p.config.Proxies}, p.isRegion)
+		return server.Identify(server.Lists{Operators: p.config.Operators, Readers: p.config.Readers, Proxies: p.config.Proxies, Authenticators: p.config.Authenticators}, p.isRegion)
 	}
 }
 

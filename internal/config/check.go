@@ -26,7 +26,8 @@ func (s *Server) Check() error {
 	c.addresses()
 	c.keys()
 	c.tls()
-	c.proxies()
+	c.scoped("proxies", "proxy", c.server.Proxies)
+	c.scoped("authenticators", "authenticator", c.server.Authenticators)
 	c.rest()
 	if len(c.problems) == 0 {
 		return nil
@@ -169,20 +170,20 @@ func (c *checker) tls() {
 	}
 }
 
-// proxies checks the tenants that entries are for.
-func (c *checker) proxies() {
+// scoped checks the tenants that the entries of a list are for.
+func (c *checker) scoped(key, owner string, entries []string) {
 	seen := map[string]string{}
-	for _, text := range c.server.Proxies {
+	for _, text := range entries {
 		e := access.ParseEntry(text, true)
 		bad := strings.HasSuffix(text, "=") || strings.HasSuffix(text, "/") && e.Tenant != ""
 		for _, name := range []string{e.Tenant, e.Namespace} {
 			bad = bad || name != "" && !nodeName.MatchString(name)
 		}
 		if bad {
-			c.problem("proxies", "%q is neither NAME, NAME=TENANT nor NAME=TENANT/NAMESPACE", text)
+			c.problem(key, "%q is neither NAME, NAME=TENANT nor NAME=TENANT/NAMESPACE", text)
 		}
 		if other, twice := seen[e.Name]; twice && other != text {
-			c.problem("proxies", "%q and %q are for one name: give the proxy of each tenant a certificate of its own, or leave the tenant out", other, text)
+			c.problem(key, "%q and %q are for one name: give the %s of each tenant a certificate of its own, or leave the tenant out", other, text, owner)
 		}
 		seen[e.Name] = text
 	}

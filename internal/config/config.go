@@ -20,16 +20,17 @@ type Server struct {
 	TLS       TLS
 	Secrets   Secrets
 	HTTP      HTTP
-	// Operators, Readers and Proxies are names in client certificates (SANs), by what their owners may do.
-	Operators  []string
-	Readers    []string
-	Proxies    []string
-	DNS        DNS
-	Health     Health
-	Federation Federation
-	Limits     Limits
-	Log        Log
-	OTLP       OTLP
+	// Operators, Readers, Authenticators and Proxies are names in client certificates (SANs), by what their owners may do.
+	Operators      []string
+	Readers        []string
+	Authenticators []string
+	Proxies        []string
+	DNS            DNS
+	Health         Health
+	Federation     Federation
+	Limits         Limits
+	Log            Log
+	OTLP           OTLP
 }
 
 // Listen holds the addresses listened on, host:port.

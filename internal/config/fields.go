@@ -109,6 +109,7 @@ func accessFields() []Field {
 		list("operators", "operator", "Certificate names (SANs) that may read and write everything.", func(s *Server) *[]string { return &s.Operators }),
 		list("readers", "reader", "Certificate names that may read everything.", func(s *Server) *[]string { return &s.Readers }),
 		list("proxies", "proxy", "Certificate names that receive configuration over xDS: NAME=TENANT or NAME=TENANT/NAMESPACE; NAME alone is for every tenant.", func(s *Server) *[]string { return &s.Proxies }),
+		list("authenticators", "authenticator", "Certificate names of supercluster auth, which follows consumers and registers itself: NAME=TENANT; NAME alone is for every tenant.", func(s *Server) *[]string { return &s.Authenticators }),
 	}
 }
 

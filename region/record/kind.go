@@ -40,6 +40,7 @@ const (
 	KindWAF         Kind = 30
 	KindLimit       Kind = 31
 	KindAccess      Kind = 32
+	KindConsumer    Kind = 33 // name = the consumer's name
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -93,6 +94,7 @@ var kinds = [...]KindRow{
 	KindWAF:         {"waf", "wafs", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
 	KindLimit:       {"limit", "limits", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
 	KindAccess:      {"access", "access", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
+	KindConsumer:    {"consumer", "consumers", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
 }
 
 // unknownKind is the row of unknown kinds.

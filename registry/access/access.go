@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"supercluster/region/record"
 )
@@ -13,14 +14,15 @@ type Role uint8
 
 // The roles. The zero role may do nothing.
 const (
-	RoleAnonymous Role = iota // nobody we know: health only, which asks for no decision
-	RoleProxy                 // asks where services are and receives configuration over xDS
-	RoleReader                // reads everything
-	RoleOperator              // reads and writes everything
-	RoleDev                   // everybody, in `dev` alone
+	RoleAnonymous     Role = iota // nobody we know: health only, which asks for no decision
+	RoleProxy                     // asks where services are and receives configuration over xDS
+	RoleAuthenticator             // `supercluster auth`: follows consumers and registers itself
+	RoleReader                    // reads everything
+	RoleOperator                  // reads and writes everything
+	RoleDev                       // everybody, in `dev` alone
 )
 
-var roleNames = [...]string{"anonymous", "proxy", "reader", "operator", "dev"}
+var roleNames = [...]string{"anonymous", "proxy", "authenticator", "reader", "operator", "dev"}
 
 // String names the role as the configuration does.
 func (r Role) String() string {
@@ -88,6 +90,7 @@ const (
 	KindInstance  = record.KindInstance
 	KindRoute     = record.KindRoute
 	KindConfig    = record.KindConfig
+	KindConsumer  = record.KindConsumer
 	KindRegion    = record.KindRegion    // the other regions: inviting, accepting and removing them; this one's name and fence
 	KindPlacement = record.KindPlacement // which region is the home of which records
 )
@@ -170,6 +173,9 @@ func known(r Request) bool {
 	}
 }
 
+// AuthService is the one service whose instances an authenticator may write.
+const AuthService = "supercluster-auth"
+
 // allows says what a role may do of what is known. Until the identity work, roles are for all tenants.
 func allows(role Role, r Request) bool {
 	switch role {
@@ -182,6 +188,11 @@ func allows(role Role, r Request) bool {
 		case VerbDiscover:
 			return r.Kind == KindService || r.Kind == KindBootstrap
 		}
+	case RoleAuthenticator:
+		if r.Kind == KindInstance && (r.Verb == VerbPut || r.Verb == VerbDelete) {
+			return r.Name == "" || strings.HasPrefix(r.Name, AuthService+"/") // a request without a name is decided again when it is known
+		}
+		return r.Verb == VerbDiscover && r.Kind == KindConsumer
 	case RoleProxy:
 		return r.Verb == VerbDiscover && (r.Kind == KindXDS || r.Kind == KindBootstrap || r.Kind == KindService)
 	}

@@ -13,12 +13,13 @@ func TestDecide(t *testing.T) {
 	read := []Verb{VerbGet, VerbList, VerbWatch}
 	all := Verbs()
 	want := map[Role]map[Thing][]Verb{
-		RoleAnonymous: {},
-		RoleProxy:     {KindXDS: {VerbDiscover}, KindBootstrap: {VerbDiscover}, KindService: {VerbDiscover}},
-		RoleReader:    {},
-		RoleOperator:  {},
-		RoleDev:       {},
-		Role(99):      {},
+		RoleAnonymous:     {},
+		RoleProxy:         {KindXDS: {VerbDiscover}, KindBootstrap: {VerbDiscover}, KindService: {VerbDiscover}},
+		RoleAuthenticator: {KindConsumer: {VerbDiscover}},
+		RoleReader:        {},
+		RoleOperator:      {},
+		RoleDev:           {},
+		Role(99):          {},
 	}
 	for _, kind := range Things() {
 		want[RoleReader][kind] = read
@@ -127,5 +128,13 @@ func TestParseEntry(t *testing.T) {
 	}
 	if got := ParseEntry("a.example=shop", false); got != (Entry{Name: "a.example=shop"}) {
 		t.Errorf("of a list without tenants: %+v", got)
+	}
+}
+
+func TestDecide_AuthenticatorRegistersOnlyItself(t *testing.T) {
+	for name, want := range map[string]bool{AuthService + "/1": true, AuthService + "2/1": false, "web/1": false, "/": false} {
+		if d := Decide(Principal{Role: RoleAuthenticator}, Request{Verb: VerbPut, Kind: KindInstance, Name: name}); d.Allow != want {
+			t.Errorf("%s: %+v", name, d)
+		}
 	}
 }

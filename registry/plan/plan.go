@@ -177,6 +177,9 @@ type share struct {
 func regions(v *registry.View, s *registry.ServiceView, reach *Reach) []share {
 	mine := s.Local()
 	out := []share{{scope: record.ScopeRegion, region: v.Region(), reach: RegionReach{Region: v.Region()}, instances: mine}}
+	if s.Key.Name == registry.AuthService { // it is asked by the names of tenants, which may be other tenants in another region
+		return out
+	}
 	for rest := s.Instances[len(mine):]; len(rest) > 0; {
 		scope := rest[0].Key.Scope
 		n := sort.Search(len(rest), func(n int) bool { return rest[n].Key.Scope > scope })

@@ -39,9 +39,7 @@ func (m *Mesh) addFilter(r *Route, p Policies) {
 // filterClusters returns the names of the clusters of all services that look at requests.
 func filterClusters(p Policies) []string {
 	all := []string{ExtProcCluster(p.Transform), WAFCluster(p.WAF)}
-	for _, level := range p.Access.GetLevels() {
-		all = append(all, p.KeysCluster(level))
-	}
+	all = append(all, p.accessClusters()...)
 	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
 }
 
@@ -81,17 +79,4 @@ func wafWarnings(p *pb.Waf, targets Targets) []string {
 		all[0] += ": start supercluster waf"
 	}
 	return all
-}
-
-// KeysCluster returns the name of the cluster with the keys for the tokens of one of the policies; empty if that has them itself.
-func (p Policies) KeysCluster(level *pb.Access) string {
-	k := level.GetJwt().GetKeys()
-	if k.GetService() == "" {
-		return ""
-	}
-	name := Name(k.GetService(), level.GetNamespace(), k.GetPort())
-	if p.Proxies != "" && p.Proxies != level.GetTenant() {
-		return OfTenant(level.GetTenant(), name)
-	}
-	return name
 }

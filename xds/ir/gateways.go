@@ -62,10 +62,8 @@ func (r *Route) by(gateway, in registry.NamespaceKey, guarded bool) {
 		if p.Access != nil {
 			p.Proxies = gateway.Tenant
 		}
-		for _, level := range p.Access.GetLevels() {
-			if name := p.KeysCluster(level); name != "" {
-				r.Filters = append(r.Filters, Backend{Target: name, Cluster: name})
-			}
+		for _, name := range p.accessClusters() {
+			r.Filters = append(r.Filters, Backend{Target: name, Cluster: name})
 		}
 		firewall := in.Tenant
 		if guarded {

@@ -34,6 +34,8 @@ func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind rec
 	switch p := p.(type) {
 	case *pb.Transform:
 		all = append(all, extProcWarnings(p.GetExtProc(), targets)...)
+	case *pb.Access:
+		all = append(all, accessWarnings(p, targets)...)
 	case *pb.Telemetry:
 		all = append(all, collectorWarnings(p, targets)...)
 	case *pb.Limit:

@@ -3,167 +3,187 @@ package resources
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
-	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	rbacconfigv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
+	headersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
 	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
-	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
-	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/wrapperspb"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
 	"supercluster/xds/ir"
 )
 
 const (
 	accessName = "access"
-	// jwtMetadata is where Envoy keeps what a token says, under the name of tokenClaims.
-	jwtMetadata = "envoy.filters.http.jwt_authn"
-	tokenClaims = "claims"
+
+	// Namespaces of dynamic metadata: what Envoy verified, and what `supercluster auth` did.
+	jwtMetadata  = "envoy.filters.http.jwt_authn"
+	authMetadata = "envoy.filters.http.ext_authz"
+	// Keys in them, for the first policy that verifies such an identity. Later ones add their position, so that none overwrites another.
+	tokenClaims  = "claims"
+	authConsumer = "consumer"
+	authPlan     = "plan"
 
 	keysPath = "/.well-known/jwks.json"
-	keepKeys = 5 * time.Minute
 	keysTime = 5 * time.Second
 )
 
-// accessOf returns the filters that let requests in: for each policy one that checks the token, and one with the rules.
-func accessOf(p ir.Policies) (proto.Message, error) {
-	chain := &compositev3.FilterChainConfiguration{}
-	for n, level := range p.Access.GetLevels() {
-		var filters []proto.Message
-		if level.GetJwt() != nil {
-			filters = append(filters, tokens(level, p.KeysCluster(level)))
-		}
-		if len(level.GetAllow()) > 0 {
-			filters = append(filters, allowing(level))
-		}
-		for i, f := range filters {
-			packed, err := pack(f)
-			if err != nil {
-				return nil, err
-			}
-			chain.TypedConfig = append(chain.TypedConfig, &corev3.TypedExtensionConfig{Name: fmt.Sprintf("access-%d-%d", n, i), TypedConfig: packed})
-		}
-	}
-	if len(chain.GetTypedConfig()) == 0 {
-		return nil, nil
-	}
-	run, err := execute(&compositev3.ExecuteFilterAction{FilterChain: chain})
-	if err != nil {
-		return nil, err
-	}
-	return &compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: run}}, nil
+// identity says where the dynamic metadata of a request has what the nearest policy verified. Empty keys: no policy did so far.
+type identity struct {
+	claimsIn, claims string // namespace and key
+	consumer, plan   string // keys in authMetadata
+	consumersOf      string // what the names of consumers begin with: TENANT/NAMESPACE/
 }
 
-func tokens(p *pb.Access, keys string) *jwtv3.JwtAuthentication {
-	const name = "token"
-	j := p.GetJwt()
-	from := &jwtv3.JwtProvider{
-		Issuer: j.GetIssuer(), Audiences: j.GetAudiences(), PayloadInMetadata: tokenClaims, Forward: true, RequireExpiration: true,
-		// Scopes are words with spaces between them; rules ask for one.
-		NormalizePayloadInMetadata: &jwtv3.JwtProvider_NormalizePayload{SpaceDelimitedClaims: []string{"scope"}},
-		JwksSourceSpecifier:        &jwtv3.JwtProvider_LocalJwks{LocalJwks: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: j.GetJwks()}}},
+// after returns the identity once a request has passed the policy at position n.
+func (id identity) after(level *pb.Access, n int) identity {
+	key := func(name, earlier string) string {
+		if earlier == "" {
+			return name
+		}
+		return fmt.Sprintf("%s-%d", name, n)
 	}
-	if k := j.GetKeys(); k != nil {
-		from.JwksSourceSpecifier = &jwtv3.JwtProvider_RemoteJwks{RemoteJwks: &jwtv3.RemoteJwks{
-			HttpUri: &corev3.HttpUri{
-				Uri:              "http://" + k.GetService() + cmp.Or(k.GetPath(), keysPath), // TLS is a matter of the cluster
-				HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: EnvoyName(keys)}, Timeout: durationpb.New(keysTime),
-			},
-			CacheDuration: durationpb.New(cmp.Or(k.GetKeep().AsDuration(), keepKeys)),
-		}}
+	if registry.TakesClaims(level) {
+		id.claimsIn, id.claims = authMetadata, key(tokenClaims, id.claims)
+		if registry.ProxyVerifies(level.GetJwt()) {
+			id.claimsIn = jwtMetadata
+		}
+	}
+	if registry.TakesConsumers(level) {
+		id.consumer, id.plan = key(authConsumer, id.consumer), key(authPlan, id.plan)
+		id.consumersOf = level.GetTenant() + "/" + level.GetNamespace() + "/"
+	}
+	return id
+}
+
+// countedIdentity returns the identity that the limits of a tenant count by: the first that its own policies verify, else the first of all.
+func countedIdentity(p ir.Policies, tenant string) identity {
+	counted := identity{claimsIn: jwtMetadata, claims: tokenClaims, consumer: authConsumer, plan: authPlan}
+	var id identity
+	var ownClaims, ownConsumer bool
+	for n, level := range p.AccessLevels() {
+		id = id.after(level, n)
+		own := level.GetTenant() == tenant
+		if registry.TakesClaims(level) && (id.claims == tokenClaims || own && !ownClaims) {
+			counted.claimsIn, counted.claims, ownClaims = id.claimsIn, id.claims, own
+		}
+		if registry.TakesConsumers(level) && own && !ownConsumer {
+			counted.consumer, counted.plan, ownConsumer = id.consumer, id.plan, true
+		}
+	}
+	return counted
+}
+
+// accessOf returns the filters that let requests in, policy by policy.
+func accessOf(p ir.Policies) (proto.Message, error) {
+	var filters []proto.Message
+	var id identity
+	levels := p.AccessLevels()
+	for n, level := range levels {
+		id = id.after(level, n)
+		more, err := levelFilters(p, levels, n, id)
+		if err != nil {
+			return nil, err
+		}
+		filters = append(filters, more...)
+	}
+	return chained(accessName, filters)
+}
+
+// levelFilters returns the filters of the policy at position n: credentials, then rules, then the external service.
+func levelFilters(p ir.Policies, levels []*pb.Access, n int, id identity) (all []proto.Message, err error) {
+	level := levels[n]
+	var stale []string // of the client, or of an earlier policy
+	if n == 0 || registry.TakesClaims(level) {
+		stale = append(stale, registry.HeaderSubject, registry.HeaderClaims)
+	}
+	if n == 0 || registry.TakesConsumers(level) {
+		stale = append(stale, registry.HeaderConsumer, registry.HeaderPlan)
+	}
+	all = appendRemoval(all, stale)
+	if registry.ProxyVerifies(level.GetJwt()) {
+		all = append(all, tokens(level, p.KeysCluster(level), id.claims))
+	}
+	if registry.NeedsAuthService(level) {
+		ask, err := authenticating(level, levels[n+1:], id)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, ask)
+	}
+	if len(level.GetAllow()) > 0 {
+		all = append(all, allowing(level, id))
+	}
+	if x := level.GetExternal(); x != nil {
+		// The service may replace the credentials that it reads.
+		forged := slices.DeleteFunc(slices.Clone(x.GetTake()), func(name string) bool { return name == "authorization" || name == "cookie" })
+		all = append(appendRemoval(all, forged), authorizing(x, p.ExternalCluster(level)))
+	}
+	return all, nil
+}
+
+// appendRemoval adds a filter that removes headers from requests.
+func appendRemoval(filters []proto.Message, headers []string) []proto.Message {
+	if len(headers) == 0 {
+		return filters
+	}
+	return append(filters, &headersv3.HeaderMutation{Mutations: &headersv3.Mutations{RequestMutations: mutations(&pb.HeaderChange{Remove: spellings(headers)})}})
+}
+
+// spellings returns names of headers with hyphens and with underscores, which CGI and WSGI do not tell apart.
+func spellings(headers []string) (all []string) {
+	for _, name := range headers {
+		all = append(all, name, strings.ReplaceAll(name, "-", "_"))
+	}
+	return slices.Compact(all)
+}
+
+// tokens returns the filter that verifies tokens and puts their claims under a key of jwtMetadata.
+func tokens(p *pb.Access, keys, claims string) *jwtv3.JwtAuthentication {
+	const name = "token"
+	needs := &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: name}}
+	if registry.NeedsAuthService(p) { // the next filter asks for other credentials then
+		needs = &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_AllowMissingOrFailed{AllowMissingOrFailed: &emptypb.Empty{}}}
 	}
 	return &jwtv3.JwtAuthentication{
-		Providers: map[string]*jwtv3.JwtProvider{name: from},
+		Providers: map[string]*jwtv3.JwtProvider{name: tokenProvider(p.GetJwt(), keys, claims)},
 		Rules: []*jwtv3.RequirementRule{{
-			Match:           &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: "/"}},
-			RequirementType: &jwtv3.RequirementRule_Requires{Requires: &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: name}}},
+			Match:           &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{}}, // all: a request that no rule matches would pass
+			RequirementType: &jwtv3.RequirementRule_Requires{Requires: needs},
 		}},
 	}
 }
 
-func allowing(p *pb.Access) *rbacv3.RBAC {
-	policies := map[string]*rbacconfigv3.Policy{}
-	for n, r := range p.GetAllow() {
-		policies[fmt.Sprintf("%s-%d", p.GetName(), n)] = &rbacconfigv3.Policy{
-			Permissions: []*rbacconfigv3.Permission{requested(r)}, Principals: []*rbacconfigv3.Principal{requester(r)},
-		}
+func tokenProvider(j *pb.Jwt, keys, claims string) *jwtv3.JwtProvider {
+	from := &jwtv3.JwtProvider{
+		Issuer: j.GetIssuer(), Audiences: j.GetAudiences(), PayloadInMetadata: claims, Forward: true, RequireExpiration: true,
+		ClockSkewSeconds: uint32(j.GetClockSkew().GetSeconds()),
+		// Without a named header Envoy takes tokens from the query too, from where they get into logs.
+		FromHeaders:          []*jwtv3.JwtHeader{{Name: "authorization", ValuePrefix: "Bearer "}},
+		ForwardPayloadHeader: registry.HeaderClaims,
+		ClaimToHeaders:       []*jwtv3.JwtClaimToHeader{{HeaderName: registry.HeaderSubject, ClaimName: "sub"}},
+		// Scopes are words with spaces between them; rules ask for one.
+		NormalizePayloadInMetadata: &jwtv3.JwtProvider_NormalizePayload{SpaceDelimitedClaims: registry.ScopeClaims()},
+		JwksSourceSpecifier:        &jwtv3.JwtProvider_LocalJwks{LocalJwks: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: j.GetJwks()}}},
 	}
-	return &rbacv3.RBAC{Rules: &rbacconfigv3.RBAC{Action: rbacconfigv3.RBAC_ALLOW, Policies: policies}}
-}
-
-// requested holds for the methods and paths of a rule.
-func requested(r *pb.AccessRule) *rbacconfigv3.Permission {
-	either := func(all []*rbacconfigv3.Permission) *rbacconfigv3.Permission {
-		return &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_OrRules{OrRules: &rbacconfigv3.Permission_Set{Rules: all}}}
+	if j.GetHeader() != "" {
+		from.FromHeaders = []*jwtv3.JwtHeader{{Name: j.GetHeader()}}
 	}
-	all := []*rbacconfigv3.Permission{{Rule: &rbacconfigv3.Permission_Any{Any: true}}}
-	var methods, paths []*rbacconfigv3.Permission
-	for _, m := range r.GetMethods() {
-		methods = append(methods, &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_Header{Header: &routev3.HeaderMatcher{
-			Name: ":method", HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: exactly(m)},
-		}}})
+	if k := j.GetKeys(); k != nil {
+		from.JwksSourceSpecifier = &jwtv3.JwtProvider_RemoteJwks{RemoteJwks: &jwtv3.RemoteJwks{
+			HttpUri: &corev3.HttpUri{
+				Uri:              "http://" + cmp.Or(k.GetHost(), k.GetService()) + cmp.Or(k.GetPath(), keysPath), // TLS is a matter of the cluster
+				HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: EnvoyName(keys)}, Timeout: durationpb.New(keysTime),
+			},
+			CacheDuration: k.GetKeep(),
+		}}
 	}
-	for _, path := range r.GetPaths() {
-		path = strings.TrimSuffix(path, "/")
-		for _, text := range []*matcherv3.StringMatcher{exactly(path), {MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: path + "/"}}} {
-			if path != "" || text.GetPrefix() != "" {
-				paths = append(paths, &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_UrlPath{UrlPath: &matcherv3.PathMatcher{Rule: &matcherv3.PathMatcher_Path{Path: text}}}})
-			}
-		}
-	}
-	for _, some := range [][]*rbacconfigv3.Permission{methods, paths} {
-		if len(some) > 0 {
-			all = append(all, either(some))
-		}
-	}
-	return &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_AndRules{AndRules: &rbacconfigv3.Permission_Set{Rules: all}}}
-}
-
-// requester holds for the claims and addresses of a rule.
-func requester(r *pb.AccessRule) *rbacconfigv3.Principal {
-	all := []*rbacconfigv3.Principal{{Identifier: &rbacconfigv3.Principal_Any{Any: true}}}
-	for _, claim := range slices.Sorted(maps.Keys(r.GetClaims())) {
-		path := []*matcherv3.MetadataMatcher_PathSegment{{Segment: &matcherv3.MetadataMatcher_PathSegment_Key{Key: tokenClaims}}}
-		for part := range strings.SplitSeq(claim, ".") {
-			path = append(path, &matcherv3.MetadataMatcher_PathSegment{Segment: &matcherv3.MetadataMatcher_PathSegment_Key{Key: part}})
-		}
-		all = append(all, &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_SourcedMetadata{SourcedMetadata: &rbacconfigv3.SourcedMetadata{
-			MetadataMatcher: &matcherv3.MetadataMatcher{Filter: jwtMetadata, Path: path, Value: saying(r.GetClaims()[claim])},
-		}}})
-	}
-	var from []*rbacconfigv3.Principal
-	for _, client := range r.GetClients() {
-		network, err := netip.ParsePrefix(client)
-		if err != nil {
-			address, _ := netip.ParseAddr(client)
-			network = netip.PrefixFrom(address, address.BitLen())
-		}
-		from = append(from, &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_RemoteIp{RemoteIp: &corev3.CidrRange{
-			AddressPrefix: network.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(network.Bits())),
-		}}})
-	}
-	if len(from) > 0 {
-		all = append(all, &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_OrIds{OrIds: &rbacconfigv3.Principal_Set{Ids: from}}})
-	}
-	return &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_AndIds{AndIds: &rbacconfigv3.Principal_Set{Ids: all}}}
-}
-
-// saying matches a claim that is a text, or a list that has it.
-func saying(text string) *matcherv3.ValueMatcher {
-	is := &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactly(text)}}
-	has := &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_ListMatch{ListMatch: &matcherv3.ListMatcher{
-		MatchPattern: &matcherv3.ListMatcher_OneOf{OneOf: is},
-	}}}
-	return &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_OrMatch{OrMatch: &matcherv3.OrMatcher{ValueMatchers: []*matcherv3.ValueMatcher{is, has}}}}
+	return from
 }

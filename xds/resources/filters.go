@@ -35,7 +35,7 @@ var httpFilters = []httpFilter{
 	{corsName, &corsv3.Cors{}, corsOf, false},         // before what refuses requests: preflights have no credentials
 	{ratesName, &setmetadatav3.Config{}, ratesOf, false},
 	{limitName, &localv3.LocalRateLimit{StatPrefix: limitName}, nil, false}, // before what costs more
-	{accessName, &compositev3.Composite{}, accessOf, false},
+	{accessName, &chainv3.FilterChainConfig{}, accessOf, false},
 	{quotaName, &chainv3.FilterChainConfig{}, quotaOf, false}, // after access, which knows the consumer
 	{wafName, &compositev3.Composite{}, wafOf, false},         // before what changes requests, and so hides what a client sent
 	{luaName, luaIdle(), luaOf, false},

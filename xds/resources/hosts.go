@@ -6,6 +6,7 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"supercluster/registry"
 	"supercluster/xds/ir"
 )
 
@@ -14,11 +15,16 @@ import (
 type HostWriter struct {
 	routes        string // name of the route configuration
 	retry, tiered retries
+	// untrusted are headers that an edge removes from all requests: a service may also have routes without an access policy.
+	untrusted []string
 }
 
 // NewHostWriter returns the HostWriter of a namespace and role.
 func NewHostWriter(role ir.Role, namespace string) (*HostWriter, error) {
 	w := &HostWriter{routes: RouteName(role, namespace)}
+	if role != ir.RoleSidecar {
+		w.untrusted = spellings(registry.IdentityHeaders())
+	}
 	var err error
 	if w.retry, err = newRetries(false); err != nil {
 		return nil, err
@@ -47,21 +53,27 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 // Routes returns the route configuration. Its virtual hosts are resources of the same stream.
 func (w *HostWriter) Routes() (*Resource, error) {
 	return encode(Route, w.routes, &routev3.RouteConfiguration{
-		Name: w.routes, IgnorePortInHostMatching: true, Vhds: &routev3.Vhds{ConfigSource: configSource()},
+		Name: w.routes, IgnorePortInHostMatching: true, Vhds: &routev3.Vhds{ConfigSource: configSource()}, InternalOnlyHeaders: w.untrusted,
 	})
 }
 
 // RoutesWith returns a route configuration that contains its virtual hosts, for Envoys that cannot subscribe to them.
 // hosts are encoded VirtualHost messages.
 func (w *HostWriter) RoutesWith(hosts [][]byte) *Resource {
-	const fieldName, fieldHosts, fieldIgnorePort = 1, 2, 14
+	const fieldName, fieldHosts, fieldInternalOnly, fieldIgnorePort = 1, 2, 3, 14
 	size := 2*protowire.SizeTag(fieldIgnorePort) + protowire.SizeBytes(len(w.routes))
 	for _, h := range hosts {
 		size += protowire.SizeTag(fieldHosts) + protowire.SizeBytes(len(h))
 	}
+	for _, name := range w.untrusted {
+		size += protowire.SizeTag(fieldInternalOnly) + protowire.SizeBytes(len(name))
+	}
 	value := appendString(make([]byte, 0, size), fieldName, w.routes)
 	for _, h := range hosts {
 		value = protowire.AppendBytes(protowire.AppendTag(value, fieldHosts, protowire.BytesType), h)
+	}
+	for _, name := range w.untrusted {
+		value = appendString(value, fieldInternalOnly, name)
 	}
 	value = protowire.AppendVarint(protowire.AppendTag(value, fieldIgnorePort, protowire.VarintType), 1)
 	return wrap(Route, w.routes, versionOf(value), value)

@@ -15,13 +15,6 @@ import (
 	"supercluster/xds/ir"
 )
 
-// Where the filters of access policies leave who sent a request.
-const (
-	consumerMetadata = "envoy.filters.http.ext_authz"
-	consumerField    = "consumer"
-	planField        = "plan"
-)
-
 // noValue stands for a part of a key that a request lacks.
 const noValue = "-"
 
@@ -30,12 +23,14 @@ type rate struct {
 	rule.Rule
 	key  []string
 	cost uint32
+	who  identity
 }
 
 func isGlobal(p *pb.Limit) bool { return p.GetScope() == pb.LimitScope_LIMIT_SCOPE_GLOBAL }
 
 // ratesIn returns the global rates of some limits, or the local ones.
-func ratesIn(all *pb.LimitLevels, global bool) []rate {
+func ratesIn(of ir.Policies, global bool) []rate {
+	all := of.Limit
 	var rates []rate
 	for _, p := range all.GetLevels() {
 		if isGlobal(p) != global {
@@ -44,7 +39,7 @@ func ratesIn(all *pb.LimitLevels, global bool) []rate {
 		for _, r := range p.GetRates() {
 			x := ruleOf(all, p, cmp.Or(r.GetBurst(), r.GetRequests()), r.GetKey())
 			x.Requests, x.Per, x.Plans = r.GetRequests(), r.GetPer().AsDuration(), r.GetPlans()
-			rates = append(rates, rate{x, r.GetKey(), min(ir.CostIn(all, p), x.Burst)})
+			rates = append(rates, rate{x, r.GetKey(), min(ir.CostIn(all, p), x.Burst), countedIdentity(of, p.GetTenant())})
 		}
 	}
 	return rates
@@ -82,9 +77,9 @@ func (r rate) keyForms() [][]keyPart {
 				MaskedRemoteAddress: &routev3.RateLimit_Action_MaskedRemoteAddress{V6PrefixMaskLen: wrapperspb.UInt32(64)},
 			}}})
 		case registry.KeyConsumer:
-			always = append(always, fromMetadata(word, noValue, consumerMetadata, consumerField))
+			always = append(always, fromMetadata(word, noValue, authMetadata, r.who.consumer))
 		case registry.KeyClaim:
-			always = append(always, fromMetadata(word, noValue, jwtMetadata, strings.Split(tokenClaims+"."+name, ".")...))
+			always = append(always, fromMetadata(word, noValue, r.who.claimsIn, append([]string{r.who.claims}, claimPath(name)...)...))
 		case registry.KeyHeader:
 			present = append(present, &routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: &routev3.HeaderMatcher_PresentMatch{PresentMatch: true}})
 			headers = append(headers, keyPart{word, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_RequestHeaders_{
@@ -93,7 +88,7 @@ func (r rate) keyForms() [][]keyPart {
 		}
 	}
 	if len(r.Plans) > 0 {
-		always = append(always, fromMetadata(rule.PlanEntry, noValue, consumerMetadata, planField))
+		always = append(always, fromMetadata(rule.PlanEntry, noValue, authMetadata, r.who.plan))
 	}
 	if len(headers) == 0 {
 		return [][]keyPart{always}

@@ -41,8 +41,8 @@ type mark struct {
 
 func marksOf(p ir.Policies) []mark {
 	var all []mark
-	tells := len(ratesIn(p.Limit, true)) == 0
-	for _, r := range ratesIn(p.Limit, false) {
+	tells := len(ratesIn(p, true)) == 0
+	for _, r := range ratesIn(p, false) {
 		all = append(all, mark{r, fmt.Sprintf("%d;%t;%s", r.cost, tells, r.String()), tells})
 	}
 	return all

@@ -31,7 +31,7 @@ func quotaOf(p ir.Policies) (proto.Message, error) {
 	if p.Limit == nil {
 		return nil, nil
 	}
-	return chained(quotaName, slices.Concat(globalRates(p.Limit), connectionLimits(p.Limit), bandwidths(p.Limit)))
+	return chained(quotaName, slices.Concat(globalRates(p), connectionLimits(p), bandwidths(p.Limit)))
 }
 
 // chained returns what makes a filter_chain filter run some filters; nil for none. A chain in a composite filter would not do: after one
@@ -72,9 +72,10 @@ func countingTime(all *pb.LimitLevels) *durationpb.Duration {
 }
 
 // globalRates returns the filter that asks the servers about all rates in one call, if there are any.
-func globalRates(all *pb.LimitLevels) []proto.Message {
+func globalRates(of ir.Policies) []proto.Message {
+	all := of.Limit
 	var descriptors []*routev3.RateLimit
-	for _, r := range ratesIn(all, true) {
+	for _, r := range ratesIn(of, true) {
 		descriptors = append(descriptors, r.descriptors(&routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_GenericKey_{
 			GenericKey: &routev3.RateLimit_Action_GenericKey{DescriptorKey: rule.Entry, DescriptorValue: r.String()},
 		}})...)
@@ -91,7 +92,8 @@ func globalRates(all *pb.LimitLevels) []proto.Message {
 }
 
 // connectionLimits returns the filter that holds a stream to a server while a request lasts, if a policy counts connections.
-func connectionLimits(all *pb.LimitLevels) []proto.Message {
+func connectionLimits(of ir.Policies) []proto.Message {
+	all := of.Limit
 	servers := countingServers()
 	for _, p := range all.GetLevels() {
 		c := p.GetConnections()
@@ -103,7 +105,7 @@ func connectionLimits(all *pb.LimitLevels) []proto.Message {
 			value += "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%;"
 		}
 		if slices.Contains(c.GetKey(), registry.KeyConsumer) {
-			value += "%DYNAMIC_METADATA(" + consumerMetadata + ":" + consumerField + ")%"
+			value += "%DYNAMIC_METADATA(" + authMetadata + ":" + countedIdentity(of, p.GetTenant()).consumer + ")%"
 		}
 		servers.InitialMetadata = append(servers.InitialMetadata, &corev3.HeaderValue{Key: rule.Metadata + strconv.Itoa(len(servers.InitialMetadata)), Value: value})
 	}

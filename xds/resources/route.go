@@ -29,7 +29,7 @@ const (
 
 // virtualHost returns the routes of a host.
 func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*routev3.VirtualHost, error) {
-	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any}
+	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: pathGuard(host)}
 	for _, r := range host.Routes {
 		out := route(r, has)
 		if err := enable(out, r); err != nil {

@@ -70,6 +70,7 @@ servers, separated by commas, are tried in turn.
 	)
 	add(root, groupRun, a.regionCommand(), a.tlsCommand())
 	add(root, groupRegistry, a.serviceCommand(), a.routeCommand(), a.lookupCommand(), a.explainCommand(), a.proxyCommand(), a.trafficCommand(), a.wafCommand())
+	add(root, groupRegistry, a.authCommand(), a.consumerCommand())
 	add(root, groupRecords, append(a.resourceCommands(), a.applyCommand())...)
 	add(root, groupConfig, a.configCommand(), a.schemaCommand(), a.txnCommand(), a.tenantCommand(), a.namespaceCommand(), a.placementCommand())
 	add(root, groupOperate, a.statusCommand(), a.membersCommand(), a.backupCommand(), a.federationCommand(), a.contextCommand(), a.versionCommand())

@@ -8,8 +8,12 @@ import (
 )
 
 // The records in docs/traffic.md can be applied as they stand there.
-func TestExamplesOfTraffic(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/traffic.md")
+func TestExamplesOfTraffic(t *testing.T) { checkExamples(t, "traffic.md") }
+
+func TestExamplesOfAuthentication(t *testing.T) { checkExamples(t, "authentication.md") }
+
+func checkExamples(t *testing.T, page string) {
+	text, err := os.ReadFile("../../../docs/" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -18,7 +22,7 @@ func TestExamplesOfTraffic(t *testing.T) {
 		if bytes.Contains(block[1], []byte(" ...\n")) {
 			continue // something is to be filled in
 		}
-		docs, err := parseDocuments("traffic.md", block[1])
+		docs, err := parseDocuments(page, block[1])
 		if err == nil {
 			_, err = prepare(&client{}, docs)
 		}

@@ -35,6 +35,7 @@ http:
 operators: [ops.example.org, 'spiffe://example.org/ops']
 readers: [grafana.example.org]
 proxies: ['*.edge.example.org']
+authenticators: []
 dns:
   domain: sc.internal
   aliases: [consul]

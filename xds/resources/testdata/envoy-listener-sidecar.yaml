@@ -71,7 +71,7 @@ filter_chains:
       - disabled: true
         name: access
         typed_config:
-          '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.Composite
+          '@type': type.googleapis.com/envoy.extensions.filters.http.filter_chain.v3.FilterChainConfig
       - disabled: true
         name: quota
         typed_config:

@@ -1,4 +1,13 @@
 ignore_port_in_host_matching: true
+internal_only_headers:
+- verified-consumer
+- verified_consumer
+- verified-plan
+- verified_plan
+- verified-subject
+- verified_subject
+- verified-claims
+- verified_claims
 name: edge.default.hosts
 virtual_hosts:
 - domains:

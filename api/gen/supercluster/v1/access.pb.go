@@ -25,18 +25,28 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Access lets in requests with a token, and of these those that a rule allows. Policies do not override each other: where several apply, each
-// must let a request in.
+// Access lets in requests with credentials, and of these those that a rule and the external service allow. One of the credentials that it names
+// (`jwt`, `api_key`, `basic`, `login`) is enough. Policies do not override each other: where several apply, each must let a request in.
 type Access struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Target    *Target                `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
-	// The tokens that requests need; absent: none.
+	// Takes tokens of an issuer.
 	Jwt *Jwt `protobuf:"bytes,5,opt,name=jwt,proto3" json:"jwt,omitempty"`
-	// A request must match one of them; empty: every request may come in that has the token.
+	// A request must match one of them; empty: every request may come in that has credentials.
 	Allow []*AccessRule `protobuf:"bytes,6,rep,name=allow,proto3" json:"allow,omitempty"`
+	// Takes the keys of the consumers of its namespace.
+	ApiKey *ApiKey `protobuf:"bytes,7,opt,name=api_key,json=apiKey,proto3" json:"api_key,omitempty"`
+	// Takes the names and passwords of these consumers.
+	Basic *BasicAuth `protobuf:"bytes,8,opt,name=basic,proto3" json:"basic,omitempty"`
+	// Sends browsers to an OpenID Connect provider.
+	Login *Login `protobuf:"bytes,9,opt,name=login,proto3" json:"login,omitempty"`
+	// A service that must allow each request, too.
+	External *ExternalAuthorization `protobuf:"bytes,10,opt,name=external,proto3" json:"external,omitempty"`
+	// The service takes `//`, `;`, `%2F` and `%5C` in a path literally. Otherwise such paths are refused where the path decides about access.
+	LiteralPaths bool `protobuf:"varint,11,opt,name=literal_paths,json=literalPaths,proto3" json:"literal_paths,omitempty"`
 	// Not taken: nothing overrides these policies.
 	Locked []string `protobuf:"bytes,14,rep,name=locked,proto3" json:"locked,omitempty"`
 	Meta   *Meta    `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
@@ -120,6 +130,41 @@ func (x *Access) GetAllow() []*AccessRule {
 	return nil
 }
 
+func (x *Access) GetApiKey() *ApiKey {
+	if x != nil {
+		return x.ApiKey
+	}
+	return nil
+}
+
+func (x *Access) GetBasic() *BasicAuth {
+	if x != nil {
+		return x.Basic
+	}
+	return nil
+}
+
+func (x *Access) GetLogin() *Login {
+	if x != nil {
+		return x.Login
+	}
+	return nil
+}
+
+func (x *Access) GetExternal() *ExternalAuthorization {
+	if x != nil {
+		return x.External
+	}
+	return nil
+}
+
+func (x *Access) GetLiteralPaths() bool {
+	if x != nil {
+		return x.LiteralPaths
+	}
+	return false
+}
+
 func (x *Access) GetLocked() []string {
 	if x != nil {
 		return x.Locked
@@ -157,8 +202,12 @@ type Jwt struct {
 	Audiences []string `protobuf:"bytes,2,rep,name=audiences,proto3" json:"audiences,omitempty"`
 	// The public keys of the issuer, as a JWKS document in JSON.
 	Jwks string `protobuf:"bytes,3,opt,name=jwks,proto3" json:"jwks,omitempty"`
-	// Instead of `jwks`: a service of the namespace that answers with the keys.
-	Keys          *KeyService `protobuf:"bytes,4,opt,name=keys,proto3" json:"keys,omitempty"`
+	// Instead of `jwks`: where the keys are fetched. Without both, `supercluster auth` finds them by OpenID Connect discovery at the issuer.
+	Keys *KeyService `protobuf:"bytes,4,opt,name=keys,proto3" json:"keys,omitempty"`
+	// Another header, whose whole value is the token.
+	Header string `protobuf:"bytes,5,opt,name=header,proto3" json:"header,omitempty"`
+	// How far the clock of the issuer may differ, 1 s to 10 min; absent is 1 min.
+	ClockSkew     *durationpb.Duration `protobuf:"bytes,6,opt,name=clock_skew,json=clockSkew,proto3" json:"clock_skew,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -221,16 +270,35 @@ func (x *Jwt) GetKeys() *KeyService {
 	return nil
 }
 
-// KeyService is where proxies get the keys of an issuer.
+func (x *Jwt) GetHeader() string {
+	if x != nil {
+		return x.Header
+	}
+	return ""
+}
+
+func (x *Jwt) GetClockSkew() *durationpb.Duration {
+	if x != nil {
+		return x.ClockSkew
+	}
+	return nil
+}
+
+// KeyService is where the keys of an issuer are fetched.
 type KeyService struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A service of the namespace, which proxies ask.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// The named port; empty is the default port.
 	Port string `protobuf:"bytes,2,opt,name=port,proto3" json:"port,omitempty"`
 	// From `/`; default `/.well-known/jwks.json`.
 	Path string `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
-	// How long proxies keep them, 10 s to 24 h; absent is 5 min.
-	Keep          *durationpb.Duration `protobuf:"bytes,4,opt,name=keep,proto3" json:"keep,omitempty"`
+	// How long they are kept, 10 s to 24 h; absent is 5 min.
+	Keep *durationpb.Duration `protobuf:"bytes,4,opt,name=keep,proto3" json:"keep,omitempty"`
+	// The Host header for the service; default its name.
+	Host string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
+	// Instead of a service: an https URL, which `supercluster auth` asks.
+	Url           string `protobuf:"bytes,6,opt,name=url,proto3" json:"url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -293,6 +361,301 @@ func (x *KeyService) GetKeep() *durationpb.Duration {
 	return nil
 }
 
+func (x *KeyService) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *KeyService) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+// ApiKey says where requests have the key of a consumer.
+type ApiKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Default `x-api-key`. In `authorization` the key follows `Bearer `.
+	Header        string `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApiKey) Reset() {
+	*x = ApiKey{}
+	mi := &file_supercluster_v1_access_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApiKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApiKey) ProtoMessage() {}
+
+func (x *ApiKey) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_access_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApiKey.ProtoReflect.Descriptor instead.
+func (*ApiKey) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_access_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ApiKey) GetHeader() string {
+	if x != nil {
+		return x.Header
+	}
+	return ""
+}
+
+// BasicAuth is HTTP basic authentication (RFC 7617).
+type BasicAuth struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What browsers keep passwords by; default the name of the policy.
+	Realm         string `protobuf:"bytes,1,opt,name=realm,proto3" json:"realm,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BasicAuth) Reset() {
+	*x = BasicAuth{}
+	mi := &file_supercluster_v1_access_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BasicAuth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BasicAuth) ProtoMessage() {}
+
+func (x *BasicAuth) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_access_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BasicAuth.ProtoReflect.Descriptor instead.
+func (*BasicAuth) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_access_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *BasicAuth) GetRealm() string {
+	if x != nil {
+		return x.Realm
+	}
+	return ""
+}
+
+// Login is the authorization code flow of OpenID Connect, with PKCE. The client secret is in a file of `supercluster auth`.
+type Login struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The https URL of the provider.
+	Issuer   string `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	ClientId string `protobuf:"bytes,2,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	// What is asked for beside `openid`.
+	Scopes []string `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// The path that the provider sends browsers back to; default `/oauth2/callback`. The policy must apply to it.
+	Callback string `protobuf:"bytes,4,opt,name=callback,proto3" json:"callback,omitempty"`
+	// The path that ends a session; default `/oauth2/logout`.
+	Logout string `protobuf:"bytes,5,opt,name=logout,proto3" json:"logout,omitempty"`
+	// How long a login holds, 1 min to 30 days; absent is 8 h.
+	Session       *durationpb.Duration `protobuf:"bytes,6,opt,name=session,proto3" json:"session,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Login) Reset() {
+	*x = Login{}
+	mi := &file_supercluster_v1_access_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Login) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Login) ProtoMessage() {}
+
+func (x *Login) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_access_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Login.ProtoReflect.Descriptor instead.
+func (*Login) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_access_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Login) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *Login) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *Login) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *Login) GetCallback() string {
+	if x != nil {
+		return x.Callback
+	}
+	return ""
+}
+
+func (x *Login) GetLogout() string {
+	if x != nil {
+		return x.Logout
+	}
+	return ""
+}
+
+func (x *Login) GetSession() *durationpb.Duration {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
+// ExternalAuthorization is a service of the namespace that decides about requests by their headers.
+type ExternalAuthorization struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// The named port; empty is the default port.
+	Port string `protobuf:"bytes,2,opt,name=port,proto3" json:"port,omitempty"`
+	// The path at which it is asked over HTTP. Empty: it is asked over gRPC, as envoy.service.auth.v3.Authorization.
+	Path string `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	// Headers of the request that an HTTP service gets beside `authorization`, `cookie` and `accept`. A gRPC service gets all.
+	Send []string `protobuf:"bytes,4,rep,name=send,proto3" json:"send,omitempty"`
+	// Headers of its answer that are put into the request. What a client sent under these names is removed first.
+	Take []string `protobuf:"bytes,5,rep,name=take,proto3" json:"take,omitempty"`
+	// 1 ms to 1 min; absent is 1 s.
+	Timeout *durationpb.Duration `protobuf:"bytes,6,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// What becomes of a request when the service fails or is late: `deny` answers 503.
+	OnError       OnError `protobuf:"varint,7,opt,name=on_error,json=onError,proto3,enum=supercluster.v1.OnError" json:"on_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExternalAuthorization) Reset() {
+	*x = ExternalAuthorization{}
+	mi := &file_supercluster_v1_access_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExternalAuthorization) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExternalAuthorization) ProtoMessage() {}
+
+func (x *ExternalAuthorization) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_access_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExternalAuthorization.ProtoReflect.Descriptor instead.
+func (*ExternalAuthorization) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_access_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ExternalAuthorization) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ExternalAuthorization) GetPort() string {
+	if x != nil {
+		return x.Port
+	}
+	return ""
+}
+
+func (x *ExternalAuthorization) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ExternalAuthorization) GetSend() []string {
+	if x != nil {
+		return x.Send
+	}
+	return nil
+}
+
+func (x *ExternalAuthorization) GetTake() []string {
+	if x != nil {
+		return x.Take
+	}
+	return nil
+}
+
+func (x *ExternalAuthorization) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *ExternalAuthorization) GetOnError() OnError {
+	if x != nil {
+		return x.OnError
+	}
+	return OnError_ON_ERROR_UNSPECIFIED
+}
+
 // AccessRule allows requests for which all of it holds.
 type AccessRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -303,14 +666,18 @@ type AccessRule struct {
 	// What the token must say: a claim is equal to the text, or is a list that has it. `a.b` is the claim b within a.
 	Claims map[string]string `protobuf:"bytes,3,rep,name=claims,proto3" json:"claims,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Addresses of clients: IP addresses and networks such as 10.0.0.0/8; empty is all.
-	Clients       []string `protobuf:"bytes,4,rep,name=clients,proto3" json:"clients,omitempty"`
+	Clients []string `protobuf:"bytes,4,rep,name=clients,proto3" json:"clients,omitempty"`
+	// Names of consumers, one of them; empty: no consumer is needed.
+	Consumers []string `protobuf:"bytes,5,rep,name=consumers,proto3" json:"consumers,omitempty"`
+	// Plans of consumers, one of them; empty: no plan is needed.
+	Plans         []string `protobuf:"bytes,6,rep,name=plans,proto3" json:"plans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AccessRule) Reset() {
 	*x = AccessRule{}
-	mi := &file_supercluster_v1_access_proto_msgTypes[3]
+	mi := &file_supercluster_v1_access_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -322,7 +689,7 @@ func (x *AccessRule) String() string {
 func (*AccessRule) ProtoMessage() {}
 
 func (x *AccessRule) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_access_proto_msgTypes[3]
+	mi := &file_supercluster_v1_access_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -335,7 +702,7 @@ func (x *AccessRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRule.ProtoReflect.Descriptor instead.
 func (*AccessRule) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_access_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_access_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AccessRule) GetMethods() []string {
@@ -366,6 +733,100 @@ func (x *AccessRule) GetClients() []string {
 	return nil
 }
 
+func (x *AccessRule) GetConsumers() []string {
+	if x != nil {
+		return x.Consumers
+	}
+	return nil
+}
+
+func (x *AccessRule) GetPlans() []string {
+	if x != nil {
+		return x.Plans
+	}
+	return nil
+}
+
+// AuthCheck is what a proxy tells `supercluster auth` with each request.
+type AuthCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The place and name of the policy, and the credentials to check.
+	Policy *Access `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	// The keys of dynamic metadata under which the answer has the consumer, its plan, and the claims.
+	ConsumerKey string `protobuf:"bytes,2,opt,name=consumer_key,json=consumerKey,proto3" json:"consumer_key,omitempty"`
+	PlanKey     string `protobuf:"bytes,3,opt,name=plan_key,json=planKey,proto3" json:"plan_key,omitempty"`
+	ClaimsKey   string `protobuf:"bytes,4,opt,name=claims_key,json=claimsKey,proto3" json:"claims_key,omitempty"`
+	// Headers with keys or passwords that stay in the request, since a later policy reads them.
+	Keep          []string `protobuf:"bytes,5,rep,name=keep,proto3" json:"keep,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuthCheck) Reset() {
+	*x = AuthCheck{}
+	mi := &file_supercluster_v1_access_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuthCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuthCheck) ProtoMessage() {}
+
+func (x *AuthCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_access_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuthCheck.ProtoReflect.Descriptor instead.
+func (*AuthCheck) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_access_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *AuthCheck) GetPolicy() *Access {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *AuthCheck) GetConsumerKey() string {
+	if x != nil {
+		return x.ConsumerKey
+	}
+	return ""
+}
+
+func (x *AuthCheck) GetPlanKey() string {
+	if x != nil {
+		return x.PlanKey
+	}
+	return ""
+}
+
+func (x *AuthCheck) GetClaimsKey() string {
+	if x != nil {
+		return x.ClaimsKey
+	}
+	return ""
+}
+
+func (x *AuthCheck) GetKeep() []string {
+	if x != nil {
+		return x.Keep
+	}
+	return nil
+}
+
 // AccessLevels are the policies that each must let a request in, the most general first.
 type AccessLevels struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -376,7 +837,7 @@ type AccessLevels struct {
 
 func (x *AccessLevels) Reset() {
 	*x = AccessLevels{}
-	mi := &file_supercluster_v1_access_proto_msgTypes[4]
+	mi := &file_supercluster_v1_access_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -388,7 +849,7 @@ func (x *AccessLevels) String() string {
 func (*AccessLevels) ProtoMessage() {}
 
 func (x *AccessLevels) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_access_proto_msgTypes[4]
+	mi := &file_supercluster_v1_access_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -401,7 +862,7 @@ func (x *AccessLevels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessLevels.ProtoReflect.Descriptor instead.
 func (*AccessLevels) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_access_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_access_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AccessLevels) GetLevels() []*Access {
@@ -415,29 +876,59 @@ var File_supercluster_v1_access_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/access.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xe0\x03\n" +
+	"\x1csupercluster/v1/access.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xdb\x05\n" +
 	"\x06Access\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
 	"\x04name\x18\x03 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x127\n" +
 	"\x06target\x18\x04 \x01(\v2\x17.supercluster.v1.TargetB\x06\xbaH\x03\xc8\x01\x01R\x06target\x12&\n" +
 	"\x03jwt\x18\x05 \x01(\v2\x14.supercluster.v1.JwtR\x03jwt\x12;\n" +
-	"\x05allow\x18\x06 \x03(\v2\x1b.supercluster.v1.AccessRuleB\b\xbaH\x05\x92\x01\x02\x10 R\x05allow\x12 \n" +
+	"\x05allow\x18\x06 \x03(\v2\x1b.supercluster.v1.AccessRuleB\b\xbaH\x05\x92\x01\x02\x10 R\x05allow\x120\n" +
+	"\aapi_key\x18\a \x01(\v2\x17.supercluster.v1.ApiKeyR\x06apiKey\x120\n" +
+	"\x05basic\x18\b \x01(\v2\x1a.supercluster.v1.BasicAuthR\x05basic\x12,\n" +
+	"\x05login\x18\t \x01(\v2\x16.supercluster.v1.LoginR\x05login\x12B\n" +
+	"\bexternal\x18\n" +
+	" \x01(\v2&.supercluster.v1.ExternalAuthorizationR\bexternal\x12#\n" +
+	"\rliteral_paths\x18\v \x01(\bR\fliteralPaths\x12 \n" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x00R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
-	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\xa8\x01\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\x84\x02\n" +
 	"\x03Jwt\x12 \n" +
 	"\x06issuer\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x06issuer\x12/\n" +
 	"\taudiences\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\bR\taudiences\x12\x1d\n" +
 	"\x04jwks\x18\x03 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x04jwks\x12/\n" +
-	"\x04keys\x18\x04 \x01(\v2\x1b.supercluster.v1.KeyServiceR\x04keys\"\x99\x01\n" +
+	"\x04keys\x18\x04 \x01(\v2\x1b.supercluster.v1.KeyServiceR\x04keys\x12 \n" +
+	"\x06header\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x06header\x128\n" +
+	"\n" +
+	"clock_skew\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\tclockSkew\"\xd3\x01\n" +
 	"\n" +
 	"KeyService\x12!\n" +
 	"\aservice\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\aservice\x12\x1b\n" +
 	"\x04port\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12\x1c\n" +
 	"\x04path\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04path\x12-\n" +
-	"\x04keep\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04keep\"\x93\x02\n" +
+	"\x04keep\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04keep\x12\x1c\n" +
+	"\x04host\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\x04host\x12\x1a\n" +
+	"\x03url\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x03url\"*\n" +
+	"\x06ApiKey\x12 \n" +
+	"\x06header\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x06header\"+\n" +
+	"\tBasicAuth\x12\x1e\n" +
+	"\x05realm\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x05realm\"\xf8\x01\n" +
+	"\x05Login\x12 \n" +
+	"\x06issuer\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x06issuer\x12%\n" +
+	"\tclient_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\bclientId\x12)\n" +
+	"\x06scopes\x18\x03 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\x01R\x06scopes\x12$\n" +
+	"\bcallback\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\bcallback\x12 \n" +
+	"\x06logout\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x06logout\x123\n" +
+	"\asession\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\asession\"\xad\x02\n" +
+	"\x15ExternalAuthorization\x12!\n" +
+	"\aservice\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\aservice\x12\x1b\n" +
+	"\x04port\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12\x1c\n" +
+	"\x04path\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04path\x12%\n" +
+	"\x04send\x18\x04 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10 \"\ar\x05\x10\x01\x18\x80\x01R\x04send\x12%\n" +
+	"\x04take\x18\x05 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10 \"\ar\x05\x10\x01\x18\x80\x01R\x04take\x123\n" +
+	"\atimeout\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x123\n" +
+	"\bon_error\x18\a \x01(\x0e2\x18.supercluster.v1.OnErrorR\aonError\"\xeb\x02\n" +
 	"\n" +
 	"AccessRule\x12*\n" +
 	"\amethods\x18\x01 \x03(\tB\x10\xbaH\r\x92\x01\n" +
@@ -445,10 +936,21 @@ const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\x05paths\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\bR\x05paths\x12I\n" +
 	"\x06claims\x18\x03 \x03(\v2'.supercluster.v1.AccessRule.ClaimsEntryB\b\xbaH\x05\x9a\x01\x02\x10\x10R\x06claims\x12*\n" +
 	"\aclients\x18\x04 \x03(\tB\x10\xbaH\r\x92\x01\n" +
-	"\x10@\"\x06r\x04\x10\x01\x18@R\aclients\x1a9\n" +
+	"\x10@\"\x06r\x04\x10\x01\x18@R\aclients\x12.\n" +
+	"\tconsumers\x18\x05 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10@\"\x06r\x04\x10\x01\x18?R\tconsumers\x12&\n" +
+	"\x05plans\x18\x06 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\x10\"\x06r\x04\x10\x01\x18?R\x05plans\x1a9\n" +
 	"\vClaimsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"?\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x01\n" +
+	"\tAuthCheck\x12/\n" +
+	"\x06policy\x18\x01 \x01(\v2\x17.supercluster.v1.AccessR\x06policy\x12!\n" +
+	"\fconsumer_key\x18\x02 \x01(\tR\vconsumerKey\x12\x19\n" +
+	"\bplan_key\x18\x03 \x01(\tR\aplanKey\x12\x1d\n" +
+	"\n" +
+	"claims_key\x18\x04 \x01(\tR\tclaimsKey\x12\x12\n" +
+	"\x04keep\x18\x05 \x03(\tR\x04keep\"?\n" +
 	"\fAccessLevels\x12/\n" +
 	"\x06levels\x18\x01 \x03(\v2\x17.supercluster.v1.AccessR\x06levelsB\xb4\x01\n" +
 	"\x13com.supercluster.v1B\vAccessProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
@@ -465,36 +967,51 @@ func file_supercluster_v1_access_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_access_proto_rawDescData
 }
 
-var file_supercluster_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_supercluster_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_supercluster_v1_access_proto_goTypes = []any{
-	(*Access)(nil),              // 0: supercluster.v1.Access
-	(*Jwt)(nil),                 // 1: supercluster.v1.Jwt
-	(*KeyService)(nil),          // 2: supercluster.v1.KeyService
-	(*AccessRule)(nil),          // 3: supercluster.v1.AccessRule
-	(*AccessLevels)(nil),        // 4: supercluster.v1.AccessLevels
-	nil,                         // 5: supercluster.v1.AccessRule.ClaimsEntry
-	(*Target)(nil),              // 6: supercluster.v1.Target
-	(*Meta)(nil),                // 7: supercluster.v1.Meta
-	(*Source)(nil),              // 8: supercluster.v1.Source
-	(*Rollout)(nil),             // 9: supercluster.v1.Rollout
-	(*durationpb.Duration)(nil), // 10: google.protobuf.Duration
+	(*Access)(nil),                // 0: supercluster.v1.Access
+	(*Jwt)(nil),                   // 1: supercluster.v1.Jwt
+	(*KeyService)(nil),            // 2: supercluster.v1.KeyService
+	(*ApiKey)(nil),                // 3: supercluster.v1.ApiKey
+	(*BasicAuth)(nil),             // 4: supercluster.v1.BasicAuth
+	(*Login)(nil),                 // 5: supercluster.v1.Login
+	(*ExternalAuthorization)(nil), // 6: supercluster.v1.ExternalAuthorization
+	(*AccessRule)(nil),            // 7: supercluster.v1.AccessRule
+	(*AuthCheck)(nil),             // 8: supercluster.v1.AuthCheck
+	(*AccessLevels)(nil),          // 9: supercluster.v1.AccessLevels
+	nil,                           // 10: supercluster.v1.AccessRule.ClaimsEntry
+	(*Target)(nil),                // 11: supercluster.v1.Target
+	(*Meta)(nil),                  // 12: supercluster.v1.Meta
+	(*Source)(nil),                // 13: supercluster.v1.Source
+	(*Rollout)(nil),               // 14: supercluster.v1.Rollout
+	(*durationpb.Duration)(nil),   // 15: google.protobuf.Duration
+	(OnError)(0),                  // 16: supercluster.v1.OnError
 }
 var file_supercluster_v1_access_proto_depIdxs = []int32{
-	6,  // 0: supercluster.v1.Access.target:type_name -> supercluster.v1.Target
+	11, // 0: supercluster.v1.Access.target:type_name -> supercluster.v1.Target
 	1,  // 1: supercluster.v1.Access.jwt:type_name -> supercluster.v1.Jwt
-	3,  // 2: supercluster.v1.Access.allow:type_name -> supercluster.v1.AccessRule
-	7,  // 3: supercluster.v1.Access.meta:type_name -> supercluster.v1.Meta
-	8,  // 4: supercluster.v1.Access.source:type_name -> supercluster.v1.Source
-	9,  // 5: supercluster.v1.Access.rollout:type_name -> supercluster.v1.Rollout
-	2,  // 6: supercluster.v1.Jwt.keys:type_name -> supercluster.v1.KeyService
-	10, // 7: supercluster.v1.KeyService.keep:type_name -> google.protobuf.Duration
-	5,  // 8: supercluster.v1.AccessRule.claims:type_name -> supercluster.v1.AccessRule.ClaimsEntry
-	0,  // 9: supercluster.v1.AccessLevels.levels:type_name -> supercluster.v1.Access
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	7,  // 2: supercluster.v1.Access.allow:type_name -> supercluster.v1.AccessRule
+	3,  // 3: supercluster.v1.Access.api_key:type_name -> supercluster.v1.ApiKey
+	4,  // 4: supercluster.v1.Access.basic:type_name -> supercluster.v1.BasicAuth
+	5,  // 5: supercluster.v1.Access.login:type_name -> supercluster.v1.Login
+	6,  // 6: supercluster.v1.Access.external:type_name -> supercluster.v1.ExternalAuthorization
+	12, // 7: supercluster.v1.Access.meta:type_name -> supercluster.v1.Meta
+	13, // 8: supercluster.v1.Access.source:type_name -> supercluster.v1.Source
+	14, // 9: supercluster.v1.Access.rollout:type_name -> supercluster.v1.Rollout
+	2,  // 10: supercluster.v1.Jwt.keys:type_name -> supercluster.v1.KeyService
+	15, // 11: supercluster.v1.Jwt.clock_skew:type_name -> google.protobuf.Duration
+	15, // 12: supercluster.v1.KeyService.keep:type_name -> google.protobuf.Duration
+	15, // 13: supercluster.v1.Login.session:type_name -> google.protobuf.Duration
+	15, // 14: supercluster.v1.ExternalAuthorization.timeout:type_name -> google.protobuf.Duration
+	16, // 15: supercluster.v1.ExternalAuthorization.on_error:type_name -> supercluster.v1.OnError
+	10, // 16: supercluster.v1.AccessRule.claims:type_name -> supercluster.v1.AccessRule.ClaimsEntry
+	0,  // 17: supercluster.v1.AuthCheck.policy:type_name -> supercluster.v1.Access
+	0,  // 18: supercluster.v1.AccessLevels.levels:type_name -> supercluster.v1.Access
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_access_proto_init() }
@@ -504,13 +1021,14 @@ func file_supercluster_v1_access_proto_init() {
 	}
 	file_supercluster_v1_resource_proto_init()
 	file_supercluster_v1_traffic_proto_init()
+	file_supercluster_v1_transform_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_access_proto_rawDesc), len(file_supercluster_v1_access_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -55,6 +55,7 @@ const (
 	Kind_KIND_WAF         Kind = 19
 	Kind_KIND_LIMIT       Kind = 20
 	Kind_KIND_ACCESS      Kind = 21
+	Kind_KIND_CONSUMER    Kind = 22
 )
 
 // Enum value maps for Kind.
@@ -82,6 +83,7 @@ var (
 		19: "KIND_WAF",
 		20: "KIND_LIMIT",
 		21: "KIND_ACCESS",
+		22: "KIND_CONSUMER",
 	}
 	Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":  0,
@@ -106,6 +108,7 @@ var (
 		"KIND_WAF":          19,
 		"KIND_LIMIT":        20,
 		"KIND_ACCESS":       21,
+		"KIND_CONSUMER":     22,
 	}
 )
 
@@ -1692,6 +1695,7 @@ type Event struct {
 	//	*Event_Waf
 	//	*Event_Limit
 	//	*Event_Access
+	//	*Event_Consumer
 	Value isEvent_Value `protobuf_oneof:"value"`
 	// The config value before the change, if asked for and still known.
 	PreviousConfig *Config `protobuf:"bytes,16,opt,name=previous_config,json=previousConfig,proto3" json:"previous_config,omitempty"`
@@ -1972,6 +1976,15 @@ func (x *Event) GetAccess() *Access {
 	return nil
 }
 
+func (x *Event) GetConsumer() *Consumer {
+	if x != nil {
+		if x, ok := x.Value.(*Event_Consumer); ok {
+			return x.Consumer
+		}
+	}
+	return nil
+}
+
 func (x *Event) GetPreviousConfig() *Config {
 	if x != nil {
 		return x.PreviousConfig
@@ -2074,6 +2087,10 @@ type Event_Access struct {
 	Access *Access `protobuf:"bytes,30,opt,name=access,proto3,oneof"`
 }
 
+type Event_Consumer struct {
+	Consumer *Consumer `protobuf:"bytes,31,opt,name=consumer,proto3,oneof"`
+}
+
 func (*Event_Service) isEvent_Value() {}
 
 func (*Event_Instance) isEvent_Value() {}
@@ -2115,6 +2132,8 @@ func (*Event_Waf) isEvent_Value() {}
 func (*Event_Limit) isEvent_Value() {}
 
 func (*Event_Access) isEvent_Value() {}
+
+func (*Event_Consumer) isEvent_Value() {}
 
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2358,7 +2377,7 @@ var File_supercluster_v1_config_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/config.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!supercluster/v1/certificate.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xce\x01\n" +
+	"\x1csupercluster/v1/config.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!supercluster/v1/certificate.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xce\x01\n" +
 	"\x10PutConfigRequest\x127\n" +
 	"\x06config\x18\x01 \x01(\v2\x17.supercluster.v1.ConfigB\x06\xbaH\x03\xc8\x01\x01R\x06config\x12'\n" +
 	"\x0fexpect_revision\x18\x02 \x01(\x04R\x0eexpectRevision\x12\x1f\n" +
@@ -2489,7 +2508,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\rfrom_revision\x18\x05 \x01(\x04R\ffromRevision\x125\n" +
 	"\bprogress\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bprogress\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
-	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\"\xa8\f\n" +
+	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\"\xe1\f\n" +
 	"\x05Event\x12/\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1b.supercluster.v1.Event.TypeR\x04type\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.supercluster.v1.KindR\x04kind\x12\x16\n" +
@@ -2520,7 +2539,8 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\ttelemetry\x18\x1b \x01(\v2\x1a.supercluster.v1.TelemetryH\x00R\ttelemetry\x12(\n" +
 	"\x03waf\x18\x1c \x01(\v2\x14.supercluster.v1.WafH\x00R\x03waf\x12.\n" +
 	"\x05limit\x18\x1d \x01(\v2\x16.supercluster.v1.LimitH\x00R\x05limit\x121\n" +
-	"\x06access\x18\x1e \x01(\v2\x17.supercluster.v1.AccessH\x00R\x06access\x12@\n" +
+	"\x06access\x18\x1e \x01(\v2\x17.supercluster.v1.AccessH\x00R\x06access\x127\n" +
+	"\bconsumer\x18\x1f \x01(\v2\x19.supercluster.v1.ConsumerH\x00R\bconsumer\x12@\n" +
 	"\x0fprevious_config\x18\x10 \x01(\v2\x17.supercluster.v1.ConfigR\x0epreviousConfig\x12/\n" +
 	"\x06source\x18\x11 \x01(\v2\x17.supercluster.v1.SourceR\x06source\";\n" +
 	"\x04Type\x12\x14\n" +
@@ -2534,7 +2554,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\bprogress\x18\x03 \x01(\bR\bprogress\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x129\n" +
-	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\x98\x03\n" +
+	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\xab\x03\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_SERVICE\x10\x01\x12\x11\n" +
@@ -2562,7 +2582,8 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\bKIND_WAF\x10\x13\x12\x0e\n" +
 	"\n" +
 	"KIND_LIMIT\x10\x14\x12\x0f\n" +
-	"\vKIND_ACCESS\x10\x152\xf9\x06\n" +
+	"\vKIND_ACCESS\x10\x15\x12\x11\n" +
+	"\rKIND_CONSUMER\x10\x162\xf9\x06\n" +
 	"\rConfigService\x12~\n" +
 	"\tPutConfig\x12!.supercluster.v1.PutConfigRequest\x1a\".supercluster.v1.PutConfigResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\x1a\x1f/api/v1/config/{config.name=**}\x12t\n" +
 	"\tGetConfig\x12!.supercluster.v1.GetConfigRequest\x1a\".supercluster.v1.GetConfigResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/config/{name=**}\x12p\n" +
@@ -2645,10 +2666,11 @@ var file_supercluster_v1_config_proto_goTypes = []any{
 	(*Waf)(nil),                       // 52: supercluster.v1.Waf
 	(*Limit)(nil),                     // 53: supercluster.v1.Limit
 	(*Access)(nil),                    // 54: supercluster.v1.Access
-	(*Source)(nil),                    // 55: supercluster.v1.Source
-	(*timestamppb.Timestamp)(nil),     // 56: google.protobuf.Timestamp
-	(*SourcePosition)(nil),            // 57: supercluster.v1.SourcePosition
-	(Format)(0),                       // 58: supercluster.v1.Format
+	(*Consumer)(nil),                  // 55: supercluster.v1.Consumer
+	(*Source)(nil),                    // 56: supercluster.v1.Source
+	(*timestamppb.Timestamp)(nil),     // 57: google.protobuf.Timestamp
+	(*SourcePosition)(nil),            // 58: supercluster.v1.SourcePosition
+	(Format)(0),                       // 59: supercluster.v1.Format
 }
 var file_supercluster_v1_config_proto_depIdxs = []int32{
 	28, // 0: supercluster.v1.PutConfigRequest.config:type_name -> supercluster.v1.Config
@@ -2708,33 +2730,34 @@ var file_supercluster_v1_config_proto_depIdxs = []int32{
 	52, // 54: supercluster.v1.Event.waf:type_name -> supercluster.v1.Waf
 	53, // 55: supercluster.v1.Event.limit:type_name -> supercluster.v1.Limit
 	54, // 56: supercluster.v1.Event.access:type_name -> supercluster.v1.Access
-	28, // 57: supercluster.v1.Event.previous_config:type_name -> supercluster.v1.Config
-	55, // 58: supercluster.v1.Event.source:type_name -> supercluster.v1.Source
-	23, // 59: supercluster.v1.WatchResponse.events:type_name -> supercluster.v1.Event
-	56, // 60: supercluster.v1.WatchResponse.time:type_name -> google.protobuf.Timestamp
-	57, // 61: supercluster.v1.WatchResponse.sources:type_name -> supercluster.v1.SourcePosition
-	58, // 62: supercluster.v1.TxnOp.Put.format:type_name -> supercluster.v1.Format
-	4,  // 63: supercluster.v1.ConfigService.PutConfig:input_type -> supercluster.v1.PutConfigRequest
-	6,  // 64: supercluster.v1.ConfigService.GetConfig:input_type -> supercluster.v1.GetConfigRequest
-	8,  // 65: supercluster.v1.ConfigService.ListConfigs:input_type -> supercluster.v1.ListConfigsRequest
-	10, // 66: supercluster.v1.ConfigService.DeleteConfig:input_type -> supercluster.v1.DeleteConfigRequest
-	12, // 67: supercluster.v1.ConfigService.ListConfigHistory:input_type -> supercluster.v1.ListConfigHistoryRequest
-	15, // 68: supercluster.v1.ConfigService.RollbackConfig:input_type -> supercluster.v1.RollbackConfigRequest
-	19, // 69: supercluster.v1.ConfigService.Txn:input_type -> supercluster.v1.TxnRequest
-	22, // 70: supercluster.v1.WatchService.Watch:input_type -> supercluster.v1.WatchRequest
-	5,  // 71: supercluster.v1.ConfigService.PutConfig:output_type -> supercluster.v1.PutConfigResponse
-	7,  // 72: supercluster.v1.ConfigService.GetConfig:output_type -> supercluster.v1.GetConfigResponse
-	9,  // 73: supercluster.v1.ConfigService.ListConfigs:output_type -> supercluster.v1.ListConfigsResponse
-	11, // 74: supercluster.v1.ConfigService.DeleteConfig:output_type -> supercluster.v1.DeleteConfigResponse
-	14, // 75: supercluster.v1.ConfigService.ListConfigHistory:output_type -> supercluster.v1.ListConfigHistoryResponse
-	16, // 76: supercluster.v1.ConfigService.RollbackConfig:output_type -> supercluster.v1.RollbackConfigResponse
-	21, // 77: supercluster.v1.ConfigService.Txn:output_type -> supercluster.v1.TxnResponse
-	24, // 78: supercluster.v1.WatchService.Watch:output_type -> supercluster.v1.WatchResponse
-	71, // [71:79] is the sub-list for method output_type
-	63, // [63:71] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	55, // 57: supercluster.v1.Event.consumer:type_name -> supercluster.v1.Consumer
+	28, // 58: supercluster.v1.Event.previous_config:type_name -> supercluster.v1.Config
+	56, // 59: supercluster.v1.Event.source:type_name -> supercluster.v1.Source
+	23, // 60: supercluster.v1.WatchResponse.events:type_name -> supercluster.v1.Event
+	57, // 61: supercluster.v1.WatchResponse.time:type_name -> google.protobuf.Timestamp
+	58, // 62: supercluster.v1.WatchResponse.sources:type_name -> supercluster.v1.SourcePosition
+	59, // 63: supercluster.v1.TxnOp.Put.format:type_name -> supercluster.v1.Format
+	4,  // 64: supercluster.v1.ConfigService.PutConfig:input_type -> supercluster.v1.PutConfigRequest
+	6,  // 65: supercluster.v1.ConfigService.GetConfig:input_type -> supercluster.v1.GetConfigRequest
+	8,  // 66: supercluster.v1.ConfigService.ListConfigs:input_type -> supercluster.v1.ListConfigsRequest
+	10, // 67: supercluster.v1.ConfigService.DeleteConfig:input_type -> supercluster.v1.DeleteConfigRequest
+	12, // 68: supercluster.v1.ConfigService.ListConfigHistory:input_type -> supercluster.v1.ListConfigHistoryRequest
+	15, // 69: supercluster.v1.ConfigService.RollbackConfig:input_type -> supercluster.v1.RollbackConfigRequest
+	19, // 70: supercluster.v1.ConfigService.Txn:input_type -> supercluster.v1.TxnRequest
+	22, // 71: supercluster.v1.WatchService.Watch:input_type -> supercluster.v1.WatchRequest
+	5,  // 72: supercluster.v1.ConfigService.PutConfig:output_type -> supercluster.v1.PutConfigResponse
+	7,  // 73: supercluster.v1.ConfigService.GetConfig:output_type -> supercluster.v1.GetConfigResponse
+	9,  // 74: supercluster.v1.ConfigService.ListConfigs:output_type -> supercluster.v1.ListConfigsResponse
+	11, // 75: supercluster.v1.ConfigService.DeleteConfig:output_type -> supercluster.v1.DeleteConfigResponse
+	14, // 76: supercluster.v1.ConfigService.ListConfigHistory:output_type -> supercluster.v1.ListConfigHistoryResponse
+	16, // 77: supercluster.v1.ConfigService.RollbackConfig:output_type -> supercluster.v1.RollbackConfigResponse
+	21, // 78: supercluster.v1.ConfigService.Txn:output_type -> supercluster.v1.TxnResponse
+	24, // 79: supercluster.v1.WatchService.Watch:output_type -> supercluster.v1.WatchResponse
+	72, // [72:80] is the sub-list for method output_type
+	64, // [64:72] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_config_proto_init() }
@@ -2747,6 +2770,7 @@ func file_supercluster_v1_config_proto_init() {
 	file_supercluster_v1_gateway_proto_init()
 	file_supercluster_v1_read_proto_init()
 	file_supercluster_v1_access_proto_init()
+	file_supercluster_v1_consumer_proto_init()
 	file_supercluster_v1_limit_proto_init()
 	file_supercluster_v1_resilience_proto_init()
 	file_supercluster_v1_resource_proto_init()
@@ -2781,6 +2805,7 @@ func file_supercluster_v1_config_proto_init() {
 		(*Event_Waf)(nil),
 		(*Event_Limit)(nil),
 		(*Event_Access)(nil),
+		(*Event_Consumer)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

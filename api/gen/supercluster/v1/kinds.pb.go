@@ -48,6 +48,7 @@ type Resource struct {
 	//	*Resource_Waf
 	//	*Resource_Limit
 	//	*Resource_Access
+	//	*Resource_Consumer
 	Value isResource_Value `protobuf_oneof:"value"`
 	// Who wrote this version, when and why. Answers only; empty where the region does not keep it (below feature level 5
 	// that is everything but config).
@@ -239,6 +240,15 @@ func (x *Resource) GetAccess() *Access {
 	return nil
 }
 
+func (x *Resource) GetConsumer() *Consumer {
+	if x != nil {
+		if x, ok := x.Value.(*Resource_Consumer); ok {
+			return x.Consumer
+		}
+	}
+	return nil
+}
+
 func (x *Resource) GetAuthor() string {
 	if x != nil {
 		return x.Author
@@ -329,6 +339,10 @@ type Resource_Access struct {
 	Access *Access `protobuf:"bytes,16,opt,name=access,proto3,oneof"`
 }
 
+type Resource_Consumer struct {
+	Consumer *Consumer `protobuf:"bytes,17,opt,name=consumer,proto3,oneof"`
+}
+
 func (*Resource_Service) isResource_Value() {}
 
 func (*Resource_Route) isResource_Value() {}
@@ -360,6 +374,8 @@ func (*Resource_Waf) isResource_Value() {}
 func (*Resource_Limit) isResource_Value() {}
 
 func (*Resource_Access) isResource_Value() {}
+
+func (*Resource_Consumer) isResource_Value() {}
 
 type PutResourceRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1477,7 +1493,7 @@ var File_supercluster_v1_kinds_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xe2\a\n" +
+	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\x9b\b\n" +
 	"\bResource\x124\n" +
 	"\aservice\x18\x01 \x01(\v2\x18.supercluster.v1.ServiceH\x00R\aservice\x12.\n" +
 	"\x05route\x18\x02 \x01(\v2\x16.supercluster.v1.RouteH\x00R\x05route\x121\n" +
@@ -1497,7 +1513,8 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\ttelemetry\x18\r \x01(\v2\x1a.supercluster.v1.TelemetryH\x00R\ttelemetry\x12(\n" +
 	"\x03waf\x18\x0e \x01(\v2\x14.supercluster.v1.WafH\x00R\x03waf\x12.\n" +
 	"\x05limit\x18\x0f \x01(\v2\x16.supercluster.v1.LimitH\x00R\x05limit\x121\n" +
-	"\x06access\x18\x10 \x01(\v2\x17.supercluster.v1.AccessH\x00R\x06access\x12\x16\n" +
+	"\x06access\x18\x10 \x01(\v2\x17.supercluster.v1.AccessH\x00R\x06access\x127\n" +
+	"\bconsumer\x18\x11 \x01(\v2\x19.supercluster.v1.ConsumerH\x00R\bconsumer\x12\x16\n" +
 	"\x06author\x18d \x01(\tR\x06author\x12.\n" +
 	"\x04time\x18e \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\amessage\x18f \x01(\tR\amessageB\x0e\n" +
@@ -1650,14 +1667,15 @@ var file_supercluster_v1_kinds_proto_goTypes = []any{
 	(*Waf)(nil),                         // 29: supercluster.v1.Waf
 	(*Limit)(nil),                       // 30: supercluster.v1.Limit
 	(*Access)(nil),                      // 31: supercluster.v1.Access
-	(*timestamppb.Timestamp)(nil),       // 32: google.protobuf.Timestamp
-	(*WriteOptions)(nil),                // 33: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                 // 34: supercluster.v1.WriteHeader
-	(*ReadOptions)(nil),                 // 35: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                  // 36: supercluster.v1.ReadHeader
-	(*durationpb.Duration)(nil),         // 37: google.protobuf.Duration
-	(*Event)(nil),                       // 38: supercluster.v1.Event
-	(*SourcePosition)(nil),              // 39: supercluster.v1.SourcePosition
+	(*Consumer)(nil),                    // 32: supercluster.v1.Consumer
+	(*timestamppb.Timestamp)(nil),       // 33: google.protobuf.Timestamp
+	(*WriteOptions)(nil),                // 34: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                 // 35: supercluster.v1.WriteHeader
+	(*ReadOptions)(nil),                 // 36: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                  // 37: supercluster.v1.ReadHeader
+	(*durationpb.Duration)(nil),         // 38: google.protobuf.Duration
+	(*Event)(nil),                       // 39: supercluster.v1.Event
+	(*SourcePosition)(nil),              // 40: supercluster.v1.SourcePosition
 }
 var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	16, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
@@ -1676,49 +1694,50 @@ var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	29, // 13: supercluster.v1.Resource.waf:type_name -> supercluster.v1.Waf
 	30, // 14: supercluster.v1.Resource.limit:type_name -> supercluster.v1.Limit
 	31, // 15: supercluster.v1.Resource.access:type_name -> supercluster.v1.Access
-	32, // 16: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
-	0,  // 17: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
-	33, // 18: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	34, // 19: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 20: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
-	35, // 21: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
-	36, // 22: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 23: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
-	35, // 24: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
-	36, // 25: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 26: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
-	33, // 27: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	34, // 28: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	35, // 29: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
-	0,  // 30: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
-	36, // 31: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
-	10, // 32: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
-	33, // 33: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	34, // 34: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 35: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
-	37, // 36: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
-	38, // 37: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
-	32, // 38: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
-	39, // 39: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
-	1,  // 40: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
-	3,  // 41: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
-	5,  // 42: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
-	7,  // 43: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
-	9,  // 44: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
-	12, // 45: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
-	14, // 46: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
-	2,  // 47: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
-	4,  // 48: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
-	6,  // 49: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
-	8,  // 50: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
-	11, // 51: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
-	13, // 52: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
-	15, // 53: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
-	47, // [47:54] is the sub-list for method output_type
-	40, // [40:47] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	32, // 16: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
+	33, // 17: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
+	0,  // 18: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
+	34, // 19: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	35, // 20: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 21: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
+	36, // 22: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
+	37, // 23: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 24: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
+	36, // 25: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
+	37, // 26: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 27: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
+	34, // 28: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	35, // 29: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	36, // 30: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
+	0,  // 31: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
+	37, // 32: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
+	10, // 33: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
+	34, // 34: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	35, // 35: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 36: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
+	38, // 37: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
+	39, // 38: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
+	33, // 39: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
+	40, // 40: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
+	1,  // 41: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
+	3,  // 42: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
+	5,  // 43: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
+	7,  // 44: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
+	9,  // 45: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
+	12, // 46: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
+	14, // 47: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
+	2,  // 48: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
+	4,  // 49: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
+	6,  // 50: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
+	8,  // 51: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
+	11, // 52: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
+	13, // 53: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
+	15, // 54: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
+	48, // [48:55] is the sub-list for method output_type
+	41, // [41:48] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_kinds_proto_init() }
@@ -1732,6 +1751,7 @@ func file_supercluster_v1_kinds_proto_init() {
 	file_supercluster_v1_gateway_proto_init()
 	file_supercluster_v1_read_proto_init()
 	file_supercluster_v1_access_proto_init()
+	file_supercluster_v1_consumer_proto_init()
 	file_supercluster_v1_limit_proto_init()
 	file_supercluster_v1_resilience_proto_init()
 	file_supercluster_v1_resource_proto_init()
@@ -1756,6 +1776,7 @@ func file_supercluster_v1_kinds_proto_init() {
 		(*Resource_Waf)(nil),
 		(*Resource_Limit)(nil),
 		(*Resource_Access)(nil),
+		(*Resource_Consumer)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

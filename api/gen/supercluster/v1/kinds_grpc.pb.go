@@ -35,7 +35,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // ResourceService puts, reads, lists and deletes records of any kind that users write, shows their history and brings back
-// what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
+// what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
 // namespace means `default`; a tenant is in neither, a namespace only in a tenant. The name of a placement is its prefix, that of a whole
 // namespace `/`. Revisions of tenants, namespaces and placements are those of shard 0 (system).
 type ResourceServiceClient interface {
@@ -145,7 +145,7 @@ type ResourceService_WatchResourcesClient = grpc.ServerStreamingClient[WatchReso
 // for forward compatibility.
 //
 // ResourceService puts, reads, lists and deletes records of any kind that users write, shows their history and brings back
-// what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
+// what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
 // namespace means `default`; a tenant is in neither, a namespace only in a tenant. The name of a placement is its prefix, that of a whole
 // namespace `/`. Revisions of tenants, namespaces and placements are those of shard 0 (system).
 type ResourceServiceServer interface {

@@ -1,0 +1,50 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"google.golang.org/grpc/metadata"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+	"supercluster/registry/access"
+)
+
+// A follower gets the consumers of its tenant in parts, and is sent away by a node that has no leader.
+func TestFollowConsumers(t *testing.T) {
+	h, ctx := newHarness(t, func(c *Config) {
+		c.Principal = func(ctx context.Context) (access.Principal, error) {
+			if tenant := metadata.ValueFromIncomingContext(ctx, "tenant"); len(tenant) > 0 {
+				return access.Principal{Name: "auth", Role: access.RoleAuthenticator, Tenant: tenant[0]}, nil
+			}
+			return Dev()(ctx)
+		}
+	}), t.Context()
+	for n := range consumersPerMessage + 1 {
+		m := &pb.Consumer{Name: fmt.Sprint("c", n), Keys: []*pb.ConsumerKey{{Name: "k", Hash: registry.HashKey(fmt.Sprint(n))}}}
+		if _, err := pb.NewResourceServiceClient(h.conn).PutResource(ctx, &pb.PutResourceRequest{Resource: &pb.Resource{Value: &pb.Resource_Consumer{Consumer: m}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var last pb.ConsumerService_FollowConsumersClient
+	for tenant, want := range map[string][]string{"default": {"true 500 true", "false 1 false"}, "acme": {"true 0 false"}} {
+		stream, err := pb.NewConsumerServiceClient(h.conn).FollowConsumers(metadata.AppendToOutgoingContext(ctx, "tenant", tenant), &pb.FollowConsumersRequest{Resume: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, part := range want {
+			m, err := stream.Recv()
+			if got := fmt.Sprint(m.GetReplace(), len(m.GetConsumers()), m.GetMore()); got != part {
+				t.Fatalf("%s: replace, consumers, more: %s, want %s (%v)", tenant, got, part, err)
+			}
+		}
+		last = stream
+	}
+	h.region.leaderless.Store(int64(followLeaderless))
+	if _, err := last.Recv(); !fault.Is(fromGRPC(err), fault.Unavailable) {
+		t.Errorf("without a leader: %v", err)
+	}
+}

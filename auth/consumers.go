@@ -1,0 +1,122 @@
+package auth
+
+import (
+	"crypto/sha256"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+)
+
+// consumer is a version of a consumer.
+type consumer struct {
+	*pb.Consumer
+	// verified is a keyed hash of the password that bcrypt accepted, which spares later requests that work.
+	verified atomic.Pointer[[sha256.Size]byte]
+}
+
+// credential is what a consumer is looked up by: the hash of a key, or a username.
+type credential struct {
+	in                registry.NamespaceKey
+	keyHash, username string
+}
+
+func credentialsOf(c *pb.Consumer) (all []credential) {
+	in := keyOf(c).NamespaceKey
+	for _, k := range c.GetKeys() {
+		all = append(all, credential{in: in, keyHash: k.GetHash()})
+	}
+	if name := registry.Username(c); name != "" {
+		all = append(all, credential{in: in, username: name})
+	}
+	return all
+}
+
+func keyOf(c *pb.Consumer) registry.ConsumerKey {
+	return registry.ConsumerKey{NamespaceKey: registry.NamespaceKey{Tenant: c.GetTenant(), Namespace: c.GetNamespace()}, Name: c.GetName()}
+}
+
+// index has the consumers with credentials.
+type index struct {
+	byName       map[registry.ConsumerKey]*consumer
+	byCredential map[credential][]*consumer
+}
+
+func (x *index) put(c *consumer) {
+	key := keyOf(c.Consumer)
+	if old := x.byName[key]; old != nil {
+		delete(x.byName, key)
+		for _, cred := range credentialsOf(old.Consumer) {
+			if x.byCredential[cred] = slices.DeleteFunc(x.byCredential[cred], func(o *consumer) bool { return o == old }); len(x.byCredential[cred]) == 0 {
+				delete(x.byCredential, cred)
+			}
+		}
+	}
+	for _, cred := range credentialsOf(c.Consumer) {
+		x.byName[key], x.byCredential[cred] = c, append(x.byCredential[cred], c)
+	}
+}
+
+// consumers is the copy of the registry's consumers.
+type consumers struct {
+	following atomic.Int64
+
+	mu      sync.RWMutex
+	current index  // without maps before the first whole list
+	next    *index // a list that is still arriving
+}
+
+// Update takes a message of a server, and reports whether a list or change is complete with it. Calls must not overlap.
+func (s *Server) Update(m *pb.FollowConsumersResponse) bool {
+	all := &s.consumers
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if m.GetReplace() {
+		all.next = &index{map[registry.ConsumerKey]*consumer{}, map[credential][]*consumer{}}
+	}
+	into := all.next
+	if into == nil {
+		into = &all.current
+	}
+	if into.byName == nil {
+		return false // a change without a list before it
+	}
+	for _, message := range m.GetConsumers() {
+		c := &consumer{Consumer: message}
+		if old := all.current.byName[keyOf(message)]; old != nil && old.GetPasswordHash() == c.GetPasswordHash() {
+			c.verified.Store(old.verified.Load())
+		}
+		into.put(c)
+	}
+	if m.GetMore() {
+		return false
+	}
+	all.current, all.next = *into, nil
+	all.following.Store(1)
+	return true
+}
+
+// Disconnected notes that no server sends changes. The consumers stay as they are.
+func (s *Server) Disconnected() { s.consumers.following.Store(0) }
+
+// find returns the consumer with a credential; nil if it is disabled, or if there is none or more than one.
+func (all *consumers) find(cred credential) (*consumer, error) {
+	all.mu.RLock()
+	defer all.mu.RUnlock()
+	if all.current.byName == nil {
+		return nil, fault.New(fault.Unavailable, "no server has sent the consumers yet")
+	}
+	if found := all.current.byCredential[cred]; len(found) == 1 && !found[0].GetDisabled() {
+		return found[0], nil
+	}
+	return nil, nil
+}
+
+func (all *consumers) count() int64 {
+	all.mu.RLock()
+	defer all.mu.RUnlock()
+	return int64(len(all.current.byName))
+}

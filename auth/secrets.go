@@ -1,0 +1,81 @@
+package auth
+
+import (
+	"cmp"
+	"crypto/cipher"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/binary"
+	"time"
+
+	"golang.org/x/crypto/chacha20poly1305"
+	"sigs.k8s.io/yaml"
+
+	"supercluster/internal/fault"
+	"supercluster/registry"
+)
+
+// Secrets are the keys of sessions and the secrets of OAuth2 clients. They are immutable.
+type Secrets struct {
+	keys    []cipher.AEAD // the first encrypts, all decrypt
+	clients map[client]string
+}
+
+// client names a secret. It is bound to tenant and issuer, so that no policy can have it sent elsewhere.
+type client struct{ tenant, issuer, id string }
+
+// ParseSecrets reads the file of --secrets. No error quotes it.
+func ParseSecrets(text []byte) (*Secrets, error) {
+	var file struct {
+		SessionKeys []string `json:"session_keys"`
+		Clients     []struct {
+			Tenant string `json:"tenant"`
+			Issuer string `json:"issuer"`
+			ID     string `json:"client_id"`
+			Secret string `json:"secret"`
+		} `json:"clients"`
+	}
+	if yaml.UnmarshalStrict(text, &file) != nil || len(file.SessionKeys) == 0 {
+		return nil, fault.Field("--secrets", "is no YAML with session_keys").
+			WithHint(`write session_keys: ["KEY"] and clients: [{issuer: URL, client_id: "ID", secret: "SECRET"}]`)
+	}
+	s := &Secrets{clients: map[client]string{}}
+	for n, encoded := range file.SessionKeys {
+		key, undecoded := base64.StdEncoding.DecodeString(encoded)
+		aead, err := chacha20poly1305.NewX(key) // its nonces are long enough to be random, however many logins strangers begin
+		if undecoded != nil || err != nil {
+			return nil, fault.Field("--secrets", "session_keys[%d] is not 32 bytes in base64", n).WithHint("make one with `openssl rand -base64 32`")
+		}
+		s.keys = append(s.keys, aead)
+	}
+	for n, c := range file.Clients {
+		if !registry.IsHTTPS(c.Issuer) || c.ID == "" || c.Secret == "" {
+			return nil, fault.Field("--secrets", "clients[%d] needs an https URL as issuer, a client_id and a secret", n)
+		}
+		s.clients[client{cmp.Or(c.Tenant, registry.DefaultTenant), c.Issuer, c.ID}] = c.Secret
+	}
+	return s, nil
+}
+
+// seal encrypts a value and the time for one purpose.
+func (s *Secrets) seal(purpose string, value []byte, now time.Time) string {
+	nonce := make([]byte, chacha20poly1305.NonceSizeX)
+	_, _ = rand.Read(nonce) // never fails
+	plain := append(binary.BigEndian.AppendUint64(nil, uint64(now.Unix())), value...)
+	return base64.RawURLEncoding.EncodeToString(s.keys[0].Seal(nonce, nonce, plain, []byte(purpose)))
+}
+
+// open returns a value that was sealed for the purpose after a time.
+func (s *Secrets) open(purpose, text string, after time.Time) ([]byte, bool) {
+	const nonce = chacha20poly1305.NonceSizeX
+	sealed, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(sealed) < nonce {
+		return nil, false
+	}
+	for _, key := range s.keys {
+		if plain, err := key.Open(nil, sealed[:nonce], sealed[nonce:], []byte(purpose)); err == nil && int64(binary.BigEndian.Uint64(plain)) > after.Unix() {
+			return plain[8:], true
+		}
+	}
+	return nil, false
+}

@@ -1,0 +1,185 @@
+package auth
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"log/slog"
+	"net/http"
+	"runtime"
+	"slices"
+	"time"
+
+	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/metric/noop"
+	"golang.org/x/time/rate"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+)
+
+// Config configures a Server. A zero field means its default.
+type Config struct {
+	// Secrets are what logins need; nil: they are answered 503.
+	Secrets *Secrets
+	// Issuers carries the requests to issuers, whose URLs tenants choose.
+	Issuers http.RoundTripper
+	// AtOnce is how many passwords are hashed at a time; default one for every two processors, which leaves the others to keys and tokens.
+	AtOnce int
+	Now    func() time.Time
+	Log    *slog.Logger
+	Meter  metric.Meter
+}
+
+// Server answers proxies.
+type Server struct {
+	authv3.UnimplementedAuthorizationServer
+
+	cfg       Config
+	consumers consumers
+	passwords *passwords
+	issuers   *issuers
+	checked   metric.Float64Histogram
+	logged    *rate.Limiter // strangers cause the lines
+}
+
+// New creates a Server. Close ends what its calls began.
+func New(cfg Config) (*Server, error) {
+	if cfg.AtOnce <= 0 {
+		cfg.AtOnce = max(1, runtime.GOMAXPROCS(0)/2)
+	}
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	if cfg.Meter == nil {
+		cfg.Meter = noop.Meter{}
+	}
+	s := &Server{cfg: cfg, passwords: newPasswords(cfg.AtOnce), issuers: newIssuers(cfg), logged: rate.NewLimiter(1, 10)}
+	var errs [3]error
+	s.checked, errs[0] = cfg.Meter.Float64Histogram("supercluster.auth.duration", metric.WithUnit("s"),
+		metric.WithDescription("How long proxies waited for a check of credentials, by tenant and status."),
+		metric.WithExplicitBucketBoundaries(.0001, .001, .01, .1, .5, 2))
+	_, errs[1] = cfg.Meter.Int64ObservableGauge("supercluster.auth.consumers", metric.WithDescription("Consumers that have credentials."),
+		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error { o.Observe(s.consumers.count()); return nil }))
+	_, errs[2] = cfg.Meter.Int64ObservableGauge("supercluster.auth.following", metric.WithDescription("1 while a server sends the changes of consumers."),
+		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
+			o.Observe(s.consumers.following.Load())
+			return nil
+		}))
+	return s, errors.Join(errs[:]...)
+}
+
+// Register adds the service to a gRPC server.
+func (s *Server) Register(g *grpc.Server) { authv3.RegisterAuthorizationServer(g, s) }
+
+// Close ends the requests to issuers and waits for them.
+func (s *Server) Close() { s.issuers.close() }
+
+// Check says who sent a request, or how to answer it.
+func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.CheckResponse, error) {
+	began := time.Now()
+	check, err := checkOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &request{check: check, policy: check.GetPolicy(), http: in.GetAttributes().GetRequest().GetHttp(), now: s.cfg.Now()}
+	answer, err := s.answer(ctx, r)
+	if err != nil {
+		answer = s.refusal(r, err)
+	}
+	status := cmp.Or(int(answer.GetDeniedResponse().GetStatus().GetCode()), http.StatusOK)
+	s.checked.Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(attribute.String("tenant", r.policy.GetTenant()), attribute.Int("status", status)))
+	return answer, nil
+}
+
+func checkOf(ctx context.Context) (*pb.AuthCheck, error) {
+	if texts := metadata.ValueFromIncomingContext(ctx, registry.AuthCheckMetadata); len(texts) == 1 {
+		check := &pb.AuthCheck{}
+		if encoded, err := base64.RawURLEncoding.DecodeString(texts[0]); err == nil && proto.Unmarshal(encoded, check) == nil {
+			return check, nil
+		}
+	}
+	return nil, fault.New(fault.Invalid, "the call has no policy").WithHint("proxies ask this service for policies of the kind access; it is not for `external`")
+}
+
+// answer tries the kinds of credentials that the policy takes, the cheapest first. Each returns nil, nil for a request without its kind.
+func (s *Server) answer(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
+	if name := r.repeated(); name != "" {
+		return nil, fault.New(fault.Invalid, "the request has more than one header %s", name)
+	}
+	var refused error
+	for _, try := range []func(context.Context, *request) (*authv3.CheckResponse, error){s.byKey, s.byToken, s.byPassword, s.bySession} {
+		answer, err := try(ctx, r)
+		if answer != nil {
+			return answer, nil
+		}
+		if err != nil && (refused == nil || fault.Is(refused, fault.Unauthenticated)) {
+			refused = err
+		}
+	}
+	switch {
+	case refused != nil:
+		return nil, refused
+	case r.policy.GetLogin() != nil && r.navigates():
+		return s.beginLogin(ctx, r)
+	case r.policy.GetApiKey() != nil:
+		return nil, fault.New(fault.Unauthenticated, "credentials are missing: a key belongs into the header %s, never into the URL", r.policy.GetApiKey().GetHeader())
+	default:
+		return nil, fault.New(fault.Unauthenticated, "credentials are missing")
+	}
+}
+
+// refusal turns an error into an answer. A client learns what is wrong with its request, and nothing about failures on our side.
+func (s *Server) refusal(r *request, err error) *authv3.CheckResponse {
+	e, _ := fault.As(err)
+	switch fault.KindOf(err) {
+	case fault.Unauthenticated:
+		return reply(http.StatusUnauthorized, e.Message, "www-authenticate", challenge(r.policy))
+	case fault.Denied:
+		return reply(http.StatusForbidden, e.Message)
+	case fault.Invalid:
+		return reply(http.StatusBadRequest, e.Message)
+	}
+	if s.logged.Allow() {
+		s.cfg.Log.Warn("auth: credentials cannot be checked", "policy", r.policyName(), "error", err)
+	}
+	return reply(http.StatusServiceUnavailable, "credentials cannot be checked now", "retry-after", "1")
+}
+
+func challenge(p *pb.Access) string {
+	switch {
+	case p.GetBasic() != nil:
+		return `Basic realm="` + cmp.Or(p.GetBasic().GetRealm(), p.GetName()) + `", charset="UTF-8"`
+	case p.GetApiKey() != nil && p.GetApiKey().GetHeader() != authorization:
+		return `ApiKey realm="` + p.GetName() + `"`
+	default:
+		return `Bearer realm="` + p.GetName() + `"`
+	}
+}
+
+func (s *Server) byKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {
+	header := r.policy.GetApiKey().GetHeader()
+	key := r.credential(header)
+	if key == "" {
+		return nil, nil
+	}
+	hash := registry.HashKey(key)
+	c, err := s.consumers.find(credential{in: r.namespace(), keyHash: hash})
+	if err != nil {
+		return nil, err
+	}
+	if c == nil || !slices.ContainsFunc(c.GetKeys(), func(k *pb.ConsumerKey) bool {
+		return k.GetHash() == hash && (k.GetExpires() == nil || r.now.Before(k.GetExpires().AsTime()))
+	}) {
+		return nil, fault.New(fault.Unauthenticated, "the key is not valid")
+	}
+	return r.admitConsumer(c.Consumer, header), nil
+}

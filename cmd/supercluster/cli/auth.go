@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth"
+	"supercluster/health"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+)
+
+// authenticator is what the flags of `supercluster auth` say.
+type authenticator struct {
+	beside
+	secrets, issuerCA string
+	atOnce            int
+}
+
+func (a *App) authCommand() *cobra.Command {
+	f := authenticator{beside: beside{name: "auth", title: "the authenticator", service: registry.AuthService, namespace: registry.DefaultNamespace, maxRequest: 256 << 10}}
+	cmd := &cobra.Command{
+		Use: "auth", Short: "Run the service that checks API keys, passwords, tokens and logins for proxies",
+		Long: `Run the service that checks API keys, passwords, tokens and logins for proxies.
+
+It registers itself as an instance of the service supercluster-auth, which the proxies of its tenant ask where a policy of the kind access
+needs it. It keeps a copy of the consumers and goes on with that while no server answers. Run two or more beside the proxies of each region.`,
+		Example: `  supercluster auth
+  supercluster auth --secrets /etc/supercluster/login.yaml
+  supercluster auth --listen 10.0.0.7:8512 --tls-cert auth.pem --tls-key auth.key --tls-ca ca.pem`,
+		Args: args(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.runAuthenticator(cmd.Context(), &f) },
+	}
+	flags := cmd.Flags()
+	f.addFlags(flags, 8512)
+	flags.StringVar(&f.secrets, "secrets", "", "YAML file with session_keys and the secrets of clients, which logins need")
+	flags.StringVar(&f.issuerCA, "issuer-ca", "", "CAs of issuers in PEM, beside those of the system")
+	flags.IntVar(&f.atOnce, "at-once", 0, "passwords that are hashed at a time (default one for every two cores)")
+	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register it")
+	return cmd
+}
+
+func (a *App) runAuthenticator(ctx context.Context, f *authenticator) error {
+	t, err := a.telemetryOf(&f.beside)
+	if err != nil {
+		return err
+	}
+	cfg := auth.Config{AtOnce: f.atOnce, Log: t.Log(), Meter: t.Meter("auth")}
+	if cfg.Issuers, err = a.issuerTransport(f.issuerCA); err != nil {
+		return err
+	}
+	if f.secrets != "" {
+		text, err := a.read(f.secrets)
+		if err != nil {
+			return err
+		}
+		if cfg.Secrets, err = auth.ParseSecrets(text); err != nil {
+			return err
+		}
+	}
+	server, err := auth.New(cfg)
+	if err != nil {
+		return err
+	}
+	defer server.Close()
+	return a.connect(func(c *client) error {
+		return a.runBeside(ctx, &f.beside, t, besideWork{server.Register, func(ctx context.Context, ready func()) { c.followConsumers(ctx, server, ready, t.Log()) }})
+	})
+}
+
+// issuerTransport connects to issuers. Tenants name them, so it refuses the addresses that health checks refuse.
+func (a *App) issuerTransport(caFile string) (*http.Transport, error) {
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	if caFile != "" {
+		text, err := a.read(caFile)
+		if err != nil {
+			return nil, err
+		}
+		if !roots.AppendCertsFromPEM(text) {
+			return nil, fault.Field("--issuer-ca", "%s has no certificate in PEM", caFile)
+		}
+	}
+	dialer := health.Dialer(false)
+	dialer.Timeout = 5 * time.Second
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: dialer.DialContext, TLSClientConfig: &tls.Config{RootCAs: roots}, TLSHandshakeTimeout: 5 * time.Second,
+		MaxConnsPerHost: 32, MaxIdleConns: 256, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 64 << 10,
+	}, nil
+}
+
+// followConsumers keeps the consumers of the authenticator current until ctx ends, by one server after the other.
+func (c *client) followConsumers(ctx context.Context, server *auth.Server, ready func(), log *slog.Logger) {
+	req := &pb.FollowConsumersRequest{}
+	var warned time.Time
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		stream, err := pb.NewConsumerServiceClient(c.pool).FollowConsumers(ctx, req)
+		for current := false; err == nil; {
+			var m *pb.FollowConsumersResponse
+			if m, err = stream.Recv(); err != nil {
+				err = c.pool.explain(err, false)
+				c.pool.at = (c.pool.at + 1) % len(c.pool.conns)
+			} else if server.Update(m) && !current {
+				current, req, pause, warned = true, &pb.FollowConsumersRequest{Resume: true}, firstPause, time.Time{}
+				c.pool.answered = true
+				log.Info("auth: the consumers are current", "server", c.pool.servers[c.pool.at])
+				ready()
+			}
+		}
+		server.Disconnected()
+		if ctx.Err() == nil && time.Since(warned) > time.Minute {
+			warned = time.Now()
+			log.Warn("auth: no server sends the consumers; those that are known stay valid", "error", err)
+		}
+		if !sleep(ctx, jitter(pause)) {
+			return
+		}
+	}
+}

@@ -1,0 +1,269 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/crypto/bcrypt"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+)
+
+const (
+	// keyPrefix lets scanners for leaked secrets recognize our keys.
+	keyPrefix = "sck_"
+	// minKey is the least length of an imported key. Its hash is fast, so a short one could be guessed from it.
+	minKey = 16
+)
+
+func (a *App) consumerCommand() *cobra.Command {
+	keys := group("key", "API keys of a consumer", "  supercluster consumer key add alice\n  supercluster consumer key delete alice key-1",
+		a.keyAddCommand(), a.keyDeleteCommand())
+	return group("consumer", "Callers of APIs, with their keys, passwords and plans",
+		"  supercluster consumer key add alice --plan gold\n  supercluster get consumer alice -o yaml\n  supercluster delete consumer alice",
+		keys, a.consumerSetCommand(), a.passwordCommand(), a.consumerImportCommand())
+}
+
+// changeConsumer reads a consumer, or with create begins a new one, and writes what change makes of it unless it was written meanwhile.
+func (c *client) changeConsumer(ctx context.Context, name, message string, create bool, change func(*pb.Consumer) error) (*pb.PutResourceResponse, error) {
+	got, err := c.resources.GetResource(ctx, &pb.GetResourceRequest{
+		Kind: "consumer", Tenant: c.tenant, Namespace: c.namespace, Name: name, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME, Forward: true},
+	})
+	missing := fault.Is(err, fault.NotFound)
+	if err != nil && (!missing || !create) {
+		return nil, err
+	}
+	m := cmp.Or(got.GetResource().GetConsumer(), &pb.Consumer{Tenant: c.tenant, Namespace: c.namespace, Name: name})
+	req := &pb.PutResourceRequest{Resource: &pb.Resource{Value: &pb.Resource_Consumer{Consumer: m}}, CreateOnly: missing, ExpectRevision: m.GetSource().GetRevision()}
+	m.Meta, m.Source = nil, nil
+	if err := change(m); err != nil {
+		return nil, err
+	}
+	if req.Options, err = c.writePart(ctx, message, m); err != nil { // by content: a new key under an old id would be shown and not stored
+		return nil, err
+	}
+	return c.resources.PutResource(ctx, req)
+}
+
+// editConsumer runs a command that changes one consumer.
+func (a *App) editConsumer(cmd *cobra.Command, name, message string, create bool, change func(*pb.Consumer) error) error {
+	return a.call(cmd, func(ctx context.Context, c *client) error {
+		r, err := c.changeConsumer(ctx, name, message, create, change)
+		if err != nil {
+			return err
+		}
+		return a.print(r, func(t *table) { t.note("consumer %s: revision %s", name, writtenAt(r.GetHeader())) })
+	})
+}
+
+// readSecret reads a file with one line.
+func (a *App) readSecret(file string) (string, error) {
+	data, err := a.read(file)
+	text := strings.TrimRight(string(data), "\r\n")
+	if err == nil && (text == "" || strings.ContainsAny(text, "\r\n")) {
+		return "", fault.Field("--file", "is empty or has several lines").WithHint("write the secret alone into it")
+	}
+	return text, err
+}
+
+func (a *App) keyAddCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "add CONSUMER", Short: "Make a key and show it once; the consumer is created if needed",
+		Long: "Make a key and show it once. Only its hash leaves this machine. The consumer is created if needed, and its other keys stay valid.",
+		Example: "  supercluster consumer key add alice --plan gold\n  supercluster consumer key add alice --name ci --lifetime 2160h\n" +
+			"  supercluster consumer key add alice -f old-key.txt",
+		Args: args(1, 1),
+	}
+	k, f, message := &pb.ConsumerKey{}, cmd.Flags(), messageFlag(cmd)
+	f.StringVar(&k.Name, "name", "", "name of the key (default key-1, key-2 and so on)")
+	plan := f.String("plan", "", "also set the plan of the consumer")
+	life := f.Duration("lifetime", 0, "how long the key is valid (default for ever)")
+	file := f.StringP("file", "f", "", "take an existing key from this file, or - for the standard input")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *life < 0 {
+			return fault.Field("--lifetime", "is negative").WithHint("give a time such as 720h")
+		}
+		if *life > 0 {
+			k.Expires = timestamppb.New(time.Now().Add(*life).Truncate(time.Second))
+		}
+		add := func(m *pb.Consumer) error {
+			k.Name = cmp.Or(k.GetName(), nextKeyName(m))
+			m.Keys, m.Plan = append(m.Keys, k), cmp.Or(*plan, m.GetPlan())
+			return nil
+		}
+		if *file == "" {
+			return a.addNewKey(cmd, args[0], *message, k, add)
+		}
+		key, err := a.readSecret(*file)
+		if err != nil {
+			return err
+		}
+		if key = strings.TrimSpace(key); len(key) < minKey {
+			return fault.Field("--file", "has a key of fewer than %d characters, which can be guessed", minKey).WithHint("leave --file out to get a new one")
+		}
+		k.Hash = registry.HashKey(key)
+		return a.editConsumer(cmd, args[0], *message, true, add)
+	}
+	return cmd
+}
+
+// addNewKey prints the key alone to the standard output, for scripts.
+func (a *App) addNewKey(cmd *cobra.Command, name, message string, k *pb.ConsumerKey, add func(*pb.Consumer) error) error {
+	key := keyPrefix + rand.Text() + rand.Text()
+	k.Hash = registry.HashKey(key)
+	return a.call(cmd, func(ctx context.Context, c *client) error {
+		if _, err := c.changeConsumer(ctx, name, message, true, add); err != nil {
+			return err
+		}
+		a.remark("consumer %s has the new key %s; it is shown only now", name, k.GetName())
+		t := &table{}
+		t.note("%s", key)
+		return a.printPlain(map[string]string{"consumer": name, "name": k.GetName(), "key": key}, t)
+	})
+}
+
+func nextKeyName(m *pb.Consumer) string {
+	last := 0
+	for _, k := range m.GetKeys() {
+		var n int
+		if _, err := fmt.Sscanf(k.GetName(), "key-%d", &n); err == nil {
+			last = max(last, n)
+		}
+	}
+	return fmt.Sprintf("key-%d", last+1)
+}
+
+func (a *App) keyDeleteCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "delete CONSUMER NAME", Short: "Revoke a key", Example: "  supercluster consumer key delete alice key-1", Args: args(2, 2)}
+	message := messageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return a.editConsumer(cmd, args[0], *message, false, func(m *pb.Consumer) error {
+			at := slices.IndexFunc(m.GetKeys(), func(k *pb.ConsumerKey) bool { return k.GetName() == args[1] })
+			if at < 0 {
+				return fault.New(fault.NotFound, "consumer %q has no key of that name", args[0]).WithHint("list the names: supercluster get consumer %s -o yaml", args[0])
+			}
+			m.Keys = slices.Delete(m.Keys, at, at+1)
+			return nil
+		})
+	}
+	return cmd
+}
+
+func (a *App) consumerSetCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "set CONSUMER", Short: "Change the plan of a consumer or disable it, and keep its credentials",
+		Example: "  supercluster consumer set alice --plan free\n  supercluster consumer set alice --disabled", Args: args(1, 1),
+	}
+	f, message := cmd.Flags(), messageFlag(cmd)
+	plan, disabled := f.String("plan", "", "its plan; empty for none"), f.Bool("disabled", false, "refuse its keys and password; --disabled=false takes them again")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !f.Changed("plan") && !f.Changed("disabled") {
+			return fault.New(fault.Invalid, "there is nothing to set").WithHint("give --plan or --disabled")
+		}
+		return a.editConsumer(cmd, args[0], *message, false, func(m *pb.Consumer) error {
+			if f.Changed("plan") {
+				m.Plan = *plan
+			}
+			if f.Changed("disabled") {
+				m.Disabled = *disabled
+			}
+			return nil
+		})
+	}
+	return cmd
+}
+
+func (a *App) passwordCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "password CONSUMER -f FILE", Short: "Set the password for basic authentication; the consumer is created if needed",
+		Example: "  supercluster consumer password alice -f password.txt\n  supercluster consumer password alice --username alice@shop.example -f -", Args: args(1, 1),
+	}
+	f, message := cmd.Flags(), messageFlag(cmd)
+	file := f.StringP("file", "f", "", "file with the password, or - for the standard input")
+	username := f.String("username", "", "the name that goes with it (default that of the consumer)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *file == "" {
+			return fault.Field("--file", "is missing").WithHint("name a file with the password, or - for the standard input")
+		}
+		password, err := a.readSecret(*file)
+		if err != nil {
+			return err
+		}
+		hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
+		if err != nil {
+			return fault.Wrap(fault.Invalid, err, "the password cannot be hashed").WithHint("choose one of at most 72 bytes")
+		}
+		return a.editConsumer(cmd, args[0], *message, true, func(m *pb.Consumer) error {
+			m.PasswordHash, m.Username = string(hash), cmp.Or(*username, m.GetUsername())
+			return nil
+		})
+	}
+	return cmd
+}
+
+func (a *App) consumerImportCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "import FILE", Short: "Make consumers of the users in an htpasswd file with bcrypt hashes",
+		Long: `Make consumers of the users in an htpasswd file with bcrypt hashes (htpasswd -B). A file with another hash is refused whole.
+The user Ann.Lee becomes the consumer ann-lee and keeps her username. Consumers that exist keep their keys and plans.`,
+		Example: "  supercluster consumer import /etc/nginx/htpasswd", Args: args(1, 1),
+	}
+	message := messageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		data, err := a.read(args[0])
+		if err != nil {
+			return err
+		}
+		users, err := parseHtpasswd(args[0], string(data))
+		if err != nil {
+			return err
+		}
+		for _, u := range users {
+			if err := a.editConsumer(cmd, u.GetName(), *message, true, func(m *pb.Consumer) error {
+				if name := cmp.Or(m.GetUsername(), m.GetName()); name != u.GetUsername() && (m.GetPasswordHash() != "" || len(m.GetKeys()) > 0) {
+					return fault.New(fault.Conflict, "user %q would become consumer %q, which is user %q", u.GetUsername(), m.GetName(), name).
+						WithHint("take the line out, and apply a consumer of another name with its username and password_hash")
+				}
+				m.Username, m.PasswordHash = u.GetUsername(), u.GetPasswordHash()
+				return nil
+			}); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return cmd
+}
+
+var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
+
+func parseHtpasswd(file, text string) (all []*pb.Consumer, err error) {
+	for n, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		parts := strings.Split(line, ":") // NGINX allows a comment as the third
+		if len(parts) < 2 || parts[1] == "" {
+			return nil, fault.New(fault.Invalid, "%s:%d is not USER:HASH", file, n+1)
+		}
+		m := &pb.Consumer{Name: strings.Trim(notInLabel.ReplaceAllString(strings.ToLower(parts[0]), "-"), "-"), Username: parts[0], PasswordHash: parts[1]}
+		if err := registry.CheckWrite(m); err != nil {
+			return nil, fault.Wrap(fault.Invalid, err, "%s:%d", file, n+1)
+		}
+		all = append(all, m)
+	}
+	if len(all) == 0 {
+		return nil, fault.New(fault.Invalid, "%s has no users", file)
+	}
+	return all, nil
+}

@@ -1,0 +1,139 @@
+package registry
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"iter"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+)
+
+// MaxPasswordCost bounds the cost of bcrypt hashes. At 12 each attempt of a stranger takes a core a quarter of a second.
+const MaxPasswordCost = 12
+
+var (
+	keyHashForm      = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+	passwordHashForm = regexp.MustCompile(`^\$2[aby]\$([0-9]{2})\$[./A-Za-z0-9]{53}$`)
+)
+
+// ConsumerView is a consumer as the view shows it.
+type ConsumerView = RecordView[*pb.Consumer]
+
+// ConsumerKey names a consumer.
+type ConsumerKey struct {
+	NamespaceKey
+	Name string
+}
+
+// Consumers lists the consumers of a namespace by name.
+func (v *View) Consumers(in NamespaceKey) iter.Seq[*ConsumerView] {
+	return policies[*ConsumerView](v, record.KindConsumer, in.Tenant, in.Namespace)
+}
+
+// Consumer finds a consumer.
+func (v *View) Consumer(k ConsumerKey) (*ConsumerView, bool) {
+	return policy[*ConsumerView](v, record.KindConsumer, k.Tenant, k.Namespace, k.Name)
+}
+
+// HashKey returns what is stored of an API key. Keys are random, so they need neither salt nor a slow hash.
+func HashKey(key string) string {
+	sum := sha256.Sum256([]byte(key))
+	return "sha256:" + hex.EncodeToString(sum[:])
+}
+
+// Username returns the name of a consumer in basic authentication; empty if it has no password.
+func Username(c *pb.Consumer) string {
+	if c.GetPasswordHash() == "" {
+		return ""
+	}
+	return cmp.Or(c.GetUsername(), c.GetName())
+}
+
+func consumerKind() Kind {
+	row := placedKind[*pb.Consumer]{
+		kind: record.KindConsumer, event: pb.Kind_KIND_CONSUMER, words: Words{"consumer", "consumer", "consumers", nil},
+		normal: normalConsumer, fits: distinctConsumer,
+	}.row()
+	row.Verbs = append(row.Verbs, access.VerbDiscover)
+	return row
+}
+
+// normalConsumer checks a consumer. No error repeats a hash: it may be a secret that was put there by mistake.
+func normalConsumer(m *pb.Consumer) error {
+	if m.GetPlan() != "" {
+		if err := label("consumer.plan", m.GetPlan()); err != nil {
+			return err
+		}
+	}
+	for i, k := range m.GetKeys() {
+		if err := checkConsumerKey(indexed("consumer.keys", i), k, m.GetKeys()[:i]); err != nil {
+			return err
+		}
+	}
+	if strings.Contains(m.GetUsername(), ":") {
+		return fault.Field("consumer.username", "has a colon, which ends the name in basic authentication").WithHint("choose one without")
+	}
+	if err := line("consumer.username", m.GetUsername(), 256); err != nil || m.GetPasswordHash() == "" {
+		return err
+	}
+	const field, hint = "consumer.password_hash", "make one with `supercluster consumer password` or `htpasswd -nB`"
+	parts := passwordHashForm.FindStringSubmatch(m.GetPasswordHash())
+	if parts == nil {
+		return fault.Field(field, "is no bcrypt hash").WithHint(hint)
+	}
+	if cost, _ := strconv.Atoi(parts[1]); cost < 4 || cost > MaxPasswordCost {
+		return fault.Field(field, "has the cost %d, not 4 to %d", cost, MaxPasswordCost).WithHint(hint)
+	}
+	return nil
+}
+
+func checkConsumerKey(field string, k *pb.ConsumerKey, before []*pb.ConsumerKey) error {
+	switch {
+	case !keyHashForm.MatchString(k.GetHash()):
+		return fault.Field(field+".hash", "is not `sha256:` and 64 digits of 0-9 and a-f").
+			WithHint("`supercluster consumer key add` makes a key; `printf %%s KEY | sha256sum` prints the digits for one that you have")
+	case k.GetHash() == HashKey(""):
+		return fault.Field(field+".hash", "is that of an empty key").WithHint("hash the key again")
+	case k.GetExpires() != nil && !k.GetExpires().IsValid():
+		return fault.Field(field+".expires", "is no time")
+	case slices.ContainsFunc(before, func(o *pb.ConsumerKey) bool { return o.GetName() == k.GetName() || o.GetHash() == k.GetHash() }):
+		return fault.Field(field, "has the name or the hash of another key").WithHint("give each key a name of its own")
+	}
+	return label(field+".name", k.GetName())
+}
+
+// distinctConsumer refuses credentials that another consumer of the namespace has. Concurrent writes can pass it: `supercluster auth` then
+// takes the credentials for neither.
+func distinctConsumer(v *View, in NamespaceKey, m *pb.Consumer) error {
+	for c := range v.Consumers(in) {
+		other := c.Message
+		if other.GetName() == m.GetName() {
+			continue
+		}
+		if name := Username(m); name != "" && name == Username(other) {
+			return fault.Field("consumer.username", "%s is that of consumer %q", shown(name), other.GetName()).WithHint("choose another one")
+		}
+		for i, k := range m.GetKeys() {
+			if slices.ContainsFunc(other.GetKeys(), func(o *pb.ConsumerKey) bool { return o.GetHash() == k.GetHash() }) {
+				return fault.Field(indexed("consumer.keys", i), "is a key of consumer %q", other.GetName()).WithHint("give each consumer its own")
+			}
+		}
+	}
+	return nil
+}
+
+// ConsumerWarnings says that a consumer has no credentials, as after a file without them replaced it.
+func ConsumerWarnings(m *pb.Consumer) []string {
+	if len(m.GetKeys()) > 0 || m.GetPasswordHash() != "" {
+		return nil
+	}
+	return []string{"it has no key and no password now: supercluster consumer key add " + m.GetName()}
+}

@@ -1,0 +1,110 @@
+package ir
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+)
+
+// AuthCluster is the cluster of `supercluster auth`. It is always that of the proxy's own tenant: a program of a tenant that a gateway serves
+// could name any consumer.
+const AuthCluster = registry.AuthService
+
+// AccessLevels returns the access policies in the order in which a request passes them: the most general first, but that of a shared gateway
+// before all of another tenant. So nothing that a tenant verifies or changes counts for the gateway's rules.
+func (p Policies) AccessLevels() []*pb.Access {
+	var own, served []*pb.Access
+	for _, level := range p.Access.GetLevels() {
+		if p.served(level) {
+			served = append(served, level)
+		} else {
+			own = append(own, level)
+		}
+	}
+	return append(own, served...)
+}
+
+// served reports whether a policy is of another tenant than the proxies.
+func (p Policies) served(level *pb.Access) bool {
+	return p.Proxies != "" && p.Proxies != level.GetTenant()
+}
+
+// KeysCluster returns the name of the cluster with the keys for the tokens of a policy; empty if it names no service.
+func (p Policies) KeysCluster(level *pb.Access) string {
+	k := level.GetJwt().GetKeys()
+	return p.clusterOf(level, k.GetService(), k.GetPort())
+}
+
+// ExternalCluster returns the name of the cluster of a policy's authorization service; empty if it has none.
+func (p Policies) ExternalCluster(level *pb.Access) string {
+	return p.clusterOf(level, level.GetExternal().GetService(), level.GetExternal().GetPort())
+}
+
+func (p Policies) clusterOf(level *pb.Access, service, port string) string {
+	if service == "" {
+		return ""
+	}
+	name := Name(service, level.GetNamespace(), port)
+	if p.served(level) {
+		return OfTenant(level.GetTenant(), name)
+	}
+	return name
+}
+
+// accessClusters returns the names of the clusters that the access policies need.
+func (p Policies) accessClusters() (all []string) {
+	for _, level := range p.Access.GetLevels() {
+		all = append(all, p.KeysCluster(level), p.ExternalCluster(level))
+		if registry.NeedsAuthService(level) {
+			all = append(all, AuthCluster)
+		}
+	}
+	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
+}
+
+// PathForms returns the forms in which the path of a rule may arrive, without a slash at the end.
+func PathForms(path string) []string { return escapedForms(strings.TrimSuffix(path, "/")) }
+
+// PathDecidesAccess reports whether a request could avoid an access policy by matching another route to the same service. A path that the service
+// reads otherwise than the proxy, such as //admin, would do that. Only policies for routes differ between such routes.
+func (h Host) PathDecidesAccess() bool {
+	guarded := func(level *pb.Access) bool {
+		return level.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_ROUTE && !level.GetLiteralPaths()
+	}
+	if !slices.ContainsFunc(h.Routes, func(r Route) bool { return slices.ContainsFunc(r.Policies.Access.GetLevels(), guarded) }) {
+		return false
+	}
+	return slices.ContainsFunc(h.Routes, func(r Route) bool { return r.Name != h.Routes[0].Name })
+}
+
+func accessWarnings(p *pb.Access, targets Targets) (all []string) {
+	if registry.NeedsAuthService(p) && targets(registry.DefaultNamespace, registry.AuthService).Instances == 0 {
+		all = append(all, "no `supercluster auth` runs for this tenant: its own proxies answer 503 until you start one")
+	}
+	if k := p.GetJwt().GetKeys(); k.GetService() != "" {
+		all = append(all, missing(k.GetService(), k.GetPort(), targets("", k.GetService()), "tokens are refused")...)
+	}
+	if p.GetJwt() != nil && len(p.GetJwt().GetAudiences()) == 0 {
+		all = append(all, "jwt has no audiences: tokens that the issuer made for other applications are taken too")
+	}
+	if x := p.GetExternal(); x != nil {
+		all = append(all, externalWarnings(x, targets("", x.GetService()))...)
+	}
+	return all
+}
+
+func externalWarnings(x *pb.ExternalAuthorization, t Target) []string {
+	without := "requests are refused"
+	if x.GetOnError() == pb.OnError_ON_ERROR_ALLOW {
+		without = "requests pass without it"
+	}
+	all := missing(x.GetService(), x.GetPort(), t, without)
+	if t.Known && cmp.Or(x.GetPath(), x.GetPort()) == "" && t.Protocol != pb.Protocol_PROTOCOL_GRPC && t.Protocol != pb.Protocol_PROTOCOL_HTTP2 {
+		all = append(all, fmt.Sprintf("external has no path, so it is asked over gRPC, and %s: supercluster service put %s --protocol grpc", without, x.GetService()))
+	}
+	return all
+}

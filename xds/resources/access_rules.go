@@ -1,0 +1,147 @@
+package resources
+
+import (
+	"fmt"
+	"math"
+	"net/netip"
+	"strconv"
+	"strings"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	rbacconfigv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/ir"
+)
+
+// ambiguousPath matches paths that many services read as other ones: they merge slashes, decode %2F and %5C, or drop what follows a semicolon.
+const ambiguousPath = `.*(//|;|%2[fF]|%5[cC]).*`
+
+// pathGuard returns a route that refuses ambiguous paths, if the routes of a host need one before them.
+func pathGuard(host ir.Host) []*routev3.Route {
+	if !host.PathDecidesAccess() {
+		return nil
+	}
+	return []*routev3.Route{{
+		Match:  &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_SafeRegex{SafeRegex: &matcherv3.RegexMatcher{Regex: ambiguousPath}}},
+		Action: answering(400, "the path has a double slash, a semicolon or an escaped slash\n"),
+	}}
+}
+
+// allowing returns the filter with the rules of a policy.
+func allowing(p *pb.Access, id identity) *rbacv3.RBAC {
+	policies := map[string]*rbacconfigv3.Policy{}
+	for n, r := range p.GetAllow() {
+		if len(r.GetClaims()) > 0 && id.claims == "" || len(r.GetConsumers())+len(r.GetPlans()) > 0 && id.consumer == "" {
+			continue // no policy verifies what it asks for, so it allows nothing
+		}
+		policies[fmt.Sprintf("%s-%d", p.GetName(), n)] = &rbacconfigv3.Policy{
+			Permissions: []*rbacconfigv3.Permission{requested(r, p.GetLiteralPaths())}, Principals: []*rbacconfigv3.Principal{requester(r, id)},
+		}
+	}
+	return &rbacv3.RBAC{Rules: &rbacconfigv3.RBAC{Action: rbacconfigv3.RBAC_ALLOW, Policies: policies}}
+}
+
+// requested holds for the methods and paths of a rule.
+func requested(r *pb.AccessRule, literal bool) *rbacconfigv3.Permission {
+	pathIs := func(m *matcherv3.StringMatcher) *rbacconfigv3.Permission {
+		return &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_UrlPath{UrlPath: &matcherv3.PathMatcher{Rule: &matcherv3.PathMatcher_Path{Path: m}}}}
+	}
+	var methods, paths []*rbacconfigv3.Permission
+	for _, m := range r.GetMethods() {
+		methods = append(methods, &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_Header{Header: header(":method", exactly(m))}})
+	}
+	for _, path := range r.GetPaths() {
+		for _, form := range ir.PathForms(path) {
+			paths = append(paths, pathIs(exactly(form)), pathIs(&matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: form + "/"}}))
+		}
+	}
+	all := []*rbacconfigv3.Permission{{Rule: &rbacconfigv3.Permission_Any{Any: true}}}
+	for _, some := range [][]*rbacconfigv3.Permission{methods, paths} {
+		if len(some) > 0 {
+			all = append(all, &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_OrRules{OrRules: &rbacconfigv3.Permission_Set{Rules: some}}})
+		}
+	}
+	if len(paths) > 0 && !literal { // /public/..%2Fadmin is not below /public
+		all = append(all, &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_NotRule{NotRule: pathIs(pattern(ambiguousPath))}})
+	}
+	return &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_AndRules{AndRules: &rbacconfigv3.Permission_Set{Rules: all}}}
+}
+
+// requester holds for the claims, consumers, plans and addresses of a rule.
+func requester(r *pb.AccessRule, id identity) *rbacconfigv3.Principal {
+	all := []*rbacconfigv3.Principal{{Identifier: &rbacconfigv3.Principal_Any{Any: true}}}
+	oneOf := func(values []string, is func(string) *rbacconfigv3.Principal) {
+		set := &rbacconfigv3.Principal_Set{}
+		for _, v := range values {
+			set.Ids = append(set.Ids, is(v))
+		}
+		if len(values) > 0 {
+			all = append(all, &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_OrIds{OrIds: set}})
+		}
+	}
+	eachSorted(r.GetClaims(), func(claim, value string) {
+		all = append(all, verified(id.claimsIn, append([]string{id.claims}, claimPath(claim)...), value))
+	})
+	oneOf(r.GetConsumers(), func(name string) *rbacconfigv3.Principal {
+		return verified(authMetadata, []string{id.consumer}, id.consumersOf+name)
+	})
+	oneOf(r.GetPlans(), func(plan string) *rbacconfigv3.Principal { return verified(authMetadata, []string{id.plan}, plan) })
+	oneOf(r.GetClients(), comingFrom)
+	return &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_AndIds{AndIds: &rbacconfigv3.Principal_Set{Ids: all}}}
+}
+
+// claimPath splits the name of a nested claim. One that is a URL is a single name, whatever dots it has.
+func claimPath(claim string) []string {
+	if strings.Contains(claim, "://") {
+		return []string{claim}
+	}
+	return strings.Split(claim, ".")
+}
+
+func comingFrom(client string) *rbacconfigv3.Principal {
+	network, err := netip.ParsePrefix(client)
+	if err != nil {
+		address, _ := netip.ParseAddr(client)
+		network = netip.PrefixFrom(address, address.BitLen())
+	}
+	return &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_RemoteIp{RemoteIp: &corev3.CidrRange{
+		AddressPrefix: network.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(network.Bits())),
+	}}}
+}
+
+// verified holds if dynamic metadata says a text.
+func verified(namespace string, path []string, text string) *rbacconfigv3.Principal {
+	return &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_SourcedMetadata{SourcedMetadata: &rbacconfigv3.SourcedMetadata{
+		MetadataMatcher: metadataIs(namespace, path, saying(text)),
+	}}}
+}
+
+func metadataIs(namespace string, path []string, value *matcherv3.ValueMatcher) *matcherv3.MetadataMatcher {
+	m := &matcherv3.MetadataMatcher{Filter: namespace, Value: value}
+	for _, key := range path {
+		m.Path = append(m.Path, &matcherv3.MetadataMatcher_PathSegment{Segment: &matcherv3.MetadataMatcher_PathSegment_Key{Key: key}})
+	}
+	return m
+}
+
+// saying matches a text, a list that has it, and the boolean or integer that it spells.
+func saying(text string) *matcherv3.ValueMatcher {
+	is := &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactly(text)}}
+	all := []*matcherv3.ValueMatcher{is, {MatchPattern: &matcherv3.ValueMatcher_ListMatch{ListMatch: &matcherv3.ListMatcher{
+		MatchPattern: &matcherv3.ListMatcher_OneOf{OneOf: is},
+	}}}}
+	if text == "true" || text == "false" {
+		all = append(all, &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_BoolMatch{BoolMatch: text == "true"}})
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && math.Abs(float64(n)) < 1<<53 { // larger ones are rounded in metadata
+		all = append(all, &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_DoubleMatch{DoubleMatch: &matcherv3.DoubleMatcher{
+			MatchPattern: &matcherv3.DoubleMatcher_Exact{Exact: float64(n)},
+		}}})
+	}
+	return &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_OrMatch{OrMatch: &matcherv3.OrMatcher{ValueMatchers: all}}}
+}
