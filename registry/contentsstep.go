@@ -20,19 +20,19 @@ type contentsStep struct {
 
 func (p *contentsStep) ownOrphans() {
 	if !p.ownsOrphans {
-		p.orphans, p.ownsOrphans = p.orphans.Copy(), true
+		p.orphans, p.ownsOrphans = fork(p.orphans), true
 	}
 }
 
 func (p *contentsStep) ownPolicies() {
 	if !p.ownsPolicies {
-		p.policies, p.targets, p.ownsPolicies = p.policies.Copy(), p.targets.Copy(), true
+		p.policies, p.targets, p.ownsPolicies = fork(p.policies), fork(p.targets), true
 	}
 }
 
 func (p *contentsStep) ownSummaries() {
 	if !p.ownsSummaries {
-		p.summaries, p.ownsSummaries = p.summaries.Copy(), true
+		p.summaries, p.ownsSummaries = fork(p.summaries), true
 	}
 }
 
@@ -44,8 +44,8 @@ func (s *step) contents(id namespaceIDs) *contentsStep {
 	c := &contents{id: id}
 	if old, ok := s.next.contentsByID.Get(id.packed()); ok {
 		*c = *old
-		c.services = old.services.Copy()
-		c.index = index{old.index.keys.Copy()}
+		c.services = fork(old.services)
+		c.index = index{fork(old.index.keys)}
 	} else {
 		c.services = &btree.Map[string, *ServiceView]{}
 		c.orphans = &btree.Map[string, *InstanceView]{}

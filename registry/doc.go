@@ -18,6 +18,5 @@
 //	I6 two config values with one canonical form have one digest; the form is documented at Digest
 //	I7 what another region owns is shown and never written: operations write regional records of this region only
 //
-// Any number of goroutines may read a View. Next may be called by one goroutine at a time on one View, also
-// while others read it. Everything else is a pure function.
+// Any number of goroutines may read a View and call Next on it. Everything else is a pure function.
 package registry

@@ -137,7 +137,7 @@ func (s *step) share(k *record.Key, now policyView) {
 		return
 	}
 	in := namespaceIDs{k.Tenant, k.Namespace}
-	s.next.sharing = s.next.sharing.Copy()
+	s.next.sharing = fork(s.next.sharing)
 	if !shares {
 		s.next.sharing.Delete(sharingIndex(in, k.Name))
 		return

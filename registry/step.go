@@ -1,7 +1,10 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/binary"
+
+	"github.com/tidwall/btree"
 
 	"supercluster/region/record"
 )
@@ -23,8 +26,15 @@ type step struct {
 // begin starts a step from a view. Copying a map takes constant time: its nodes are copied when written.
 func begin(v *View) *step {
 	next := *v
-	next.contentsByID = v.contentsByID.Copy()
+	next.contentsByID = fork(v.contentsByID)
 	return &step{next: &next, contentsByID: map[uint64]*contentsStep{}}
+}
+
+// fork copies a map of a view without writing to it, which Map.Copy does: previews take steps from the same view as the live runner.
+// The original is never changed again, so only the copy needs a new identity.
+func fork[K cmp.Ordered, V any](m *btree.Map[K, V]) *btree.Map[K, V] {
+	shallow := *m
+	return shallow.Copy()
 }
 
 // ownSystem copies the maps of tenants, namespaces and nodes before the first write to one of them.
@@ -34,7 +44,7 @@ func (s *step) ownSystem() {
 	}
 	s.ownsSystem = true
 	v := s.next
-	v.tenants, v.tenantNames, v.namespaces, v.nodes = v.tenants.Copy(), v.tenantNames.Copy(), v.namespaces.Copy(), v.nodes.Copy()
+	v.tenants, v.tenantNames, v.namespaces, v.nodes = fork(v.tenants), fork(v.tenantNames), fork(v.namespaces), fork(v.nodes)
 }
 
 // mark notes whether a record is kept out of the view.
@@ -43,7 +53,7 @@ func (s *step) mark(k record.Key, bad bool) {
 		return
 	}
 	if !s.ownsUndecodable {
-		s.next.undecodable, s.ownsUndecodable = s.next.undecodable.Copy(), true
+		s.next.undecodable, s.ownsUndecodable = fork(s.next.undecodable), true
 	}
 	if bad {
 		s.next.undecodable.Set(packed(k), struct{}{})
