@@ -71,6 +71,17 @@ groups:
         annotations:
           summary: "Proxies reject the newest {{ $labels.type }} {{ $labels.resource }}, probably because of {{ $labels.record }}"
           runbook: docs/runbook.md#proxies-reject-a-change
+      - alert: RolloutRolledBack
+        expr: max without (instance) (supercluster_rollout_state{state="rolled_back"}) > 0
+        annotations:
+          summary: "The new version of {{ $labels.kind }} {{ $labels.name }} in {{ $labels.tenant }}/{{ $labels.namespace }} was rolled back"
+          runbook: docs/runbook.md#a-rollout-was-rolled-back-or-waits
+      - alert: RolloutWaits
+        expr: max without (instance) (supercluster_rollout_state{state="waiting"}) > 0
+        for: 15m
+        annotations:
+          summary: "The rollout of {{ $labels.kind }} {{ $labels.name }} in {{ $labels.tenant }}/{{ $labels.namespace }} can neither pass nor fail"
+          runbook: docs/runbook.md#a-rollout-was-rolled-back-or-waits
   - name: supercluster-federation
     rules:
       - alert: FederationCopyOld # +Inf where nobody knows: after a start until the peer is heard

@@ -17,6 +17,8 @@ type Condition struct {
 	ExpectRevision uint64
 	// CreateOnly: the record does not exist.
 	CreateOnly bool
+	// AtOnce: a traffic policy is written without the rollout that it asks for.
+	AtOnce bool
 }
 
 func (c Condition) check() error {

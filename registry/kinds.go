@@ -175,6 +175,14 @@ var kinds = [...]Kind{
 		Watch{pb.Kind_KIND_SUMMARY, access.KindService, summaryEvent},
 		Resource{},
 	},
+	record.KindRollout: {
+		Words{"the rollout of", "rollout", "rollouts", nil},
+		nil, // it is written with its policy
+		Shown{scopes{record.ScopeRegion, record.ScopeRegion}, setRollout, (*step).removePolicy},
+		nil,
+		Watch{},
+		Resource{},
+	},
 }
 
 // nothing is the row of a kind that is not known.

@@ -27,7 +27,7 @@ func Outcome(op record.Op, res record.Result) error {
 		return unmet(op.Txn, res)
 	}
 	// A retry that was recognised answers for the first run: what that deleted is gone by now.
-	if first := op.Txn.Then[0]; first.Type == record.TxnDelete && !res.Duplicate && deletedNothing(res.Txn) {
+	if first := op.Txn.Then[0]; first.Type == record.TxnDelete && !res.Duplicate && deletedNothing(res.Txn) && !deletedRollout(op.Txn, res.Txn) {
 		return missing(first.Key)
 	}
 	return nil
@@ -40,6 +40,11 @@ var sizes = strings.NewReplacer(
 )
 
 func deletedNothing(res *record.TxnResult) bool { return len(res.Ops) > 0 && res.Ops[0].Count == 0 }
+
+// deletedRollout reports whether the delete of a policy removed its rollout, which is all there is of a first version.
+func deletedRollout(t *record.Txn, res *record.TxnResult) bool {
+	return len(res.Ops) == 2 && t.Then[1].Key.Kind == record.KindRollout && res.Ops[1].Count > 0
+}
 
 // unmet says which compare of a transaction did not hold. Beside each compare, the transaction read its record.
 func unmet(txn *record.Txn, res record.Result) error {

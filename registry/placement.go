@@ -127,7 +127,7 @@ func normalPlacement(m proto.Message) (proto.Message, error) {
 }
 
 func putPlacement(v *View, m proto.Message, c Condition, w Write) (record.Op, proto.Message, error) {
-	if c != (Condition{}) {
+	if c.ExpectRevision != 0 || c.CreateOnly {
 		return record.Op{}, nil, unconditional(record.KindPlacement)
 	}
 	op, err := PlacementOp(v, m.(*pb.Placement), false, w)

@@ -71,6 +71,9 @@ func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 		p.targets.Set(targetIndex(k.Kind, t.target(), k.Name), struct{}{})
 		s.changes.target(t.target())
 	}
+	if k.Kind == record.KindRollout {
+		s.rollout(k, old, now)
+	}
 	if k.Kind == record.KindRoute {
 		s.changes.route(p.key.Route(k.Name))
 	}

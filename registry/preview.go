@@ -9,7 +9,7 @@ import (
 func (v *View) With(records []*pb.Resource) (*View, Changes, error) {
 	next, all := v, Changes{}
 	for _, in := range records {
-		op, _, err := PutResourceOp(next, in, Condition{}, Write{})
+		op, _, err := PutResourceOp(next, in, Condition{AtOnce: true}, Write{})
 		if err != nil {
 			return nil, all, err
 		}

@@ -233,6 +233,9 @@ func PutResourceOp(v *View, in *pb.Resource, c Condition, w Write) (record.Op, p
 		key := op.Txn.Then[0].Key
 		op.Txn.Compare, op.Txn.Else = []record.Compare{absent(key)}, []record.TxnOp{peek(key)}
 	}
+	if _, policy := m.Interface().(TrafficPolicy); policy && err == nil {
+		err = stage(v, op.Txn, c.AtOnce)
+	}
 	return op, out, err
 }
 
@@ -290,7 +293,11 @@ func DeleteResourceOp(v *View, ref Ref, expect uint64, w Write) (record.Op, erro
 		return a.remove(v, ref, w)
 	}
 	compare, otherwise := expecting(key, expect)
-	return w.txn(key.Tenant, record.ShardData, compare, []record.TxnOp{remove(key)}, otherwise), nil
+	then := []record.TxnOp{remove(key)}
+	if isTraffic(ref.Kind) {
+		then = append(then, remove(rolloutKey(key)))
+	}
+	return w.txn(key.Tenant, record.ShardData, compare, then, otherwise), nil
 }
 
 // unconditional refuses a condition for an operation that has none.

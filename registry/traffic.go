@@ -80,7 +80,13 @@ func (p *PolicyView) target() TargetKey { return p.Target }
 
 // TrafficPolicies lists the policies of a kind in a namespace by name.
 func (v *View) TrafficPolicies(kind record.Kind, tenant, namespace string) iter.Seq[*PolicyView] {
-	return policies[*PolicyView](v, kind, tenant, namespace)
+	stable := policies[*PolicyView](v, kind, tenant, namespace)
+	if len(v.tried) == 0 {
+		return stable
+	}
+	return slices.Values(v.overlaid(slices.Collect(stable), func(p *PolicyView) bool {
+		return p.Kind == kind && p.Target.NamespaceKey == NamespaceKey{tenant, namespace}
+	}))
 }
 
 // TrafficPolicyFor finds the policy of a kind for a target. Where two regions wrote one each at the same time, that is the first by name.
@@ -94,19 +100,17 @@ func (v *View) TrafficPolicyFor(kind record.Kind, target TargetKey) (*PolicyView
 // TrafficPoliciesFor lists the policies of a kind for a target by name, also those that do not count.
 func (v *View) TrafficPoliciesFor(kind record.Kind, target TargetKey) iter.Seq[*PolicyView] {
 	return func(yield func(*PolicyView) bool) {
-		s, ok := v.contents(target.Tenant, target.Namespace)
-		if !ok {
+		if len(v.tried) == 0 {
+			v.eachStable(kind, target, yield)
 			return
 		}
-		prefix := targetIndex(kind, target, "")
-		s.targets.Ascend(prefix, func(at string, _ struct{}) bool {
-			name, of := strings.CutPrefix(at, prefix)
-			if !of {
-				return false
+		var stable []*PolicyView
+		v.eachStable(kind, target, func(p *PolicyView) bool { stable = append(stable, p); return true })
+		for _, p := range v.overlaid(stable, func(p *PolicyView) bool { return p.Kind == kind && p.Target == target }) {
+			if !yield(p) {
+				return
 			}
-			p, ok := s.policies.Get(policyIndex(kind, name))
-			return !ok || yield(p.(*PolicyView))
-		})
+		}
 	}
 }
 
@@ -123,6 +127,23 @@ func (v *View) PoliciesInForce(kind record.Kind, target TargetKey) iter.Seq[*Pol
 
 // Repeats reports whether a target may have several policies of a kind.
 func Repeats(kind record.Kind) bool { return kind == record.KindLimit }
+
+// eachStable visits the stored policies of a kind for a target by name.
+func (v *View) eachStable(kind record.Kind, target TargetKey, yield func(*PolicyView) bool) {
+	s, ok := v.contents(target.Tenant, target.Namespace)
+	if !ok {
+		return
+	}
+	prefix := targetIndex(kind, target, "")
+	s.targets.Ascend(prefix, func(at string, _ struct{}) bool {
+		name, of := strings.CutPrefix(at, prefix)
+		if !of {
+			return false
+		}
+		p, ok := s.policies.Get(policyIndex(kind, name))
+		return !ok || yield(p.(*PolicyView))
+	})
+}
 
 // targetIndex orders policies by their kind, target and name.
 func targetIndex(kind record.Kind, target TargetKey, name string) string {
@@ -154,6 +175,7 @@ func trafficKind[M TrafficPolicy](kind record.Kind, event pb.Kind, words Words, 
 
 // onlyOne refuses a second policy of a kind for a target.
 func onlyOne(v *View, kind record.Kind, in NamespaceKey, m TrafficPolicy) error {
+	v = v.WithCandidates(v.RunningRollouts()...) // a candidate holds its place
 	if Repeats(kind) {
 		return roomForLimit(v, in, m)
 	}
@@ -173,7 +195,7 @@ func normalPolicy(message string, m TrafficPolicy, targets []pb.TargetKind) erro
 			return fault.Field(indexed(message+".locked", n), "%s is no setting of a %s", shown(name), message)
 		}
 	}
-	return policyTarget(message, m.GetTarget(), targets)
+	return cmp.Or(policyTarget(message, m.GetTarget(), targets), checkRollout(message+".rollout", m.GetRollout()))
 }
 
 func policyTarget(message string, t *pb.Target, targets []pb.TargetKind) error {
@@ -207,12 +229,14 @@ const FirstSetting = 5
 
 // TrafficKinds lists the kinds of traffic policies.
 func TrafficKinds() []record.Kind {
-	return slices.DeleteFunc(record.Kinds(), func(k record.Kind) bool {
-		d := KindOf(k).Document
-		if d == nil {
-			return true
-		}
-		_, is := d.New().(TrafficPolicy)
-		return !is
-	})
+	return slices.DeleteFunc(record.Kinds(), func(k record.Kind) bool { return !isTraffic(k) })
+}
+
+func isTraffic(k record.Kind) bool {
+	d := KindOf(k).Document
+	if d == nil {
+		return false
+	}
+	_, is := d.New().(TrafficPolicy)
+	return is
 }

@@ -28,6 +28,10 @@ type View struct {
 	regions      *regions
 	// sharing are the gateways that serve other namespaces, by their keys.
 	sharing *btree.Map[string, sharedGateway]
+	// openRollouts are the keys of the rollouts that are not promoted.
+	openRollouts *btree.Map[string, record.Key]
+	// tried are the rollouts whose candidates this view shows; see WithCandidates.
+	tried []*RolloutView
 	// undecodable names the live records that the view leaves out.
 	undecodable *btree.Map[string, struct{}]
 	instances   int
@@ -66,6 +70,7 @@ func Empty(region string) *View {
 		nodes:        &btree.Map[string, *pb.Node]{},
 		regions:      onlyRegion(region),
 		sharing:      &btree.Map[string, sharedGateway]{},
+		openRollouts: &btree.Map[string, record.Key]{},
 		undecodable:  &btree.Map[string, struct{}]{},
 	}
 }

@@ -31,7 +31,7 @@ func (s *Server) Applied(ctx context.Context, all []*pb.TrafficStatus) error {
 	if len(all) == 0 {
 		return nil
 	}
-	q := newTally(s.cfg.Views.View(), time.Now(), all)
+	q := newTally(s.variants.published(), time.Now(), all)
 	for _, st := range s.snapshot() {
 		if c := st.session.Load(); c.client.namespace.Tenant == q.tenant || s.serves(c.client, q.tenant) {
 			q.count(c)
@@ -46,6 +46,8 @@ type tally struct {
 	shapers *ir.Shapers
 	all     []*pb.TrafficStatus
 	rows    map[registry.Ref]int
+	// rollouts are those that run, by row. Only their canaries have the newest version.
+	rollouts map[int]registry.RolloutKey
 	// shaped are the records that shape each resource, audiences those that concern each audience.
 	shaped    map[*entry][]int
 	audiences map[audienceKey]*concerned
@@ -68,17 +70,25 @@ type concerned [resources.Types][]int
 func newTally(v *registry.View, now time.Time, all []*pb.TrafficStatus) *tally {
 	q := &tally{
 		tenant: all[0].GetTenant(), all: all, rows: map[registry.Ref]int{}, shaped: map[*entry][]int{}, audiences: map[audienceKey]*concerned{},
-		counts: make([]int, len(all)), lacks: make([]int, len(all)),
+		counts: make([]int, len(all)), lacks: make([]int, len(all)), rollouts: map[int]registry.RolloutKey{},
 	}
-	q.shapers = ir.NewShapers(v, q.tenant, now)
 	for n, x := range all {
 		q.rows[registry.RefTo(record.KindNamed(x.GetKind()), x.GetTenant(), x.GetNamespace(), x.GetName())] = n
 	}
+	var running []*registry.RolloutView
+	for _, r := range v.RunningRollouts() {
+		if n, asked := q.rows[r.Policy()]; asked {
+			q.rollouts[n], running = r.Key(), append(running, r)
+		}
+	}
+	q.shapers = ir.NewShapers(v.WithCandidates(running...), q.tenant, now)
 	return q
 }
 
-// count counts one client.
-func (q *tally) count(s *session) {
+// count counts one client, and returns the variant that it was in.
+func (q *tally) count(s *session) *variant {
+	s.placeMu.RLock()
+	defer s.placeMu.RUnlock()
 	q.turn++
 	c := q.concernedOf(s)
 	for _, rows := range c {
@@ -86,7 +96,11 @@ func (q *tally) count(s *session) {
 			if q.counts[n] != q.turn {
 				q.counts[n] = q.turn
 				q.all[n].Clients++
-				q.all[n].Applied++
+				if k, runs := q.rollouts[n]; runs && !slices.Contains(s.variant.keys(), k) {
+					q.lacks[n] = q.turn
+				} else {
+					q.all[n].Applied++
+				}
 			}
 		}
 	}
@@ -104,6 +118,7 @@ func (q *tally) count(s *session) {
 			q.reject(n, s, p)
 		}
 	}
+	return s.variant
 }
 
 // reject notes that a client rejects a resource. It does so for what the routes of a host say, not for the services behind them.

@@ -18,6 +18,7 @@ import (
 // client describes the client of a stream, as its first request did.
 type client struct {
 	id        string
+	key       uint64 // identifies it in rollouts
 	role      ir.Role
 	namespace registry.NamespaceKey
 	listen    netip.AddrPort // listening address of an Envoy
@@ -93,6 +94,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 		zone:  n.GetLocality().GetZone(),
 		agent: truncate(agent, limits.NodeIDBytes),
 	}
+	c.key = registry.ProxyKey(c.namespace, c.id)
 	if p.Role != access.RoleDev {
 		c.principal = p.Name
 	}

@@ -45,6 +45,8 @@ type Config struct {
 	// Recent returns the position of the newest write. A new stream waits until it is published, at most
 	// Limits.CatchUp. It may block until its context ends. If nil, a new stream gets what is published.
 	Recent func(ctx context.Context) record.Positions
+	// Leaderless returns for how long this server has known no leader. If nil, it always knows one.
+	Leaderless func() time.Duration
 	// Secrets decrypts the private keys of certificates; nil: the server has no key for that.
 	Secrets *envelope.Key
 	// Authorize returns the principal that opened a stream. If nil, it is taken from the context.

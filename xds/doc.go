@@ -39,6 +39,9 @@
 // held back, and clients that ask get the other. Of a listener with logs or traces clients may get the form without them instead, since a
 // proxy whose log cannot be opened has to open its port.
 //
+// The canaries of a rollout get their resources from a variant: a further publisher, whose views have the candidates instead of the stable
+// versions. A session moves between variants on its open stream, and is sent what differs.
+//
 // Invariants:
 //
 //	I1 at most one response of a type is unacknowledged on a stream
@@ -53,6 +56,7 @@
 //	I6 no client gets an empty configuration because the server lacks data: a stream is refused with Unavailable before
 //	   the first view, and with InvalidArgument if its role is unknown
 //	I7 endpoints are never removed: a cluster without endpoints has an explicit empty assignment
+//	I8 a candidate is sent only to the canaries that the record of its rollout names
 //
 // A Server is safe for concurrent use. Locks are taken in the order session, cache. The publisher takes only the lock of the
 // cache, so a slow stream never delays others.

@@ -42,6 +42,7 @@ type bench struct {
 	registry *registryOf
 	cache    *cache
 	pub      *publisher
+	attach   func(*client) (*audience, error)
 	limits   Limits
 	now      time.Time
 }
@@ -52,6 +53,7 @@ func newBench(t failer, r *registryOf) *bench {
 	b.limits.Linger = 0 // the clock stands still
 	log := slog.New(slog.DiscardHandler)
 	b.pub = newPublisher(b.cache, "dc1", log, newStats(nil, &Server{log: log}))
+	b.attach = b.pub.attach
 	b.pub.apply(r.view, registry.Changes{All: true})
 	r.pending = registry.Changes{}
 	return b
@@ -113,7 +115,7 @@ func (b *bench) connectNode(n *corev3.Node, delta bool) *driver {
 	if err != nil {
 		b.t.Fatalf("identify: %v", err)
 	}
-	a, err := b.pub.attach(c)
+	a, err := b.attach(c)
 	if err != nil {
 		b.t.Fatalf("attach: %v", err)
 	}

@@ -111,6 +111,7 @@ func (p *publisher) leaveGateway(ks *kindState, g *gateway, c *client) {
 		return
 	}
 	delete(p.gateways, g.key)
+	p.cache.forgetHeldOf(g.tenant)
 	if g.plain != nil {
 		p.leaveGroup(ks, g.plain)
 	}

@@ -2,6 +2,7 @@ package xds
 
 import (
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -105,6 +106,8 @@ func (s *session) holds(t resources.Type, e *entry) bool {
 
 // judge holds back what has to be since the last answer of the client, or gives it out. It is called without locks.
 func (s *session) judge() {
+	s.placeMu.RLock()
+	defer s.placeMu.RUnlock()
 	s.mu.Lock()
 	all := s.judgements
 	s.judgements = nil
@@ -166,6 +169,13 @@ func (p *publication) forgetHeld(e *entry) {
 	}
 }
 
+// forgetHeldOf forgets what is held back in tables that no client uses any more.
+func (c *cache) forgetHeldOf(tr *tenantResources) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.held, func(_ *entry, h *heldBack) bool { return h.tenant == tr })
+}
+
 // giveOut sends the newest version to all who do not reject it. by has it already.
 func (p *publication) giveOut(e *entry, by *subscription) {
 	p.forgetHeld(e)
@@ -214,6 +224,9 @@ func (p *publication) lostCluster(name string) {
 // origin finds the record that the newest version of a resource probably comes from.
 func (s *session) origin(j judgement) (from registry.Ref) {
 	v := s.latest.Load()
+	if s.variant != nil {
+		v = s.variant.publisher.latest.Load()
+	}
 	if v == nil {
 		return from
 	}

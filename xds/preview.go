@@ -118,6 +118,8 @@ func (q *preview) plannable(v *registry.View, records []*pb.Resource) []*pb.Reso
 
 // count counts a client for what changes for it.
 func (q *preview) count(s *session) {
+	s.placeMu.RLock()
+	defer s.placeMu.RUnlock()
 	key := audienceKey{wildcards: s.wildcards, gateway: s.gateway}
 	things := q.audiences[key]
 	if things == nil || s.client.role == ir.RoleGRPC {

@@ -82,6 +82,7 @@ type audience struct {
 	wildcards [resources.Types]*wildcardSet
 	hosts     *resources.HostWriter
 	gateway   *gateway // nil for a client that is none
+	variant   *variant // nil for a client with stable versions only
 	release   func()
 }
 

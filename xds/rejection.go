@@ -91,7 +91,9 @@ func (sub *subscription) accept(now time.Time) (fresh []*entry) {
 	sub.ackedHash = sub.sentHash
 	sub.ackedAt = now
 	for _, e := range sub.sentEntries {
-		sub.session.took(sub, e)
+		if sub.nonce != sub.movedNonce { // else a candidate could become the version that other clients are held back to
+			sub.session.took(sub, e)
+		}
 	}
 	fresh = sub.markAccepted(sub.sentEntries)
 	sub.sentEntries, sub.sentRemoved = nil, nil

@@ -226,6 +226,7 @@ func settledEdge(b *bench, protocol string) *driver {
 	}
 	d := b.connect(ir.RoleEdge, true)
 	if protocol == "hosts" {
+		d.disconnect()
 		d = b.connectEnvoy(ir.RoleEdge)
 	}
 	d.send(cds)

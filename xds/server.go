@@ -25,7 +25,8 @@ type Server struct {
 	limits    Limits
 	log       *slog.Logger
 	cache     *cache
-	publisher *publisher
+	publisher *publisher // of the stable versions
+	variants  *variants
 	stats     *stats
 	figures   *figures.Server
 	admission *rate.Limiter
@@ -55,6 +56,7 @@ func New(cfg Config) *Server {
 	s.publisher = newPublisher(s.cache, cfg.Region, cfg.Log, s.stats)
 	s.publisher.secrets = cfg.Secrets
 	s.publisher.domains, s.publisher.node = cfg.Domains, cfg.Node
+	s.variants = newVariants(s.publisher)
 	s.admission = rate.NewLimiter(rate.Limit(s.limits.NewStreams), max(1, int(s.limits.NewStreams)))
 	identifier := cfg.Region + "/" + cfg.Node
 	s.control = [2][]byte{controlField(false, identifier), controlField(true, identifier)}
@@ -71,14 +73,15 @@ func (s *Server) Run(ctx context.Context) error {
 	defer cancel()
 	background.Go(func() { s.watchdog(ctx) })
 	background.Go(func() { s.publisher.runEnds(ctx) })
+	background.Go(func() { s.runVariants(ctx) })
 	if s.cfg.Reaches != nil {
-		s.publisher.applyReach(s.cfg.Reaches.Reach())
+		s.variants.applyReach(s.cfg.Reaches.Reach())
 		background.Go(func() { s.followReach(ctx) })
 		background.Go(func() { s.publisher.runDeferred(ctx) })
 	}
 	return s.cfg.Views.Follow(ctx, func(v *registry.View, c registry.Changes) error {
 		began := time.Now()
-		s.publisher.apply(v, c)
+		s.variants.apply(v, c)
 		pause(ctx, time.Since(began))
 		return nil
 	})
@@ -130,7 +133,7 @@ func errStopping() error {
 func (s *Server) followReach(ctx context.Context) {
 	for {
 		changed := s.cfg.Reaches.ReachChanged()
-		s.publisher.applyReach(s.cfg.Reaches.Reach()) // after getting the channel, so that no change is missed
+		s.variants.applyReach(s.cfg.Reaches.Reach()) // after getting the channel, so that no change is missed
 		select {
 		case <-ctx.Done():
 			return

@@ -19,11 +19,12 @@ import (
 // session is the state machine of one stream: requests in, responses out, no I/O. Its lock is taken before that of
 // the cache.
 type session struct {
+	// The audience changes when a rollout moves the session, under placeMu, mu and the lock of the cache: readers hold one of them.
+	audience
+	placeMu sync.RWMutex
+	movedAt atomic.Int64 // in Unix nanoseconds
+
 	cache        *cache
-	tenant       *tenantResources
-	wildcards    [resources.Types]*wildcardSet
-	hosts        *resources.HostWriter // nil for a gRPC client
-	gateway      *gateway              // nil for a client that is none
 	client       *client
 	limits       *Limits
 	stats        *stats
@@ -38,14 +39,14 @@ type session struct {
 	started      time.Time
 	signal       chan struct{}
 
-	release func() // releases the audience
-	send    func() // sends what is due without blocking; nil in tests, which call next
+	send func() // sends what is due without blocking; nil in tests, which call next
 
 	readAt time.Time // when the client last read the files of all its secrets
 
 	touched uint64 // last publication that marked something here; written by the publisher under the lock of the cache
 
 	mu            sync.Mutex
+	closed        bool
 	substitutes   map[*entry]partialHost // partial virtual hosts that are due, instead of the full ones
 	omitted       map[*entry][]string    // clusters left out of the virtual hosts that the client has
 	needed        []partialHost          // partial virtual hosts that have to be built before hosts can be sent
@@ -68,8 +69,8 @@ const maxUnknownTypes = 16
 
 func newSession(p *publisher, a *audience, c *client, delta bool, limits *Limits, control []byte, now time.Time) *session {
 	s := &session{
-		cache: p.cache, stats: p.stats, rejectionLog: p.rejectionLog, latest: &p.latest, node: p.node, tenant: a.tenant, wildcards: a.wildcards, hosts: a.hosts, gateway: a.gateway, client: c, delta: delta, limits: limits, control: control,
-		release: a.release, started: now, readAt: now, signal: make(chan struct{}, 1),
+		cache: p.cache, stats: p.stats, rejectionLog: p.rejectionLog, latest: &p.latest, node: p.node, audience: *a, client: c, delta: delta, limits: limits, control: control,
+		started: now, readAt: now, signal: make(chan struct{}, 1),
 		inside: c.role != ir.RoleGRPC && !(delta && c.separateHosts),
 	}
 	for t := range s.subscriptions {
@@ -113,6 +114,7 @@ func (s *session) close() {
 	defer s.mu.Unlock()
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
+	s.closed = true
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
 		s.leaveWildcard(sub)

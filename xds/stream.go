@@ -354,7 +354,7 @@ func (st *stream) openSession(n *corev3.Node) (*session, error) {
 	}
 	c.end = st.end
 	srv.catchUp(st.grpc.Context())
-	a, err := srv.publisher.attach(c)
+	a, err := srv.variants.attach(c)
 	if err != nil {
 		srv.stats.refused.Add(1)
 		return nil, err

@@ -75,6 +75,7 @@ type subscription struct {
 
 	// What was sent, and how the client answered.
 	nonce        uint64
+	movedNonce   uint64 // of the last response from the tables of another variant
 	pending      bool
 	pendingBytes int
 	sentEntries  []sentEntry // entries of the response in flight

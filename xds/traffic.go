@@ -11,6 +11,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/figures"
+	"supercluster/xds/ir"
 )
 
 // newFigures makes what takes the figures of Envoys.
@@ -36,7 +37,10 @@ func (s *Server) reporter(ctx context.Context, n *corev3.Node) (figures.Proxy, e
 	if d := access.Decide(p, access.Request{Verb: access.VerbDiscover, Kind: access.KindXDS, Tenant: in.Tenant, Namespace: in.Namespace, Name: c.id}); !d.Allow {
 		return figures.Proxy{}, fault.New(fault.Denied, "%q may not report for tenant %q, namespace %q: %s", p.Name, in.Tenant, in.Namespace, d.Reason)
 	}
-	return figures.Proxy{ID: c.id, Tenant: in.Tenant, Namespace: in.Namespace, Serves: func(tenant string) bool { return s.serves(c, tenant) }}, nil
+	return figures.Proxy{
+		ID: c.id, Tenant: in.Tenant, Namespace: in.Namespace, Key: c.key, Sidecar: c.role == ir.RoleSidecar,
+		Serves: func(tenant string) bool { return s.serves(c, tenant) },
+	}, nil
 }
 
 // serves reports whether a client is a gateway that has hosts of another tenant.

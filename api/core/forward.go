@@ -85,7 +85,7 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	switch {
 	case c.Forwarded():
 		return nil, notHome(&p, home, "the placements of the two regions differ: `supercluster placement ls` in both, then say the same in both; what was forwarded is not forwarded again")
-	case p.write != nil && (!home.Known || c.stays(ctx)):
+	case p.write != nil && !p.staged && (!home.Known || c.stays(ctx)):
 		return nil, nil // the region refuses it, unless it is what stands in the way of the home's record
 	case !home.Known:
 		return nil, notHome(&p, home, "it is no peer of this region")

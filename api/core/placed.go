@@ -20,6 +20,8 @@ type placed struct {
 
 	write **pb.WriteOptions // nil for reads
 	read  *pb.ReadOptions
+	// staged: the write starts a rollout. That is a record of this region, so the store would not refuse it.
+	staged bool
 }
 
 // placedOf finds out whether a request is about records with one home, or of one region.

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"reflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -18,7 +19,8 @@ func placedResource(msg any) (placed, bool) {
 			return placed{}, false // the handler says what is wrong
 		}
 		tenant, namespace := placeIn(m.GetResource())
-		return placed{tenant: tenant, namespace: namespace, kind: ref.Kind, verb: access.VerbPut, name: ref.Name, write: &m.Options}, true
+		staged := registry.WantsRollout(m.GetResource())
+		return placed{tenant: tenant, namespace: namespace, kind: ref.Kind, verb: access.VerbPut, name: ref.Name, write: &m.Options, staged: staged}, true
 	case *pb.DeleteResourceRequest:
 		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbDelete, name: m.Name, write: &m.Options})
 	case *pb.RollbackResourceRequest:
@@ -29,6 +31,11 @@ func placedResource(msg any) (placed, bool) {
 		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbList, name: m.Prefix, prefix: true, read: m.Read})
 	case *pb.ListResourceHistoryRequest:
 		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbList, name: m.Name, read: m.Read})
+	case *pb.ControlRolloutRequest:
+		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbPut, name: m.Name, write: &m.Options})
+	case *pb.ListRolloutsRequest: // homes do not depend on the kind, so one stands for all
+		return ofKind(cmp.Or(m.GetKind(), record.KindResilience.Name()),
+			placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbList, name: m.Name, prefix: m.Name == "", read: m.Read})
 	default:
 		return placed{}, false
 	}
@@ -67,6 +74,10 @@ func calledResource(resp any, tenant string) bool {
 	case *pb.ListResourceHistoryResponse:
 		for _, v := range m.GetVersions() {
 			call(v.GetResource())
+		}
+	case *pb.ListRolloutsResponse:
+		for _, r := range m.GetRollouts() {
+			call(r.GetCandidate())
 		}
 	default:
 		return false

@@ -158,6 +158,12 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 	if err := mayServe(c, ref, in.GetGateway()); err != nil {
 		return Written{}, err
 	}
+	staged := !cond.AtOnce && registry.WantsRollout(in)
+	if staged {
+		if err := w.reads.CatchUp(ctx); err != nil {
+			return Written{}, err
+		}
+	}
 	with := w.Of(ctx, c, o)
 	out := Written{Writer: with.Writer}
 	build := func(v *registry.View) (op record.Op, err error) {
@@ -166,7 +172,7 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 	}
 	var err error
 	out.Op, out.Result, err = w.Put(ctx, build)
-	if fault.Is(err, fault.Exists) && !cond.CreateOnly { // another node made it a moment ago
+	if fault.Is(err, fault.Exists) && !cond.CreateOnly || staged && fault.Is(err, fault.Conflict) { // another node made it, or took a step, a moment ago
 		if err := w.reads.CatchUp(ctx); err != nil {
 			return out, err
 		}

@@ -83,7 +83,7 @@ func (w *Writes) outcome(op record.Op, res record.Result) error {
 		return registry.Outcome(op, res)
 	}
 	what := "what the transaction is about"
-	if op.Txn != nil && len(op.Txn.Then) == 1 {
+	if op.Txn != nil && (len(op.Txn.Then) == 1 || len(op.Txn.Then) == 2 && op.Txn.Then[1].Key.Kind == record.KindRollout) {
 		what = strconv.Quote(op.Txn.Then[0].Key.Name)
 	}
 	return fault.New(fault.NotHome, "the home of %s is region %q", what, w.cfg.Views.View().HomeOf(&record.Origin{Home: res.Home})).

@@ -1441,6 +1441,111 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/rollouts:
+        get:
+            tags:
+                - RolloutService
+            description: ListRollouts shows the last rollout of each policy of a namespace.
+            operationId: RolloutService_ListRollouts
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: kind
+                  in: query
+                  description: 'A kind of traffic policies; empty: all.'
+                  schema:
+                    type: string
+                - name: name
+                  in: query
+                  description: 'Of one policy of that kind; empty: all.'
+                  schema:
+                    type: string
+                - name: read.consistency
+                  in: query
+                  schema:
+                    type: integer
+                    format: enum
+                - name: read.max_age
+                  in: query
+                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  schema:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
+                - name: read.forward
+                  in: query
+                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  schema:
+                    type: boolean
+                - name: read.session
+                  in: query
+                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  schema:
+                    type: string
+                - name: page_size
+                  in: query
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListRolloutsResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/rollouts/{kind}/{name}:
+        post:
+            tags:
+                - RolloutService
+            description: ControlRollout stops, promotes or retries a rollout. The caller must be allowed to write the policy.
+            operationId: RolloutService_ControlRollout
+            parameters:
+                - name: kind
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+                - name: name
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/ControlRolloutRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ControlRolloutResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/routes:
         get:
             tags:
@@ -2659,6 +2764,19 @@ components:
                     type: string
                     description: Default `text/plain`.
             description: Answer is what the proxy answers itself.
+        AnswerCounts:
+            type: object
+            properties:
+                succeeded:
+                    type: string
+                    description: Below 400.
+                refused:
+                    type: string
+                    description: 400 to 499.
+                failed:
+                    type: string
+                    description: 500 to 599.
+            description: AnswerCounts counts the answers of proxies by their status.
         ApiKey:
             type: object
             properties:
@@ -3182,6 +3300,27 @@ components:
                     description: 'From when it is refused; absent: never.'
                     format: date-time
             description: ConsumerKey is an API key.
+        ControlRolloutRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                kind:
+                    type: string
+                name:
+                    type: string
+                action:
+                    type: integer
+                    format: enum
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        ControlRolloutResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
         Cors:
             type: object
             properties:
@@ -4568,6 +4707,17 @@ components:
                     description: Config entries come with their values.
                 next_page_token:
                     type: string
+        ListRolloutsResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                rollouts:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RolloutStatus'
+                next_page_token:
+                    type: string
         ListRoutesResponse:
             type: object
             properties:
@@ -5079,6 +5229,9 @@ components:
                     description: |-
                         Do it although records that are shown would no longer be: a placement may take them out of sight. Without it such a request is refused
                          with their number.
+                at_once:
+                    type: boolean
+                    description: Write a policy at once although it has `rollout`.
         PutResourceResponse:
             type: object
             properties:
@@ -5709,6 +5862,64 @@ components:
             description: |-
                 Rollout says how a new version of a policy reaches the proxies: in steps, each of which is watched. A version that proxies reject, or
                  that causes errors, is rolled back.
+        RolloutProgress:
+            type: object
+            properties:
+                proxies:
+                    type: integer
+                    description: Connected Envoys that the policy concerns.
+                    format: uint32
+                canaries:
+                    type: integer
+                    description: Those of them that get the new version.
+                    format: uint32
+                canary_ids:
+                    type: array
+                    items:
+                        type: string
+                    description: The ids of the first 20.
+                new_version:
+                    $ref: '#/components/schemas/AnswerCounts'
+                old_version:
+                    $ref: '#/components/schemas/AnswerCounts'
+            description: RolloutProgress is what was observed in a step.
+        RolloutStatus:
+            type: object
+            properties:
+                kind:
+                    type: string
+                name:
+                    type: string
+                id:
+                    type: string
+                    description: Differs between the rollouts of a policy.
+                state:
+                    type: integer
+                    format: enum
+                step:
+                    type: integer
+                    description: 'Counts from 1; 0: no proxy has got the new version.'
+                    format: uint32
+                steps:
+                    type: array
+                    items:
+                        type: integer
+                        format: uint32
+                    description: The shares of all steps, in percent.
+                reason:
+                    type: string
+                    description: What it waits for, or why it ended.
+                progress:
+                    $ref: '#/components/schemas/RolloutProgress'
+                since:
+                    type: string
+                    description: When the step began, or the rollout ended.
+                    format: date-time
+                candidate:
+                    allOf:
+                        - $ref: '#/components/schemas/Resource'
+                    description: The new version and who wrote it. Only if the request names the policy.
+            description: RolloutStatus is the last rollout of a policy.
         Route:
             type: object
             properties:
@@ -6778,6 +6989,8 @@ tags:
          what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
          namespace means `default`; a tenant is in neither, a namespace only in a tenant. The name of a placement is its prefix, that of a whole
          namespace `/`. Revisions of tenants, namespaces and placements are those of shard 0 (system).
+    - name: RolloutService
+      description: RolloutService shows and controls rollouts. One begins when a policy with `rollout` is written, and runs in the home of the policy.
     - name: TenantService
       description: TenantService administers tenants and their namespaces.
     - name: WatchService

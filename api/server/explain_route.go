@@ -64,6 +64,7 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 			resp.Route = out
 			resp.Settings = settings(v.View, ir.TargetsOf(ns, m.Rule, by...), m.Rule, out.GetRecord(), v.Placed)
 			resp.Warnings = append(resp.Warnings, ir.OverlapsOf([]*pb.Route{m.Rule}, routesOf(v.View, ns)).Warnings(m.Rule, targetsIn(v.View, ns))...)
+			resp.Warnings = append(resp.Warnings, rolloutWarnings(v.View, ir.TargetsOf(ns, m.Rule, by...))...)
 		case n <= maxOthers:
 			resp.Others = append(resp.Others, out)
 		}

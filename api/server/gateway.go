@@ -54,6 +54,7 @@ func (s *Server) newGateway() (http.Handler, error) {
 		pb.RegisterConfigServiceHandlerClient(ctx, mux, pb.NewConfigServiceClient(conn)),
 		pb.RegisterResourceServiceHandlerClient(ctx, mux, pb.NewResourceServiceClient(conn)),
 		pb.RegisterClusterServiceHandlerClient(ctx, mux, pb.NewClusterServiceClient(conn)),
+		pb.RegisterRolloutServiceHandlerClient(ctx, mux, pb.NewRolloutServiceClient(conn)),
 		pb.RegisterProxyServiceHandlerClient(ctx, mux, pb.NewProxyServiceClient(conn)),
 		pb.RegisterFederationServiceHandlerClient(ctx, mux, pb.NewFederationServiceClient(conn)),
 		pb.RegisterFirewallServiceHandlerClient(ctx, mux, pb.NewFirewallServiceClient(conn)),

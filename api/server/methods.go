@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"supercluster/api/core"
+	"supercluster/region/record"
 	"supercluster/registry/access"
 )
 
@@ -112,6 +113,9 @@ var methodTable = []row{
 	{v1 + "FederationService/PutPlacement", access.VerbPut, access.KindPlacement, classWrite, small, slog.LevelInfo, false},
 	{v1 + "FederationService/DeletePlacement", access.VerbDelete, access.KindPlacement, classWrite, small, slog.LevelInfo, false},
 	{v1 + "FederationService/ListPlacements", access.VerbList, access.KindPlacement, classRead, small, slog.LevelDebug, false},
+
+	{v1 + "RolloutService/ListRollouts", access.VerbList, access.KindProxy, classRead, small, slog.LevelDebug, false},
+	{v1 + "RolloutService/ControlRollout", access.VerbPut, record.KindResilience, classWrite, small, slog.LevelInfo, false},
 
 	{v1 + "ProxyService/ListProxies", access.VerbList, access.KindProxy, classRead, small, slog.LevelDebug, false},
 	{v1 + "ProxyService/GetProxy", access.VerbGet, access.KindProxy, classRead, small, slog.LevelDebug, false},

@@ -30,12 +30,18 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 	if err != nil {
 		return nil, err
 	}
-	cond := registry.Condition{ExpectRevision: req.GetExpectRevision(), CreateOnly: req.GetCreateOnly()}
+	cond := registry.Condition{ExpectRevision: req.GetExpectRevision(), CreateOnly: req.GetCreateOnly(), AtOnce: req.GetAtOnce()}
 	header, answer, err := r.put(ctx, ref, req.GetResource(), cond, req.GetOptions(), req.GetForce())
 	if err != nil {
 		return nil, err
 	}
-	return &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: warningsOf(r.s.cfg.Views.View(), answer)}, nil
+	v := r.s.cfg.Views.View()
+	resp := &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: warningsOf(v, answer)}
+	resp.RollingOut = !cond.AtOnce && registry.WantsRollout(answer) && registry.ResourceRecord(answer).GetMeta() == nil // it is not stored yet
+	if resp.GetRollingOut() && v.WrittenAt(ref) == 0 {
+		resp.Warnings = append(resp.Warnings, "this is its first version: until it is promoted, proxies other than the canaries go without the policy")
+	}
+	return resp, nil
 }
 
 // put writes a resource and gives it as it is stored; a config entry without its value.
@@ -53,6 +59,9 @@ func (r resourceService) put(
 	}
 	header := core.WriteHeader(done.Result)
 	r.s.core.Writes.Stamp(header, ref.Kind)
+	if registry.RollsOut(done.Op) {
+		return header, registry.ResourceOf(ref.Kind, done.Message), nil
+	}
 	v := r.s.core.Reads.Written()
 	rec, _, err := r.s.core.Records.Get(ctx, ref, done.Result.Revision, record.LevelLocal)
 	if err != nil {
@@ -164,7 +173,7 @@ func (r resourceService) RollbackResource(ctx context.Context, req *pb.RollbackR
 	if err != nil {
 		return nil, err
 	}
-	header, answer, err := r.put(ctx, ref, in, registry.Condition{ExpectRevision: req.GetExpectRevision()}, req.GetOptions(), req.GetForce())
+	header, answer, err := r.put(ctx, ref, in, registry.Condition{ExpectRevision: req.GetExpectRevision(), AtOnce: true}, req.GetOptions(), req.GetForce())
 	return &pb.RollbackResourceResponse{Header: header, Resource: answer}, err
 }
 

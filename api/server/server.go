@@ -31,6 +31,7 @@ type Config struct {
 	Region     Region
 	Views      Views
 	Proxies    Proxies      // nil: this node has none
+	Rollouts   Rollouts     // needed once a rollout is listed
 	Heartbeats Heartbeats   // nil: heartbeats are unsupported
 	Sources    core.Sources // nil: nothing is known of the age of other regions' copies
 	// Reach gives how this region reaches the others, for lookups; nil: they stand by name.
@@ -181,6 +182,7 @@ func (s *Server) registerServices() {
 	pb.RegisterResourceServiceServer(s, resourceService{s: s})
 	pb.RegisterWatchServiceServer(s, watchService{s: s})
 	pb.RegisterClusterServiceServer(s, clusterService{s: s})
+	pb.RegisterRolloutServiceServer(s, rolloutService{s: s})
 	pb.RegisterProxyServiceServer(s, proxyService{s: s})
 	pb.RegisterFederationServiceServer(s, federationService{s: s})
 	pb.RegisterConsumerServiceServer(s, consumerService{s: s})

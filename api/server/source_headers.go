@@ -180,6 +180,10 @@ func eachSource(msg proto.Message, fn func(*pb.Source)) {
 		for _, r := range m.GetResources() {
 			ofResource(r, fn)
 		}
+	case *pb.ListRolloutsResponse:
+		for _, r := range m.GetRollouts() {
+			ofResource(r.GetCandidate(), fn)
+		}
 	case *pb.ListResourceHistoryResponse:
 		for _, v := range m.GetVersions() {
 			ofResource(v.GetResource(), fn)

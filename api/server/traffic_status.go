@@ -23,13 +23,8 @@ func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTraffic
 	if err != nil {
 		return nil, err
 	}
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
+	if err := mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace()); err != nil {
 		return nil, err
-	}
-	for _, kind := range kinds {
-		if err := callFrom(ctx).Decide(core.On(access.VerbList, kind, req.GetTenant(), req.GetNamespace(), "")); err != nil {
-			return nil, err
-		}
 	}
 	page, err := pageOf(req.GetPageSize(), req.GetPageToken(), "status", req.GetTenant(), req.GetNamespace(), req.GetKind(), req.GetName())
 	if err != nil {
@@ -41,7 +36,7 @@ func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTraffic
 	if err != nil {
 		return nil, err
 	}
-	all := v.ProxyRecords(ns, kinds)
+	all := withCandidates(v, ns, kinds, v.ProxyRecords(ns, kinds))
 	if req.GetName() != "" {
 		all = slices.DeleteFunc(all, func(r registry.ProxyRecord) bool { return r.Name != req.GetName() })
 	}
@@ -54,6 +49,19 @@ func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTraffic
 	})
 	resp.SilentNodes = p.countApplied(ctx, resp.GetStatuses())
 	return resp, nil
+}
+
+// mayListStatus decides whether the caller may see records of some kinds together with the proxies that have them.
+func mayListStatus(ctx context.Context, kinds []record.Kind, tenant, namespace string) error {
+	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
+		return err
+	}
+	for _, kind := range kinds {
+		if err := callFrom(ctx).Decide(core.On(access.VerbList, kind, tenant, namespace, "")); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // catchUp waits a moment for the writes that other nodes acknowledged. Without a quorum there are none.
@@ -90,6 +98,12 @@ func statusOf(v *registry.View, r registry.ProxyRecord, alone bool) *pb.TrafficS
 	out := &pb.TrafficStatus{Kind: r.Kind.Name(), Tenant: r.Tenant, Namespace: r.Namespace, Name: r.Name}
 	if r.Policy != nil {
 		out.State, out.Conflicts = ir.PolicyState(v, time.Now(), r.Policy)
+	}
+	if last, ok := v.Rollout(r.Ref); ok && !last.Promoted() {
+		out.State, out.Rollout = pb.TrafficState_TRAFFIC_STATE_ROLLED_BACK, last.Summary()
+		if last.Running() {
+			out.State = pb.TrafficState_TRAFFIC_STATE_ROLLING_OUT
+		}
 	}
 	if alone || r.Kind != record.KindRoute {
 		out.Warnings = warningsOf(v, registry.ResourceOf(r.Kind, r.Message))

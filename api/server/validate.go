@@ -13,6 +13,7 @@ import (
 func apiFiles() []protoreflect.FileDescriptor {
 	return []protoreflect.FileDescriptor{
 		pb.File_supercluster_v1_consumer_proto,
+		pb.File_supercluster_v1_rollout_proto,
 		pb.File_supercluster_v1_registry_proto, pb.File_supercluster_v1_config_proto, pb.File_supercluster_v1_operate_proto,
 		pb.File_supercluster_v1_federation_proto, pb.File_supercluster_v1_kinds_proto, pb.File_supercluster_v1_trafficstatus_proto, pb.File_supercluster_v1_waf_proto,
 	}

@@ -77,7 +77,8 @@ func (d *demo) firstAct(ctx context.Context, envoy string) error {
 			return err
 		}
 	}
-	return d.underLoad(ctx, d.steady, d.leave, d.comeBack, d.kill, d.restart, d.ask, d.split, d.rewrite, d.leaveOut, d.explain)
+	rollBack := func(ctx context.Context) error { return d.rollBack(ctx, "14.", envoy) }
+	return d.underLoad(ctx, d.steady, d.leave, d.comeBack, d.kill, d.restart, d.ask, d.split, d.rewrite, d.leaveOut, d.explain, rollBack)
 }
 
 // underLoad plays steps while requests are sent.

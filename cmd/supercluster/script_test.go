@@ -55,6 +55,7 @@ func TestMain(m *testing.M) {
 //	sources REGIONS CMD...    run supercluster with -o json; each record must be of one of the regions, say at which revision, and be of known age
 //	certs [NAME=ADDRESS...]   write ca.pem and NAME.pem, NAME.key for node, ops, reader, proxy, nobody, and others for an address
 //	envoy FILE ADDRESS        start the real Envoy with a bootstrap and wait until it answers 200 on its address; prints the body
+//	requests FILE ADDRESS     send requests on one connection until the script ends; the file gets each change of their status
 //	hangup CONFIG REGEXP      send SIGHUP to the newest server with a configuration file; what it prints then must match. `! hangup dev`: it must end
 func TestScripts(t *testing.T) {
 	if testing.Short() {
@@ -115,7 +116,7 @@ func commands() map[string]func(ts *testscript.TestScript, neg bool, args []stri
 		"dev": cmdDev, "start": cmdStart, "serve": cmdServe, "halt": cmdHalt, "crash": cmdCrash, "ended": cmdEnded, "said": cmdSaid, "silent": cmdSilent, "backend": cmdBackend, "eventually": cmdEventually,
 		"watch": cmdWatch, "waitfor": cmdWaitFor, "fetch": cmdFetch, "resolve": cmdResolve, "ports": cmdPorts, "certs": cmdCerts,
 		"proxy": cmdProxy, "ack": cmdACK, "nack": cmdNACK, "sources": cmdSources, "envoy": cmdEnvoy,
-		"hangup": cmdHangup, "answers": cmdAnswers,
+		"hangup": cmdHangup, "answers": cmdAnswers, "requests": cmdRequests,
 	}
 }
 

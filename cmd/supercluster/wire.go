@@ -30,6 +30,7 @@ import (
 	"supercluster/secrets/ca"
 	"supercluster/secrets/envelope"
 	"supercluster/xds"
+	"supercluster/xds/rollouts"
 )
 
 // Methods of the node channel.
@@ -78,6 +79,8 @@ type process struct {
 	limits *limits.Service
 	api    *server.Server
 	dns    *dns.Server
+
+	rollouts *rollouts.Runner
 	// assembled is closed when api is set, serving when its ports are open.
 	assembled, serving chan struct{}
 }
@@ -110,6 +113,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "health", Run: p.health.Run},
 		{Name: "dns", Run: p.dns.Run},
 		{Name: "xds", Run: p.xds.Run},
+		{Name: "rollouts", Run: p.rollouts.Run},
 		{Name: "api", Run: p.runAPI, Ready: p.serving},
 		// The API would wait for these streams: their clients never end them.
 		{Name: "xds streams", Run: p.xds.Drain},
@@ -199,7 +203,7 @@ func (p *process) makeParts() error {
 	})
 	p.xds = xds.New(xds.Config{
 		Views: p.live, Reaches: p.reaches(), Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node, Secrets: p.secrets, Synced: p.synced, Recent: p.recent,
-		Log: t.Log().With("part", "xds"), Meter: t.Meter("xds"),
+		Leaderless: p.region.Leaderless, Log: t.Log().With("part", "xds"), Meter: t.Meter("xds"),
 	})
 	if p.limits, err = limits.New(limits.Config{
 		Node: c.Node, Nodes: p.region, View: p.live.View, Caller: server.Caller, Meter: t.Meter("limits"),
@@ -207,6 +211,7 @@ func (p *process) makeParts() error {
 		return err
 	}
 	p.region.Handle(limits.Method, p.limits.Handle)
+	p.makeRollouts()
 	p.dns = dns.New(dns.Config{
 		View: p.live.View, Reach: p.reaches().Reach, Region: c.Region, Domain: c.DNS.Domain, Aliases: c.DNS.Aliases, Addr: c.Listen.DNS,
 		TTL: c.DNS.TTL, RatePerSource: c.DNS.Rate, Ages: p.ages, Log: t.Log().With("part", "dns"), Meter: t.Meter("dns"),
@@ -236,7 +241,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 	c, t := p.config, p.telemetry
 	p.api, err = server.New(server.Config{
 		Region: p.region, Views: p.live, Proxies: p.xds, Heartbeats: p.health, Sources: p.sources(), Reach: p.reaches().Reach, Federation: p.exchange(),
-		Homes: p.homes(), ForwardedRole: p.forwardedRole(),
+		Rollouts: p.rollouts, Homes: p.homes(), ForwardedRole: p.forwardedRole(),
 		Principal: p.principal(), NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
 		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Hosts: hosts(c), Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),
 		Limits: server.Limits{Limits: core.Limits{

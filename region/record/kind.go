@@ -41,6 +41,7 @@ const (
 	KindLimit       Kind = 31
 	KindAccess      Kind = 32
 	KindConsumer    Kind = 33 // name = the consumer's name
+	KindRollout     Kind = 34 // name = the policy's kind/name
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -95,6 +96,7 @@ var kinds = [...]KindRow{
 	KindLimit:       {"limit", "limits", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
 	KindAccess:      {"access", "access", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
 	KindConsumer:    {"consumer", "consumers", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
+	KindRollout:     {"rollout", "rollouts", ScopeRegion, NeverLeaves, 0, LevelKinds},
 }
 
 // unknownKind is the row of unknown kinds.

@@ -19,6 +19,8 @@ import (
 // Proxy is whose figures a stream brings.
 type Proxy struct {
 	ID, Tenant, Namespace string
+	Key                   uint64 // identifies it in rollouts
+	Sidecar               bool
 	// Serves reports whether it has requests of another tenant, too; nil: of none.
 	Serves func(tenant string) bool
 }

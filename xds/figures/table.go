@@ -78,6 +78,9 @@ type proxy struct {
 	at     int64
 	period time.Duration
 	series map[subject]*series
+	// came is when they arrived. sent are the answers that its clients got, from services or from the proxy itself.
+	came time.Time
+	sent [classes]float64
 }
 
 // named is what metrics say of a service or route: all that proxies reported of it since it was first named.
@@ -124,12 +127,17 @@ func (s *Server) add(p *proxy, families []*dto.MetricFamily) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range families {
+		if class, ok := resources.ParseSent(f.GetName()); ok && len(f.GetMetric()) == 1 {
+			s.table.advance(p, f.GetMetric()[0].GetTimestampMs(), now)
+			p.sent[class-resources.Answers1xx] += amount(f.GetMetric()[0].GetCounter().GetValue())
+			continue
+		}
 		of, route, figure, ok := resources.ParseFigure(f.GetName())
 		if !ok || len(f.GetMetric()) != 1 {
 			continue
 		}
 		m := f.GetMetric()[0]
-		s.table.advance(p, m.GetTimestampMs())
+		s.table.advance(p, m.GetTimestampMs(), now)
 		x := s.table.seriesOf(p, subject{route, of})
 		if x == nil {
 			s.table.dropped++
@@ -143,7 +151,7 @@ func (s *Server) add(p *proxy, families []*dto.MetricFamily) {
 }
 
 // advance begins the figures of another moment: what was not in the last ones is gone.
-func (t *table) advance(p *proxy, at int64) {
+func (t *table) advance(p *proxy, at int64, now time.Time) {
 	if at == p.at {
 		return
 	}
@@ -156,7 +164,7 @@ func (t *table) advance(p *proxy, at int64) {
 	if took := time.Duration(at-p.at) * time.Millisecond; p.at != 0 && took > 0 && took <= maxPeriod {
 		p.period = max(took, time.Second)
 	}
-	p.at = at
+	p.at, p.came, p.sent = at, now, [classes]float64{}
 }
 
 // seriesOf gives the figures of a service or route for the proxy's present moment; nil: there are too many, or it is neither.

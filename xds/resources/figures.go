@@ -75,6 +75,18 @@ func ParseFigure(stat string) (of string, route bool, f Figure, ok bool) {
 	return "", false, 0, false
 }
 
+// ParseSent reads the name of a stat that counts the answers of one class that the clients of a listener got. false: it is another one, or
+// of the admin interface.
+func ParseSent(stat string) (Figure, bool) {
+	rest, ok := strings.CutPrefix(stat, "http.")
+	if !ok || !strings.HasSuffix(rest, "xx") {
+		return 0, false
+	}
+	listener, class, _ := strings.Cut(rest, ".downstream_rq_")
+	f, ok := figures["upstream_rq_"+class]
+	return f, ok && listener != "admin"
+}
+
 // ParseService reads who a figure of a service is of. What goes to its instances in one region counts for the service.
 func ParseService(of string) (service, namespace, port string, ok bool) {
 	name, _, _ := strings.Cut(strings.ReplaceAll(of, "/", "."), "@")

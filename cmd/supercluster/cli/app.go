@@ -69,7 +69,7 @@ servers, separated by commas, are tried in turn.
 		&cobra.Group{ID: groupConfig, Title: "Configuration:"}, &cobra.Group{ID: groupOperate, Title: "Operate:"},
 	)
 	add(root, groupRun, a.regionCommand(), a.tlsCommand())
-	add(root, groupRegistry, a.serviceCommand(), a.routeCommand(), a.lookupCommand(), a.explainCommand(), a.proxyCommand(), a.trafficCommand(), a.wafCommand())
+	add(root, groupRegistry, a.serviceCommand(), a.routeCommand(), a.lookupCommand(), a.explainCommand(), a.proxyCommand(), a.trafficCommand(), a.rolloutCommand(), a.wafCommand())
 	add(root, groupRegistry, a.authCommand(), a.consumerCommand())
 	add(root, groupRecords, append(a.resourceCommands(), a.applyCommand())...)
 	add(root, groupConfig, a.configCommand(), a.schemaCommand(), a.txnCommand(), a.tenantCommand(), a.namespaceCommand(), a.placementCommand())

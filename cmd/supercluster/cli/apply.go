@@ -45,6 +45,7 @@ namespaces that exist are left as they are.`,
 	files := cmd.Flags().StringArrayP("file", "f", nil, "file, or - for the standard input; may be given several times")
 	dry := cmd.Flags().Bool("dry-run", false, "check and show what would be written; write nothing")
 	changes := cmd.Flags().Bool("diff", false, "show what each document changes, before it is written; with --dry-run also for which proxies")
+	atOnce := cmd.Flags().Bool("at-once", false, "give policies to all proxies now, also those that ask for a rollout")
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if len(*files) == 0 {
@@ -80,7 +81,7 @@ namespaces that exist are left as they are.`,
 					a.showAffected(cmd.Context(), c, all)
 				}
 			}
-			c.request = idOf(cmd)
+			c.request, c.atOnce = idOf(cmd), *atOnce
 			return a.apply(cmd.Context(), c, all, *dry, *message)
 		})
 	}
@@ -183,8 +184,13 @@ func (a *App) applyOne(ctx context.Context, c *client, x applied, message string
 	if err != nil {
 		return "", err
 	}
-	warnings, err := c.put(ctx, x.document, x.message, options)
-	a.warn(x.kind.Name(), x.name, warnings)
+	answer, err := c.put(ctx, x.document, x.message, options)
+	if warned, ok := answer.(interface{ GetWarnings() []string }); ok {
+		a.warn(x.kind.Name(), x.name, warned.GetWarnings())
+	}
+	if staged, ok := answer.(interface{ GetRollingOut() bool }); ok && staged.GetRollingOut() {
+		return rollingOut(x.kind.Name(), x.name), nil
+	}
 	if fault.Is(err, fault.Exists) && x.kind.Numbered() {
 		options.RequestId += "-about" // the creation has had its own
 		result, err := c.applyAbout(ctx, x, options)

@@ -56,12 +56,15 @@ type client struct {
 	resources pb.ResourceServiceClient
 	watches   pb.WatchServiceClient
 	cluster   pb.ClusterServiceClient
+	rollouts  pb.RolloutServiceClient
 	proxies   pb.ProxyServiceClient
 	firewall  pb.FirewallServiceClient
 	// read is what --level, --max-age and --session say; nil: nothing.
 	read *pb.ReadOptions
 	// request is the id of what the command writes.
 	request writeID
+	// atOnce writes policies without the rollouts that they ask for.
+	atOnce bool
 
 	federation pb.FederationServiceClient
 }
@@ -107,7 +110,7 @@ func (a *App) dial() (*client, error) {
 	t := telling{pool: p, say: a.remark, request: &c.request}
 	c.writes = t
 	c.tenants, c.registry, c.configs = pb.NewTenantServiceClient(t), pb.NewRegistryServiceClient(t), pb.NewConfigServiceClient(t)
-	c.resources = pb.NewResourceServiceClient(t)
+	c.resources, c.rollouts = pb.NewResourceServiceClient(t), pb.NewRolloutServiceClient(t)
 	c.watches, c.cluster, c.proxies = pb.NewWatchServiceClient(p), pb.NewClusterServiceClient(p), pb.NewProxyServiceClient(p)
 	c.federation, c.firewall = pb.NewFederationServiceClient(p), pb.NewFirewallServiceClient(p)
 	return c, nil

@@ -54,7 +54,7 @@ func doneAway(request any) string {
 		return "written"
 	case *pb.DeleteConfigRequest, *pb.DeleteRouteRequest, *pb.DeleteServiceRequest, *pb.DeleteResourceRequest:
 		return "deleted"
-	case *pb.TxnRequest:
+	case *pb.TxnRequest, *pb.ControlRolloutRequest:
 		return "run"
 	default:
 		return ""

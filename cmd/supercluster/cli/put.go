@@ -29,19 +29,18 @@ func (c *client) place(m proto.Message) {
 	fill(namespace, c.namespace)
 }
 
-// put makes the call that writes a message: its request has a field of that type, or a resource that has. It gives the warnings of the answer.
-func (c *client) put(ctx context.Context, d registry.Document, m proto.Message, o *pb.WriteOptions) ([]string, error) {
+// put makes the call that writes a message: its request has a field of that type, or a resource that has. It gives the answer.
+func (c *client) put(ctx context.Context, d registry.Document, m proto.Message, o *pb.WriteOptions) (proto.Message, error) {
 	in, out, err := callOf(d.Method())
 	if err != nil {
 		return nil, err
 	}
 	fill(in, m.ProtoReflect())
 	fill(in, o.ProtoReflect())
-	err = c.writes.Invoke(ctx, "/"+apiPackage+d.Method(), in.Interface(), out.Interface())
-	if warned, ok := out.Interface().(interface{ GetWarnings() []string }); ok {
-		return warned.GetWarnings(), err
+	if r, ok := in.Interface().(*pb.PutResourceRequest); ok {
+		r.AtOnce = c.atOnce
 	}
-	return nil, err
+	return out.Interface(), c.writes.Invoke(ctx, "/"+apiPackage+d.Method(), in.Interface(), out.Interface())
 }
 
 // fill sets the field of a message that is of the type of a part.

@@ -160,6 +160,9 @@ the file too, if they are the same. ` + "`apply`" + ` writes many at once.` + ki
 			if a.flags.output == outputTable {
 				a.warn(calledKind(args[0]), args[1], r.GetWarnings())
 			}
+			if kind := calledKind(args[0]); r.GetRollingOut() {
+				return a.print(r, func(t *table) { t.note("%s %s %s", kind, args[1], rollingOut(kind, args[1])) })
+			}
 			return a.print(r, func(t *table) { t.note("%s %s: revision %s", calledKind(args[0]), args[1], writtenAt(r.GetHeader())) })
 		})
 	}

@@ -28,8 +28,10 @@ policies say. The state is:
   target-missing  what a policy is for does not exist
   conflict        another policy for the same target counts: two regions wrote one each at the same time
   ended           a fault is over
+  rolling-out     a share of the proxies has a new version of the policy: see "rollout status"
+  rolled-back     the last version of the policy was taken back; APPLIED counts the one before
 
-With --wait the command ends well once nothing is pending, and fails when something is rejected, in conflict or not there in time.`,
+With --wait the command ends well once nothing is pending, and fails when something is rejected, rolled back, in conflict or not there in time.`,
 		Example: "  supercluster traffic status\n  supercluster traffic status resilience web\n" +
 			"  supercluster apply -f shop.yaml && supercluster traffic status route shop --wait 30s", Args: args(0, 2),
 	}
@@ -115,7 +117,9 @@ func waitingFor(r *pb.ListTrafficStatusResponse, named bool) (pending string, er
 			}
 		case pb.TrafficState_TRAFFIC_STATE_TARGET_MISSING:
 			pending = what + " has no target"
-		case pb.TrafficState_TRAFFIC_STATE_PENDING:
+		case pb.TrafficState_TRAFFIC_STATE_ROLLED_BACK:
+			return "", rolledBack(what, x.GetRollout())
+		case pb.TrafficState_TRAFFIC_STATE_PENDING, pb.TrafficState_TRAFFIC_STATE_ROLLING_OUT:
 			pending = fmt.Sprintf("%s is applied to %d of %d clients", what, x.GetApplied(), x.GetClients())
 		}
 	}
@@ -131,6 +135,9 @@ func (a *App) printStatuses(r *pb.ListTrafficStatusResponse, named bool) error {
 		for _, x := range r.GetStatuses() {
 			what := x.GetKind() + " " + x.GetName()
 			t.add(x.GetKind(), x.GetName(), stateText(x.GetState()), fmt.Sprintf("%d of %d", x.GetApplied(), x.GetClients()))
+			if x.GetRollout() != "" {
+				t.note("%s: %s", what, x.GetRollout())
+			}
 			if len(x.GetConflicts()) > 0 {
 				t.note("%s: there is another one for its target, and the first by name counts: %s", what, strings.Join(x.GetConflicts(), ", "))
 			}

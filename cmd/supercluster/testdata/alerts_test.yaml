@@ -227,3 +227,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="ProxiesRejectChange"}', value: 1}
       - {eval_time: 25m, expr: *firing}
+  - name: a rollout waits, is rolled back, and is replaced
+    interval: 1m
+    input_series:
+      - {series: 'supercluster_rollout_state{job="dc1",instance="n1",kind="waf",name="shop",state="waiting"}', values: '1x19 stale'}
+      - {series: 'supercluster_rollout_state{job="dc1",instance="n1",kind="waf",name="shop",state="rolled_back"}', values: '_x20 1x9 stale'}
+    promql_expr_test:
+      - {eval_time: 10m, expr: *firing}
+      - eval_time: 18m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="RolloutWaits"}', value: 1}
+      - eval_time: 25m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="RolloutRolledBack"}', value: 1}
+      - {eval_time: 35m, expr: *firing}

@@ -387,7 +387,9 @@ type PutResourceRequest struct {
 	Options    *WriteOptions `protobuf:"bytes,4,opt,name=options,proto3" json:"options,omitempty"`
 	// Do it although records that are shown would no longer be: a placement may take them out of sight. Without it such a request is refused
 	// with their number.
-	Force         bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
+	// Write a policy at once although it has `rollout`.
+	AtOnce        bool `protobuf:"varint,6,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -453,6 +455,13 @@ func (x *PutResourceRequest) GetOptions() *WriteOptions {
 func (x *PutResourceRequest) GetForce() bool {
 	if x != nil {
 		return x.Force
+	}
+	return false
+}
+
+func (x *PutResourceRequest) GetAtOnce() bool {
+	if x != nil {
+		return x.AtOnce
 	}
 	return false
 }
@@ -1518,14 +1527,15 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x06author\x18d \x01(\tR\x06author\x12.\n" +
 	"\x04time\x18e \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\amessage\x18f \x01(\tR\amessageB\x0e\n" +
-	"\x05value\x12\x05\xbaH\x02\b\x01\"\xec\x01\n" +
+	"\x05value\x12\x05\xbaH\x02\b\x01\"\x85\x02\n" +
 	"\x12PutResourceRequest\x12=\n" +
 	"\bresource\x18\x01 \x01(\v2\x19.supercluster.v1.ResourceB\x06\xbaH\x03\xc8\x01\x01R\bresource\x12'\n" +
 	"\x0fexpect_revision\x18\x02 \x01(\x04R\x0eexpectRevision\x12\x1f\n" +
 	"\vcreate_only\x18\x03 \x01(\bR\n" +
 	"createOnly\x127\n" +
 	"\aoptions\x18\x04 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x14\n" +
-	"\x05force\x18\x05 \x01(\bR\x05force\"\xbf\x01\n" +
+	"\x05force\x18\x05 \x01(\bR\x05force\x12\x17\n" +
+	"\aat_once\x18\x06 \x01(\bR\x06atOnce\"\xbf\x01\n" +
 	"\x13PutResourceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x125\n" +
 	"\bresource\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\x12\x1a\n" +

@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+func (a *App) rolloutCommand() *cobra.Command {
+	return group("rollout", "Show and control new versions of policies that reach the proxies in steps",
+		"  supercluster rollout status\n  supercluster rollout stop waf shop", a.rolloutStatusCommand(),
+		a.rolloutControlCommand("stop", pb.RolloutAction_ROLLOUT_ACTION_STOP, "Take the new version of a policy back from all proxies", "all proxies get the old version"),
+		a.rolloutControlCommand("promote", pb.RolloutAction_ROLLOUT_ACTION_PROMOTE, "Give the new version of a policy to all proxies and regions now", "all proxies get the new version"),
+		a.rolloutControlCommand("retry", pb.RolloutAction_ROLLOUT_ACTION_RETRY, "Roll out again a version that was rolled back or stopped", "the new version is rolling out"))
+}
+
+func (a *App) rolloutControlCommand(verb string, action pb.RolloutAction, short, result string) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: verb + " KIND NAME", Short: short, Example: "  supercluster rollout " + verb + " waf shop -m 'ticket 4711'", Args: args(2, 2),
+	}
+	message := messageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return a.call(cmd, func(ctx context.Context, c *client) error {
+			options, err := c.write(ctx, *message)
+			if err != nil {
+				return err
+			}
+			r, err := c.rollouts.ControlRollout(ctx, &pb.ControlRolloutRequest{
+				Tenant: c.tenant, Namespace: c.namespace, Kind: args[0], Name: args[1], Action: action, Options: options,
+			})
+			if err != nil {
+				return err
+			}
+			return a.print(r, func(t *table) { t.note("%s %s: %s", calledKind(args[0]), args[1], result) })
+		})
+	}
+	return cmd
+}
+
+func (a *App) rolloutStatusCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "status [KIND [NAME]]", Short: "Show the last rollout of each policy",
+		Long: `Show the last rollout of each policy. One begins when a policy with "rollout:" is written. The state is:
+
+  running      a share of the proxies has the new version, and is compared with the others
+  waiting      the step can neither pass nor fail now; the reason stands below
+  promoted     the new version is the policy
+  rolled-back  proxies rejected the new version, or it caused errors
+  stopped      a user took it back
+
+With --wait the command ends well once all are promoted, and fails when one is rolled back, stopped, replaced or not done in time.
+With a name or --wait the home of the policies is asked; otherwise the list has the rollouts of this region.`,
+		Example: "  supercluster rollout status\n  supercluster apply -f waf.yaml && supercluster rollout status waf shop --wait 10m", Args: args(0, 2),
+	}
+	watch := watchFlag(cmd)
+	wait := cmd.Flags().Duration("wait", 0, "wait so long until the new version is promoted; then the exit code is 0")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		args = append(slices.Clone(args), "", "")
+		req := &pb.ListRolloutsRequest{Kind: args[0], Name: args[1]}
+		if req.GetName() != "" || *wait > 0 {
+			req.Read = &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME}
+		}
+		if *wait > 0 {
+			return a.connect(func(c *client) error { return a.waitPromoted(cmd.Context(), c, req, *wait) })
+		}
+		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+			all, err := c.listRollouts(ctx, req)
+			if err != nil {
+				return nil, err
+			}
+			return nil, a.printRollouts(all)
+		})
+	}
+	return cmd
+}
+
+func (c *client) listRollouts(ctx context.Context, req *pb.ListRolloutsRequest) ([]*pb.RolloutStatus, error) {
+	req.Tenant, req.Namespace, req.PageSize = c.tenant, c.namespace, pageSize
+	return pages(func(token string) ([]*pb.RolloutStatus, string, error) {
+		req.PageToken = token
+		r, err := c.rollouts.ListRollouts(ctx, req)
+		return r.GetRollouts(), r.GetNextPageToken(), err
+	})
+}
+
+// waitPromoted asks until no rollout runs, and prints the last answer. A rollout outlasts the restart of a server, and so does the wait.
+func (a *App) waitPromoted(ctx context.Context, c *client, req *pb.ListRolloutsRequest, limit time.Duration) error {
+	var running map[string]uint64
+	for end := time.Now().Add(limit); ; {
+		one, cancel := context.WithTimeout(ctx, a.flags.timeout)
+		all, err := c.listRollouts(one, req)
+		cancel()
+		late := !time.Now().Before(end)
+		if err == nil {
+			if running, err = stillRunning(running, all); err == nil && late && len(running) > 0 {
+				err = fault.New(fault.Deadline, "after %s %s is still rolling out", limit, slices.Sorted(maps.Keys(running))[0]).
+					WithHint("it goes on; `supercluster rollout stop` or `promote` ends it")
+			}
+			if err != nil || len(running) == 0 {
+				return cmp.Or(a.printRollouts(all), err)
+			}
+		} else if late || running == nil || !fault.Is(err, fault.Unavailable) && !fault.Is(err, fault.Deadline) {
+			return err
+		}
+		if !sleep(ctx, min(waitEvery, time.Until(end))) {
+			return ctx.Err()
+		}
+	}
+}
+
+// stillRunning returns the ids of the rollouts that run, by policy. It fails for one that will not be promoted.
+func stillRunning(before map[string]uint64, all []*pb.RolloutStatus) (map[string]uint64, error) {
+	running, known := map[string]uint64{}, map[string]uint64{}
+	for _, x := range all {
+		what := x.GetKind() + " " + x.GetName()
+		switch known[what] = x.GetId(); x.GetState() {
+		case pb.RolloutState_ROLLOUT_STATE_PROMOTED:
+		case pb.RolloutState_ROLLOUT_STATE_RUNNING, pb.RolloutState_ROLLOUT_STATE_WAITING:
+			running[what] = x.GetId()
+		default:
+			return nil, rolledBack(what, x.GetReason())
+		}
+	}
+	for _, what := range slices.Sorted(maps.Keys(before)) {
+		if known[what] != before[what] {
+			return nil, fault.New(fault.Conflict, "%s was written again or deleted during its rollout", what).WithHint("see what holds now: supercluster get %s", what)
+		}
+	}
+	return running, nil
+}
+
+func rolledBack(what, reason string) error {
+	return fault.New(fault.Conflict, "the new version of %s was rolled back: %s", what, reason).
+		WithHint("change it, or try it again: supercluster rollout retry %s", what)
+}
+
+// rollingOut is what a command says of a policy that it did not write at once.
+func rollingOut(kind, name string) string {
+	return fmt.Sprintf("is rolling out: supercluster rollout status %s %s", kind, name)
+}
+
+func (a *App) printRollouts(all []*pb.RolloutStatus) error {
+	return printList(a, all, func(t *table) {
+		t.header = []string{"KIND", "NAME", "STATE", "STEP", "PROXIES", "ERRORS NEW", "ERRORS OLD", "SINCE"}
+		for _, x := range all {
+			p, what := x.GetProgress(), x.GetKind()+" "+x.GetName()
+			state := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(x.GetState().String(), "ROLLOUT_STATE_")), "_", "-")
+			t.add(x.GetKind(), x.GetName(), state, fmt.Sprintf("%d of %d", x.GetStep(), len(x.GetSteps())), fmt.Sprintf("%d of %d", p.GetCanaries(), p.GetProxies()),
+				errorShare(p.GetNewVersion()), errorShare(p.GetOldVersion()), timeText(x.GetSince()))
+			if x.GetReason() != "" {
+				t.note("%s: %s", what, x.GetReason())
+			}
+			if ids := p.GetCanaryIds(); len(ids) > 0 && x.GetState() != pb.RolloutState_ROLLOUT_STATE_PROMOTED {
+				if more := int(p.GetCanaries()) - len(ids); more > 0 {
+					ids = append(slices.Clone(ids), fmt.Sprintf("and %d more", more))
+				}
+				t.note("%s: canaries: %s", what, strings.Join(ids, ", "))
+			}
+		}
+		if len(all) == 0 {
+			t.note("there is no rollout")
+		}
+	})
+}
+
+func errorShare(c *pb.AnswerCounts) string {
+	errors := c.GetRefused() + c.GetFailed()
+	total := errors + c.GetSucceeded()
+	if total == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.1f%% of %d", 100*float64(errors)/float64(total), total)
+}

@@ -1,0 +1,244 @@
+package registry
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+)
+
+// RolloutPlan is the field `rollout` of a policy with its defaults.
+type RolloutPlan struct {
+	Steps       []uint32 // in percent of the proxies
+	Wait        time.Duration
+	MaxErrors   float64 // in percentage points
+	MinRequests uint64
+}
+
+// PlanOf fills in the defaults.
+func PlanOf(r *pb.Rollout) RolloutPlan {
+	p := RolloutPlan{Steps: []uint32{5, 50, 100}, Wait: time.Minute, MaxErrors: 1, MinRequests: 20}
+	if r == nil {
+		return p
+	}
+	if len(r.GetSteps()) > 0 {
+		p.Steps = r.GetSteps()
+	}
+	if r.Wait != nil {
+		p.Wait = r.GetWait().AsDuration()
+	}
+	if r.MaxErrors != nil {
+		p.MaxErrors = r.GetMaxErrors()
+	}
+	if r.MinRequests != nil {
+		p.MinRequests = uint64(r.GetMinRequests())
+	}
+	return p
+}
+
+func checkRollout(field string, r *pb.Rollout) error {
+	p, before := PlanOf(r), uint32(0)
+	for n, share := range p.Steps {
+		if share <= before || share > 100 {
+			return fault.Field(indexed(field+".steps", n), "is %d", share).WithHint("steps are rising shares of the proxies, 1 to 100 percent: [5, 50, 100]")
+		}
+		before = share
+	}
+	if p.Wait < time.Second || p.Wait > 24*time.Hour {
+		return fault.Field(field+".wait", "is %s", p.Wait).WithHint("give 1s to 24h")
+	}
+	if !(p.MaxErrors >= 0 && p.MaxErrors <= 100) { // also NaN
+		return fault.Field(field+".max_errors", "is %g", p.MaxErrors).WithHint("give 0 to 100 percentage points")
+	}
+	return nil
+}
+
+// RolloutView is the last rollout of a traffic policy. The record of the policy has the stable version until the candidate is promoted.
+type RolloutView struct {
+	Record    *pb.RolloutRecord // never changed
+	Candidate *PolicyView
+	Meta
+}
+
+func (r *RolloutView) in(key NamespaceKey) policyView {
+	return &RolloutView{r.Record, r.Candidate.in(key).(*PolicyView), r.Meta}
+}
+
+func (r *RolloutView) message() placedMessage { return r.Candidate.Policy }
+
+// Policy names the policy.
+func (r *RolloutView) Policy() Ref {
+	return Ref{r.Candidate.Target.NamespaceKey, r.Candidate.Kind, r.Candidate.Policy.GetName()}
+}
+
+// RolloutKey identifies one attempt to roll out one version.
+type RolloutKey struct {
+	Ref
+	ID uint64
+}
+
+// Key identifies the rollout.
+func (r *RolloutView) Key() RolloutKey { return RolloutKey{r.Policy(), r.Record.GetId()} }
+
+// Plan returns the steps and thresholds.
+func (r *RolloutView) Plan() RolloutPlan { return PlanOf(r.Candidate.Policy.GetRollout()) }
+
+// Running reports whether the rollout has not ended.
+func (r *RolloutView) Running() bool {
+	return r.Record.GetState() == pb.RolloutState_ROLLOUT_STATE_RUNNING
+}
+
+// Promoted reports whether the candidate became the policy.
+func (r *RolloutView) Promoted() bool {
+	return r.Record.GetState() == pb.RolloutState_ROLLOUT_STATE_PROMOTED
+}
+
+// HasCanary reports whether the proxy with a key gets the candidate.
+func (r *RolloutView) HasCanary(proxy uint64) bool {
+	_, found := slices.BinarySearch(r.Record.GetCanaries(), proxy)
+	return found
+}
+
+// Summary says in words which step runs, or why the rollout ended.
+func (r *RolloutView) Summary() string {
+	switch step := r.Record.GetStep(); {
+	case !r.Running():
+		return r.Record.GetReason()
+	case step == 0:
+		return "no proxy has the new version yet"
+	default:
+		return fmt.Sprintf("step %d of %d gives the new version to %d of %d proxies", step, len(r.Plan().Steps), len(r.Record.GetCanaries()), r.Record.GetProgress().GetProxies())
+	}
+}
+
+// ProxyKey identifies a proxy in rollouts, on every node and across its restarts. Keys are stored, so the function never changes.
+func ProxyKey(in NamespaceKey, id string) uint64 {
+	sum := sha256.Sum256([]byte(in.Tenant + "\x00" + in.Namespace + "\x00" + id))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+func rolloutName(kind record.Kind, policy string) string { return kind.Name() + "/" + policy }
+
+// Rollout finds the last rollout of a policy.
+func (v *View) Rollout(of Ref) (*RolloutView, bool) {
+	return policy[*RolloutView](v, record.KindRollout, of.Tenant, of.Namespace, rolloutName(of.Kind, of.Name))
+}
+
+// Rollouts lists those of a namespace, by the kind and name of their policies.
+func (v *View) Rollouts(in NamespaceKey) iter.Seq[*RolloutView] {
+	return policies[*RolloutView](v, record.KindRollout, in.Tenant, in.Namespace)
+}
+
+// OpenRollouts lists the rollouts of all tenants that run, were rolled back or were stopped.
+func (v *View) OpenRollouts() iter.Seq[*RolloutView] {
+	return func(yield func(*RolloutView) bool) {
+		v.openRollouts.Scan(func(_ string, k record.Key) bool {
+			in, _ := v.NamespaceNamed(k.Tenant, k.Namespace)
+			r, ok := policy[*RolloutView](v, record.KindRollout, in.Tenant, in.Namespace, k.Name)
+			return !ok || yield(r)
+		})
+	}
+}
+
+// RunningRollouts lists the rollouts of all tenants whose candidates proxies may have, beside the stable versions. A change of one
+// names the target of its policy in Changes.Targets.
+func (v *View) RunningRollouts() (all []*RolloutView) {
+	if v.openRollouts.Len() == 0 {
+		return nil
+	}
+	for r := range v.OpenRollouts() {
+		if r.Running() {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// VersionsInForce lists every version of the policies of a kind in a namespace that a proxy may have: the stable ones, then the candidates
+// of running rollouts.
+func (v *View) VersionsInForce(kind record.Kind, in NamespaceKey) []*PolicyView {
+	all := slices.Collect(policies[*PolicyView](v, kind, in.Tenant, in.Namespace))
+	for r := range v.Rollouts(in) {
+		if r.Running() && r.Candidate.Kind == kind {
+			all = append(all, r.Candidate)
+		}
+	}
+	return all
+}
+
+// WithCandidates returns the view of a proxy that gets the candidates of some rollouts: TrafficPolicies, TrafficPolicyFor and
+// TrafficPoliciesFor have these instead of the stable versions. It takes constant time.
+func (v *View) WithCandidates(of ...*RolloutView) *View {
+	if len(of)+len(v.tried) == 0 {
+		return v
+	}
+	with := *v
+	with.tried = of
+	return &with
+}
+
+// overlaid merges the candidates that match into stable policies, by name.
+func (v *View) overlaid(stable []*PolicyView, match func(*PolicyView) bool) []*PolicyView {
+	for _, r := range v.tried {
+		if !match(r.Candidate) {
+			continue
+		}
+		at, found := slices.BinarySearchFunc(stable, r.Candidate, func(a, b *PolicyView) int { return strings.Compare(a.Policy.GetName(), b.Policy.GetName()) })
+		if found {
+			stable[at] = r.Candidate
+		} else {
+			stable = slices.Insert(stable, at, r.Candidate)
+		}
+	}
+	return stable
+}
+
+// decodePolicy decodes the stored value of a traffic policy.
+func decodePolicy(kind string, value []byte) (TrafficPolicy, bool) {
+	all := (&pb.Resource{}).ProtoReflect()
+	field := all.Descriptor().Fields().ByTextName(kind)
+	if field == nil || field.Message() == nil {
+		return nil, false
+	}
+	p, ok := all.NewField(field).Message().Interface().(TrafficPolicy)
+	return p, ok && proto.Unmarshal(value, p) == nil
+}
+
+func decodeRollout(r *record.Record, in NamespaceKey) (policyView, bool) {
+	m := &pb.RolloutRecord{}
+	kind, name, _ := strings.Cut(r.Key.Name, "/")
+	if !storable(name) || proto.Unmarshal(r.Value, m) != nil {
+		return nil, false
+	}
+	p, ok := decodePolicy(kind, m.GetCandidate())
+	if !ok {
+		return nil, false
+	}
+	setPlace(p, in, name)
+	candidate := &PolicyView{Kind: record.KindNamed(kind), Target: in.targetOf(p.GetTarget()), Policy: p, Meta: metaOf(r)}
+	return &RolloutView{m, candidate, metaOf(r)}, true
+}
+
+func setRollout(s *step, r *record.Record) bool { return takePolicy(s, r, decodeRollout) }
+
+// rollout keeps the index of open rollouts, and notes that canaries get another version for the target.
+func (s *step) rollout(k *record.Key, old, now policyView) {
+	s.next.openRollouts = fork(s.next.openRollouts)
+	if r, ok := old.(*RolloutView); ok {
+		s.changes.target(r.Candidate.Target)
+		s.next.openRollouts.Delete(packed(*k))
+	}
+	if r, ok := now.(*RolloutView); ok && !r.Promoted() {
+		s.changes.target(r.Candidate.Target)
+		s.next.openRollouts.Set(packed(*k), *k)
+	}
+}

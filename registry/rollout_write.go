@@ -1,0 +1,163 @@
+package registry
+
+import (
+	"cmp"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+)
+
+// WantsRollout reports whether a resource is a traffic policy with `rollout`. What its write does depends on the view being current.
+func WantsRollout(in *pb.Resource) bool {
+	p, ok := ResourceRecord(in).(TrafficPolicy)
+	return ok && p.GetRollout() != nil
+}
+
+// RollsOut reports whether an operation of PutResourceOp leaves the write of its policy to a rollout.
+func RollsOut(op record.Op) bool {
+	return op.Txn != nil && len(op.Txn.Then) > 0 && op.Txn.Then[0].Key.Kind == record.KindRollout
+}
+
+// rolloutKey returns the key of the rollout of a policy.
+func rolloutKey(policy record.Key) record.Key {
+	return namespaceIDs{policy.Tenant, policy.Namespace}.key(record.KindRollout, rolloutName(policy.Kind, policy.Name))
+}
+
+// guard makes a transaction depend on the revision of a record; 0: on its absence.
+func guard(t *record.Txn, k record.Key, revision uint64) {
+	c := absent(k)
+	if revision != 0 {
+		c = unchanged(k, revision)
+	}
+	t.Compare, t.Else = append(t.Compare, c), append(t.Else, peek(k))
+}
+
+// stage changes the put of a traffic policy into the start of a rollout, if the policy asks for one and differs from the stable version.
+// Any other put ends the rollout of the policy.
+func stage(v *View, t *record.Txn, atOnce bool) error {
+	key, value := t.Then[0].Key, t.Then[0].Value
+	p, ok := decodePolicy(key.Kind.Name(), value)
+	if !ok {
+		return fault.New(fault.Internal, "%s does not decode", thing(key))
+	}
+	in, _ := v.NamespaceNamed(key.Tenant, key.Namespace)
+	ref := Ref{in, key.Kind, key.Name}
+	stable, exists := policy[*PolicyView](v, key.Kind, in.Tenant, in.Namespace, key.Name)
+	if atOnce || p.GetRollout() == nil || exists && sameSettings(stable.Policy, p) {
+		t.Then = append(t.Then, remove(rolloutKey(key)))
+		return nil
+	}
+	if exists && stable.Target != in.targetOf(p.GetTarget()) {
+		return fault.Field(key.Kind.Name()+".target", "is %s now, and a rollout cannot change it", stable.Target).
+			WithHint("write a policy with another name for the new target, or this one with `supercluster apply --at-once`")
+	}
+	if last, ok := v.Rollout(ref); ok && !last.Promoted() && proto.Equal(last.Candidate.Policy, p) {
+		if !last.Running() {
+			return fault.New(fault.Conflict, "this version of %s was rolled back: %s", ref, last.Record.GetReason()).
+				WithHint("change it, or try it again: supercluster rollout retry %s %s", key.Kind.Name(), key.Name)
+		}
+		t.Then = []record.TxnOp{get(rolloutKey(key))} // the rollout goes on
+		return nil
+	}
+	guard(t, key, v.WrittenAt(ref))
+	guard(t, rolloutKey(key), v.WrittenAt(Ref{in, record.KindRollout, rolloutKey(key).Name}))
+	stored, err := encode(newRollout(v, ref, value, t.Writer))
+	t.Then = []record.TxnOp{put(rolloutKey(key), stored)}
+	return err
+}
+
+// sameSettings reports whether two versions of a policy differ in `rollout` at most.
+func sameSettings(a, b TrafficPolicy) bool {
+	bare := func(p TrafficPolicy) proto.Message {
+		m := proto.Clone(p).ProtoReflect()
+		m.Clear(m.Descriptor().Fields().ByName("rollout"))
+		return m.Interface()
+	}
+	return proto.Equal(bare(a), bare(b))
+}
+
+// newRollout returns a rollout before its first step. Its id is above the revision, and so the id, of the one that it replaces.
+func newRollout(v *View, of Ref, candidate []byte, by record.Writer) *pb.RolloutRecord {
+	return &pb.RolloutRecord{
+		Id: v.at.Of(record.ShardData) + 1, Candidate: candidate, Base: v.WrittenAt(of), Author: by.Actor, Message: by.Message,
+		State: pb.RolloutState_ROLLOUT_STATE_RUNNING, Since: timestamppb.New(time.Unix(0, by.Time)),
+	}
+}
+
+// Ended returns the record of the rollout in a final state.
+func (r *RolloutView) Ended(state pb.RolloutState, reason string) *pb.RolloutRecord {
+	next := proto.CloneOf(r.Record)
+	next.State, next.Reason, next.Canaries = state, reason, nil
+	return next
+}
+
+// UpdateRolloutOp replaces the record of a rollout, unless that changed since the view. A promotion writes the policy in the same
+// revision, so no canary returns to the old version in between.
+func UpdateRolloutOp(v *View, r *RolloutView, next *pb.RolloutRecord, w Write) (record.Op, error) {
+	key, err := ResourceKey(v, r.Policy())
+	if err = cmp.Or(err, w.check()); err != nil {
+		return record.Op{}, err
+	}
+	next = proto.CloneOf(next)
+	next.Since = timestamppb.New(time.Unix(0, w.Writer.Time))
+	stored, err := encode(next)
+	op := w.txn(key.Tenant, record.ShardData, nil, []record.TxnOp{put(rolloutKey(key), stored)}, nil)
+	guard(op.Txn, rolloutKey(key), r.ModifyRevision)
+	if next.GetState() == pb.RolloutState_ROLLOUT_STATE_PROMOTED {
+		guard(op.Txn, key, v.WrittenAt(r.Policy()))
+		op.Txn.Then = append(op.Txn.Then, put(key, next.GetCandidate()))
+	}
+	return op, err
+}
+
+// ControlRolloutOp stops, promotes or retries the rollout of a policy. If it is in that state already, the operation changes nothing.
+func ControlRolloutOp(v *View, of Ref, action pb.RolloutAction, w Write) (record.Op, error) {
+	key, err := ResourceKey(v, of)
+	if err = cmp.Or(err, w.check()); err != nil {
+		return record.Op{}, err
+	}
+	r, ok := v.Rollout(of)
+	if !ok {
+		return record.Op{}, fault.New(fault.NotFound, "%s has no rollout", of).WithHint("list them: supercluster rollout status")
+	}
+	stop, promote := action == pb.RolloutAction_ROLLOUT_ACTION_STOP, action == pb.RolloutAction_ROLLOUT_ACTION_PROMOTE
+	by := " by " + w.Writer.Actor
+	if w.Writer.Message != "" {
+		by += ": " + w.Writer.Message
+	}
+	switch {
+	case r.Promoted() && !promote:
+		return record.Op{}, fault.New(fault.Conflict, "the new version of %s is promoted already", of).
+			WithHint("`supercluster history %s %s` lists earlier versions, and `supercluster rollback` brings one back", of.Kind.Name(), of.Name)
+	case r.Promoted(), stop && !r.Running(), !stop && !promote && r.Running():
+		return w.txn(key.Tenant, record.ShardData, nil, []record.TxnOp{get(rolloutKey(key))}, nil), nil
+	case stop:
+		return UpdateRolloutOp(v, r, r.Ended(pb.RolloutState_ROLLOUT_STATE_STOPPED, "stopped"+by), w)
+	}
+	// Another policy may have taken the target since the rollout ended.
+	if _, _, err := PutResourceOp(v, ResourceOf(of.Kind, r.Candidate.Policy), Condition{AtOnce: true}, w); err != nil {
+		return record.Op{}, err
+	}
+	if promote {
+		return UpdateRolloutOp(v, r, r.Ended(pb.RolloutState_ROLLOUT_STATE_PROMOTED, "promoted"+by), w)
+	}
+	return UpdateRolloutOp(v, r, newRollout(v, of, r.Record.GetCandidate(), r.Writer()), w)
+}
+
+// Writer says who wrote the candidate, and why.
+func (r *RolloutView) Writer() record.Writer {
+	return record.Writer{Actor: r.Record.GetAuthor(), Message: r.Record.GetMessage()}
+}
+
+// CandidateAnswer returns the candidate as the resource API would show it, that is without secrets.
+func CandidateAnswer(v *View, r *RolloutView) (*pb.Resource, error) {
+	of := r.Policy()
+	return ResourceAnswer(v, of.NamespaceKey, nil, &record.Record{
+		Key: record.Key{Kind: of.Kind, Name: of.Name}, Value: r.Record.GetCandidate(), Attributes: record.Attributes{Writer: r.Writer()},
+	})
+}

@@ -1,0 +1,239 @@
+package xds
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"pgregory.net/rapid"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/xds/resources"
+)
+
+// trial is a bench with variants.
+type trial struct {
+	*bench
+	variants *variants
+	clients  []*driver
+}
+
+func newTrial(t failer) *trial {
+	b := newBench(t, shop(t))
+	x := &trial{bench: b, variants: newVariants(b.pub)}
+	x.publish()
+	return x
+}
+
+func (x *trial) publish() {
+	x.variants.apply(x.registry.view, x.registry.pending)
+	x.registry.pending = registry.Changes{}
+}
+
+// edge connects a client with a key.
+func (x *trial) edge(protocol string, key uint64) *driver {
+	x.attach = func(c *client) (*audience, error) { c.key = key; return x.variants.attach(c) }
+	d := settledEdge(x.bench, protocol)
+	x.clients = append(x.clients, d)
+	return d
+}
+
+func (x *trial) place() {
+	for _, d := range x.clients {
+		if err := x.variants.place(d.s); err != nil {
+			x.t.Fatalf("place: %v", err)
+		}
+	}
+}
+
+func (x *trial) close() {
+	for _, d := range x.clients {
+		d.disconnect()
+	}
+	if len(x.variants.all) > 0 {
+		x.t.Fatalf("%d variants outlive their clients", len(x.variants.all))
+	}
+}
+
+// decide writes the state and the canaries of the rollout of `web`, if that runs.
+func (r *registryOf) decide(t failer, kind record.Kind, state pb.RolloutState, canaries ...uint64) {
+	if rollout, ok := r.View().Rollout(registry.RefTo(kind, "", "", "web")); ok && rollout.Running() {
+		next := rollout.Ended(state, "")
+		next.Canaries = canaries
+		op, err := registry.UpdateRolloutOp(r.View(), rollout, next, registry.Write{})
+		r.write(t, op, err)
+	}
+}
+
+const (
+	rolloutRuns       = pb.RolloutState_ROLLOUT_STATE_RUNNING
+	rolloutPromoted   = pb.RolloutState_ROLLOUT_STATE_PROMOTED
+	rolloutRolledBack = pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK
+)
+
+func serviceWeb() *pb.Target { return &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "web"} }
+
+// try starts the rollout of a version that changes a cluster and a host.
+func (x *trial) try(version uint32, canaries ...uint64) {
+	in := resilienceFor("web", serviceWeb(), version)
+	in.GetResilience().Rollout = &pb.Rollout{}
+	x.registry.policy(x.t, in)
+	x.decide(rolloutRuns, canaries...)
+}
+
+func (x *trial) decide(state pb.RolloutState, canaries ...uint64) {
+	x.registry.decide(x.t, record.KindResilience, state, canaries...)
+	x.publish()
+	x.place()
+}
+
+func TestVariants_OnlyCanariesGetTheCandidate(t *testing.T) {
+	x := newTrial(t)
+	defer x.close()
+	for key := range uint64(20) {
+		x.edge("hosts", key)
+	}
+	canary, others, stable := x.clients[0], x.clients[1:], x.clients[0].clusters["web"]
+	isStable := func(d *driver) bool { d.settle(); return proto.Equal(d.clusters["web"], stable) }
+	x.try(1, 0)
+	canary.expectAcked("cluster [web]")
+	if canary.settle(); x.applied(x.clients, "resilience web") != "1/20" {
+		t.Errorf("the status is %s", x.applied(x.clients, "resilience web"))
+	}
+	if isStable(canary) || isStable(x.edge("hosts", 0)) || !isStable(x.edge("hosts", 99)) {
+		t.Error("the canary must have the candidate, also after it connects again, and a new proxy must not")
+	}
+	for _, withdrawn := range []bool{true, false} {
+		x.variants.withdraw(withdrawn)
+		if x.place(); isStable(canary) != withdrawn {
+			t.Errorf("withdrawn: %t, and the canary has %v", withdrawn, canary.clusters["web"])
+		}
+	}
+	if x.decide(rolloutRolledBack); !isStable(canary) || len(x.variants.all) > 0 {
+		t.Error("the candidate outlives its rollback")
+	}
+	for _, d := range others {
+		d.nothing()
+	}
+	x.try(2, 0)
+	canary.settle()
+	x.decide(rolloutPromoted)
+	canary.nothing()
+	if isStable(others[0]) {
+		t.Error("the others do not get a promoted version")
+	}
+}
+
+// A canary acknowledges the candidate after it has moved back. Others must not be held back to that version.
+func TestVariants_LateAcknowledgementDoesNotLeak(t *testing.T) {
+	x := newTrial(t)
+	defer x.close()
+	canary, other := x.edge("hosts", 0), x.edge("hosts", 1)
+	stable := other.clusters["web"]
+	x.try(1, 0)
+	canary.expect("cluster [web]")
+	x.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+	x.decide(rolloutRolledBack)
+	canary.ack(cds)
+	other.expect("cluster [web]")
+	other.refuse(cds, "web: no good")
+	if got := x.edge("hosts", 2).clusters["web"]; !proto.Equal(got, stable) {
+		t.Errorf("a new proxy gets %v", got)
+	}
+}
+
+// Whatever is in flight when a client moves, it ends with what a new client of the same variant gets.
+func TestVariants_MovesConverge(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		x, protocol := newTrial(t), rapid.SampledFrom(protocols).Draw(t, "protocol")
+		defer x.close()
+		x.registry.register(t, "filter", 9003)
+		d, version := x.edge(protocol, 0), uint32(0)
+		var unanswered []resources.Type
+		receive := func() bool {
+			a := d.next()
+			if a == nil {
+				return false
+			}
+			if unanswered = append(unanswered, a.typ); a.typ == cds {
+				maps.DeleteFunc(d.clusters, func(name string, _ proto.Message) bool {
+					return slices.Contains(a.removed, name) || !d.delta && a.bodies[name] == nil
+				})
+			}
+			return true
+		}
+		answer := func() bool {
+			if len(unanswered) == 0 {
+				return false
+			}
+			d.ack(unanswered[0])
+			unanswered = unanswered[1:]
+			return true
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"":           func(*rapid.T) { version++; x.publish() },
+			"resilience": func(*rapid.T) { x.try(version, 0) },
+			"transform": func(t *rapid.T) { // its service is one more cluster
+				x.registry.policy(t, registry.ResourceOf(record.KindTransform, &pb.Transform{
+					Name: "web", Target: serviceWeb(), Rollout: &pb.Rollout{MinRequests: &version},
+					ExtProc: &pb.ExtProc{Service: rapid.SampledFrom([]string{"filter", "api"}).Draw(t, "service")},
+				}))
+				x.registry.decide(t, record.KindTransform, rolloutRuns, 0)
+			},
+			"end": func(t *rapid.T) {
+				x.registry.decide(t, rapid.SampledFrom([]record.Kind{record.KindResilience, record.KindTransform}).Draw(t, "kind"),
+					rapid.SampledFrom([]pb.RolloutState{rolloutPromoted, rolloutRolledBack}).Draw(t, "state"))
+			},
+			"route":    func(t *rapid.T) { x.registry.route(t, "more", fmt.Sprint("h", version%3, ".example"), "/", "web") },
+			"withdraw": func(t *rapid.T) { x.variants.withdraw(rapid.Bool().Draw(t, "withdrawn")) },
+			"place":    func(*rapid.T) { x.place() },
+			"receive":  func(*rapid.T) { receive() },
+			"answer":   func(*rapid.T) { answer() },
+		})
+		x.place()
+		x.now = x.now.Add(x.limits.Gate)
+		for receive() || answer() {
+		}
+		fresh := x.edge(protocol, 0)
+		if !sameMessages(d.clusters, fresh.clusters) || !sameMessages(d.hosts, fresh.hosts) || d.led != fresh.led {
+			t.Fatalf("it has %v and %v, a new client %v and %v", d.clusters, d.hosts, fresh.clusters, fresh.hosts)
+		}
+	})
+}
+
+func sameMessages[M proto.Message](a, b map[string]M) bool {
+	return maps.EqualFunc(a, b, func(x, y M) bool { return proto.Equal(x, y) })
+}
+
+// Nobody could roll a candidate back while there is no leader, so a node withdraws it by itself.
+func TestVariants_WithoutALeader(t *testing.T) {
+	envoyBinary(t)
+	r := newRegistry(t)
+	r.register(t, "web", handler(t, func(http.ResponseWriter, *http.Request) {}))
+	r.route(t, "web", "shop.example", "/", "web")
+	r.policy(t, registry.ResourceOf(record.KindAccess, &pb.Access{
+		Name: "web", Target: serviceWeb(), Allow: []*pb.AccessRule{{Methods: []string{"POST"}}}, Rollout: &pb.Rollout{},
+	}))
+	r.decide(t, record.KindAccess, rolloutRuns, registry.ProxyKey(registry.NamespaceOf("", ""), "edge-1"))
+	var leaderless atomic.Int64
+	s := start(t, r, func(c *Config) { c.Leaderless = func() time.Duration { return time.Duration(leaderless.Load()) } })
+	e := runEnvoy(t, s.address)
+	for _, step := range []struct {
+		leaderless time.Duration
+		want       int
+	}{{withdrawAfter - 1, 403}, {withdrawAfter, 200}, {0, 403}} {
+		leaderless.Store(int64(step.leaderless))
+		eventually(t, fmt.Sprint(step), func() bool { code, _ := e.get("shop.example", "/"); return code == step.want })
+		sample, err := s.Sample(r.View().RunningRollouts()[0].Key())
+		if all := sample.GetProxies(); err != nil || len(all) != 1 || all[0].GetOnTrial() != (step.want == 403) || all[0].GetRecovering() != (step.want == 200) {
+			t.Errorf("%v: the sample is %v (%v)", step, sample, err)
+		}
+	}
+}
