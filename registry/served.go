@@ -16,6 +16,8 @@ import (
 const (
 	maxServes      = 1000
 	maxServesHosts = 10_000 // of all entries together
+	// maxServedLogs bounds the entries with a log of their own. Envoy tries the filter of each on every request.
+	maxServedLogs = 100
 )
 
 // WiderHost returns the next wider host: for `shop.example.org` that is `*.example.org`, then `*.org`, then `*`.
@@ -62,6 +64,29 @@ func normalServes(m *pb.Gateway) error {
 				WithHint("list the proxies that may be it, by the names in their certificates: proxies: [edge-1]; `*` is every proxy of the namespace")
 		}
 		if err := servedHosts(at+".hosts", s, taken); err != nil {
+			return err
+		}
+	}
+	return servedLogs(field, own, m.GetServes())
+}
+
+func servedLogs(field string, own NamespaceKey, all []*pb.ServedHosts) error {
+	logged := map[NamespaceKey]bool{}
+	for i, s := range all {
+		if s.GetAccessLog() == nil {
+			continue
+		}
+		at, in := indexed(field, i)+".access_log", servedBy(own, s)
+		switch {
+		case in == own:
+			return fault.Field(at, "is for other namespaces than the gateway's").WithHint("write a telemetry policy for the gateway")
+		case logged[in]:
+			return fault.Field(at, "is the second one for namespace %q of tenant %q", in.Namespace, in.Tenant)
+		case len(logged) == maxServedLogs:
+			return fault.Field(at, "is one more than the %d that a gateway may have", maxServedLogs).WithHint("split the gateway's log by its field tenant in the collector")
+		}
+		logged[in] = true
+		if err := normalAccessLog(at, s.GetAccessLog()); err != nil {
 			return err
 		}
 	}

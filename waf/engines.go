@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/waf/engine"
+	"supercluster/waf/rules"
 )
 
 // maxEngines bounds the policies with different rules that are in use at a time. Each takes some 10 MB.
@@ -18,7 +19,7 @@ var errCrowded = fault.New(fault.Exhausted, "more than %d policies with differen
 
 // engines are those of the policies that requests came with, by the encoded policy.
 type engines struct {
-	files map[string]string
+	files map[string]*rules.Set
 
 	mu    sync.Mutex
 	all   map[string]*made
@@ -79,16 +80,4 @@ func (e *engines) shrink() {
 			_ = old.engine.Close()
 		}
 	}()
-}
-
-// CheckRuleSets says what is wrong with files of directives, by their names.
-func CheckRuleSets(files map[string]string) error {
-	for name, text := range files {
-		e, err := engine.New(&pb.Waf{RuleSets: []string{name}}, map[string]string{name: text})
-		if err != nil {
-			return fault.Wrap(fault.Invalid, err, "rule set %q cannot be used", name)
-		}
-		_ = e.Close()
-	}
-	return nil
 }

@@ -9,13 +9,14 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
 )
 
 const (
 	// keptEvents wait for the server; what comes when so many do is dropped, and logged all the same.
 	keptEvents = 10_000
-	// perReport bounds a call.
-	perReport   = 100
+	// perReport of the largest events fit a call.
+	perReport   = 20
 	reportEvery = time.Second
 )
 
@@ -25,7 +26,7 @@ type Reporter struct {
 	send   func(context.Context, []*pb.FirewallEvent) error
 }
 
-// NewReporter returns a Reporter. send is called with up to 100 events at a time.
+// NewReporter returns a Reporter. send is called with up to 20 events at a time.
 func NewReporter(send func(context.Context, []*pb.FirewallEvent) error) *Reporter {
 	return &Reporter{make(chan *pb.FirewallEvent, keptEvents), send}
 }
@@ -52,13 +53,18 @@ func (r *Reporter) Run(ctx context.Context) {
 		for len(waiting) < perReport && len(r.events) > 0 {
 			waiting = append(waiting, <-r.events)
 		}
-		for len(waiting) > 0 && r.send(ctx, waiting) == nil {
+		for len(waiting) > 0 && settled(r.send(ctx, waiting)) {
 			waiting = waiting[:0]
 			for len(waiting) < perReport && len(r.events) > 0 {
 				waiting = append(waiting, <-r.events)
 			}
 		}
 	}
+}
+
+// settled reports whether a report needs no further attempt. One that is refused would hold up all later ones.
+func settled(err error) bool {
+	return err == nil || fault.Is(err, fault.Denied) || fault.Is(err, fault.Invalid) || fault.Is(err, fault.TooLarge)
 }
 
 // messageOf gives an event the form of the API. What clients sent is cut to its limits.

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -30,13 +30,13 @@ import (
 
 // Config configures a Server. A zero field means its default.
 type Config struct {
-	// Files are the directives of rule sets by their names.
-	Files map[string]string
+	// Files are the rule sets by their names.
+	Files map[string]*rules.Set
 	// Event is called for each request that is refused or suspect; nil: nobody listens. It must not block.
 	Event func(Event)
 	// AtOnce is how many requests are judged at a time; default one for each processor.
 	AtOnce int
-	// Waiting is how many more may wait; default 100 for each of those. Others are answered at once that the firewall is busy, and the policy
+	// Waiting is how many more of one tenant may wait; default 100 for each of those. Others are answered at once that the firewall is busy, and the policy
 	// says what becomes of them.
 	Waiting int
 	Log     *slog.Logger
@@ -46,7 +46,7 @@ type Config struct {
 // Event is a request that is refused or suspect.
 type Event struct {
 	Time              time.Time
-	Tenant, Namespace string // of the policy
+	Tenant, Namespace string // of the route
 	Policy            string
 	Refused           bool
 	Status            int
@@ -62,8 +62,7 @@ type Server struct {
 
 	cfg     Config
 	engines engines
-	places  chan struct{}
-	waiting atomic.Int64
+	places  places
 	judged  metric.Float64Histogram
 }
 
@@ -90,9 +89,14 @@ func New(cfg Config) (*Server, error) {
 		cfg.Meter = noop.Meter{}
 	}
 	judged, err := cfg.Meter.Float64Histogram("supercluster.waf.duration", metric.WithUnit("s"),
-		metric.WithDescription("How long proxies waited for the firewall, by what became of the request."),
+		metric.WithDescription("How long proxies waited for the firewall, by tenant and by what became of the request."),
 		metric.WithExplicitBucketBoundaries(.0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1))
-	return &Server{cfg: cfg, engines: engines{files: cfg.Files, all: map[string]*made{}}, places: make(chan struct{}, cfg.AtOnce), judged: judged}, err
+	s := &Server{
+		cfg: cfg, judged: judged, engines: engines{files: cfg.Files, all: map[string]*made{}},
+		places: places{all: make(chan struct{}, cfg.AtOnce), waiting: cfg.Waiting, queues: map[string]*queue{}},
+	}
+	_, _ = s.engines.of("") // compiles the core rules, for which the first requests would wait longer than their time-out
+	return s, err
 }
 
 // Register adds the service to a gRPC server.
@@ -100,33 +104,35 @@ func (s *Server) Register(g *grpc.Server) { authv3.RegisterAuthorizationServer(g
 
 // Check judges a request. An error lets the policy decide what becomes of it.
 func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.CheckResponse, error) {
-	began := time.Now()
-	answer, became, err := s.check(ctx, in)
-	s.judged.Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(attribute.String("result", became)))
-	return answer, err
-}
-
-func (s *Server) check(ctx context.Context, in *authv3.CheckRequest) (answer *authv3.CheckResponse, became string, err error) {
 	about, _ := metadata.FromIncomingContext(ctx)
 	policy, name := about.Get(rules.Metadata), about.Get(rules.NameMetadata)
 	if len(policy) != 1 || len(name) != 1 {
-		return nil, failed, fault.New(fault.Invalid, "the call has no policy: proxies get the firewall by a policy of the kind waf")
-	}
-	if err := s.enter(ctx); err != nil {
-		return nil, busy, err
-	}
-	defer func() { <-s.places }()
-	e, err := s.engines.of(policy[0])
-	if err != nil {
-		s.cfg.Log.Error("waf: a policy cannot be used", "policy", name[0], "error", err)
-		return nil, failed, fault.Wrap(fault.Unavailable, err, "the policy %s cannot be used", name[0])
+		return nil, fault.New(fault.Invalid, "the call has no policy: proxies get the firewall by a policy of the kind waf")
 	}
 	r := requestOf(in)
-	v, err := e.Judge(r)
+	if len(about.Get(rules.CallMetadata)) > 0 { // rules would refuse the type of a body that they do not get
+		r.Headers = slices.DeleteFunc(r.Headers, func(h [2]string) bool { return h[0] == "content-type" || h[0] == "content-length" })
+	}
+	tenant, _, _ := strings.Cut(name[0], "/")
+	began, became := time.Now(), busy
+	var answer *authv3.CheckResponse
+	var err error
+	crowded := s.places.with(ctx, tenant, func() { answer, became, err = s.check(ctx, policy[0], name[0], in, r) })
+	s.judged.Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(attribute.String("tenant", cut(tenant, 63)), attribute.String("result", became)))
+	return answer, cmp.Or(crowded, err)
+}
+
+func (s *Server) check(ctx context.Context, policy, name string, in *authv3.CheckRequest, r *engine.Request) (answer *authv3.CheckResponse, became string, err error) {
+	e, err := s.engines.of(policy)
+	if err != nil {
+		s.cfg.Log.Error("waf: a policy cannot be used", "policy", name, "error", err)
+		return nil, failed, fault.Wrap(fault.Unavailable, err, "the policy %s cannot be used", name)
+	}
+	v, err := e.Judge(ctx, r)
 	if err != nil {
 		return nil, failed, fault.Wrap(fault.Internal, err, "the request cannot be judged")
 	}
-	s.tell(name[0], in, r, v)
+	s.tell(name, in, r, v)
 	if !v.Refused {
 		return &authv3.CheckResponse{Status: &status.Status{}, HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: &authv3.OkHttpResponse{}}}, passed, nil
 	}
@@ -148,21 +154,6 @@ func idOf(in *authv3.CheckRequest) string {
 		}
 	}
 	return in.GetAttributes().GetRequest().GetHttp().GetId()
-}
-
-// enter waits for a place, unless too many do already.
-func (s *Server) enter(ctx context.Context) error {
-	if s.waiting.Add(1) > int64(s.cfg.Waiting+s.cfg.AtOnce) {
-		s.waiting.Add(-1)
-		return fault.New(fault.Exhausted, "the firewall is busy: %d requests wait", s.cfg.Waiting)
-	}
-	defer s.waiting.Add(-1)
-	select {
-	case s.places <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // requestOf takes what the engine looks at from a call.

@@ -11,7 +11,11 @@ import (
 
 // observedIn returns what a listener logs and traces.
 func observedIn(v *registry.View, in registry.NamespaceKey, gateway, listener string) resources.Observed {
-	return resources.Observed{Telemetry: ir.TelemetryOf(v, in, gateway, listener), Tenant: in.Tenant, Source: gateway}
+	o := resources.Observed{Telemetry: ir.TelemetryOf(v, in, gateway, listener), Tenant: in.Tenant, Source: gateway}
+	if g, ok := v.Gateway(registry.GatewayKey{NamespaceKey: in, Name: gateway}); ok {
+		o.Shared, o.Served = len(g.Message.GetServes()) > 0, ir.ServedLogs(g)
+	}
+	return o
 }
 
 // ownListener returns the listener of a client without a gateway.

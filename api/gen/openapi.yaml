@@ -3903,7 +3903,7 @@ components:
                     format: date-time
                 tenant:
                     type: string
-                    description: Of the policy.
+                    description: Of the route; the policy may be one for its tenant or gateway.
                 namespace:
                     type: string
                 policy:
@@ -3946,7 +3946,7 @@ components:
                     description: The part of the request, such as `ARGS:q`.
                 value:
                     type: string
-                    description: The beginning of what matched, at most 100 bytes.
+                    description: The beginning of what matched, at most 100 bytes; empty where a secret may stand.
             description: FirewallMatch is a rule that a request matched.
         Forward:
             type: object
@@ -6082,6 +6082,12 @@ components:
                 scripts:
                     type: boolean
                     description: Scripts (`lua`) of another tenant run, too. They could take the memory of the proxy, so without this their routes answer 503.
+                access_log:
+                    allOf:
+                        - $ref: '#/components/schemas/AccessLog'
+                    description: |-
+                        A log with only the requests that routes of this namespace serve; its collector is a service there. The gateway says it, not the tenant,
+                         since a change of a log renews the connections of all. At most 100 entries may have one.
             description: ServedHosts are hosts of a gateway that belong to a namespace.
         Service:
             type: object
@@ -6851,7 +6857,7 @@ components:
             properties:
                 id:
                     type: integer
-                    description: Unique among the rules that hold for a request.
+                    description: Unique in its policy.
                     format: uint32
                 pattern:
                     type: string

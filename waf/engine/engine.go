@@ -2,7 +2,11 @@
 package engine
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"io/fs"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -46,26 +50,41 @@ type Verdict struct {
 
 // Engine judges requests by one policy.
 type Engine struct {
-	waf  coraza.WAF
-	body int
+	waf     coraza.WAF
+	body    int
+	detects bool
 }
 
-// New makes the engine of a policy. It takes some 0.2 s. files has the directives of rule sets by their names.
-func New(p *pb.Waf, files map[string]string) (*Engine, error) {
+// New makes the engine of a policy. It takes some 0.2 s. files has the rule sets by their names.
+func New(p *pb.Waf, files map[string]*rules.Set) (*Engine, error) {
 	useRE2()
-	var own []string
+	var own ruleFiles
 	for _, name := range p.GetRuleSets() {
-		text, ok := files[name]
+		set, ok := files[name]
 		if !ok {
 			return nil, fmt.Errorf("there is no rule set %q here: start supercluster waf with --rules %s=FILE", name, name)
 		}
-		own = append(own, text)
+		own = append(own, set)
 	}
-	w, err := coraza.NewWAF(coraza.NewWAFConfig().WithRootFS(coreruleset.FS).WithDirectives(rules.Of(p, own)))
+	w, err := coraza.NewWAF(coraza.NewWAFConfig().WithRootFS(own).WithDirectives(rules.Of(p, own)))
 	if err != nil {
 		return nil, err
 	}
-	return &Engine{w, rules.BodyLimit(p)}, nil
+	return &Engine{w, rules.BodyLimit(p), p.GetMode() == pb.WafMode_WAF_MODE_DETECT}, nil
+}
+
+// ruleFiles is all that directives can read: the data files of some rule sets, and the core rules.
+type ruleFiles []*rules.Set
+
+func (ruleFiles) Open(name string) (fs.File, error) { return coreruleset.FS.Open(name) }
+
+func (f ruleFiles) ReadFile(name string) ([]byte, error) {
+	for _, s := range f {
+		if data, ok := s.Data[name]; ok {
+			return data, nil
+		}
+	}
+	return fs.ReadFile(coreruleset.FS, name)
 }
 
 // Close gives back the memory of an engine. Requests that it still judges go on.
@@ -76,13 +95,15 @@ func (e *Engine) Close() error {
 	return nil
 }
 
-// Judge decides on a request.
-func (e *Engine) Judge(r *Request) (Verdict, error) {
-	if len(r.Body) > e.body {
-		return Verdict{Refused: true, Status: 413}, nil
+// Judge decides on a request. When ctx ends it gives up after the expression that it is at.
+func (e *Engine) Judge(ctx context.Context, r *Request) (Verdict, error) {
+	r, unread := e.plain(r)
+	if unread != nil {
+		return *unread, nil
 	}
 	tx := e.waf.NewTransaction()
-	defer func() { _ = tx.Close() }()
+	judging.Store(tx, ctx)
+	defer func() { judging.Delete(tx); _ = tx.Close() }()
 	tx.ProcessConnection(r.Client, 0, "", 0)
 	tx.ProcessURI(r.URI, r.Method, r.Protocol)
 	tx.SetServerName(r.Host)
@@ -102,23 +123,33 @@ func (e *Engine) Judge(r *Request) (Verdict, error) {
 			return Verdict{}, err
 		}
 	}
+	if err := ctx.Err(); err != nil {
+		return Verdict{}, err // expressions were skipped
+	}
+	return verdictOf(tx, stop), nil
+}
+
+func verdictOf(tx types.Transaction, stop *types.Interruption) Verdict {
 	v := Verdict{Refused: stop != nil}
 	if stop != nil {
-		v.Status = stop.Status
+		v.Status = cmp.Or(stop.Status, 403)
 	}
 	for _, m := range tx.MatchedRules() {
 		l, ok := m.(interface{ Log() bool })
 		switch {
 		case slices.Contains(m.Rule().Tags(), "anomaly-evaluation"): // it judges the sum of the others
 			v.Suspect = true
-		case ok && !l.Log() || m.Message() == "": // it sets something
+		case ok && !l.Log() || m.Message() == "" && (stop == nil || stop.RuleID != m.Rule().ID()): // it sets something
 		default:
 			v.Suspect = v.Suspect || !slices.Contains(m.Rule().Tags(), "OWASP_CRS")
 			v.Matches = append(v.Matches, matchOf(m))
 		}
 	}
-	return v, nil
+	return v
 }
+
+// secretPlace finds the parts of a request whose values are not kept.
+var secretPlace = regexp.MustCompile(`(?i)cookie|auth|pass|pwd|token|secret|key|session|^REQUEST_(BODY|URI|LINE)|^QUERY_STRING|^TX|^MATCHED`)
 
 // maxValue bounds what is kept of the text that matched, in bytes.
 const maxValue = 100
@@ -130,6 +161,9 @@ func matchOf(m types.MatchedRule) Match {
 		if key := all[0].Key(); key != "" {
 			out.Where += ":" + key
 		}
+	}
+	if secretPlace.MatchString(out.Where) {
+		out.Value = ""
 	}
 	if len(out.Value) > maxValue {
 		out.Value = out.Value[:maxValue]

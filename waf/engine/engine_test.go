@@ -1,44 +1,110 @@
-package engine
+package engine_test
 
 import (
-	"cmp"
+	"context"
 	"fmt"
-	"io/fs"
 	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/corazawaf/coraza-coreruleset/v4"
-	"github.com/corazawaf/coraza-coreruleset/v4/tests"
-	"go.yaml.in/yaml/v4"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/waf/engine"
+	"supercluster/waf/samples"
 )
 
-func get(uri string) *Request {
-	return &Request{
-		Client: "192.0.2.1", Method: "GET", URI: uri, Protocol: "HTTP/1.1", Host: "shop.example",
-		Headers: [][2]string{{"host", "shop.example"}, {"user-agent", "Mozilla/5.0"}, {"accept", "*/*"}},
-	}
-}
+var get, post = samples.Get, samples.Post
 
-func post(kind, body string) *Request {
-	r := get("/form")
-	r.Method, r.Body = "POST", []byte(body)
-	r.Headers = append(r.Headers, [2]string{"content-type", kind})
-	return r
-}
-
-func TestJudge(t *testing.T) {
-	e, err := New(&pb.Waf{}, nil)
+func engineOf(t testing.TB, p *pb.Waf) *engine.Engine {
+	t.Helper()
+	e, err := engine.New(p, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return e
+}
+
+// What people write every day is no attack, and those that the first level of the core rules is tested with are found.
+func TestJudge_Samples(t *testing.T) {
+	e := engineOf(t, &pb.Waf{})
+	for name, r := range samples.Ordinary() {
+		if v, err := e.Judge(t.Context(), r); err != nil || v.Refused {
+			t.Errorf("%s: %+v %v", name, v, err)
+		}
+	}
+	attacks, err := samples.Attacks()
+	if err != nil {
+		t.Fatal(err)
+	}
+	found, all := 0, 0
+	for _, a := range attacks {
+		if a.Level > 1 {
+			continue
+		}
+		v, err := e.Judge(t.Context(), a.Request)
+		if all++; err == nil && v.Refused {
+			found++
+		}
+	}
+	if all < 1000 || found*100 < all*95 {
+		t.Errorf("%d of %d attacks are refused", found, all)
+	}
+}
+
+// A pattern means itself whatever characters it has, and a rule does not hide one of another policy with the same number.
+func TestJudge_OwnRules(t *testing.T) {
+	texts, p := []string{`a\`, `b" "id:5`, " c ", "d`", `e\"`}, &pb.Waf{Rules: []*pb.WafRule{{Id: 2, Pattern: `\Qf" .\E`}}, Threshold: 1000}
+	for _, text := range texts {
+		p.Rules = append(p.Rules, &pb.WafRule{Id: 1, Pattern: regexp.QuoteMeta(text)})
+	}
+	p.Exceptions = []*pb.WafException{{Rule: 1, Path: "/free"}, {Rule: 2, Path: "/free", Arg: "q"}}
+	e := engineOf(t, p)
+	for _, text := range append(texts, `f" .`) {
+		for path, want := range map[string]bool{"/?q=" + url.QueryEscape(text): true, "/free?q=" + url.QueryEscape(text): false, "/?q=c": false} {
+			if v, err := e.Judge(t.Context(), get(path)); err != nil || v.Refused != want || want && v.Matches[0].Rule > 2 {
+				t.Errorf("%s: %+v %v", path, v, err)
+			}
+		}
+	}
+}
+
+func TestJudge_KeepsNoSecret(t *testing.T) {
+	r := get("/login?password=" + url.QueryEscape("hunter2' OR '1'='1"))
+	r.Headers = append(r.Headers, [2]string{"cookie", "id=hunter2<script>"})
+	if v, err := engineOf(t, &pb.Waf{}).Judge(t.Context(), r); err != nil || len(v.Matches) < 2 || strings.Contains(fmt.Sprint(v), "hunter2") {
+		t.Errorf("%+v %v", v, err)
+	}
+}
+
+// Rules that take long cost no more once the proxy has given up.
+func TestJudge_EndsWithItsContext(t *testing.T) {
+	p := &pb.Waf{}
+	for n := range uint32(64) {
+		p.Rules = append(p.Rules, &pb.WafRule{Id: n + 1, Pattern: fmt.Sprintf(`1[01]{%d}x`, 200+n)})
+	}
+	var body strings.Builder
+	for n := range 400 {
+		fmt.Fprintf(&body, "%b", n*n*n)
+	}
+	e, r := engineOf(t, p), post("application/x-www-form-urlencoded", "q="+body.String())
+	began := time.Now()
+	if _, err := e.Judge(t.Context(), r); err != nil {
+		t.Fatal(err)
+	}
+	whole, began := time.Since(began), time.Now()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+	if _, err := e.Judge(ctx, r); err == nil || time.Since(began) > whole/2 {
+		t.Errorf("%v after %v; all of it takes %v", err, time.Since(began), whole)
+	}
+}
+
+func TestJudge(t *testing.T) {
+	e := engineOf(t, &pb.Waf{})
 	for _, tt := range []struct {
 		name   string
-		r      *Request
+		r      *engine.Request
 		status int
 	}{
 		{"ordinary", get("/shop?q=red+shoes"), 0},
@@ -51,163 +117,19 @@ func TestJudge(t *testing.T) {
 		{"hidden behind many values", post("application/x-www-form-urlencoded", strings.Repeat("a=1&", 2000)+"q="+url.QueryEscape("' OR '1'='1")), 413},
 		{"a large body", post("text/plain", strings.Repeat("a", 70_000)), 413},
 	} {
-		v, err := e.Judge(tt.r)
+		v, err := e.Judge(t.Context(), tt.r)
 		if err != nil || v.Status != tt.status {
 			t.Errorf("%s: %+v %v, want %d", tt.name, v, err, tt.status)
 		}
 	}
 }
 
-// What people write every day is no attack.
-func TestJudge_OrdinaryRequests(t *testing.T) {
-	e, err := New(&pb.Waf{}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	form := func(values ...string) *Request {
-		v := url.Values{}
-		for n := 0; n < len(values); n += 2 {
-			v.Set(values[n], values[n+1])
-		}
-		return post("application/x-www-form-urlencoded", v.Encode())
-	}
-	with := func(method string, r *Request) *Request { r.Method = method; return r }
-	all := map[string]*Request{
-		"a search":            get("/search?q=" + url.QueryEscape("select a hotel from the list & book it")),
-		"a name":              form("name", "Miles O'Brien", "city", "Baile Átha Cliath"),
-		"German":              form("text", "Grüße aus Köln – die Prüfung war \"schwer\", oder?"),
-		"French":              form("text", "L'été dernier, j'ai mangé à l'hôtel ; c'était bon !"),
-		"Japanese":            form("text", "東京の天気は晴れです。明日は？"),
-		"Arabic":              form("text", "مرحبا بالعالم"),
-		"Russian":             form("text", "Привет, как дела? Всё хорошо!"),
-		"emoji":               form("text", "see you 👋 at 8 :-)"),
-		"an address":          form("url", "https://shop.example/items?id=5&sort=price"),
-		"a mail address":      form("mail", "first.last+tag@mail.example"),
-		"a price":             form("price", "1.299,00 €", "discount", "-10 %"),
-		"a phone number":      form("phone", "+49 (221) 123-456 / 7"),
-		"a password":          form("user", "ann", "password", "k#9!vT_pL2$mQ"),
-		"prose":               form("text", "We will drop off the table and chairs on Monday. Update: the union meeting is at 5; where is the room?"),
-		"a long text":         form("text", strings.Repeat("The quick brown fox jumps over the lazy dog. ", 200)),
-		"a page number":       get("/items?page=2&sort=-created_at&filter[color]=red&filter[size]=42"),
-		"a date":              get("/report?from=2026-01-01T00:00:00Z&to=2026-02-01T00:00:00%2B01:00"),
-		"coordinates":         get("/map?at=50.9375,6.9603&zoom=12"),
-		"an id":               get("/items/5f1f7bca-6d1e-4a3e-9d3b-0a9be1b0a111"),
-		"JSON":                post("application/json", `{"name": "Shoes", "price": 99.5, "tags": ["red", "new"], "in": {"stock": true, "since": null}}`),
-		"JSON of an API":      post("application/vnd.api+json", `{"data": {"type": "items", "attributes": {"title": "It's new"}}}`),
-		"GraphQL":             post("application/json", `{"query": "query Item($id: ID!) { item(id: $id) { name price } }", "variables": {"id": "7"}}`),
-		"a change":            with("PATCH", post("application/merge-patch+json", `{"price": 89}`)),
-		"a replacement":       with("PUT", post("application/json", `{"price": 89}`)),
-		"a deletion":          with("DELETE", get("/items/7")),
-		"a text":              post("text/plain", "one line\nand another"),
-		"bytes":               post("application/octet-stream", "\x00\x01\xff\xfe some bytes"),
-		"an upload":           post("multipart/form-data; boundary=x", "--x\r\nContent-Disposition: form-data; name=\"file\"; filename=\"photo.jpg\"\r\nContent-Type: image/jpeg\r\n\r\n\xff\xd8\xff\xe0 bytes\r\n--x--\r\n"),
-		"a request for pages": get("/static/app.3f2a.js?v=12"),
-	}
-	for name, r := range all {
-		if v, err := e.Judge(r); err != nil || v.Refused {
-			t.Errorf("%s: %+v %v", name, v, err)
-		}
-	}
-}
-
-// coreTest is a file of the tests that the core rules have.
-type coreTest struct {
-	Tests []struct {
-		Stages []struct {
-			Input struct {
-				Headers     map[string]string
-				Method, URI string
-				Data        string
-				Version     string
-			}
-			Output struct {
-				Log struct {
-					Expect []int `yaml:"expect_ids"`
-				}
-			}
-		}
-	}
-}
-
-// levels gives the paranoia level of each core rule.
-func levels(t *testing.T) map[int]string {
-	t.Helper()
-	rule, of := regexp.MustCompile(`"id:(\d+),(?:[^"]|\\")*?paranoia-level/(\d)`), map[int]string{}
-	files, err := fs.Glob(coreruleset.FS, "@owasp_crs/REQUEST-*.conf")
-	if err != nil || len(files) == 0 {
-		t.Fatal(files, err)
-	}
-	for _, name := range files {
-		text, err := fs.ReadFile(coreruleset.FS, name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range rule.FindAllStringSubmatch(string(text), -1) {
-			id, _ := strconv.Atoi(m[1])
-			of[id] = m[2]
-		}
-	}
-	return of
-}
-
-// The attacks that the core rules are tested with are found, those for the first level that is.
-func TestJudge_AttacksOfTheCoreRules(t *testing.T) {
-	e, err := New(&pb.Waf{}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	level, found, all := levels(t), 0, 0
-	err = fs.WalkDir(tests.FS, ".", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".yaml") {
-			return err
-		}
-		text, err := fs.ReadFile(tests.FS, path)
-		if err != nil {
-			return err
-		}
-		var file coreTest
-		if err := yaml.Unmarshal(text, &file); err != nil {
-			return fmt.Errorf("%s: %w", path, err)
-		}
-		for _, test := range file.Tests {
-			for _, s := range test.Stages {
-				if len(s.Output.Log.Expect) == 0 || level[s.Output.Log.Expect[0]] != "1" {
-					continue
-				}
-				r := &Request{Client: "192.0.2.1", Method: cmp.Or(s.Input.Method, "GET"), URI: s.Input.URI, Protocol: cmp.Or(s.Input.Version, "HTTP/1.1"), Body: []byte(s.Input.Data)}
-				for name, value := range s.Input.Headers {
-					r.Headers = append(r.Headers, [2]string{name, value})
-				}
-				v, err := e.Judge(r)
-				if err != nil {
-					return err
-				}
-				if all++; v.Refused {
-					found++
-				} else if testing.Verbose() {
-					t.Logf("%s: %s %q %q", path, r.Method, r.URI, r.Body)
-				}
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if t.Logf("%d of %d", found, all); found*100 < all*95 {
-		t.Errorf("%d of %d attacks are refused", found, all)
-	}
-}
-
 func BenchmarkJudge(b *testing.B) {
-	e, err := New(&pb.Waf{}, nil)
-	if err != nil {
-		b.Fatal(err)
-	}
-	for name, r := range map[string]*Request{"get": get("/shop?q=red&page=2"), "1KB": post("text/plain", strings.Repeat("some words ", 90))} {
+	e := engineOf(b, &pb.Waf{})
+	for name, r := range map[string]*engine.Request{"get": get("/shop?q=red&page=2"), "1KB": post("text/plain", strings.Repeat("some words ", 90))} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				_, _ = e.Judge(r)
+				_, _ = e.Judge(b.Context(), r)
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"regexp"
 	"sync"
 
@@ -14,6 +15,9 @@ import (
 // (coraza-wasilibs) compiles two further modules whenever a program starts, which takes 0.8 s and 40 MB also where there is no firewall.
 var useRE2 = sync.OnceFunc(func() { plugins.RegisterOperator("rx", newExpression) })
 
+// judging has the context of each transaction that is under way. The engine hands operators nothing else, and they are global.
+var judging sync.Map
+
 type expression struct{ re *re2.Regexp }
 
 // bytesAbove finds escapes of single bytes that are no ASCII. Such an expression is about bytes, not characters.
@@ -24,15 +28,19 @@ func newExpression(o plugintypes.OperatorOptions) (plugintypes.Operator, error) 
 	if bytesAbove.MatchString(o.Arguments) {
 		compile = experimental.CompileLatin1
 	}
-	re, err := compile("(?sm)" + o.Arguments) // the modes in which the core rules are written
+	// Engines share what is compiled. The modes are those in which the core rules are written.
+	re, err := o.Memoizer.Do("re2:"+o.Arguments, func() (any, error) { return compile("(?sm)" + o.Arguments) })
 	if err != nil {
 		return nil, err
 	}
-	return &expression{re}, nil
+	return &expression{re.(*re2.Regexp)}, nil
 }
 
 // Evaluate searches a text, and keeps up to 9 groups for those rules that use them.
 func (e *expression) Evaluate(tx plugintypes.TransactionState, text string) bool {
+	if ctx, ok := judging.Load(tx); ok && ctx.(context.Context).Err() != nil {
+		return false
+	}
 	if !tx.Capturing() {
 		return e.re.MatchString(text)
 	}

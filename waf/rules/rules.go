@@ -4,6 +4,7 @@ package rules
 import (
 	"fmt"
 	"regexp"
+	"regexp/syntax"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -16,6 +17,8 @@ const (
 	maxValues = 500
 	// ownFrom is added to the numbers of own rules, which files of rules may use as well.
 	ownFrom = 8_000_000
+	// ownNumbers is added once more for each more general policy that has a rule of the same number, four at most.
+	ownNumbers = 100_000
 	// exceptionsFrom and settingsFrom begin the numbers of the rules that carry exceptions and settings.
 	exceptionsFrom = 8_500_000
 	settingsFrom   = 8_900_000
@@ -26,8 +29,10 @@ const (
 	// Metadata has the policy: the message in base64, with what is about rules alone. So the firewall needs to know no policies, and judges
 	// each request by the version that its proxy has.
 	Metadata = "supercluster-waf"
-	// NameMetadata has its tenant, namespace and name, with slashes between them.
+	// NameMetadata has the tenant and namespace of the request and the name of the policy, with slashes between them.
 	NameMetadata = "supercluster-waf-name"
+	// CallMetadata is there for a call to a gRPC service, which comes without its body.
+	CallMetadata = "supercluster-waf-grpc"
 )
 
 // The numbers of rules that say that a request could not be looked at. They refuse with a status of their own.
@@ -36,6 +41,8 @@ const (
 	NotParsed
 	NotStrict
 	BadURI
+	NotDecoded
+	TooLarge
 )
 
 // Methods are those that are allowed without others being named.
@@ -49,13 +56,13 @@ const types = "|application/x-www-form-urlencoded| |multipart/form-data| |multip
 // Name gives the number of a rule as its policy or rule set has it.
 func Name(id int) int {
 	if id > ownFrom && id < exceptionsFrom {
-		return id - ownFrom
+		return id % ownNumbers
 	}
 	return id
 }
 
-// Of returns the directives of a policy. files are the directives of its rule sets, in their order.
-func Of(p *pb.Waf, files []string) string {
+// Of returns the directives of a policy. sets are its rule sets, in their order.
+func Of(p *pb.Waf, sets []*Set) string {
 	b := &strings.Builder{}
 	line := func(format string, args ...any) { fmt.Fprintf(b, format+"\n", args...) }
 	engine := "On"
@@ -63,7 +70,7 @@ func Of(p *pb.Waf, files []string) string {
 		engine = "DetectionOnly"
 	}
 	line("SecRuleEngine %s\nSecRxPreFilter On\nSecRequestBodyAccess On\nSecResponseBodyAccess Off\nSecAuditEngine Off", engine)
-	line("SecRequestBodyLimit %d\nSecRequestBodyInMemoryLimit %d\nSecRequestBodyLimitAction Reject", BodyLimit(p), BodyLimit(p))
+	line("SecRequestBodyLimit %d\nSecRequestBodyInMemoryLimit %d\nSecRequestBodyLimitAction Reject", BodyLimit(p)+1, BodyLimit(p)+1) // it refuses a body of this size
 	line("SecRequestBodyJsonDepthLimit 64\nSecArgumentsLimit %d", maxValues)
 	line(`SecRule REQUEST_HEADERS:Content-Type "^(?:application/(?:[a-z0-9.-]+\+)?|text/)xml" "id:%d,phase:1,t:none,t:lowercase,pass,nolog,ctl:requestBodyProcessor=XML"`, settingsFrom+1)
 	line(`SecRule REQUEST_HEADERS:Content-Type "^application/(?:[a-z0-9.-]+\+)?json" "id:%d,phase:1,t:none,t:lowercase,pass,nolog,ctl:requestBodyProcessor=JSON"`, settingsFrom+2)
@@ -91,19 +98,26 @@ func Of(p *pb.Waf, files []string) string {
 	for n, e := range p.GetExceptions() {
 		line("%s", exception(exceptionsFrom+n, e))
 	}
-	for _, f := range files {
-		line("%s", f)
+	for _, s := range sets {
+		write(b, s.Before)
 	}
 	line("Include @owasp_crs/REQUEST-901-INITIALIZATION.conf")
-	taken := map[uint32]bool{}
+	taken := map[uint32]uint32{}
 	for _, r := range p.GetRules() { // after the scores begin with 0, before their sum is judged
-		if !taken[r.GetId()] { // the rule of a more general policy comes first, and holds
-			line("%s", own(r))
-		}
-		taken[r.GetId()] = true
+		line("%s", own(r, taken[r.GetId()]))
+		taken[r.GetId()]++
 	}
 	line("Include @owasp_crs/REQUEST-9[1-4]*.conf")
+	for _, s := range sets {
+		write(b, s.After)
+	}
 	return b.String()
+}
+
+func write(b *strings.Builder, all []Directive) {
+	for _, d := range all {
+		b.WriteString(d.Text + "\n")
+	}
 }
 
 // BodyLimit is the largest body that a policy takes, in bytes.
@@ -148,7 +162,7 @@ var scores = map[pb.WafSeverity][2]string{
 	pb.WafSeverity_WAF_SEVERITY_NOTICE:      {"NOTICE", "notice_anomaly_score"},
 }
 
-func own(r *pb.WafRule) string {
+func own(r *pb.WafRule, earlier uint32) string {
 	place, _ := Place(r.GetIn())
 	severity, does := scores[r.GetSeverity()], "deny,status:403"
 	switch r.GetAction() {
@@ -157,13 +171,16 @@ func own(r *pb.WafRule) string {
 	case pb.WafAction_WAF_ACTION_LOG:
 		does = "pass"
 	}
-	return fmt.Sprintf(`SecRule %s "@rx %s" "id:%d,phase:2,t:none,log,severity:'%s',%s,msg:'own rule %d'"`,
-		place, quoted(r.GetPattern()), ownFrom+r.GetId(), severity[0], does, r.GetId())
+	return fmt.Sprintf(`SecRule %s "@rx %s" "id:%d,phase:2,t:none,log,severity:'%s',%s,tag:'own-%[6]d',msg:'own rule %[6]d'"`,
+		place, quoted(r.GetPattern()), ownFrom+earlier*ownNumbers+r.GetId(), severity[0], does, r.GetId())
 }
 
 // quoted writes an expression so that it can stand between quotes. What means something to the parser of directives is written in its
 // other form.
 func quoted(pattern string) string {
+	if parsed, err := syntax.Parse(pattern, syntax.Perl); err == nil && strings.Contains(pattern, `\Q`) {
+		pattern = parsed.String() // escapes mean nothing between \Q and \E
+	}
 	b := &strings.Builder{}
 	for i := 0; i < len(pattern); i++ {
 		escaped := pattern[i] == '\\' && i+1 < len(pattern)
@@ -171,7 +188,7 @@ func quoted(pattern string) string {
 			i++
 		}
 		switch c := pattern[i]; {
-		case c == '"' || c < ' ':
+		case c == '"' || c == '\\' || c <= ' ':
 			fmt.Fprintf(b, `\x%02x`, c)
 		case escaped:
 			b.WriteByte('\\')
@@ -185,13 +202,11 @@ func quoted(pattern string) string {
 
 // exception is the rule that makes an exception, before all others.
 func exception(id int, e *pb.WafException) string {
-	number := e.GetRule()
-	if number > 0 && number < 100_000 {
-		number += ownFrom
-	}
-	what, of := "Id", fmt.Sprint(number)
+	what, of := "Id", fmt.Sprint(e.GetRule())
 	if e.GetTag() != "" {
 		what, of = "Tag", e.GetTag()
+	} else if e.GetRule() < ownNumbers {
+		what, of = "Tag", "own-"+of
 	}
 	does := "ctl:ruleRemoveBy" + what + "=" + of
 	if e.GetArg() != "" {

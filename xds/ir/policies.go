@@ -22,6 +22,8 @@ type Policies struct {
 	Limit      *pb.LimitLevels  // each holds
 	Access     *pb.AccessLevels // each lets a request in
 	Telemetry  *pb.Telemetry    // without what listeners do
+	// GRPC: the requests go to a gRPC service. The writer of a route sets it.
+	GRPC bool
 	// ExtProc and Firewall are the clusters of these services by the names that the proxies of a gateway have for them; empty: the usual ones.
 	ExtProc, Firewall string
 	// Proxies is the tenant of the gateway whose proxies get them; empty: that of the policies.
@@ -48,11 +50,21 @@ func (m *Mesh) policies(v *registry.View, targets ...registry.TargetKey) Policie
 		Fault:      merged[*pb.Fault](m, v, record.KindFault, targets),
 		Resilience: merged[*pb.Resilience](m, v, record.KindResilience, targets),
 		Transform:  merged[*pb.Transform](m, v, record.KindTransform, targets),
-		WAF:        merged[*pb.Waf](m, v, record.KindWAF, targets),
+		WAF:        m.firewall(v, targets),
 		Limit:      limits(v, targets),
 		Access:     access(v, targets),
 		Telemetry:  m.requestTelemetry(v, targets),
 	}
+}
+
+// firewall returns the merged policy, placed in the namespace of the requests: its events are listed there, whoever wrote it.
+func (m *Mesh) firewall(v *registry.View, targets []registry.TargetKey) *pb.Waf {
+	p, in := merged[*pb.Waf](m, v, record.KindWAF, targets), targets[len(targets)-1]
+	if p != nil && (p.GetTenant() != in.Tenant || p.GetNamespace() != in.Namespace) {
+		p = proto.CloneOf(p)
+		p.Tenant, p.Namespace = in.Tenant, in.Namespace
+	}
+	return p
 }
 
 // access returns the policies that decide who may send requests.

@@ -1,6 +1,7 @@
 package ir
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -30,6 +31,30 @@ func TelemetryOf(v *registry.View, in registry.NamespaceKey, gateway, listener s
 		}
 	}
 	return out
+}
+
+// ServedLog is the log of one of the namespaces that a gateway serves. Its collector is named as the gateway's proxies call the cluster.
+type ServedLog struct {
+	registry.NamespaceKey
+	Log *pb.AccessLog
+}
+
+// ServedLogs returns those of a gateway. One that another region wrote serves no other tenants here.
+func ServedLogs(g *registry.GatewayView) (all []ServedLog) {
+	own := g.Message.GetTenant()
+	for _, s := range g.Message.GetServes() {
+		in := registry.NamespaceOf(cmp.Or(s.GetTenant(), own), s.GetNamespace())
+		if s.GetAccessLog() == nil || in.Tenant != own && g.Origin != nil {
+			continue
+		}
+		log := proto.CloneOf(s.GetAccessLog())
+		nameCollectors(&pb.Telemetry{AccessLog: log}, in.Namespace)
+		if o := log.GetOtlp(); o.GetService() != "" && in.Tenant != own {
+			o.Service = OfTenant(in.Tenant, o.GetService())
+		}
+		all = append(all, ServedLog{in, log})
+	}
+	return all
 }
 
 // listenerTargets returns what the policies for a listener are for, the most general first.

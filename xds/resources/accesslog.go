@@ -29,6 +29,7 @@ type accessLog struct {
 	*pb.AccessLog
 	tenant, source string // source names the proxies to a collector
 	connections    bool   // not requests
+	of             string // begins the expression that selects requests; empty: all
 }
 
 // loggers returns where a log goes: to a file, to a collector, or both.

@@ -74,11 +74,14 @@ func listenerFilters(grpc bool) ([]*hcmv3.HttpFilter, error) {
 
 // enable sets the filters of a route for Envoy, and those of each of its backends.
 func enable(out *routev3.Route, r ir.Route) (err error) {
+	r.Policies.GRPC = r.GRPC()
 	if out.TypedPerFilterConfig, err = enabled(r.Policies, false); err != nil {
 		return err
 	}
 	for n, c := range out.GetRoute().GetWeightedClusters().GetClusters() {
-		if c.TypedPerFilterConfig, err = enabled(r.Backends[n].Policies, false); err != nil {
+		p := r.Backends[n].Policies
+		p.GRPC = r.GRPC()
+		if c.TypedPerFilterConfig, err = enabled(p, false); err != nil {
 			return err
 		}
 	}

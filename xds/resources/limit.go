@@ -101,13 +101,17 @@ func (r rate) keyForms() [][]keyPart {
 
 // fromMetadata finds a text in the dynamic metadata of a request. Without it and a fallback the request is not counted.
 func fromMetadata(entry, fallback, namespace string, path ...string) keyPart {
+	return keyPart{entry, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_Metadata{
+		Metadata: &routev3.RateLimit_Action_MetaData{DescriptorKey: entry, MetadataKey: metadataKey(namespace, path...), DefaultValue: fallback},
+	}}}
+}
+
+func metadataKey(namespace string, path ...string) *metadatav3.MetadataKey {
 	key := &metadatav3.MetadataKey{Key: namespace}
 	for _, p := range path {
 		key.Path = append(key.Path, &metadatav3.MetadataKey_PathSegment{Segment: &metadatav3.MetadataKey_PathSegment_Key{Key: p}})
 	}
-	return keyPart{entry, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_Metadata{
-		Metadata: &routev3.RateLimit_Action_MetaData{DescriptorKey: entry, MetadataKey: key, DefaultValue: fallback},
-	}}}
+	return key
 }
 
 // descriptors returns how Envoy describes a request for a rate. first gives the entry with the rule.

@@ -24,7 +24,7 @@ func (l accessLog) filter() (*logFilter, error) {
 	if err != nil || l.connections {
 		return anyOf(some), err
 	}
-	logged, err := expression(isLogged)
+	logged, err := expression(l.of + isLogged)
 	if only := anyOf(some); only != nil {
 		return &logFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_AndFilter{AndFilter: &accesslogv3.AndFilter{Filters: []*logFilter{logged, only}}}}, err
 	}

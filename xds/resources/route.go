@@ -35,7 +35,7 @@ func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*r
 		if err := enable(out, r); err != nil {
 			return nil, fmt.Errorf("route %q: %w", r.Name, err)
 		}
-		observeRoute(out, r.Policies.Telemetry)
+		observeRoute(out, r)
 		vh.Routes = append(append(vh.Routes, retry.entries(out, r)...), preflights(out, r)...)
 	}
 	return vh, limitHost(vh, host)

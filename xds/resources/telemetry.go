@@ -1,8 +1,10 @@
 package resources
 
 import (
+	"errors"
 	"time"
 
+	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -10,6 +12,7 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	earlyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
 	uuidv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/request_id/uuid/v3"
+	metadatav3 "github.com/envoyproxy/go-control-plane/envoy/type/metadata/v3"
 	tracingv3 "github.com/envoyproxy/go-control-plane/envoy/type/tracing/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
@@ -26,6 +29,10 @@ const (
 	collectorTimeout = 5 * time.Second
 	// routeMetadata is where a route says that its requests are not logged, so that such a policy changes no listener.
 	routeMetadata = "supercluster"
+	// ownerMetadata has the tenant and namespace of a route that is not of the gateway's own.
+	ownerMetadata = "owner"
+	hasOwner      = "has(xds.route_metadata) && '" + ownerMetadata + "' in xds.route_metadata.filter_metadata"
+	owner         = "xds.route_metadata.filter_metadata['" + ownerMetadata + "']"
 )
 
 // Observed is what a listener logs and traces.
@@ -33,12 +40,14 @@ type Observed struct {
 	*pb.Telemetry        // nil: nothing
 	Tenant        string // of its namespace
 	Source        string // what collectors call the proxy
+	Shared        bool   // it has routes of other namespaces
+	Served        []ir.ServedLog
 }
 
 // withPlain builds a listener, and the form of it for proxies that cannot open a file of its log, for instance.
 func (o Observed) withPlain(build func(Observed) (*Resource, error)) (*Resource, error) {
 	r, err := build(o)
-	if err != nil || o.Telemetry == nil {
+	if err != nil || o.Telemetry == nil && len(o.Served) == 0 {
 		return r, err
 	}
 	plain, err := build(Observed{})
@@ -51,6 +60,9 @@ func (o Observed) withPlain(build func(Observed) (*Resource, error)) (*Resource,
 // Collectors returns the clusters that the listener needs for it.
 func (o Observed) Collectors() []string {
 	all := ir.Collectors(o.Telemetry)
+	for _, s := range o.Served {
+		all = append(all, ir.Collectors(&pb.Telemetry{AccessLog: s.Log})...)
+	}
 	for n := range all {
 		all[n] = EnvoyName(all[n])
 	}
@@ -58,12 +70,38 @@ func (o Observed) Collectors() []string {
 }
 
 func (o Observed) log(connections bool) accessLog {
-	return accessLog{o.GetAccessLog(), o.Tenant, o.Source, connections}
+	return accessLog{AccessLog: o.GetAccessLog(), tenant: o.Tenant, source: o.Source, connections: connections}
+}
+
+// requestLoggers returns the log of all requests, and those of single namespaces.
+func (o Observed) requestLoggers() ([]*accesslogv3.AccessLog, error) {
+	whole := o.log(false)
+	if o.Shared {
+		whole.tenant = "%CEL(" + hasOwner + " ? " + owner + ".tenant : '" + o.Tenant + "')%"
+	}
+	all, err := whole.loggers()
+	for _, s := range o.Served {
+		of := owner + ".tenant == '" + s.Tenant + "' && " + owner + "['namespace'] == '" + s.Namespace + "' && "
+		own, ownErr := accessLog{AccessLog: s.Log, tenant: s.Tenant, source: o.Source, of: of}.loggers()
+		all, err = append(all, own...), errors.Join(err, ownErr)
+	}
+	return all, err
+}
+
+// tenantTag says in a span whose request it is.
+func (o Observed) tenantTag() *tracingv3.CustomTag {
+	if !o.Shared {
+		return &tracingv3.CustomTag{Tag: "tenant", Type: &tracingv3.CustomTag_Literal_{Literal: &tracingv3.CustomTag_Literal{Value: o.Tenant}}}
+	}
+	return &tracingv3.CustomTag{Tag: "tenant", Type: &tracingv3.CustomTag_Metadata_{Metadata: &tracingv3.CustomTag_Metadata{
+		Kind:        &metadatav3.MetadataKind{Kind: &metadatav3.MetadataKind_Route_{Route: &metadatav3.MetadataKind_Route{}}},
+		MetadataKey: metadataKey(ownerMetadata, "tenant"), DefaultValue: o.Tenant,
+	}}}
 }
 
 // observe makes a listener log and trace requests.
 func (o Observed) observe(m *hcmv3.HttpConnectionManager) (err error) {
-	if m.AccessLog, err = o.log(false).loggers(); err != nil || o.GetTracing().GetService() == "" {
+	if m.AccessLog, err = o.requestLoggers(); err != nil || o.GetTracing().GetService() == "" {
 		return err
 	}
 	provider, err := pack(&tracev3.OpenTelemetryConfig{GrpcService: collector(o.GetTracing().GetService()), ServiceName: o.Source})
@@ -84,7 +122,7 @@ func (o Observed) observe(m *hcmv3.HttpConnectionManager) (err error) {
 			{Tag: "http.url", Type: &tracingv3.CustomTag_Value{Value: "%REQ(:SCHEME)%://" + logFields["host"].value + logFields["path"].value}},
 			// This is as the client sent it. For a byte that is not UTF-8 collectors refuse all spans that come together.
 			{Tag: "user_agent", Type: &tracingv3.CustomTag_Literal_{Literal: &tracingv3.CustomTag_Literal{Value: "-"}}},
-			{Tag: "tenant", Type: &tracingv3.CustomTag_Literal_{Literal: &tracingv3.CustomTag_Literal{Value: o.Tenant}}},
+			o.tenantTag(),
 		},
 	}
 	if err == nil && m.GetUseRemoteAddress().GetValue() {
@@ -116,9 +154,18 @@ func collector(cluster string) *corev3.GrpcService {
 }
 
 // observeRoute says what policies for a service or a route change of what listeners log and trace.
-func observeRoute(out *routev3.Route, t *pb.Telemetry) {
+func observeRoute(out *routev3.Route, r ir.Route) {
+	t, says := r.Policies.Telemetry, map[string]*structpb.Struct{}
 	if t.GetAccessLog() != nil {
-		out.Metadata = &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{routeMetadata: {}}}
+		says[routeMetadata] = &structpb.Struct{}
+	}
+	if in, _ := ir.ParseFigure(r.Figure); in.Tenant != "" {
+		says[ownerMetadata] = &structpb.Struct{Fields: map[string]*structpb.Value{
+			"tenant": structpb.NewStringValue(in.Tenant), "namespace": structpb.NewStringValue(in.Namespace),
+		}}
+	}
+	if len(says) > 0 {
+		out.Metadata = &corev3.Metadata{FilterMetadata: says}
 	}
 	if t.GetTracing() == nil {
 		return

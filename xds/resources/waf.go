@@ -10,6 +10,7 @@ import (
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	extauthzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -23,7 +24,8 @@ const (
 	wafTimeout = time.Second
 )
 
-// wafOf returns the filter that asks the firewall. It reads bodies whole, but for gRPC, whose streams may have no end.
+// wafOf returns the filter that asks the firewall. It reads bodies whole, but for calls to a gRPC service, whose streams may have no
+// end. Elsewhere a client could hide a body behind their content type.
 func wafOf(p ir.Policies) (proto.Message, error) {
 	if p.WAF == nil {
 		return nil, nil
@@ -31,6 +33,9 @@ func wafOf(p ir.Policies) (proto.Message, error) {
 	whole, err := asking(p, true)
 	if err != nil {
 		return nil, err
+	}
+	if !p.GRPC {
+		return &compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: whole}}, nil
 	}
 	headers, err := asking(p, false)
 	if err != nil {
@@ -71,11 +76,15 @@ func asking(of ir.Policies, body bool) (*xdsmatcherv3.Matcher_OnMatch, error) {
 			},
 		}},
 		FailureModeAllow: detects || p.GetOnError() == pb.OnError_ON_ERROR_ALLOW,
+		StatusOnError:    &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
 		EncodeRawHeaders: true, // a header that comes twice is two
 	}
 	if body {
-		// Who only detects refuses nothing, so of a larger body the beginning is looked at.
-		config.WithRequestBody = &extauthzv3.BufferSettings{MaxRequestBytes: uint32(rules.BodyLimit(p)), PackAsBytes: true, AllowPartialMessage: detects}
+		// Of a larger body the firewall gets one byte too many. So it is the one that refuses, and there is an event.
+		config.WithRequestBody = &extauthzv3.BufferSettings{MaxRequestBytes: uint32(rules.BodyLimit(p)) + 1, PackAsBytes: true, AllowPartialMessage: true}
+	} else {
+		service := config.GetGrpcService()
+		service.InitialMetadata = append(service.InitialMetadata, &corev3.HeaderValue{Key: rules.CallMetadata, Value: "1"})
 	}
 	filter, err := pack(config)
 	if err != nil {

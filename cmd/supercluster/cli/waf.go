@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/waf"
+	"supercluster/waf/rules"
 )
 
 // firewall is what the flags of `supercluster waf` say.
@@ -51,7 +51,7 @@ Requests that match a rule are logged, and shown by ` + "`supercluster waf event
 }
 
 func (a *App) runFirewall(cmd *cobra.Command, f *firewall) error {
-	files, err := ruleSets(f.rules)
+	files, err := a.ruleSets(f.rules)
 	if err != nil {
 		return err
 	}
@@ -77,23 +77,19 @@ func (a *App) runFirewall(cmd *cobra.Command, f *firewall) error {
 	})
 }
 
-// maxRuleSet bounds a file of directives in bytes.
-const maxRuleSet = 4 << 20
-
 // ruleSets reads the files of --rules.
-func ruleSets(paths map[string]string) (map[string]string, error) {
-	all := map[string]string{}
+func (a *App) ruleSets(paths map[string]string) (map[string]*rules.Set, error) {
+	all := map[string]*rules.Set{}
 	for name, path := range paths {
-		text, err := os.ReadFile(path)
-		switch {
-		case err != nil:
-			return nil, fault.Field("--rules", "%s: %v", name, err)
-		case len(text) > maxRuleSet:
-			return nil, fault.Field("--rules", "%s: %s has %d bytes, the limit is %d", name, path, len(text), maxRuleSet)
+		set, err := waf.ReadRuleSet(path)
+		if err != nil {
+			return nil, fault.Field("--rules", "rule set %q cannot be used: %v", name, err)
 		}
-		all[name] = string(text)
+		if all[name] = set; len(set.Ignored) > 0 {
+			fmt.Fprintf(a.Err, "warning: rule set %q: settings are ignored, since policies say them: %q\n", name, set.Ignored)
+		}
 	}
-	return all, waf.CheckRuleSets(all)
+	return all, nil
 }
 
 func (c *client) reportFindings(ctx context.Context, events []*pb.FirewallEvent) error {

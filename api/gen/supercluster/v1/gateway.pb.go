@@ -202,7 +202,10 @@ type ServedHosts struct {
 	// Exact names, `*.shop.example`, or `*` for all; at most 10,000 in all entries together.
 	Hosts []string `protobuf:"bytes,3,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	// Scripts (`lua`) of another tenant run, too. They could take the memory of the proxy, so without this their routes answer 503.
-	Scripts       bool `protobuf:"varint,4,opt,name=scripts,proto3" json:"scripts,omitempty"`
+	Scripts bool `protobuf:"varint,4,opt,name=scripts,proto3" json:"scripts,omitempty"`
+	// A log with only the requests that routes of this namespace serve; its collector is a service there. The gateway says it, not the tenant,
+	// since a change of a log renews the connections of all. At most 100 entries may have one.
+	AccessLog     *AccessLog `protobuf:"bytes,5,opt,name=access_log,json=accessLog,proto3" json:"access_log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -263,6 +266,13 @@ func (x *ServedHosts) GetScripts() bool {
 		return x.Scripts
 	}
 	return false
+}
+
+func (x *ServedHosts) GetAccessLog() *AccessLog {
+	if x != nil {
+		return x.AccessLog
+	}
+	return nil
 }
 
 // GatewayListener is a port of a gateway.
@@ -568,7 +578,7 @@ var File_supercluster_v1_gateway_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_gateway_proto_rawDesc = "" +
 	"\n" +
-	"\x1dsupercluster/v1/gateway.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1esupercluster/v1/resource.proto\"\xa6\x03\n" +
+	"\x1dsupercluster/v1/gateway.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\"\xa6\x03\n" +
 	"\aGateway\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -577,12 +587,14 @@ const file_supercluster_v1_gateway_proto_rawDesc = "" +
 	"\aproxies\x18\x06 \x03(\tB\x12\xbaH\x0f\x92\x01\f\x10\xe8\a\"\ar\x05\x10\x01\x18\xfd\x01R\aproxies\x12?\n" +
 	"\x06serves\x18\a \x03(\v2\x1c.supercluster.v1.ServedHostsB\t\xbaH\x06\x92\x01\x03\x10\xe8\aR\x06serves\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
-	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"\x9b\x01\n" +
+	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"\xd6\x01\n" +
 	"\vServedHosts\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12*\n" +
 	"\x05hosts\x18\x03 \x03(\tB\x14\xbaH\x11\x92\x01\x0e\b\x01\x10\x90N\"\ar\x05\x10\x01\x18\xfd\x01R\x05hosts\x12\x18\n" +
-	"\ascripts\x18\x04 \x01(\bR\ascripts\"\xf5\x03\n" +
+	"\ascripts\x18\x04 \x01(\bR\ascripts\x129\n" +
+	"\n" +
+	"access_log\x18\x05 \x01(\v2\x1a.supercluster.v1.AccessLogR\taccessLog\"\xf5\x03\n" +
 	"\x0fGatewayListener\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04name\x12\x1d\n" +
 	"\x04port\x18\x02 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\x12G\n" +
@@ -639,21 +651,23 @@ var file_supercluster_v1_gateway_proto_goTypes = []any{
 	(*Forward)(nil),            // 6: supercluster.v1.Forward
 	(*Meta)(nil),               // 7: supercluster.v1.Meta
 	(*Source)(nil),             // 8: supercluster.v1.Source
+	(*AccessLog)(nil),          // 9: supercluster.v1.AccessLog
 }
 var file_supercluster_v1_gateway_proto_depIdxs = []int32{
 	3, // 0: supercluster.v1.Gateway.listeners:type_name -> supercluster.v1.GatewayListener
 	2, // 1: supercluster.v1.Gateway.serves:type_name -> supercluster.v1.ServedHosts
 	7, // 2: supercluster.v1.Gateway.meta:type_name -> supercluster.v1.Meta
 	8, // 3: supercluster.v1.Gateway.source:type_name -> supercluster.v1.Source
-	0, // 4: supercluster.v1.GatewayListener.protocol:type_name -> supercluster.v1.ListenerProtocol
-	4, // 5: supercluster.v1.GatewayListener.certificates:type_name -> supercluster.v1.ServedCertificate
-	5, // 6: supercluster.v1.GatewayListener.clients:type_name -> supercluster.v1.ClientCertificates
-	6, // 7: supercluster.v1.GatewayListener.forward:type_name -> supercluster.v1.Forward
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	9, // 4: supercluster.v1.ServedHosts.access_log:type_name -> supercluster.v1.AccessLog
+	0, // 5: supercluster.v1.GatewayListener.protocol:type_name -> supercluster.v1.ListenerProtocol
+	4, // 6: supercluster.v1.GatewayListener.certificates:type_name -> supercluster.v1.ServedCertificate
+	5, // 7: supercluster.v1.GatewayListener.clients:type_name -> supercluster.v1.ClientCertificates
+	6, // 8: supercluster.v1.GatewayListener.forward:type_name -> supercluster.v1.Forward
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_gateway_proto_init() }
@@ -662,6 +676,7 @@ func file_supercluster_v1_gateway_proto_init() {
 		return
 	}
 	file_supercluster_v1_resource_proto_init()
+	file_supercluster_v1_telemetry_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

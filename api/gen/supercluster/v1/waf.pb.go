@@ -391,7 +391,7 @@ func (x *Waf) GetRollout() *Rollout {
 // WafRule is a rule of one's own.
 type WafRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unique among the rules that hold for a request.
+	// Unique in its policy.
 	Id uint32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// An RE2 expression that is searched for.
 	Pattern string `protobuf:"bytes,2,opt,name=pattern,proto3" json:"pattern,omitempty"`
@@ -757,7 +757,7 @@ func (x *ListFirewallEventsResponse) GetEvents() []*FirewallEvent {
 type FirewallEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Time  *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
-	// Of the policy.
+	// Of the route; the policy may be one for its tenant or gateway.
 	Tenant    string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Policy    string `protobuf:"bytes,4,opt,name=policy,proto3" json:"policy,omitempty"`
@@ -898,7 +898,7 @@ type FirewallMatch struct {
 	Severity string                 `protobuf:"bytes,3,opt,name=severity,proto3" json:"severity,omitempty"`
 	// The part of the request, such as `ARGS:q`.
 	Where string `protobuf:"bytes,4,opt,name=where,proto3" json:"where,omitempty"`
-	// The beginning of what matched, at most 100 bytes.
+	// The beginning of what matched, at most 100 bytes; empty where a secret may stand.
 	Value         string `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1,0 +1,109 @@
+package waf
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/goleak"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/bubble"
+	"supercluster/internal/fault"
+	"supercluster/waf/engine"
+	"supercluster/waf/rules"
+	"supercluster/waf/samples"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func readFiles(t *testing.T, files map[string]string) (*rules.Set, error) {
+	dir := t.TempDir()
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return ReadRuleSet(filepath.Join(dir, "main.conf"))
+}
+
+// Files that were written for ModSecurity mean the same here, but for what the policy says.
+func TestReadRuleSet(t *testing.T) {
+	set, err := readFiles(t, map[string]string{
+		"main.conf": "\ufeff<IfModule security2_module>\r\nSecRuleEngine Off\r\nSecAuditLog /var/log/audit.log\r\nInclude own-*.conf\r\nIncludeOptional none/*.conf\r\n</IfModule>",
+		"own-1.conf": `# colours
+SecRule	ARGS:a   "@pmFromFile colours.data" \
+    "id:1,phase:2,\
+    deny,status:406"
+SecRule ARGS:b pink id:2,deny
+SecRule ARGS:f "pink" "id:6,block"
+SecDefaultAction "phase:2,log,deny,status:418"
+SecRule ARGS:c "pink" "id:3,block,msg:'do not, pass'"
+SecRule ARGS:d "pink" "id:4,chain"
+  SecRule ARGS:e "@streq yes"
+SecRule ARGS:g "pink" "id:5,pass"
+SecRuleUpdateTargetByTag attack-sqli "!ARGS:sql"
+SecRuleRemoveByTag attack-lfi`,
+		"colours.data": "# some\r\npink\r\n",
+	})
+	if err != nil || !slices.Equal(set.Ignored, []string{"SecRuleEngine", "SecAuditLog"}) {
+		t.Fatal(set, err)
+	}
+	e, err := engine.New(&pb.Waf{RuleSets: []string{"own"}}, map[string]*rules.Set{"own": set})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for query, want := range map[string]int{
+		"a=red": 0, "a=pink": 406, "b=pink": 403, "c=pink": 418, "d=pink": 0, "d=pink&e=yes": 418, "f=pink": 0, "g=pink": 0,
+		"sql=1'+OR+'1'='1": 0, "q=1'+OR+'1'='1": 403, "q=../../x": 0,
+	} {
+		if v, err := e.Judge(t.Context(), samples.Get("/?"+query)); err != nil || v.Status != want {
+			t.Errorf("%s: %+v %v, want %d", query, v, err, want)
+		}
+	}
+}
+
+func TestReadRuleSet_NamesWhatIsWrong(t *testing.T) {
+	const good = "SecRule ARGS \"a\" \"id:1,deny\"\n\n"
+	for text, want := range map[string]string{
+		"# nothing":         "has no rule",
+		"Include main.conf": "include each other",
+		"Include none.conf": "none.conf: no such file",
+		good + `SecRule ARGS "(?=a)" "id:2,deny"`:          "main.conf:3: ",
+		good + `SecRule ARGS "@pmf none.data" "id:2,deny"`: "none.data: no such file",
+		good + "<Location /admin>":                         `main.conf:3: "<Location" is no directive`,
+		good + "SecRule " + strings.Repeat("a", 70_000):    "main.conf:3: the directive has more than",
+	} {
+		if _, err := readFiles(t, map[string]string{"main.conf": text}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.60q: %v, want %s", text, err, want)
+		}
+	}
+}
+
+// A flood of one tenant is refused beyond its queue, and another tenant waits for one request.
+func TestPlaces_Flood(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := places{all: make(chan struct{}, 1), waiting: 10, queues: map[string]*queue{}}
+		var flood sync.WaitGroup
+		for range 11 {
+			flood.Go(func() { _ = p.with(context.Background(), "acme", func() { time.Sleep(time.Second) }) })
+		}
+		synctest.Wait()
+		began := time.Now()
+		if err := p.with(t.Context(), "acme", func() {}); !fault.Is(err, fault.Exhausted) {
+			t.Errorf("one too many: %v", err)
+		}
+		if err := p.with(t.Context(), "beta", func() {}); err != nil || time.Since(began) != time.Second {
+			t.Errorf("another tenant: %v after %v", err, time.Since(began))
+		}
+		if flood.Wait(); len(p.queues)+p.total != 0 {
+			t.Errorf("%d requests are left in %v", p.total, p.queues)
+		}
+	})
+}
