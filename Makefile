@@ -51,7 +51,7 @@ generate: ## generate api/gen from api/proto
 generate-check: ## fail when the committed generated code is stale
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && tools/generate.sh "$$tmp/gen" && diff -r "$$tmp/gen" api/gen && echo "generated code is fresh"
 
-bench: build ## measure against the peers: make bench BENCH=write|read|xds|envoy|traffic|start|federation|gate
+bench: build ## measure against the peers: make bench BENCH=write|read|xds|envoy|traffic|guard|start|federation|gate
 	tools/bench.sh $(BENCH)
 
 chaos: build tools ## three regions in one process under 20 plans of faults, then three servers that lose their leader 20 times, and a global limit (6 minutes)

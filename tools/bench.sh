@@ -3,11 +3,12 @@
 # a wrong count or a lost order. Its figures go beside the others, never over them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-name=${1:?"which benchmark: write, read, xds, envoy, traffic, start, federation or gate"}
+name=${1:?"which benchmark: write, read, xds, envoy, traffic, guard, waf, start, federation or gate"}
 shift
 mkdir -p .tools/bench
 (cd bench && go build -o ../.tools/bench/ ./peer/... ./run)
-if [ "$name" = traffic ]; then tools/proxies.sh; fi
+if [ "$name" = traffic ] || [ "$name" = guard ]; then tools/proxies.sh; fi
+if [ "$name" = guard ]; then exec .tools/bench/run "$@" guard waf; fi
 if [ "$name" = gate ]; then
   exec .tools/bench/run -quick -gate -out bench/out/gate "$@" write read xds envoy start federation
 fi

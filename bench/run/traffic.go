@@ -46,26 +46,11 @@ type proxyFigures struct{ rate, p50, p99 []float64 }
 // benchTraffic measures requests through an Envoy with our configuration, beside the same job written by hand for Envoy, HAProxy and
 // NGINX. Each has one thread.
 func benchTraffic(ctx context.Context, opt options) ([]measure.Row, error) {
-	envoy := procs.FindEnvoy("", ".")
-	if envoy == "" {
-		return nil, errors.New("there is no Envoy: run `make tools`, or set ENVOY_BIN")
-	}
-	group, err := procs.NewGroup()
-	if err != nil {
-		return nil, err
-	}
-	defer group.Close()
-	addresses, stop, err := plainBackends(2)
+	at, stop, err := newProxySetup(opt)
 	if err != nil {
 		return nil, err
 	}
 	defer stop()
-	ca := testca.New()
-	at := proxySetup{
-		opt: opt, envoy: envoy, group: group, backends: addresses,
-		certificate: filepath.Join(group.Dir, "server.pem"), key: filepath.Join(group.Dir, "server.key"),
-	}
-	testca.Write(filepath.Join(group.Dir, "server"), ca.Issue(testca.Names(trafficHost)))
 	var proxies []runningProxy
 	for _, start := range []func(context.Context, proxySetup) (runningProxy, error){startOurProxy, startPlainEnvoy, startHAProxy, startNGINX} {
 		p, err := start(ctx, at)
@@ -79,14 +64,14 @@ func benchTraffic(ctx context.Context, opt options) ([]measure.Row, error) {
 		return nil, errors.New("our Envoy and the one written by hand are needed")
 	}
 	for _, p := range proxies {
-		probe := proxyLoad{path: "/", roots: ca.Pool()}
+		probe := proxyLoad{path: "/", roots: at.roots}
 		if err := procs.WaitUntil(ctx, p.name, func(ctx context.Context) bool { return probe.once(ctx, p.plain) == nil }); err != nil {
 			return nil, err
 		}
 	}
 	var rows []measure.Row
 	for _, job := range trafficJobs(opt) {
-		job.load.roots = ca.Pool()
+		job.load.roots = at.roots
 		figures, err := measureJob(ctx, opt, job, proxies)
 		if err != nil {
 			return nil, err
@@ -94,6 +79,26 @@ func benchTraffic(ctx context.Context, opt options) ([]measure.Row, error) {
 		rows = append(rows, trafficRows(job, proxies, figures)...)
 	}
 	return rows, nil
+}
+
+// newProxySetup starts the backends and makes a certificate. stop also ends the proxies.
+func newProxySetup(opt options) (s proxySetup, stop func(), err error) {
+	s = proxySetup{opt: opt, envoy: procs.FindEnvoy("", ".")}
+	if s.envoy == "" {
+		return s, nil, errors.New("there is no Envoy: run `make tools`, or set ENVOY_BIN")
+	}
+	if s.group, err = procs.NewGroup(); err != nil {
+		return s, nil, err
+	}
+	var stopBackends func()
+	if s.backends, stopBackends, err = plainBackends(2); err != nil {
+		s.group.Close()
+		return s, nil, err
+	}
+	ca, files := testca.New(), filepath.Join(s.group.Dir, "server")
+	testca.Write(files, ca.Issue(testca.Names(trafficHost)))
+	s.certificate, s.key, s.roots = files+".pem", files+".key", ca.Pool()
+	return s, func() { stopBackends(); s.group.Close() }, nil
 }
 
 // measureJob loads each proxy in turn, in alternating order.
@@ -109,6 +114,7 @@ func measureJob(ctx context.Context, opt options, job trafficJob, proxies []runn
 			if job.load.tls {
 				address = proxies[n].tls
 			}
+			job.load.host, job.load.header = proxies[n].host, proxies[n].header
 			took, elapsed, err := job.load.run(ctx, address, opt.round)
 			if err != nil {
 				return nil, fmt.Errorf("%s through %s: %w", job.name, proxies[n].name, err)

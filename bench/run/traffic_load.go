@@ -2,6 +2,8 @@ package main
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -67,10 +70,17 @@ func answerAll(conn net.Conn, small, large []byte) {
 		if strings.HasPrefix(string(first), "GET "+largePath) {
 			answer = large
 		}
+		length := 0
 		for len(first) > 2 {
 			if first, err = r.ReadSlice('\n'); err != nil {
 				return
 			}
+			if value, ok := bytes.CutPrefix(first, []byte("content-length: ")); ok {
+				length, _ = strconv.Atoi(string(bytes.TrimSpace(value)))
+			}
+		}
+		if _, err := r.Discard(length); err != nil {
+			return
 		}
 		if _, err := conn.Write(answer); err != nil {
 			return
@@ -84,6 +94,8 @@ type proxyLoad struct {
 	tls, http2 bool
 	fresh      bool // a connection for each request
 	roots      *x509.CertPool
+	// For HTTP/1.1: another host than trafficHost, a further header, and a form to post.
+	host, header, body string
 }
 
 // run gives how long each request took, sorted, and how long all of it did.
@@ -135,11 +147,7 @@ func (l proxyLoad) asker(ctx context.Context, address string) (ask func() error,
 			conn = nil
 		}
 	}
-	request := "GET " + l.path + " HTTP/1.1\r\nHost: " + trafficHost + "\r\n"
-	if l.fresh {
-		request += "Connection: close\r\n"
-	}
-	message := []byte(request + "\r\n")
+	message := l.message()
 	return func() (err error) {
 		if conn == nil {
 			if conn, err = l.dial(ctx, address); err != nil {
@@ -156,6 +164,20 @@ func (l proxyLoad) asker(ctx context.Context, address string) (ask func() error,
 		}
 		return err
 	}, stop
+}
+
+func (l proxyLoad) message() []byte {
+	method, headers := "GET", []string{"Host: " + cmp.Or(l.host, trafficHost)}
+	if l.fresh {
+		headers = append(headers, "Connection: close")
+	}
+	if l.header != "" {
+		headers = append(headers, l.header)
+	}
+	if l.body != "" {
+		method, headers = "POST", append(headers, "content-type: application/x-www-form-urlencoded", fmt.Sprint("content-length: ", len(l.body)))
+	}
+	return fmt.Appendf(nil, "%s %s HTTP/1.1\r\n%s\r\n\r\n%s", method, l.path, strings.Join(headers, "\r\n"), l.body)
 }
 
 func (l proxyLoad) dial(ctx context.Context, address string) (net.Conn, error) {

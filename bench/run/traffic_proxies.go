@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,17 +20,24 @@ type proxySetup struct {
 	group            *procs.Group
 	backends         []string
 	certificate, key string
+	roots            *x509.CertPool
+	// limits: HAProxy and NGINX count the requests of each client.
+	limits bool
 }
 
 // runningProxy is a proxy with its addresses for HTTP and HTTPS.
-type runningProxy struct{ name, plain, tls string }
+type runningProxy struct {
+	name, plain, tls string
+	host, header     string // of its requests, if they are special
+	server           string // gRPC address of the region of ours
+}
 
 func (s proxySetup) ports(name string) (runningProxy, [2]int, error) {
 	ports, err := procs.FreePorts(2)
 	if err != nil {
 		return runningProxy{}, [2]int{}, err
 	}
-	return runningProxy{name, fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])}, [2]int{ports[0], ports[1]}, nil
+	return runningProxy{name: name, plain: fmt.Sprintf("127.0.0.1:%d", ports[0]), tls: fmt.Sprintf("127.0.0.1:%d", ports[1])}, [2]int{ports[0], ports[1]}, nil
 }
 
 // folder makes one for a proxy.
@@ -53,6 +61,7 @@ func startOurProxy(ctx context.Context, s proxySetup) (runningProxy, error) {
 	if err != nil {
 		return p, err
 	}
+	p.server = region.Leader
 	conns, err := procs.Dial(region.Leader, 1)
 	if err != nil {
 		return p, err
@@ -188,6 +197,10 @@ backend web
 	for n, address := range s.backends {
 		config += fmt.Sprintf("  server web-%d %s\n", n, address)
 	}
+	if s.limits {
+		config += fmt.Sprintf("  stick-table type ip size 100k expire 10s store http_req_rate(1s)\n  http-request track-sc0 src\n"+
+			"  http-request deny deny_status 429 if { sc_http_req_rate(0) gt %d }\n", neverReached)
+	}
 	path, err := s.write(s.group.Dir, "haproxy.cfg", config)
 	if err != nil {
 		return p, err
@@ -230,6 +243,10 @@ http {
   }
 }
 `, dir, strings.Join(s.backends, "; server "), ports[0], ports[1], trafficHost, s.certificate, s.key)
+	if s.limits {
+		limit := fmt.Sprintf("limit_req_zone $binary_remote_addr zone=all:10m rate=%[1]dr/s; limit_req zone=all burst=%[1]d nodelay;", neverReached)
+		config = strings.Replace(config, "http {", "http { "+limit, 1)
+	}
 	path, err := s.write(dir, "nginx.conf", config)
 	if err != nil {
 		return p, err

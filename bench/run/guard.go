@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+
+	"supercluster/bench/gate"
+	"supercluster/bench/measure"
+	"supercluster/internal/procs"
+)
+
+// neverReached is the rate of all limits, in requests a second: what is measured is the counting.
+const neverReached = 1_000_000
+
+// guard is a policy, without name and target, and the header that passes it.
+type guard struct{ name, policy, header string }
+
+// credentials are what the clients have.
+type credentials struct{ issuer, keys, token, apiKey string }
+
+const (
+	loginGuard    = "login session"
+	benchPassword = "correct horse battery"
+)
+
+func guards(c credentials) []guard {
+	rate := fmt.Sprintf("rates: [{requests: %d, key: [client]}]", neverReached)
+	return []guard{
+		{"local limit", "kind: limit, " + rate, ""},
+		{"global limit", "kind: limit, scope: global, on_error: deny, timeout: 5s, " + rate, ""},
+		{"limit of connections", "kind: limit, scope: global, timeout: 5s, connections: {max: 1000}", ""},
+		{"limit of bandwidth", "kind: limit, bandwidth: {download: 1000000000}", ""},
+		{"rules", "kind: access, allow: [{methods: [GET], clients: [127.0.0.0/8]}]", ""},
+		{"JWT in Envoy", fmt.Sprintf("kind: access, jwt: {issuer: %q, jwks: %q}", c.issuer, c.keys), "authorization: Bearer " + c.token},
+		{"JWT by discovery", fmt.Sprintf("kind: access, jwt: {issuer: %q}", c.issuer), "authorization: Bearer " + c.token},
+		{"API key", "kind: access, api_key: {}", "x-api-key: " + c.apiKey},
+		{"basic auth", "kind: access, basic: {}", "authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("bench:"+benchPassword))},
+		{loginGuard, fmt.Sprintf("kind: access, login: {issuer: %q, client_id: bench}", c.issuer), ""},
+		{"external authorization", "kind: access, external: {service: web, path: /check}", ""},
+	}
+}
+
+// guarded is our proxy with a host for each guard. trafficHost has none.
+type guarded struct {
+	proxySetup
+	none runningProxy
+}
+
+func startGuarded(ctx context.Context, opt options) (g guarded, stop func(), err error) {
+	if g.proxySetup, stop, err = newProxySetup(opt); err != nil {
+		return g, nil, err
+	}
+	if g.none, err = startOurProxy(ctx, g.proxySetup); err != nil {
+		stop()
+	}
+	g.none.name = "no policy"
+	return g, stop, err
+}
+
+func (g guarded) cli(ctx context.Context, input string, args ...string) (string, error) {
+	var said strings.Builder
+	cmd := exec.CommandContext(ctx, g.opt.binary, append(args, "--server", g.none.server)...)
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &said
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", args[0], err, said.String())
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// beside starts `supercluster waf` or `supercluster auth`.
+func (g guarded) beside(command string, args ...string) error {
+	ports, err := procs.FreePorts(1)
+	if err == nil {
+		_, err = g.group.Start(command, append([]string{g.opt.binary, command, "--server", g.none.server, "--listen", fmt.Sprint("127.0.0.1:", ports[0])}, args...)...)
+	}
+	return err
+}
+
+// with gives a guard a host. The policy is written before the route, so that no request is measured without it.
+func (g guarded) with(ctx context.Context, one guard) (runningProxy, error) {
+	name := strings.ToLower(strings.ReplaceAll(one.name, " ", "-"))
+	p := runningProxy{name: one.name, plain: g.none.plain, host: name + ".example", header: one.header}
+	if _, err := g.cli(ctx, fmt.Sprintf("{name: %[1]s, target: {kind: route, name: %[1]s}, %s}", name, one.policy), "apply", "-f", "-"); err != nil {
+		return p, err
+	}
+	_, err := g.cli(ctx, "", "route", "put", name, "--host", p.host, "--service", "web")
+	return p, err
+}
+
+// compare measures the first proxy beside the others, once all answer.
+func (g guarded) compare(ctx context.Context, job trafficJob, proxies ...runningProxy) ([]measure.Row, error) {
+	for _, p := range proxies {
+		var last error
+		probe := proxyLoad{path: "/", host: p.host, header: p.header}
+		if err := procs.WaitUntil(ctx, p.name, func(ctx context.Context) bool { last = probe.once(ctx, p.plain); return last == nil }); err != nil {
+			return nil, errors.Join(err, last)
+		}
+	}
+	figures, err := measureJob(ctx, g.opt, job, proxies)
+	if err != nil {
+		return nil, err
+	}
+	return trafficRows(job, proxies, figures), nil
+}
+
+// benchGuard measures each guard beside the same Envoy without it, and the rates also beside HAProxy's stick tables and NGINX's limit_req.
+func benchGuard(ctx context.Context, opt options) ([]measure.Row, error) {
+	g, stop, err := startGuarded(ctx, opt)
+	if err != nil {
+		return nil, err
+	}
+	defer stop()
+	id, err := startIssuer()
+	if err != nil {
+		return nil, err
+	}
+	defer id.Close()
+	c, err := g.startAuth(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	var rows []measure.Row
+	peers := g.limitingPeers(ctx)
+	for _, one := range guards(c) {
+		p, err := g.with(ctx, one)
+		if err == nil && one.name == loginGuard {
+			p.header, err = logIn(ctx, p)
+		}
+		if err != nil {
+			return nil, err
+		}
+		proxies := []runningProxy{p, g.none}
+		if strings.Contains(one.policy, "rates:") {
+			proxies = append(proxies, peers...)
+		}
+		more, err := g.compare(ctx, trafficJob{one.name, proxyLoad{path: "/"}}, proxies...)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, more...)
+	}
+	return rows, nil
+}
+
+func (g guarded) limitingPeers(ctx context.Context) (peers []runningProxy) {
+	g.limits = true
+	for _, start := range []func(context.Context, proxySetup) (runningProxy, error){startHAProxy, startNGINX} {
+		if p, err := start(ctx, g.proxySetup); err != nil {
+			fmt.Fprintf(os.Stderr, "left out: %v\n", err)
+		} else {
+			peers = append(peers, p)
+		}
+	}
+	return peers
+}
+
+func guardRules(options) (rules []gate.Rule) {
+	for _, one := range guards(credentials{}) {
+		rules = append(rules, some(one.name, "req/s"))
+	}
+	return rules
+}
