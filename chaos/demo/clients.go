@@ -31,7 +31,7 @@ func (r *regions) registerEcho(ctx context.Context, i int) error {
 
 // startCaller starts a gRPC client in dc1, in a process of its own, from a bootstrap that the server makes.
 func (r *regions) startCaller(ctx context.Context) error {
-	r.say("18. A gRPC client, from a bootstrap that the server makes: it calls xds:///echo.")
+	r.say("20. A gRPC client, from a bootstrap that the server makes: it calls xds:///echo.")
 	bootstrap, err := r.in(ctx, "dc1", "proxy", "bootstrap", "client-1", "--grpc")
 	if err != nil {
 		return err

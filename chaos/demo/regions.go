@@ -36,7 +36,7 @@ func (d *demo) secondAct(ctx context.Context, envoy string) error {
 			return err
 		}
 	}
-	if err := d.startEnvoy(ctx, "17.", envoy); err != nil {
+	if err := d.startEnvoy(ctx, "19.", envoy); err != nil {
 		return err
 	}
 	if err := r.startCaller(ctx); err != nil {
@@ -52,7 +52,7 @@ func (r *regions) in(ctx context.Context, site string, args ...string) (string, 
 }
 
 func (r *regions) begin(ctx context.Context) error {
-	r.say("15. Three regions, with one command.")
+	r.say("17. Three regions, with one command.")
 	ports, err := procs.FreePorts(1)
 	if err != nil {
 		return err
@@ -132,7 +132,7 @@ func (r *regions) addresses(ctx context.Context) error {
 
 // serve starts an instance in each region.
 func (r *regions) serve(ctx context.Context) error {
-	r.say("16. A backend in each region, registered there as web (HTTP) and echo (gRPC), and a route to web.")
+	r.say("18. A backend in each region, registered there as web (HTTP) and echo (gRPC), and a route to web.")
 	ports, err := procs.FreePorts(2 * len(sites))
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ func (r *regions) dev(ctx context.Context, args ...string) error {
 }
 
 func (r *regions) local(ctx context.Context) error {
-	r.say("19. %d requests a second through Envoy, and as many gRPC calls, in dc1.", r.rate)
+	r.say("21. %d requests a second through Envoy, and as many gRPC calls, in dc1.", r.rate)
 	r.ownOnly(r.meanwhile(ctx, time.Now(), 2*time.Second, nil), "all are answered by dc1's own instance")
 	return nil
 }
@@ -221,7 +221,7 @@ func (r *regions) back(b both, what string) {
 }
 
 func (r *regions) fail(ctx context.Context) error {
-	r.say("20. The instance of dc1 dies (kill -9), then starts again.")
+	r.say("22. The instance of dc1 dies (kill -9), then starts again.")
 	from := time.Now()
 	if err := r.running[0].Kill(); err != nil {
 		return err
@@ -239,7 +239,7 @@ func (r *regions) fail(ctx context.Context) error {
 }
 
 func (r *regions) cut(ctx context.Context) error {
-	r.say("21. dc1 is cut from dc2 and dc3 for some seconds; both sides write.")
+	r.say("23. dc1 is cut from dc2 and dc3 for some seconds; both sides write.")
 	from := time.Now()
 	if err := errors.Join(r.dev(ctx, "cut", "dc1", "dc2"), r.dev(ctx, "cut", "dc1", "dc3")); err != nil {
 		return err
@@ -275,7 +275,7 @@ func (r *regions) read(ctx context.Context, from time.Time) error {
 }
 
 func (r *regions) lose(ctx context.Context) error {
-	r.say("22. dc1 has no instance for a while, and the region that answers for it is lost with its instance.")
+	r.say("24. dc1 has no instance for a while, and the region that answers for it is lost with its instance.")
 	from := time.Now()
 	if err := r.running[0].Kill(); err != nil {
 		return err

@@ -77,8 +77,8 @@ func (d *demo) firstAct(ctx context.Context, envoy string) error {
 			return err
 		}
 	}
-	rollBack := func(ctx context.Context) error { return d.rollBack(ctx, "14.", envoy) }
-	return d.underLoad(ctx, d.steady, d.leave, d.comeBack, d.kill, d.restart, d.ask, d.split, d.rewrite, d.leaveOut, d.explain, rollBack)
+	rollBack := func(ctx context.Context) error { return d.rollBack(ctx, "16.", envoy) }
+	return d.underLoad(ctx, d.steady, d.leave, d.comeBack, d.kill, d.restart, d.ask, d.split, d.rewrite, d.leaveOut, d.explain, d.limit, d.firewall, rollBack)
 }
 
 // underLoad plays steps while requests are sent.

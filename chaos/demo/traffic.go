@@ -31,18 +31,23 @@ func (d *demo) apply(ctx context.Context, records string) error {
 
 // get sends a request through Envoy, or to a backend.
 func (d *demo) get(ctx context.Context, address, path string) (string, error) {
+	_, body, err := d.exchange(ctx, address, path)
+	return body, err
+}
+
+func (d *demo) exchange(ctx context.Context, address, path string) (int, string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 	if err != nil {
-		return "", err
+		return 0, "", err
 	}
 	request.Host = host
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		return "", err
+		return 0, "", err
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, 4096))
-	return string(body), err
+	return response.StatusCode, string(body), err
 }
 
 // split gives a new version a tenth of the requests.
