@@ -75,6 +75,15 @@ func TestRegions(t *testing.T) {
 	run(t, "regions", "dev --regions 3 --delay 40ms", "dc2", "equal", "127.0.0.1", "20")
 }
 
+// So does "API gateway in ten minutes".
+func TestAPIGateway(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it takes several seconds: run it without -short")
+	}
+	typed(t, checkout(t, prepared(t, "curl", "python3")), os.Environ(), fmt.Sprintf(harness, "dev", commands(t, "docs/traffic.md", "gateway")),
+		"a wrong key: 401", "the free plan: 200 200 200 429", "an injection: 403", "limit api")
+}
+
 func run(t *testing.T, kind, server string, wants ...string) {
 	t.Helper()
 	abs := prepared(t, "dig", "curl", "python3")
