@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -78,6 +79,11 @@ func TestEnvoy_TokensAndTheirKeys(t *testing.T) {
 			t.Errorf("%s gets the claims %q", path, res.Header.Get("claims"))
 		}
 		e.wants("no subject, and a forged one", "200", path, append(forgedIdentity, token(first, "sub", nil))...)
+		for _, two := range [][]string{{good, next}, {next, good}} {
+			if got := e.outcome(path, two...); got == ann {
+				t.Errorf("a false token beside a good one, at %s: %s", path, got)
+			}
+		}
 		e.wants("in the URL", "401", path+"?access_token="+bare)
 		e.wants("unsigned", "401", path, bearer+base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`))+"."+strings.Split(bare, ".")[1]+".")
 		e.wants("another signature", "401", path, good[:strings.LastIndex(good, ".")]+next[strings.LastIndex(next, "."):])
@@ -270,5 +276,56 @@ func TestEnvoy_Login(t *testing.T) {
 	e.wants("an old session", "401", "/app", session)
 	if text := log.String(); !strings.Contains(text, "invalid_client") || strings.Contains(text, "s3cr3t") || strings.Contains(text, "code=") {
 		t.Errorf("the log lacks the reason, or has a secret:\n%s", text)
+	}
+}
+
+// Limits count by the consumer, plan and claim that access policies verified, wherever that happened.
+func TestEnvoy_QuotasOfVerifiedCallers(t *testing.T) {
+	envoyBinary(t)
+	r, id := newRegistry(t), newIssuer(t, "https://id.example")
+	outside := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, id.keys()) }))
+	t.Cleanup(outside.Close)
+	r.authenticator(t, auth.Config{Issuers: outside.Client().Transport},
+		consumerOf("default", "alice", "gold"), consumerOf("default", "bob", "free"), consumerOf("default", "carl", "free"), consumerOf("default", "dora", ""))
+	r.limit(t, "key", globally+`rates {requests: 5 key: "consumer" plans: "gold"`+hourly+`} rates {requests: 2 key: "consumer" plans: "free"`+hourly+`}`)
+	r.limit(t, "url", globally+`rates {requests: 3 key: "claim:sub"`+hourly+`}`)
+	e := guardedEnvoy(t, r, map[string]*pb.Access{"key": {ApiKey: &pb.ApiKey{}}, "url": {Jwt: &pb.Jwt{Issuer: id.name, Keys: &pb.KeyService{Url: outside.URL}}}})
+	for name, want := range map[string]int{"alice": 5, "bob": 2, "carl": 2, "dora": 10} {
+		if got := e.passes("/key", "x-api-key: "+name+"-key"); got != want {
+			t.Errorf("consumer %s: %d requests, want %d", name, got, want)
+		}
+		if got := e.passes("/url", id.token(t, map[string]any{"sub": name})); got != 3 {
+			t.Errorf("subject %s: %d requests, want 3", name, got)
+		}
+	}
+}
+
+// Envoy builds the filters anew with each change of a route. Requests that wait for keys or for a service meanwhile get the same answers.
+func TestEnvoy_AccessWhileRoutesChange(t *testing.T) {
+	envoyBinary(t)
+	r, id := newRegistry(t), newIssuer(t, "https://id.example")
+	r.register(t, "id", runHandler(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, id.keys()) }))
+	r.authenticator(t, auth.Config{}, consumerOf("default", "alice", "gold"), consumerOf("default", "bob", ""))
+	e := guardedEnvoy(t, r, map[string]*pb.Access{"api": {
+		ApiKey: &pb.ApiKey{}, Jwt: &pb.Jwt{Issuer: id.name, Keys: &pb.KeyService{Service: "id"}},
+		Allow: []*pb.AccessRule{{Plans: []string{"gold"}}, {Claims: map[string]string{"sub": "ann"}}},
+	}})
+	var load sync.WaitGroup
+	var done atomic.Bool
+	defer load.Wait()
+	defer done.Store(true)
+	for header, want := range map[string]string{
+		"x-api-key: alice-key": "200 consumer=default/default/alice plan=gold", "x-api-key: bob-key": "403",
+		id.token(t, map[string]any{"sub": "ann"}): "200 subject=ann", id.token(t, nil): "403",
+	} {
+		load.Go(func() {
+			for !done.Load() && !t.Failed() {
+				e.wants("during changes", want, "/api", header)
+			}
+		})
+	}
+	for n := range 50 {
+		r.routing(t, "version", &pb.Route{Prefix: "/version", Answer: &pb.Answer{Status: 200, Body: fmt.Sprint(n)}})
+		eventually(t, "the change", func() bool { return e.outcome("/version") == fmt.Sprint("200 ", n) })
 	}
 }

@@ -86,7 +86,16 @@ func (r *registryOf) authorization(t testing.TB, tenant, service string, impl au
 type authenticator struct {
 	*auth.Server
 	ahead atomic.Int64
+	hangs atomic.Bool
 	stop  func()
+}
+
+func (a *authenticator) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.CheckResponse, error) {
+	if a.hangs.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return a.Server.Check(ctx, in)
 }
 
 func (r *registryOf) authenticator(t testing.TB, c auth.Config, consumers ...*pb.Consumer) *authenticator {
@@ -232,6 +241,9 @@ func TestEnvoy_Consumers(t *testing.T) {
 	}
 	e.wants("a plan that an earlier policy verifies", isAlice, "/rule", aliceKey)
 
+	a.hangs.Store(true)
+	e.wants("it hangs", "503", "/key", aliceKey)
+	a.hangs.Store(false)
 	stopSecond()
 	for range 10 {
 		e.wants("one of two instances is down", isAlice, "/key", aliceKey)
@@ -291,6 +303,7 @@ func TestEnvoy_ExternalAuthorization(t *testing.T) {
 		"late":      {External: &pb.ExternalAuthorization{Service: "opa", Timeout: short}},
 		"late-http": {External: &pb.ExternalAuthorization{Service: "sso", Path: "/", Send: []string{"x-pass"}, Timeout: short}},
 		"open":      {External: &pb.ExternalAuthorization{Service: "opa", Take: take, Timeout: short, OnError: pb.OnError_ON_ERROR_ALLOW}},
+		"lenient":   {External: &pb.ExternalAuthorization{Service: "opa", OnError: pb.OnError_ON_ERROR_ALLOW}},
 		"down":      {External: &pb.ExternalAuthorization{Service: "nobody"}},
 		"down-http": {External: &pb.ExternalAuthorization{Service: "nobody", Path: "/"}},
 	})
@@ -307,6 +320,7 @@ func TestEnvoy_ExternalAuthorization(t *testing.T) {
 	e.wants("only 200 allows", "202", "/http", "x-pass: accepted")
 	e.wants("it fails", "503", "/http", "x-pass: fail")
 	e.wants("it hangs, and the policy allows", "200", "/open", "x-pass: hang", "x-user: root")
+	e.wants("a client cannot cause an error by bytes that are no UTF-8", "403", "/lenient?\xff", "x-pass: \xff")
 	var flood sync.WaitGroup
 	for range 25 {
 		for _, path := range []string{"/late", "/late-http", "/down", "/down-http"} {

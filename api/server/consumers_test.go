@@ -48,3 +48,22 @@ func TestFollowConsumers(t *testing.T) {
 		t.Errorf("without a leader: %v", err)
 	}
 }
+
+// Beyond what anybody may, an authenticator reaches three methods at most. Two of them then decide by the name of the service.
+func TestAuthorization_Authenticator(t *testing.T) {
+	h := newMatrixHarness(t, access.RoleAuthenticator)
+	for _, r := range methodTable {
+		switch r.method {
+		case pb.ConsumerService_FollowConsumers_FullMethodName, pb.RegistryService_RegisterInstance_FullMethodName, pb.RegistryService_DeregisterInstance_FullMethodName:
+		default:
+			if got := h.tries(t, r.method); !r.open && got != "deny" {
+				t.Errorf("%s: %s", r.method, got)
+			}
+		}
+	}
+	served := newHarness(t, func(c *Config) { c.Principal = as(access.RoleAuthenticator) })
+	_, err := served.registry.RegisterInstance(t.Context(), &pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "web", Id: "a", Address: "127.0.0.1", Port: 80}})
+	if !fault.Is(fromGRPC(err), fault.Denied) {
+		t.Errorf("an instance of another service: %v", err)
+	}
+}

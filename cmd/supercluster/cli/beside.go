@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -104,7 +105,9 @@ func (a *App) runBeside(ctx context.Context, b *beside, t *telemetry.Telemetry, 
 		}
 		defer time.AfterFunc(stopTime, g.Stop).Stop()
 		g.GracefulStop()
-		running.Wait()
+		if running.Wait(); errors.Is(err, grpc.ErrServerStopped) { // stopped before it began to serve
+			return nil
+		}
 		return err
 	})
 }
