@@ -146,6 +146,8 @@ func newMatrixHarness(t *testing.T, role access.Role) *matrixHarness {
 	}
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(s, discoveryv3.UnimplementedAggregatedDiscoveryServiceServer{})
 	metricsv3.RegisterMetricsServiceServer(s, metricsv3.UnimplementedMetricsServiceServer{})
+	rlsv3.RegisterRateLimitServiceServer(s, rlsv3.UnimplementedRateLimitServiceServer{})
+	extprocv3.RegisterExternalProcessorServer(s, extprocv3.UnimplementedExternalProcessorServer{})
 	h.Server = s
 	h.serve(t)
 	return &matrixHarness{s: s, conn: h.conn}
