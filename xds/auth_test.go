@@ -180,8 +180,6 @@ func TestEnvoy_Consumers(t *testing.T) {
 	off.Disabled = true
 	a := r.authenticator(t, auth.Config{}, alice, off, consumerOf("default", "bob", ""), consumerOf("acme", "eve", "gold"))
 	stopSecond := r.authorization(t, "", registry.AuthService, a)
-	abroad, _ := runAuthorization(t, a)
-	r.imported(t, registry.AuthService, abroad)
 	e := guardedEnvoy(t, r, map[string]*pb.Access{
 		"key":    {ApiKey: &pb.ApiKey{}},
 		"bearer": {ApiKey: &pb.ApiKey{Header: "Authorization"}},
@@ -249,9 +247,18 @@ func TestEnvoy_Consumers(t *testing.T) {
 		e.wants("one of two instances is down", isAlice, "/key", aliceKey)
 	}
 	a.stop()
-	for range 20 {
-		e.wants("all of this region are down", "503", "/key", aliceKey)
-	}
+	e.wants("all are down", "503", "/key", aliceKey)
+}
+
+// An authenticator of another region is not asked, although it would allow the request.
+func TestEnvoy_AccessStaysInTheRegion(t *testing.T) {
+	envoyBinary(t)
+	r := newRegistry(t)
+	port, _ := runAuthorization(t, userAuthorization{})
+	r.imported(t, registry.AuthService, port)
+	r.define(t, &pb.Service{Name: registry.AuthService, Protocol: pb.Protocol_PROTOCOL_GRPC})
+	e := guardedEnvoy(t, r, map[string]*pb.Access{"key": {ApiKey: &pb.ApiKey{Header: "x-pass"}}})
+	e.wants("none in this region", "503", "/key", "x-pass: yes")
 }
 
 // userAuthorization is a user's gRPC service. It allows `x-pass: yes`, and then tries to change what it must not.
