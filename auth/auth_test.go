@@ -72,7 +72,7 @@ func TestUpdate(t *testing.T) {
 
 // setPassword writes the consumer ann.
 func setPassword(s *Server, password string) *consumer {
-	hash, _ := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
+	hash, _ := bcrypt.GenerateFromPassword([]byte(password), 5)
 	s.Update(&pb.FollowConsumersResponse{Replace: true, Consumers: []*pb.Consumer{{Name: "ann", PasswordHash: string(hash)}}})
 	c, _ := s.consumers.find(credential{username: "ann"})
 	return c
@@ -86,8 +86,9 @@ func TestPasswords_ChangedOneIsForgotten(t *testing.T) {
 	if s.passwords.verify(t.Context(), "", setPassword(s, "new"), []byte("old")) == nil {
 		t.Error("the old password still counts")
 	}
-	if err := bcrypt.CompareHashAndPassword([]byte(decoyHash), nil); !errors.Is(err, bcrypt.ErrMismatchedHashAndPassword) {
-		t.Errorf("unknown names are refused without hashing: %v", err)
+	decoy := s.consumers.decoy(registry.NamespaceKey{}).GetPasswordHash()
+	if err := bcrypt.CompareHashAndPassword([]byte(decoy), nil); !errors.Is(err, bcrypt.ErrMismatchedHashAndPassword) || !strings.HasPrefix(decoy, "$2a$05$") {
+		t.Errorf("unknown names do not cost what known ones do: %s, %v", decoy, err)
 	}
 }
 

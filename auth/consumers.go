@@ -2,9 +2,13 @@ package auth
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+
+	"golang.org/x/crypto/bcrypt"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
@@ -43,6 +47,8 @@ func keyOf(c *pb.Consumer) registry.ConsumerKey {
 type index struct {
 	byName       map[registry.ConsumerKey]*consumer
 	byCredential map[credential][]*consumer
+	// costs has for each namespace the bcrypt cost of the password that was written last.
+	costs map[registry.NamespaceKey]int
 }
 
 func (x *index) put(c *consumer) {
@@ -54,6 +60,9 @@ func (x *index) put(c *consumer) {
 				delete(x.byCredential, cred)
 			}
 		}
+	}
+	if cost, err := bcrypt.Cost([]byte(c.GetPasswordHash())); err == nil {
+		x.costs[key.NamespaceKey] = cost
 	}
 	for _, cred := range credentialsOf(c.Consumer) {
 		x.byName[key], x.byCredential[cred] = c, append(x.byCredential[cred], c)
@@ -75,7 +84,7 @@ func (s *Server) Update(m *pb.FollowConsumersResponse) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if m.GetReplace() {
-		all.next = &index{map[registry.ConsumerKey]*consumer{}, map[credential][]*consumer{}}
+		all.next = &index{map[registry.ConsumerKey]*consumer{}, map[credential][]*consumer{}, map[registry.NamespaceKey]int{}}
 	}
 	into := all.next
 	if into == nil {
@@ -113,6 +122,13 @@ func (all *consumers) find(cred credential) (*consumer, error) {
 		return found[0], nil
 	}
 	return nil, nil
+}
+
+// decoy returns a consumer that no password fits. It is checked for unknown names, so that they take as long as the known ones of a namespace.
+func (all *consumers) decoy(in registry.NamespaceKey) *consumer {
+	all.mu.RLock()
+	defer all.mu.RUnlock()
+	return &consumer{Consumer: &pb.Consumer{PasswordHash: fmt.Sprintf("$2a$%02d$%s", max(all.current.costs[in], bcrypt.MinCost), strings.Repeat(".", 53))}}
 }
 
 func (all *consumers) count() int64 {

@@ -16,12 +16,8 @@ import (
 	"supercluster/registry"
 )
 
-const (
-	// maxWaiting is how many requests of a tenant may wait for their password to be hashed. More are answered 503 at once.
-	maxWaiting = 64
-	// decoyHash is checked for unknown names, so that they take as long as known ones with the default cost.
-	decoyHash = "$2a$10$....................................................."
-)
+// maxWaiting is how many requests of a tenant may wait for their password to be hashed. More are answered 503 at once.
+const maxWaiting = 64
 
 // passwords bounds the work of bcrypt. A request first queues within its tenant and then for a processor, so that a flood at one tenant delays
 // another by one round of hashes.
@@ -53,16 +49,19 @@ func (s *Server) byPassword(ctx context.Context, r *request) (*authv3.CheckRespo
 		return nil, fault.New(fault.Unauthenticated, "the credentials are not NAME:PASSWORD in base64")
 	}
 	c, err := s.consumers.find(credential{in: r.namespace(), username: name})
-	if err == nil {
-		err = s.passwords.verify(ctx, r.policy.GetTenant(), c, []byte(password))
-	}
 	if err != nil {
+		return nil, err
+	}
+	if c == nil {
+		c = s.consumers.decoy(r.namespace())
+	}
+	if err := s.passwords.verify(ctx, r.policy.GetTenant(), c, []byte(password)); err != nil {
 		return nil, err
 	}
 	return r.admitConsumer(c.Consumer, authorization), nil
 }
 
-// verify checks the password of a consumer, which may be nil.
+// verify checks the password of a consumer.
 func (p *passwords) verify(ctx context.Context, tenant string, c *consumer, password []byte) error {
 	mac := hmac.New(sha256.New, p.key)
 	mac.Write(password)
@@ -74,12 +73,9 @@ func (p *passwords) verify(ctx context.Context, tenant string, c *consumer, pass
 		if c.knownBy(sum) { // a request before this one had the same
 			return nil
 		}
-		hash := []byte(decoyHash)
-		if c != nil {
-			hash = []byte(c.GetPasswordHash())
-		}
+		hash := []byte(c.GetPasswordHash())
 		cost, _ := bcrypt.Cost(hash) // records of other regions were not validated here
-		if cost > registry.MaxPasswordCost || bcrypt.CompareHashAndPassword(hash, password) != nil || c == nil {
+		if cost > registry.MaxPasswordCost || bcrypt.CompareHashAndPassword(hash, password) != nil {
 			return fault.New(fault.Unauthenticated, "the name or the password is wrong")
 		}
 		c.verified.Store(&sum)
@@ -88,9 +84,6 @@ func (p *passwords) verify(ctx context.Context, tenant string, c *consumer, pass
 }
 
 func (c *consumer) knownBy(sum [sha256.Size]byte) bool {
-	if c == nil {
-		return false
-	}
 	known := c.verified.Load()
 	return known != nil && hmac.Equal(known[:], sum[:])
 }

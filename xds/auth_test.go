@@ -250,7 +250,7 @@ func TestEnvoy_Consumers(t *testing.T) {
 	e.wants("all are down", "503", "/key", aliceKey)
 }
 
-// An authenticator of another region is not asked, although it would allow the request.
+// An authenticator of another region is not asked. This one would answer 403.
 func TestEnvoy_AccessStaysInTheRegion(t *testing.T) {
 	envoyBinary(t)
 	r := newRegistry(t)
