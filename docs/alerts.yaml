@@ -185,6 +185,24 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has run for more than a day and has no backup"
           runbook: docs/backup.md
+      - alert: BackupScheduleLate
+        expr: |
+          max by (job, schedule, type) (time() - supercluster_backup_schedule_last_good_time_seconds > 1.5 * supercluster_backup_schedule_interval_seconds + 120)
+        for: 15m
+        annotations:
+          summary: "Backup schedule {{ $labels.schedule }} of {{ $labels.job }} is late ({{ $labels.type }})"
+          runbook: docs/backup.md#metrics
+      - alert: BackupScheduleFailing
+        expr: max by (job, schedule) (supercluster_backup_schedule_problems) > 0
+        for: 15m
+        annotations:
+          summary: "Backup schedule {{ $labels.schedule }} of {{ $labels.job }} fails"
+          runbook: docs/backup.md#metrics
+      - alert: BackupFileLost
+        expr: increase(supercluster_backup_schedule_losses_total[1h]) > 0
+        annotations:
+          summary: "A backup file of {{ $labels.job }} has disappeared"
+          runbook: docs/backup.md#metrics
       - alert: BackupFailed
         expr: increase(supercluster_backup_failures_total[1h]) > 0
         annotations:

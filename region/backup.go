@@ -10,6 +10,7 @@ import (
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/region/store"
 )
 
 // Backup writes a backup of the region as this node has it once it shows every write acknowledged before the call. Updates
@@ -27,6 +28,27 @@ func (r *Region) Backup(ctx context.Context, w io.Writer, version string, at tim
 	head.Version, head.Time = version, at.UTC()
 	return writeBackup(w, &head, rows)
 }
+
+// PinBackup pins the state once this node shows every acknowledged write, and calls use with its header and a function that writes the backup. use
+// may complete the header before.
+func (r *Region) PinBackup(ctx context.Context, use func(h *backup.Header, write func(io.Writer) error) error) error {
+	rows, release, err := r.linearized(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	head, err := r.backupHeader(rows)
+	if err != nil {
+		return err
+	}
+	return use(&head, func(w io.Writer) error {
+		_, err := writeBackup(w, &head, rows)
+		return err
+	})
+}
+
+// Tail returns the newest log entries, for incremental backups. The region must be ready.
+func (r *Region) Tail() *store.Tail { return r.parts.Load().store.Tail() }
 
 func writeBackup(w io.Writer, head *backup.Header, rows state.Reader) (backup.Trailer, error) {
 	out, err := backup.NewWriter(w, head)
@@ -82,6 +104,12 @@ func (r *Region) linearized(ctx context.Context) (state.Reader, func(), error) {
 }
 
 func (r *Region) backupHeader(rows state.Reader) (backup.Header, error) {
+	h, err := headerOf(rows)
+	h.Node = r.cfg.Node
+	return h, err
+}
+
+func headerOf(rows state.Reader) (backup.Header, error) {
 	sum, err := state.Summarize(rows)
 	if err != nil {
 		return backup.Header{}, err
@@ -100,18 +128,27 @@ func (r *Region) backupHeader(rows state.Reader) (backup.Header, error) {
 	return backup.Header{
 		Region: sum.RegionName, RegionID: hex.EncodeToString(sum.RegionID[:]), Federated: federated, Incarnation: fed.Incarnation,
 		SystemRevision: sum.Positions.System, Revision: sum.Positions.Data, CompactedRevision: sum.Compacted.Data,
-		AppliedIndex: sum.AppliedIndex, FeatureLevel: sum.FeatureLevel, Replica: highest, Node: r.cfg.Node,
+		AppliedIndex: sum.AppliedIndex, FeatureLevel: sum.FeatureLevel, Replica: highest,
 	}, nil
 }
 
 // checkContent compares what a backup says of itself with what its state is.
-func checkContent(h *backup.Header, t *backup.Trailer, rows uint64, sum [32]byte) error {
+func checkContent(t *backup.Trailer, rows uint64, sum [32]byte) error {
 	switch {
 	case rows != t.Rows:
 		return fault.New(fault.Corrupt, "the backup has %d rows, not %d", rows, t.Rows)
 	case sum != t.Hash:
 		return fault.New(fault.Corrupt, "the state of the backup has the hash %x, not %x", sum, t.Hash).
 			WithHint("this file cannot be restored: use another backup")
+	}
+	return nil
+}
+
+// checkHeader refuses a file that this version cannot restore by itself.
+func checkHeader(h *backup.Header) error {
+	switch {
+	case h.After != 0:
+		return fault.New(fault.Invalid, "this is a file of changes, not a full backup").WithHint("name the folder that it is in")
 	case h.FeatureLevel > record.FeatureLevel:
 		return fault.New(fault.Unsupported, "the backup needs feature level %d; this version has %d", h.FeatureLevel, record.FeatureLevel).
 			WithHint("use the version that made it, or a newer one")

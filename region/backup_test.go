@@ -208,6 +208,10 @@ func TestRestore_Refusals(t *testing.T) {
 	if _, err := RestoreBackup(t.Context(), cfg); err != nil {
 		t.Errorf("after a canceled one: %v", err)
 	}
+	if _, err := RestoreBackup(t.Context(), cfg); err != nil {
+		t.Errorf("the same restore again: %v", err)
+	}
+	cfg.Members = []string{"a", "b"}
 	if _, err := RestoreBackup(t.Context(), cfg); !fault.Is(err, fault.Conflict) {
 		t.Errorf("over a folder in use: %v", err)
 	}

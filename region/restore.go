@@ -38,15 +38,36 @@ func VerifyBackup(ctx context.Context, file io.Reader, dir string) (BackupConten
 		return BackupContent{}, err
 	}
 	defer in.Close()
-	s, err := store.New(store.Config{Dir: dir, Shard: 1, Replica: 1, Fatal: func(error) {}, Log: slog.New(slog.DiscardHandler)})
+	s, err := openScratch(ctx, dir)
 	if err != nil {
 		return BackupContent{}, err
 	}
-	if _, err := s.Open(ctx.Done()); err != nil {
+	content, err := loadBackup(ctx, s, in)
+	return content, errors.Join(err, s.Close())
+}
+
+// CheckBackup reads a backup to its end, and compares its checksums and the hash of its rows.
+func CheckBackup(file io.Reader) error {
+	_, err := (&RestoreConfig{Open: func() (io.ReadCloser, error) { return io.NopCloser(file), nil }}).readThrough()
+	return err
+}
+
+// openScratch opens a throw-away store in an empty folder.
+func openScratch(ctx context.Context, dir string) (*store.Store, error) {
+	s, err := store.New(store.Config{Dir: dir, Shard: 1, Replica: 1, RingEvents: 1, Fatal: func(error) {}, Log: slog.New(slog.DiscardHandler)})
+	if err == nil {
+		_, err = s.Open(ctx.Done())
+	}
+	return s, err
+}
+
+// loadBackup fills a store from a backup, and compares the hash of the state that is then there.
+func loadBackup(ctx context.Context, s *store.Store, in *backup.Reader) (BackupContent, error) {
+	if err := checkHeader(&in.Header); err != nil {
 		return BackupContent{}, err
 	}
 	// The store reads up to the end of the snapshot stream; what follows it belongs to the backup.
-	err = s.RecoverFromSnapshot(in, ctx.Done())
+	err := s.RecoverFromSnapshot(in, ctx.Done())
 	if err == nil {
 		err = drained(in)
 	}
@@ -57,7 +78,7 @@ func VerifyBackup(ctx context.Context, file io.Reader, dir string) (BackupConten
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
-	return content, errors.Join(err, s.Close())
+	return content, err
 }
 
 // drained reads the end of a backup: the snapshot stream must be all that it held.
@@ -84,7 +105,7 @@ func compareStore(s *store.Store, c *BackupContent) error {
 	if err != nil {
 		return err
 	}
-	if err := checkContent(&c.Header, &c.Trailer, n, sum); err != nil {
+	if err := checkContent(&c.Trailer, n, sum); err != nil {
 		return err
 	}
 	if c.ContentHash, err = state.Content(rows); err != nil {
@@ -214,6 +235,9 @@ func (cfg *RestoreConfig) rows(c *BackupContent, fn func(key, value []byte) erro
 		return err
 	}
 	defer in.Close()
+	if err := checkHeader(&in.Header); err != nil {
+		return err
+	}
 	rows, h, content := uint64(0), state.NewHasher(), state.NewContentHasher()
 	err = state.ReadSnapshot(in, func(key, value []byte) error {
 		rows++
@@ -229,7 +253,7 @@ func (cfg *RestoreConfig) rows(c *BackupContent, fn func(key, value []byte) erro
 		return err
 	}
 	c.Header, c.Trailer, c.ContentHash = in.Header, in.Trailer, content.Sum()
-	return checkContent(&in.Header, &in.Trailer, rows, h.Sum())
+	return checkContent(&in.Trailer, rows, h.Sum())
 }
 
 // rewrite writes the rows of the backup as they are after the restore, and gives their hash. Their content must be that of the backup.

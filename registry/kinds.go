@@ -92,6 +92,7 @@ var kinds = [...]Kind{
 		Watch{},
 		Resource{},
 	},
+	record.KindBackupSchedule: backupScheduleKind(),
 	record.KindPlacement: {
 		Words{"placement", "placement", "placements", nil},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},

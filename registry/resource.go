@@ -131,6 +131,11 @@ func ResourceRef(in *pb.Resource) (Ref, error) {
 	return RefTo(kind, text("tenant"), text("namespace"), name), nil
 }
 
+// FieldOf names the field of pb.Resource that holds a kind.
+func FieldOf(k record.Kind) protoreflect.Name {
+	return protoreflect.Name(strings.ReplaceAll(k.Name(), "-", "_"))
+}
+
 // ResourceOf makes a resource of a message of a kind; nil of nil.
 func ResourceOf(k record.Kind, m proto.Message) *pb.Resource {
 	if m == nil {
@@ -138,7 +143,7 @@ func ResourceOf(k record.Kind, m proto.Message) *pb.Resource {
 	}
 	out := &pb.Resource{}
 	fields := out.ProtoReflect().Descriptor().Fields()
-	out.ProtoReflect().Set(fields.ByName(protoreflect.Name(k.Name())), protoreflect.ValueOfMessage(m.ProtoReflect()))
+	out.ProtoReflect().Set(fields.ByName(FieldOf(k)), protoreflect.ValueOfMessage(m.ProtoReflect()))
 	return out
 }
 
@@ -149,7 +154,7 @@ func resourceValue(in *pb.Resource) (record.Kind, protoreflect.Message) {
 	if field == nil {
 		return 0, nil
 	}
-	return record.KindNamed(string(field.Name())), m.Get(field).Message()
+	return record.KindNamed(strings.ReplaceAll(string(field.Name()), "_", "-")), m.Get(field).Message()
 }
 
 // Historic is a message that says where it stands in the history of the store, and where it was written.
@@ -313,7 +318,7 @@ func ResourceAnswer(v *View, in NamespaceKey, source *pb.Source, r *record.Recor
 		out.Time = timestamppb.New(time.Unix(0, t))
 	}
 	m := out.ProtoReflect()
-	field := m.Descriptor().Fields().ByName(protoreflect.Name(r.Key.Kind.Name()))
+	field := m.Descriptor().Fields().ByName(FieldOf(r.Key.Kind))
 	value := m.NewField(field).Message()
 	switch show := KindOf(r.Key.Kind).Resource.show; {
 	case show != nil:

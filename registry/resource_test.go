@@ -1,6 +1,7 @@
 package registry_test
 
 import (
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -19,7 +20,7 @@ func TestResources(t *testing.T) {
 	}
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		kind, err := registry.ResourceKind(string(f.Name()))
+		kind, err := registry.ResourceKind(strings.ReplaceAll(string(f.Name()), "_", "-"))
 		if err != nil {
 			t.Error(err)
 			continue

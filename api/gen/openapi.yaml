@@ -6,6 +6,25 @@ info:
     title: SuperCluster
     version: v1
 paths:
+    /api/v1/backup-status:
+        get:
+            tags:
+                - BackupService
+            description: ListScheduleStatus asks the leader how far each schedule is.
+            operationId: BackupService_ListScheduleStatus
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListScheduleStatusResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/bootstrap:
         get:
             tags:
@@ -2828,6 +2847,40 @@ components:
                     type: boolean
                     description: Take any certificate, so that whoever gets between client and instance can read and change everything.
             description: BackendTLS says how clients of an instance verify its certificate, and what they show of their own.
+        BackupSchedule:
+            type: object
+            properties:
+                name:
+                    type: string
+                to:
+                    type: string
+                    description: The absolute path of a folder that every node reaches, or `s3://BUCKET/PREFIX`. The S3 endpoint and the credentials come from each node.
+                every:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: Time between full backups, 1 s to 31 days; default 24 h.
+                changes_every:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: 'How often the changes since the last file are added, 1 s to 1 h; default 1 min. 0s: full backups only.'
+                keep:
+                    type: integer
+                    description: How many full backups are kept, with the changes after them, 1 to 1,000; default 7.
+                    format: uint32
+                recipients:
+                    type: array
+                    items:
+                        type: string
+                    description: Public keys of age (`age1...`), at most 32. If there are any, files are encrypted, and the private key of each can read them.
+                profile:
+                    type: string
+                    description: The section of the nodes' credentials file to use for a bucket; default `default`.
+                paused:
+                    type: boolean
+                    description: Write and remove nothing.
+                meta:
+                    $ref: '#/components/schemas/Meta'
+            description: BackupSchedule makes the leader back up the whole region. It belongs to no tenant and never leaves its region.
         BackupStatus:
             type: object
             properties:
@@ -3523,6 +3576,8 @@ components:
                     $ref: '#/components/schemas/Namespace'
                 placement:
                     $ref: '#/components/schemas/Placement'
+                backup_schedule:
+                    $ref: '#/components/schemas/BackupSchedule'
                 fault:
                     $ref: '#/components/schemas/Fault'
                 resilience:
@@ -4729,6 +4784,19 @@ components:
                         $ref: '#/components/schemas/Route'
                 next_page_token:
                     type: string
+        ListScheduleStatusResponse:
+            type: object
+            properties:
+                node:
+                    type: string
+                    description: 'The node that makes the backups: the leader.'
+                schedules:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/ScheduleStatus'
+                revision:
+                    type: string
+                    description: The revision of the region now.
         ListServicesResponse:
             type: object
             properties:
@@ -5688,7 +5756,7 @@ components:
                 service:
                     allOf:
                         - $ref: '#/components/schemas/Service'
-                    description: The names of these fields are the names of the kinds.
+                    description: The names of these fields are the names of the kinds, with `_` for `-`.
                 route:
                     $ref: '#/components/schemas/Route'
                 config:
@@ -5701,6 +5769,8 @@ components:
                     $ref: '#/components/schemas/Namespace'
                 placement:
                     $ref: '#/components/schemas/Placement'
+                backup_schedule:
+                    $ref: '#/components/schemas/BackupSchedule'
                 fault:
                     $ref: '#/components/schemas/Fault'
                 resilience:
@@ -6016,6 +6086,35 @@ components:
             description: |-
                 RouteMatch says which requests of its hosts a route is for. All that it names must hold. At most one of `prefix`, `path` and
                  `regex` is set; none is every path.
+        ScheduleStatus:
+            type: object
+            properties:
+                name:
+                    type: string
+                to:
+                    type: string
+                state:
+                    type: string
+                    description: '`starting`, `ok`, `failing` or `paused`.'
+                last_full:
+                    type: string
+                    description: The newest full backup, and its size in bytes.
+                    format: date-time
+                size:
+                    type: string
+                covered_until:
+                    type: string
+                    description: Every write that was acknowledged before this time can be restored.
+                    format: date-time
+                revision:
+                    type: string
+                    description: The newest revision that can be restored.
+                problems:
+                    type: array
+                    items:
+                        type: string
+                    description: What fails now, and what to do about it.
+            description: ScheduleStatus says what a schedule has stored and verified.
         Schema:
             type: object
             properties:
@@ -6975,6 +7074,8 @@ components:
                     type: string
                     description: The sum of the weights of those that serve.
 tags:
+    - name: BackupService
+      description: BackupService reports on backup schedules. They are written by ResourceService, as kind `backup-schedule`.
     - name: ClusterService
       description: ClusterService tells how the region is.
     - name: ConfigService
@@ -6994,7 +7095,7 @@ tags:
         ResourceService puts, reads, lists and deletes records of any kind that users write, shows their history and brings back
          what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
          namespace means `default`; a tenant is in neither, a namespace only in a tenant. The name of a placement is its prefix, that of a whole
-         namespace `/`. Revisions of tenants, namespaces and placements are those of shard 0 (system).
+         namespace `/`. `backup-schedule` is a kind in no tenant. Revisions of tenants, namespaces, placements and backup schedules are those of shard 0 (system).
     - name: RolloutService
       description: RolloutService shows and controls rollouts. One begins when a policy with `rollout` is written, and runs in the home of the policy.
     - name: TenantService

@@ -14,7 +14,7 @@ import (
 func TestPatterns_AllHaveWords(t *testing.T) {
 	found := 0
 	for _, file := range []protoreflect.FileDescriptor{
-		pb.File_supercluster_v1_registry_proto, pb.File_supercluster_v1_config_proto, pb.File_supercluster_v1_operate_proto,
+		pb.File_supercluster_v1_registry_proto, pb.File_supercluster_v1_config_proto, pb.File_supercluster_v1_operate_proto, pb.File_supercluster_v1_backup_proto,
 		pb.File_supercluster_v1_federation_proto, pb.File_supercluster_v1_resource_proto, pb.File_supercluster_v1_read_proto,
 	} {
 		messages := file.Messages()

@@ -85,6 +85,7 @@ var methodTable = []row{
 	{v1 + "ResourceService/WatchResources", access.VerbWatch, access.KindConfig, classOpen, small, slog.LevelDebug, false},
 
 	{v1 + "ConsumerService/FollowConsumers", access.VerbDiscover, access.KindConsumer, classOpen, small, slog.LevelDebug, false},
+	{v1 + "BackupService/ListScheduleStatus", access.VerbGet, access.KindCluster, classRead, small, slog.LevelDebug, false},
 
 	{v1 + "WatchService/Watch", access.VerbWatch, access.KindEvents, classOpen, small, slog.LevelDebug, false},
 

@@ -28,6 +28,9 @@ import (
 
 // Config is what a Server needs. Region, Views and Principal are required.
 type Config struct {
+	// Schedules is nil where no backup schedules run.
+	Schedules Schedules
+
 	Region     Region
 	Views      Views
 	Proxies    Proxies      // nil: this node has none
@@ -179,6 +182,7 @@ func (s *Server) registerServices() {
 	pb.RegisterTenantServiceServer(s, tenantService{s: s})
 	pb.RegisterRegistryServiceServer(s, registryService{s: s})
 	pb.RegisterConfigServiceServer(s, configService{s: s})
+	pb.RegisterBackupServiceServer(s, backupService{s: s})
 	pb.RegisterResourceServiceServer(s, resourceService{s: s})
 	pb.RegisterWatchServiceServer(s, watchService{s: s})
 	pb.RegisterClusterServiceServer(s, clusterService{s: s})

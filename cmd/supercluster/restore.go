@@ -18,9 +18,12 @@ import (
 
 func restoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "restore FILE --config CONFIG", Short: "Begin a region again from a backup: once on each of its members, before any of them starts",
+		Use: "restore FILE|FOLDER|s3://BUCKET/PREFIX --config CONFIG", Short: "Begin a region again from a backup: once on each of its members, before any of them starts",
 		Long: `Begin a region again from a backup. Run it on each member with that member's configuration and the same file, before any of them
 starts; it needs no server. Then start all of them as usual, without --bootstrap.
+
+From the folder or bucket of a backup schedule it restores the newest state, or the one that --at or --revision names. After an
+interruption run the same command again.
 
 The data folder must be unused: a folder with data is never overwritten. The members are those of the configuration; they may be
 others, and more or fewer, than before. All must be restored: two of three are a majority and would run, but a member that is
@@ -31,10 +34,12 @@ its peers what it had exported after the backup, then begins a new incarnation; 
 could not.`,
 		Example: `  supercluster backup verify dc1.scbackup
   supercluster backup restore dc1.scbackup --config n1.yaml
-  supercluster backup restore dc1.scbackup --config n1.yaml -o json`,
+  supercluster backup restore s3://backups/dc1 --config n1.yaml --age-key backup.key --at 2026-05-01T10:00:00Z
+  supercluster backup restore /backups --config n1.yaml --revision 1200 -o json`,
 		Args: oneFile,
 	}
 	file := cmd.Flags().String("config", "", "configuration file of the member, YAML or JSON")
+	choice := restoreChoiceFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		form := cmd.Flag("output").Value.String()
 		if form != "table" && form != "json" {
@@ -49,14 +54,13 @@ could not.`,
 			return err
 		}
 		cfg := region.RestoreConfig{
-			Open:    func() (io.ReadCloser, error) { return region.OpenBackup(args[0]) },
 			DataDir: c.DataDir, Region: c.Region, Node: c.Node, Members: slices.Collect(maps.Keys(c.Members)),
 			Progress: func(step string) { fmt.Fprintln(cmd.ErrOrStderr(), step) },
 		}
 		if identity != nil {
 			cfg.ID = identity.RegionID
 		}
-		restored, err := region.RestoreBackup(cmd.Context(), cfg)
+		restored, err := choice.restore(cmd, args[0], c.Backup.Credentials, cfg)
 		if err != nil {
 			return err
 		}

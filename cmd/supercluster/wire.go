@@ -25,6 +25,7 @@ import (
 	"supercluster/limits"
 	"supercluster/region"
 	"supercluster/region/record"
+	"supercluster/region/schedule"
 	"supercluster/registry/access"
 	"supercluster/registry/live"
 	"supercluster/secrets/ca"
@@ -72,6 +73,8 @@ type process struct {
 	trust      *ca.Trust
 	federation *federation.Federation
 
+	schedules *schedule.Runner
+
 	region *region.Region
 	live   *live.Runner
 	health *health.Runner
@@ -110,6 +113,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "api assembly", Run: p.makeAPI},
 		{Name: "region", Run: p.region.Run, Ready: p.region.Ready(), StopWithin: 15 * time.Second},
 		{Name: "live view", Run: p.live.Run, Ready: p.live.Ready()},
+		{Name: "backup schedules", Run: p.runSchedules},
 		{Name: "health", Run: p.health.Run},
 		{Name: "dns", Run: p.dns.Run},
 		{Name: "xds", Run: p.xds.Run},
@@ -221,7 +225,7 @@ func (p *process) makeParts() error {
 	} else if err != nil {
 		return portFault(err, "listen.dns", "--dns", c.Listen.DNS)
 	}
-	if err := p.makeFederation(); err != nil {
+	if err := errors.Join(p.makeFederation(), p.makeSchedules()); err != nil {
 		return err
 	}
 	p.region.Handle(methodHeartbeats, p.health.HandleHeartbeat)
@@ -241,7 +245,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 	c, t := p.config, p.telemetry
 	p.api, err = server.New(server.Config{
 		Region: p.region, Views: p.live, Proxies: p.xds, Heartbeats: p.health, Sources: p.sources(), Reach: p.reaches().Reach, Federation: p.exchange(),
-		Rollouts: p.rollouts, Homes: p.homes(), ForwardedRole: p.forwardedRole(),
+		Rollouts: p.rollouts, Homes: p.homes(), ForwardedRole: p.forwardedRole(), Schedules: p.schedules,
 		Principal: p.principal(), NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
 		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Hosts: hosts(c), Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),
 		Limits: server.Limits{Limits: core.Limits{

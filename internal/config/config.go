@@ -19,6 +19,7 @@ type Server struct {
 	Identity  Identity
 	TLS       TLS
 	Secrets   Secrets
+	Backup    Backup
 	HTTP      HTTP
 	// Operators, Readers, Authenticators and Proxies are names in client certificates (SANs), by what their owners may do.
 	Operators      []string
@@ -55,6 +56,12 @@ func (t TLS) Empty() bool { return t == TLS{} }
 
 // Secrets names the file with the key that encrypts secrets in the store.
 type Secrets struct{ Key string }
+
+// Backup says how this node runs backup schedules.
+type Backup struct {
+	Credentials string
+	Paused      bool
+}
 
 // HTTP says how the HTTP API is called.
 type HTTP struct{ Hosts []string }

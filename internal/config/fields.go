@@ -105,6 +105,8 @@ func accessFields() []Field {
 		file("tls.key", "tls-key", "PEM file with its private key.", func(s *Server) *string { return &s.TLS.Key }),
 		file("tls.client-ca", "tls-client-ca", "PEM file with the CA of clients and of the other nodes.", func(s *Server) *string { return &s.TLS.ClientCA }),
 		file("secrets.key", "secrets-key", "File with the key that encrypts private keys of certificates in the store: 32 bytes in base64, the same on every node of the region; mode 0600.", func(s *Server) *string { return &s.Secrets.Key }),
+		file("backup.credentials", "backup-credentials", "File with the S3 endpoint and credentials for backup schedules, in place of the AWS_* variables; read at each use.", func(s *Server) *string { return &s.Backup.Credentials }),
+		boolean("backup.paused", "backup-paused", "Run no backup schedules: for a copy of a region that is restored as a drill.", func(s *Server) *bool { return &s.Backup.Paused }),
 		list("http.hosts", "http-host", "Further host names that HTTP is called by, as of a load balancer; addresses, localhost, this machine's name and those of advertise.* need none.", func(s *Server) *[]string { return &s.HTTP.Hosts }),
 		list("operators", "operator", "Certificate names (SANs) that may read and write everything.", func(s *Server) *[]string { return &s.Operators }),
 		list("readers", "reader", "Certificate names that may read everything.", func(s *Server) *[]string { return &s.Readers }),

@@ -56,6 +56,8 @@ type Header struct {
 	Time    time.Time `json:"time"`
 	Node    string    `json:"node"`
 	Version string    `json:"version"`
+	// After is set in a file of changes: the applied index of the state that they follow.
+	After uint64 `json:"after_index,omitempty"`
 }
 
 // Trailer is what is known only at the end.

@@ -65,13 +65,6 @@ func Restore(ctx context.Context, cfg RestoreConfig) error {
 		return err
 	}
 	defer lock.Close()
-	if _, err := os.Stat(filepath.Join(cfg.Dir, identityName)); err == nil {
-		return fault.New(fault.Conflict, "data folder %s is in use by a node: nothing is restored over it", cfg.Dir).
-			WithHint("move it away, or set another data-dir, on every member")
-	}
-	if err := beginRestore(cfg.Dir); err != nil {
-		return err
-	}
 	f := &Folder{dir: cfg.Dir, id: identity{
 		Format: folderFormat, Region: cfg.Region, Node: cfg.Node, Boot: restoreBoot, Members: map[string]uint64{},
 		RegionID: hex.EncodeToString(cfg.RegionID[:]), Started: true, Restored: restoreIndex,
@@ -80,6 +73,18 @@ func Restore(ctx context.Context, cfg RestoreConfig) error {
 		f.id.Members[name] = cfg.Base + id
 	}
 	f.id.Replica = f.id.Members[cfg.Node]
+	switch done, err := finishedRestore(cfg.Dir); {
+	case err != nil:
+		return err
+	case done != nil && done.RegionID == f.id.RegionID && done.Node == f.id.Node && done.Replica == f.id.Replica:
+		// The same restore again: its operator may not have seen it end.
+		return errors.Join(cfg.Write(io.Discard, restoreIndex), f.dropRestore())
+	case done != nil:
+		return inUseFault(cfg.Dir)
+	}
+	if err := beginRestore(cfg.Dir); err != nil {
+		return err
+	}
 	if err := f.fill(ctx, cfg); err != nil {
 		_ = clearRestore(cfg.Dir) // on failure the next restore clears the folder
 		return err

@@ -40,6 +40,47 @@ func beginRestore(dir string) error {
 	return nil
 }
 
+// finishedRestore returns the identity of a folder that was restored and never started, nil if it has no identity, and an error for any other.
+func finishedRestore(dir string) (*identity, error) {
+	data, err := os.ReadFile(filepath.Join(dir, identityName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if id, bad := parseIdentity(dir, data); err == nil && bad == nil && id.Restored > 0 && id.Boot == restoreBoot {
+		return &id, nil
+	}
+	return nil, inUseFault(dir)
+}
+
+func inUseFault(dir string) error {
+	return fault.New(fault.Conflict, "data folder %s is in use by a node: nothing is restored over it", dir).
+		WithHint("move it away, or set another data-dir, on every member")
+}
+
+// WithRestoreFolder calls use with an empty temporary folder inside a data folder that is about to be restored, and removes it afterwards. After a
+// crash the data folder is that of an unfinished restore.
+func WithRestoreFolder(dir string, use func(temporary string) error) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return folderFault(dir, err)
+	}
+	lock, err := lockFolder(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	f, temporary := &Folder{dir: dir}, filepath.Join(dir, restoreName)
+	done, err := finishedRestore(dir)
+	if done != nil {
+		err = errors.Join(f.dropRestore(), os.Mkdir(temporary, 0o700))
+	} else if err == nil {
+		err = beginRestore(dir)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(temporary), f.dropRestore())
+}
+
 // clearRestore removes what a restore left in a folder that nothing else wrote to.
 func clearRestore(dir string) error {
 	for _, name := range restoreLeaves() {

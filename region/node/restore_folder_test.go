@@ -80,8 +80,10 @@ func TestRestore_KilledAtItsEnd(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, restoreName, "log"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := Restore(t.Context(), restoreOf(dir, writeNothing)); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "in use by a node") {
-		t.Errorf("over a folder that is whole: %v", err)
+	other := restoreOf(dir, writeNothing)
+	other.Base += 256
+	if err := Restore(t.Context(), other); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "in use by a node") {
+		t.Errorf("another backup over a folder that is whole: %v", err)
 	}
 	f, err := OpenFolder(t.Context(), folderConfig(dir))
 	if err != nil {

@@ -22,6 +22,8 @@ const (
 	// rows. Name = link/region/tenant, channel/id, import/region or fence; and healing, which is the report of the
 	// last one.
 	KindSetting Kind = 7
+	// KindBackupSchedule makes the leader back up the region: name = the schedule's name.
+	KindBackupSchedule Kind = 14
 
 	KindService     Kind = 16 // name = the service's name
 	KindInstance    Kind = 17 // name = service/id
@@ -97,6 +99,8 @@ var kinds = [...]KindRow{
 	KindAccess:      {"access", "access", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
 	KindConsumer:    {"consumer", "consumers", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
 	KindRollout:     {"rollout", "rollouts", ScopeRegion, NeverLeaves, 0, LevelKinds},
+
+	KindBackupSchedule: {"backup-schedule", "backup-schedules", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds},
 }
 
 // unknownKind is the row of unknown kinds.

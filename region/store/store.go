@@ -72,6 +72,7 @@ type Store struct {
 	folder  folder
 	cache   *versionCache
 	ring    *ring
+	tail    Tail
 	metrics *metrics
 
 	view    atomic.Pointer[view] // published state; nil while the store is not open
@@ -176,6 +177,7 @@ func (s *Store) finishOpen(c *current, d *database) (state.Summary, error) {
 func (s *Store) install(c current, d *database, summary state.Summary) {
 	s.live, s.current = d, c
 	s.rowCache.clear()
+	s.tail.reset(summary.AppliedIndex)
 	s.sequence++
 	s.cache.reset(s.sequence)
 	s.publish(newView(d, Published{Positions: summary.Positions, Applied: summary.AppliedIndex}, s.sequence, &s.rowCache.shared))

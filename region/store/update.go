@@ -63,7 +63,8 @@ func (s *Store) apply(e *sm.Entry, now *Published, b *batch) error {
 			WithHint(replaceHint)
 	}
 	// The commits keep the entry's values, but Dragonboat owns Cmd.
-	entry, err := s.decoder.Decode(bytes.Clone(e.Cmd))
+	encoded := bytes.Clone(e.Cmd)
+	entry, err := s.decoder.Decode(encoded)
 	if err != nil {
 		return cannotApply(e.Index, err)
 	}
@@ -76,11 +77,13 @@ func (s *Store) apply(e *sm.Entry, now *Published, b *batch) error {
 		e.Result.Data = record.AppendResults(nil, out.Results)
 	}
 	now.Applied = e.Index
+	before := now.Positions.Data
 	for i := range out.Commits {
 		at := out.Commits[i].Position
 		now.Positions = now.Positions.With(at.Shard, at.Revision)
 	}
 	b.add(out.Commits, len(e.Cmd))
+	s.tail.add(record.Applied{Index: e.Index, After: now.Positions, Entry: encoded}, before, entry.Ops, out.Results)
 	return nil
 }
 

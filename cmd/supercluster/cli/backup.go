@@ -26,9 +26,9 @@ const unfinished = ".partial"
 
 // backupCommand is the group of the backup verbs; the composition root adds `restore`, which needs no server.
 func (a *App) backupCommand() *cobra.Command {
-	c := group("backup", "Back up a region to a folder, check backups, and restore one",
+	c := group("backup", "Back up a region, check backups and their schedules, and restore one",
 		"  supercluster backup create --out /backups\n  supercluster backup verify /backups",
-		a.backupCreateCommand(), a.backupListCommand(), a.backupVerifyCommand())
+		a.backupCreateCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupStatusCommand(), a.backupKeygenCommand())
 	return c
 }
 
@@ -45,6 +45,8 @@ type backupText struct {
 	// State is `verified`, `whole` (it has its end; not checked), or what is wrong.
 	State string `json:"state"`
 	Error string `json:"error,omitempty"`
+	// Span is set for a scheduled backup; Size then includes its changes.
+	Span *spanText `json:"scheduled,omitempty"`
 }
 
 func (b *backupText) finish(t *backup.Trailer) {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -15,34 +16,52 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/region"
+	"supercluster/region/archive"
 	"supercluster/region/backup"
 )
 
 func (a *App) backupListCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "ls FOLDER", Short: "List the backups of a folder, without checking what is in them",
-		Example: "  supercluster backup ls /backups\n  supercluster backup ls /backups -o json", Args: args(1, 1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			all, err := listBackups(args[0])
-			if err != nil {
-				return err
-			}
-			t := table{header: []string{"FILE", "REGION", "INCARNATION", "REVISION", "TIME", "SIZE", "STATE"}}
-			for _, b := range all {
-				h := b.Backup
-				if h == nil {
-					t.add(filepath.Base(b.File), "-", "-", "-", "-", sizeText(uint64(b.Size)), b.State)
-					continue
-				}
-				t.add(filepath.Base(b.File), h.Region, fmt.Sprint(h.Incarnation), fmt.Sprint(h.Revision),
-					h.Time.Format("2006-01-02T15:04:05Z"), sizeText(uint64(b.Size)), b.State)
-			}
-			return a.printPlain(all, &t)
-		},
+	cmd := &cobra.Command{
+		Use: "ls FOLDER|s3://BUCKET/PREFIX", Short: "List backups and the moments that they restore, without checking what is in them",
+		Example: "  supercluster backup ls /backups\n  supercluster backup ls s3://backups/dc1 -o json", Args: args(1, 1),
 	}
+	source := BackupSourceFlags(cmd, a.Getenv, false)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var scheduled, single []backupText
+		_, err := source.Scheduled(cmd.Context(), args[0], func(_ *archive.Archive, files []archive.File) error {
+			for _, s := range archive.Spans(files) {
+				scheduled = append(scheduled, describeSpan(s, files))
+			}
+			return nil
+		})
+		if err == nil && !archive.IsBucket(args[0]) {
+			single, err = listBackups(args[0])
+		}
+		if err != nil {
+			return err
+		}
+		t := table{header: []string{"FILE", "REGION", "INCARNATION", "REVISION", "TIME", "SIZE", "STATE"}}
+		for _, b := range single {
+			h := b.Backup
+			if h == nil {
+				t.add(filepath.Base(b.File), "-", "-", "-", "-", sizeText(uint64(b.Size)), b.State)
+				continue
+			}
+			t.add(filepath.Base(b.File), h.Region, fmt.Sprint(h.Incarnation), fmt.Sprint(h.Revision),
+				h.Time.Format("2006-01-02T15:04:05Z"), sizeText(uint64(b.Size)), b.State)
+		}
+		return a.printBackups(scheduled, single, &t)
+	}
+	return cmd
 }
 
-// listBackups looks at every file of a folder, in the order of their names.
+// isScheduled reports whether a schedule wrote a file.
+func isScheduled(path string) bool {
+	_, ok := archive.ParseName(filepath.Base(path))
+	return ok
+}
+
+// listBackups looks at every file of a folder that no schedule wrote, in the order of their names.
 func listBackups(dir string) ([]backupText, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -50,7 +69,7 @@ func listBackups(dir string) ([]backupText, error) {
 	}
 	all := []backupText{}
 	for _, e := range entries {
-		if e.Type().IsRegular() {
+		if e.Type().IsRegular() && !isScheduled(e.Name()) {
 			all = append(all, lookAt(filepath.Join(dir, e.Name())))
 		}
 	}
@@ -100,38 +119,52 @@ func lookAt(path string) backupText {
 }
 
 func (a *App) backupVerifyCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "verify FILE|FOLDER...", Short: "Check backups: every block, and the state that a restore would have",
+	cmd := &cobra.Command{
+		Use: "verify FILE|FOLDER|s3://BUCKET/PREFIX...", Short: "Check backups: every block, and the state that a restore would have",
 		Long: `Check backups: every block against its checksum and the whole against its digest, then restore into a store that is thrown
 away, and compare the hash of the state there. It needs room for the state in the folder for temporary files (TMPDIR).
 
-Of a folder every file is checked that ends in ` + backup.Suffix + `. It fails when one is damaged, and when there is none.`,
+Of a folder every file is checked that ends in ` + backup.Suffix + `. Scheduled backups are replayed with their changes. It fails when
+a file is damaged or missing, and when there is none.`,
 		Example: "  supercluster backup verify /backups\n  supercluster backup verify /backups/dc1-20261128T020000.000Z-r1200" + backup.Suffix, Args: args(1, -1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			files, err := backupFiles(args)
-			if err != nil {
-				return err
-			}
-			var all []backupText
-			var wrong error
-			for i, path := range files {
-				fmt.Fprintf(a.Err, "checking %s (%d of %d)\n", path, i+1, len(files))
-				b, err := verifyBackup(cmd.Context(), path)
-				if cmd.Context().Err() != nil {
-					return cmd.Context().Err()
-				}
-				all = append(all, b)
-				if err != nil {
-					wrong = errors.Join(wrong, fmt.Errorf("%s: %w", path, err))
-				}
-			}
-			t := table{}
-			for _, b := range all {
-				backupTable(&t, b)
-			}
-			return errors.Join(a.printPlain(all, &t), wrong)
-		},
 	}
+	source := BackupSourceFlags(cmd, a.Getenv, true)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return a.verifyBackups(cmd.Context(), source, args) }
+	return cmd
+}
+
+func (a *App) verifyBackups(ctx context.Context, source *BackupSource, targets []string) (wrong error) {
+	var scheduled, single []backupText
+	var files []string
+	for _, target := range targets {
+		found, err := source.Scheduled(ctx, target, func(from *archive.Archive, files []archive.File) error {
+			some, err := a.verifySpans(ctx, source, from, files)
+			scheduled = append(scheduled, some...)
+			return err
+		})
+		wrong = errors.Join(wrong, err)
+		some, err := backupFiles([]string{target})
+		if found {
+			some = slices.DeleteFunc(some, isScheduled)
+		} else if err != nil {
+			return err
+		}
+		files = append(files, some...)
+	}
+	var t table
+	for i, path := range files {
+		fmt.Fprintf(a.Err, "checking %s (%d of %d)\n", path, i+1, len(files))
+		b, err := verifyBackup(ctx, source, path)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		single = append(single, b)
+		backupTable(&t, b)
+		if err != nil {
+			wrong = errors.Join(wrong, fmt.Errorf("%s: %w", path, err))
+		}
+	}
+	return errors.Join(a.printBackups(scheduled, single, &t), wrong)
 }
 
 // backupFiles lists the files that arguments name.
@@ -161,14 +194,14 @@ func backupFiles(paths []string) (files []string, err error) {
 	return files, nil
 }
 
-func verifyBackup(ctx context.Context, path string) (b backupText, err error) {
+func verifyBackup(ctx context.Context, source *BackupSource, path string) (b backupText, err error) {
 	b = lookAt(path)
 	defer func() {
 		if b.State, b.Error = "verified", ""; err != nil {
 			b.State, b.Error = "damaged", errorText(err)
 		}
 	}()
-	file, err := region.OpenBackup(path)
+	file, err := source.Open(path)
 	if err != nil {
 		return b, err
 	}

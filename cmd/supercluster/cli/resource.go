@@ -42,7 +42,7 @@ func unwrapped(r *pb.Resource) (kind string, m proto.Message, name string, revis
 		return "resource", r, "", 0
 	}
 	wrapped := r.ProtoReflect()
-	m = wrapped.Get(wrapped.Descriptor().Fields().ByName(protoreflect.Name(ref.Kind.Name()))).Message().Interface()
+	m = wrapped.Get(wrapped.Descriptor().Fields().ByName(registry.FieldOf(ref.Kind))).Message().Interface()
 	return ref.Kind.Name(), m, ref.Name, homeRevision(registry.ResourceRecord(r))
 }
 
@@ -184,7 +184,7 @@ func resourceOf(c *client, file string, data []byte, kindName, name string) (*pb
 	}
 	r := &pb.Resource{}
 	m := r.ProtoReflect()
-	value := m.Mutable(m.Descriptor().Fields().ByName(protoreflect.Name(kind.Name()))).Message()
+	value := m.Mutable(m.Descriptor().Fields().ByName(registry.FieldOf(kind))).Message()
 	if said, at := docs[0].take("kind"); said != "" && !strings.EqualFold(said, kind.Name()) {
 		return nil, docs[0].fail(at, "it is of kind %s, not %s", said, kind.Name())
 	}

@@ -43,3 +43,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="UpgradeStopped"}', value: 1}
       - {eval_time: 50h, expr: *firing}
+  - name: a schedule works for an hour, then loses a file and fails
+    interval: 5m
+    input_series:
+      - {series: 'supercluster_backup_schedule_last_good_time_seconds{job="dc1",schedule="main",type="changes"}', values: '0+300x12 3600x12'}
+      - {series: 'supercluster_backup_schedule_interval_seconds{job="dc1",schedule="main",type="changes"}', values: '60x25'}
+      - {series: 'supercluster_backup_schedule_problems{job="dc1",schedule="main"}', values: '0x12 1x12'}
+      - {series: 'supercluster_backup_schedule_losses_total{job="dc1"}', values: '0x12 1x12'}
+    promql_expr_test:
+      - {eval_time: 1h, expr: *firing}
+      - eval_time: 1h30m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="BackupScheduleLate"}', value: 1}
+          - {labels: '{alertname="BackupScheduleFailing"}', value: 1}
+          - {labels: '{alertname="BackupFileLost"}', value: 1}

@@ -30,6 +30,9 @@ tls:
   client-ca: ca.pem
 secrets:
   key: ""
+backup:
+  credentials: ""
+  paused: false
 http:
   hosts: [registry.example.org]
 operators: [ops.example.org, 'spiffe://example.org/ops']

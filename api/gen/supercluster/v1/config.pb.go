@@ -42,9 +42,10 @@ const (
 	Kind_KIND_SUMMARY      Kind = 8 // named as the service that it is of
 	Kind_KIND_SCHEMA       Kind = 9
 	// The revisions of the following are those of shard 0 (system).
-	Kind_KIND_TENANT    Kind = 10 // of no tenant and no namespace
-	Kind_KIND_NAMESPACE Kind = 11 // of a tenant
-	Kind_KIND_PLACEMENT Kind = 12 // named by its prefix, that of a whole namespace `/`
+	Kind_KIND_TENANT          Kind = 10 // of no tenant and no namespace
+	Kind_KIND_NAMESPACE       Kind = 11 // of a tenant
+	Kind_KIND_PLACEMENT       Kind = 12 // named by its prefix, that of a whole namespace `/`
+	Kind_KIND_BACKUP_SCHEDULE Kind = 24 // of no tenant and no namespace
 	// Revisions of the following are those of shard 1 again.
 	Kind_KIND_FAULT       Kind = 13
 	Kind_KIND_RESILIENCE  Kind = 14
@@ -74,6 +75,7 @@ var (
 		10: "KIND_TENANT",
 		11: "KIND_NAMESPACE",
 		12: "KIND_PLACEMENT",
+		24: "KIND_BACKUP_SCHEDULE",
 		13: "KIND_FAULT",
 		14: "KIND_RESILIENCE",
 		15: "KIND_TRANSFORM",
@@ -86,29 +88,30 @@ var (
 		22: "KIND_CONSUMER",
 	}
 	Kind_value = map[string]int32{
-		"KIND_UNSPECIFIED":  0,
-		"KIND_SERVICE":      1,
-		"KIND_INSTANCE":     2,
-		"KIND_CHECK":        3,
-		"KIND_CHECK_STATUS": 4,
-		"KIND_ROUTE":        5,
-		"KIND_CONFIG":       6,
-		"KIND_NODE":         7,
-		"KIND_SUMMARY":      8,
-		"KIND_SCHEMA":       9,
-		"KIND_TENANT":       10,
-		"KIND_NAMESPACE":    11,
-		"KIND_PLACEMENT":    12,
-		"KIND_FAULT":        13,
-		"KIND_RESILIENCE":   14,
-		"KIND_TRANSFORM":    15,
-		"KIND_GATEWAY":      16,
-		"KIND_CERTIFICATE":  17,
-		"KIND_TELEMETRY":    18,
-		"KIND_WAF":          19,
-		"KIND_LIMIT":        20,
-		"KIND_ACCESS":       21,
-		"KIND_CONSUMER":     22,
+		"KIND_UNSPECIFIED":     0,
+		"KIND_SERVICE":         1,
+		"KIND_INSTANCE":        2,
+		"KIND_CHECK":           3,
+		"KIND_CHECK_STATUS":    4,
+		"KIND_ROUTE":           5,
+		"KIND_CONFIG":          6,
+		"KIND_NODE":            7,
+		"KIND_SUMMARY":         8,
+		"KIND_SCHEMA":          9,
+		"KIND_TENANT":          10,
+		"KIND_NAMESPACE":       11,
+		"KIND_PLACEMENT":       12,
+		"KIND_BACKUP_SCHEDULE": 24,
+		"KIND_FAULT":           13,
+		"KIND_RESILIENCE":      14,
+		"KIND_TRANSFORM":       15,
+		"KIND_GATEWAY":         16,
+		"KIND_CERTIFICATE":     17,
+		"KIND_TELEMETRY":       18,
+		"KIND_WAF":             19,
+		"KIND_LIMIT":           20,
+		"KIND_ACCESS":          21,
+		"KIND_CONSUMER":        22,
 	}
 )
 
@@ -1686,6 +1689,7 @@ type Event struct {
 	//	*Event_TenantRecord
 	//	*Event_NamespaceRecord
 	//	*Event_Placement
+	//	*Event_BackupSchedule
 	//	*Event_Fault
 	//	*Event_Resilience
 	//	*Event_Transform
@@ -1895,6 +1899,15 @@ func (x *Event) GetPlacement() *Placement {
 	return nil
 }
 
+func (x *Event) GetBackupSchedule() *BackupSchedule {
+	if x != nil {
+		if x, ok := x.Value.(*Event_BackupSchedule); ok {
+			return x.BackupSchedule
+		}
+	}
+	return nil
+}
+
 func (x *Event) GetFault() *Fault {
 	if x != nil {
 		if x, ok := x.Value.(*Event_Fault); ok {
@@ -2051,6 +2064,10 @@ type Event_Placement struct {
 	Placement *Placement `protobuf:"bytes,21,opt,name=placement,proto3,oneof"`
 }
 
+type Event_BackupSchedule struct {
+	BackupSchedule *BackupSchedule `protobuf:"bytes,40,opt,name=backup_schedule,json=backupSchedule,proto3,oneof"`
+}
+
 type Event_Fault struct {
 	Fault *Fault `protobuf:"bytes,22,opt,name=fault,proto3,oneof"`
 }
@@ -2114,6 +2131,8 @@ func (*Event_TenantRecord) isEvent_Value() {}
 func (*Event_NamespaceRecord) isEvent_Value() {}
 
 func (*Event_Placement) isEvent_Value() {}
+
+func (*Event_BackupSchedule) isEvent_Value() {}
 
 func (*Event_Fault) isEvent_Value() {}
 
@@ -2377,7 +2396,7 @@ var File_supercluster_v1_config_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/config.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!supercluster/v1/certificate.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xce\x01\n" +
+	"\x1csupercluster/v1/config.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xce\x01\n" +
 	"\x10PutConfigRequest\x127\n" +
 	"\x06config\x18\x01 \x01(\v2\x17.supercluster.v1.ConfigB\x06\xbaH\x03\xc8\x01\x01R\x06config\x12'\n" +
 	"\x0fexpect_revision\x18\x02 \x01(\x04R\x0eexpectRevision\x12\x1f\n" +
@@ -2508,7 +2527,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\rfrom_revision\x18\x05 \x01(\x04R\ffromRevision\x125\n" +
 	"\bprogress\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bprogress\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
-	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\"\xe1\f\n" +
+	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\"\xad\r\n" +
 	"\x05Event\x12/\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1b.supercluster.v1.Event.TypeR\x04type\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.supercluster.v1.KindR\x04kind\x12\x16\n" +
@@ -2528,7 +2547,8 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x06schema\x18\x12 \x01(\v2\x17.supercluster.v1.SchemaH\x00R\x06schema\x12>\n" +
 	"\rtenant_record\x18\x13 \x01(\v2\x17.supercluster.v1.TenantH\x00R\ftenantRecord\x12G\n" +
 	"\x10namespace_record\x18\x14 \x01(\v2\x1a.supercluster.v1.NamespaceH\x00R\x0fnamespaceRecord\x12:\n" +
-	"\tplacement\x18\x15 \x01(\v2\x1a.supercluster.v1.PlacementH\x00R\tplacement\x12.\n" +
+	"\tplacement\x18\x15 \x01(\v2\x1a.supercluster.v1.PlacementH\x00R\tplacement\x12J\n" +
+	"\x0fbackup_schedule\x18( \x01(\v2\x1f.supercluster.v1.BackupScheduleH\x00R\x0ebackupSchedule\x12.\n" +
 	"\x05fault\x18\x16 \x01(\v2\x16.supercluster.v1.FaultH\x00R\x05fault\x12=\n" +
 	"\n" +
 	"resilience\x18\x17 \x01(\v2\x1b.supercluster.v1.ResilienceH\x00R\n" +
@@ -2554,7 +2574,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\bprogress\x18\x03 \x01(\bR\bprogress\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x129\n" +
-	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\xab\x03\n" +
+	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\xc5\x03\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_SERVICE\x10\x01\x12\x11\n" +
@@ -2571,7 +2591,8 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\vKIND_TENANT\x10\n" +
 	"\x12\x12\n" +
 	"\x0eKIND_NAMESPACE\x10\v\x12\x12\n" +
-	"\x0eKIND_PLACEMENT\x10\f\x12\x0e\n" +
+	"\x0eKIND_PLACEMENT\x10\f\x12\x18\n" +
+	"\x14KIND_BACKUP_SCHEDULE\x10\x18\x12\x0e\n" +
 	"\n" +
 	"KIND_FAULT\x10\r\x12\x13\n" +
 	"\x0fKIND_RESILIENCE\x10\x0e\x12\x12\n" +
@@ -2657,20 +2678,21 @@ var file_supercluster_v1_config_proto_goTypes = []any{
 	(*Tenant)(nil),                    // 43: supercluster.v1.Tenant
 	(*Namespace)(nil),                 // 44: supercluster.v1.Namespace
 	(*Placement)(nil),                 // 45: supercluster.v1.Placement
-	(*Fault)(nil),                     // 46: supercluster.v1.Fault
-	(*Resilience)(nil),                // 47: supercluster.v1.Resilience
-	(*Transform)(nil),                 // 48: supercluster.v1.Transform
-	(*Gateway)(nil),                   // 49: supercluster.v1.Gateway
-	(*TLSCertificate)(nil),            // 50: supercluster.v1.TLSCertificate
-	(*Telemetry)(nil),                 // 51: supercluster.v1.Telemetry
-	(*Waf)(nil),                       // 52: supercluster.v1.Waf
-	(*Limit)(nil),                     // 53: supercluster.v1.Limit
-	(*Access)(nil),                    // 54: supercluster.v1.Access
-	(*Consumer)(nil),                  // 55: supercluster.v1.Consumer
-	(*Source)(nil),                    // 56: supercluster.v1.Source
-	(*timestamppb.Timestamp)(nil),     // 57: google.protobuf.Timestamp
-	(*SourcePosition)(nil),            // 58: supercluster.v1.SourcePosition
-	(Format)(0),                       // 59: supercluster.v1.Format
+	(*BackupSchedule)(nil),            // 46: supercluster.v1.BackupSchedule
+	(*Fault)(nil),                     // 47: supercluster.v1.Fault
+	(*Resilience)(nil),                // 48: supercluster.v1.Resilience
+	(*Transform)(nil),                 // 49: supercluster.v1.Transform
+	(*Gateway)(nil),                   // 50: supercluster.v1.Gateway
+	(*TLSCertificate)(nil),            // 51: supercluster.v1.TLSCertificate
+	(*Telemetry)(nil),                 // 52: supercluster.v1.Telemetry
+	(*Waf)(nil),                       // 53: supercluster.v1.Waf
+	(*Limit)(nil),                     // 54: supercluster.v1.Limit
+	(*Access)(nil),                    // 55: supercluster.v1.Access
+	(*Consumer)(nil),                  // 56: supercluster.v1.Consumer
+	(*Source)(nil),                    // 57: supercluster.v1.Source
+	(*timestamppb.Timestamp)(nil),     // 58: google.protobuf.Timestamp
+	(*SourcePosition)(nil),            // 59: supercluster.v1.SourcePosition
+	(Format)(0),                       // 60: supercluster.v1.Format
 }
 var file_supercluster_v1_config_proto_depIdxs = []int32{
 	28, // 0: supercluster.v1.PutConfigRequest.config:type_name -> supercluster.v1.Config
@@ -2721,43 +2743,44 @@ var file_supercluster_v1_config_proto_depIdxs = []int32{
 	43, // 45: supercluster.v1.Event.tenant_record:type_name -> supercluster.v1.Tenant
 	44, // 46: supercluster.v1.Event.namespace_record:type_name -> supercluster.v1.Namespace
 	45, // 47: supercluster.v1.Event.placement:type_name -> supercluster.v1.Placement
-	46, // 48: supercluster.v1.Event.fault:type_name -> supercluster.v1.Fault
-	47, // 49: supercluster.v1.Event.resilience:type_name -> supercluster.v1.Resilience
-	48, // 50: supercluster.v1.Event.transform:type_name -> supercluster.v1.Transform
-	49, // 51: supercluster.v1.Event.gateway:type_name -> supercluster.v1.Gateway
-	50, // 52: supercluster.v1.Event.certificate:type_name -> supercluster.v1.TLSCertificate
-	51, // 53: supercluster.v1.Event.telemetry:type_name -> supercluster.v1.Telemetry
-	52, // 54: supercluster.v1.Event.waf:type_name -> supercluster.v1.Waf
-	53, // 55: supercluster.v1.Event.limit:type_name -> supercluster.v1.Limit
-	54, // 56: supercluster.v1.Event.access:type_name -> supercluster.v1.Access
-	55, // 57: supercluster.v1.Event.consumer:type_name -> supercluster.v1.Consumer
-	28, // 58: supercluster.v1.Event.previous_config:type_name -> supercluster.v1.Config
-	56, // 59: supercluster.v1.Event.source:type_name -> supercluster.v1.Source
-	23, // 60: supercluster.v1.WatchResponse.events:type_name -> supercluster.v1.Event
-	57, // 61: supercluster.v1.WatchResponse.time:type_name -> google.protobuf.Timestamp
-	58, // 62: supercluster.v1.WatchResponse.sources:type_name -> supercluster.v1.SourcePosition
-	59, // 63: supercluster.v1.TxnOp.Put.format:type_name -> supercluster.v1.Format
-	4,  // 64: supercluster.v1.ConfigService.PutConfig:input_type -> supercluster.v1.PutConfigRequest
-	6,  // 65: supercluster.v1.ConfigService.GetConfig:input_type -> supercluster.v1.GetConfigRequest
-	8,  // 66: supercluster.v1.ConfigService.ListConfigs:input_type -> supercluster.v1.ListConfigsRequest
-	10, // 67: supercluster.v1.ConfigService.DeleteConfig:input_type -> supercluster.v1.DeleteConfigRequest
-	12, // 68: supercluster.v1.ConfigService.ListConfigHistory:input_type -> supercluster.v1.ListConfigHistoryRequest
-	15, // 69: supercluster.v1.ConfigService.RollbackConfig:input_type -> supercluster.v1.RollbackConfigRequest
-	19, // 70: supercluster.v1.ConfigService.Txn:input_type -> supercluster.v1.TxnRequest
-	22, // 71: supercluster.v1.WatchService.Watch:input_type -> supercluster.v1.WatchRequest
-	5,  // 72: supercluster.v1.ConfigService.PutConfig:output_type -> supercluster.v1.PutConfigResponse
-	7,  // 73: supercluster.v1.ConfigService.GetConfig:output_type -> supercluster.v1.GetConfigResponse
-	9,  // 74: supercluster.v1.ConfigService.ListConfigs:output_type -> supercluster.v1.ListConfigsResponse
-	11, // 75: supercluster.v1.ConfigService.DeleteConfig:output_type -> supercluster.v1.DeleteConfigResponse
-	14, // 76: supercluster.v1.ConfigService.ListConfigHistory:output_type -> supercluster.v1.ListConfigHistoryResponse
-	16, // 77: supercluster.v1.ConfigService.RollbackConfig:output_type -> supercluster.v1.RollbackConfigResponse
-	21, // 78: supercluster.v1.ConfigService.Txn:output_type -> supercluster.v1.TxnResponse
-	24, // 79: supercluster.v1.WatchService.Watch:output_type -> supercluster.v1.WatchResponse
-	72, // [72:80] is the sub-list for method output_type
-	64, // [64:72] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	46, // 48: supercluster.v1.Event.backup_schedule:type_name -> supercluster.v1.BackupSchedule
+	47, // 49: supercluster.v1.Event.fault:type_name -> supercluster.v1.Fault
+	48, // 50: supercluster.v1.Event.resilience:type_name -> supercluster.v1.Resilience
+	49, // 51: supercluster.v1.Event.transform:type_name -> supercluster.v1.Transform
+	50, // 52: supercluster.v1.Event.gateway:type_name -> supercluster.v1.Gateway
+	51, // 53: supercluster.v1.Event.certificate:type_name -> supercluster.v1.TLSCertificate
+	52, // 54: supercluster.v1.Event.telemetry:type_name -> supercluster.v1.Telemetry
+	53, // 55: supercluster.v1.Event.waf:type_name -> supercluster.v1.Waf
+	54, // 56: supercluster.v1.Event.limit:type_name -> supercluster.v1.Limit
+	55, // 57: supercluster.v1.Event.access:type_name -> supercluster.v1.Access
+	56, // 58: supercluster.v1.Event.consumer:type_name -> supercluster.v1.Consumer
+	28, // 59: supercluster.v1.Event.previous_config:type_name -> supercluster.v1.Config
+	57, // 60: supercluster.v1.Event.source:type_name -> supercluster.v1.Source
+	23, // 61: supercluster.v1.WatchResponse.events:type_name -> supercluster.v1.Event
+	58, // 62: supercluster.v1.WatchResponse.time:type_name -> google.protobuf.Timestamp
+	59, // 63: supercluster.v1.WatchResponse.sources:type_name -> supercluster.v1.SourcePosition
+	60, // 64: supercluster.v1.TxnOp.Put.format:type_name -> supercluster.v1.Format
+	4,  // 65: supercluster.v1.ConfigService.PutConfig:input_type -> supercluster.v1.PutConfigRequest
+	6,  // 66: supercluster.v1.ConfigService.GetConfig:input_type -> supercluster.v1.GetConfigRequest
+	8,  // 67: supercluster.v1.ConfigService.ListConfigs:input_type -> supercluster.v1.ListConfigsRequest
+	10, // 68: supercluster.v1.ConfigService.DeleteConfig:input_type -> supercluster.v1.DeleteConfigRequest
+	12, // 69: supercluster.v1.ConfigService.ListConfigHistory:input_type -> supercluster.v1.ListConfigHistoryRequest
+	15, // 70: supercluster.v1.ConfigService.RollbackConfig:input_type -> supercluster.v1.RollbackConfigRequest
+	19, // 71: supercluster.v1.ConfigService.Txn:input_type -> supercluster.v1.TxnRequest
+	22, // 72: supercluster.v1.WatchService.Watch:input_type -> supercluster.v1.WatchRequest
+	5,  // 73: supercluster.v1.ConfigService.PutConfig:output_type -> supercluster.v1.PutConfigResponse
+	7,  // 74: supercluster.v1.ConfigService.GetConfig:output_type -> supercluster.v1.GetConfigResponse
+	9,  // 75: supercluster.v1.ConfigService.ListConfigs:output_type -> supercluster.v1.ListConfigsResponse
+	11, // 76: supercluster.v1.ConfigService.DeleteConfig:output_type -> supercluster.v1.DeleteConfigResponse
+	14, // 77: supercluster.v1.ConfigService.ListConfigHistory:output_type -> supercluster.v1.ListConfigHistoryResponse
+	16, // 78: supercluster.v1.ConfigService.RollbackConfig:output_type -> supercluster.v1.RollbackConfigResponse
+	21, // 79: supercluster.v1.ConfigService.Txn:output_type -> supercluster.v1.TxnResponse
+	24, // 80: supercluster.v1.WatchService.Watch:output_type -> supercluster.v1.WatchResponse
+	73, // [73:81] is the sub-list for method output_type
+	65, // [65:73] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_config_proto_init() }
@@ -2765,6 +2788,7 @@ func file_supercluster_v1_config_proto_init() {
 	if File_supercluster_v1_config_proto != nil {
 		return
 	}
+	file_supercluster_v1_backup_proto_init()
 	file_supercluster_v1_certificate_proto_init()
 	file_supercluster_v1_federation_proto_init()
 	file_supercluster_v1_gateway_proto_init()
@@ -2796,6 +2820,7 @@ func file_supercluster_v1_config_proto_init() {
 		(*Event_TenantRecord)(nil),
 		(*Event_NamespaceRecord)(nil),
 		(*Event_Placement)(nil),
+		(*Event_BackupSchedule)(nil),
 		(*Event_Fault)(nil),
 		(*Event_Resilience)(nil),
 		(*Event_Transform)(nil),

@@ -39,6 +39,7 @@ type Resource struct {
 	//	*Resource_Tenant
 	//	*Resource_Namespace
 	//	*Resource_Placement
+	//	*Resource_BackupSchedule
 	//	*Resource_Fault
 	//	*Resource_Resilience
 	//	*Resource_Transform
@@ -154,6 +155,15 @@ func (x *Resource) GetPlacement() *Placement {
 	if x != nil {
 		if x, ok := x.Value.(*Resource_Placement); ok {
 			return x.Placement
+		}
+	}
+	return nil
+}
+
+func (x *Resource) GetBackupSchedule() *BackupSchedule {
+	if x != nil {
+		if x, ok := x.Value.(*Resource_BackupSchedule); ok {
+			return x.BackupSchedule
 		}
 	}
 	return nil
@@ -275,7 +285,7 @@ type isResource_Value interface {
 }
 
 type Resource_Service struct {
-	// The names of these fields are the names of the kinds.
+	// The names of these fields are the names of the kinds, with `_` for `-`.
 	Service *Service `protobuf:"bytes,1,opt,name=service,proto3,oneof"`
 }
 
@@ -301,6 +311,10 @@ type Resource_Namespace struct {
 
 type Resource_Placement struct {
 	Placement *Placement `protobuf:"bytes,7,opt,name=placement,proto3,oneof"`
+}
+
+type Resource_BackupSchedule struct {
+	BackupSchedule *BackupSchedule `protobuf:"bytes,19,opt,name=backup_schedule,json=backupSchedule,proto3,oneof"`
 }
 
 type Resource_Fault struct {
@@ -356,6 +370,8 @@ func (*Resource_Tenant) isResource_Value() {}
 func (*Resource_Namespace) isResource_Value() {}
 
 func (*Resource_Placement) isResource_Value() {}
+
+func (*Resource_BackupSchedule) isResource_Value() {}
 
 func (*Resource_Fault) isResource_Value() {}
 
@@ -1502,7 +1518,7 @@ var File_supercluster_v1_kinds_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\x9b\b\n" +
+	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xe7\b\n" +
 	"\bResource\x124\n" +
 	"\aservice\x18\x01 \x01(\v2\x18.supercluster.v1.ServiceH\x00R\aservice\x12.\n" +
 	"\x05route\x18\x02 \x01(\v2\x16.supercluster.v1.RouteH\x00R\x05route\x121\n" +
@@ -1510,7 +1526,8 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x06schema\x18\x04 \x01(\v2\x17.supercluster.v1.SchemaH\x00R\x06schema\x121\n" +
 	"\x06tenant\x18\x05 \x01(\v2\x17.supercluster.v1.TenantH\x00R\x06tenant\x12:\n" +
 	"\tnamespace\x18\x06 \x01(\v2\x1a.supercluster.v1.NamespaceH\x00R\tnamespace\x12:\n" +
-	"\tplacement\x18\a \x01(\v2\x1a.supercluster.v1.PlacementH\x00R\tplacement\x12.\n" +
+	"\tplacement\x18\a \x01(\v2\x1a.supercluster.v1.PlacementH\x00R\tplacement\x12J\n" +
+	"\x0fbackup_schedule\x18\x13 \x01(\v2\x1f.supercluster.v1.BackupScheduleH\x00R\x0ebackupSchedule\x12.\n" +
 	"\x05fault\x18\b \x01(\v2\x16.supercluster.v1.FaultH\x00R\x05fault\x12=\n" +
 	"\n" +
 	"resilience\x18\t \x01(\v2\x1b.supercluster.v1.ResilienceH\x00R\n" +
@@ -1668,24 +1685,25 @@ var file_supercluster_v1_kinds_proto_goTypes = []any{
 	(*Tenant)(nil),                      // 20: supercluster.v1.Tenant
 	(*Namespace)(nil),                   // 21: supercluster.v1.Namespace
 	(*Placement)(nil),                   // 22: supercluster.v1.Placement
-	(*Fault)(nil),                       // 23: supercluster.v1.Fault
-	(*Resilience)(nil),                  // 24: supercluster.v1.Resilience
-	(*Transform)(nil),                   // 25: supercluster.v1.Transform
-	(*Gateway)(nil),                     // 26: supercluster.v1.Gateway
-	(*TLSCertificate)(nil),              // 27: supercluster.v1.TLSCertificate
-	(*Telemetry)(nil),                   // 28: supercluster.v1.Telemetry
-	(*Waf)(nil),                         // 29: supercluster.v1.Waf
-	(*Limit)(nil),                       // 30: supercluster.v1.Limit
-	(*Access)(nil),                      // 31: supercluster.v1.Access
-	(*Consumer)(nil),                    // 32: supercluster.v1.Consumer
-	(*timestamppb.Timestamp)(nil),       // 33: google.protobuf.Timestamp
-	(*WriteOptions)(nil),                // 34: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                 // 35: supercluster.v1.WriteHeader
-	(*ReadOptions)(nil),                 // 36: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                  // 37: supercluster.v1.ReadHeader
-	(*durationpb.Duration)(nil),         // 38: google.protobuf.Duration
-	(*Event)(nil),                       // 39: supercluster.v1.Event
-	(*SourcePosition)(nil),              // 40: supercluster.v1.SourcePosition
+	(*BackupSchedule)(nil),              // 23: supercluster.v1.BackupSchedule
+	(*Fault)(nil),                       // 24: supercluster.v1.Fault
+	(*Resilience)(nil),                  // 25: supercluster.v1.Resilience
+	(*Transform)(nil),                   // 26: supercluster.v1.Transform
+	(*Gateway)(nil),                     // 27: supercluster.v1.Gateway
+	(*TLSCertificate)(nil),              // 28: supercluster.v1.TLSCertificate
+	(*Telemetry)(nil),                   // 29: supercluster.v1.Telemetry
+	(*Waf)(nil),                         // 30: supercluster.v1.Waf
+	(*Limit)(nil),                       // 31: supercluster.v1.Limit
+	(*Access)(nil),                      // 32: supercluster.v1.Access
+	(*Consumer)(nil),                    // 33: supercluster.v1.Consumer
+	(*timestamppb.Timestamp)(nil),       // 34: google.protobuf.Timestamp
+	(*WriteOptions)(nil),                // 35: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                 // 36: supercluster.v1.WriteHeader
+	(*ReadOptions)(nil),                 // 37: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                  // 38: supercluster.v1.ReadHeader
+	(*durationpb.Duration)(nil),         // 39: google.protobuf.Duration
+	(*Event)(nil),                       // 40: supercluster.v1.Event
+	(*SourcePosition)(nil),              // 41: supercluster.v1.SourcePosition
 }
 var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	16, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
@@ -1695,59 +1713,60 @@ var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	20, // 4: supercluster.v1.Resource.tenant:type_name -> supercluster.v1.Tenant
 	21, // 5: supercluster.v1.Resource.namespace:type_name -> supercluster.v1.Namespace
 	22, // 6: supercluster.v1.Resource.placement:type_name -> supercluster.v1.Placement
-	23, // 7: supercluster.v1.Resource.fault:type_name -> supercluster.v1.Fault
-	24, // 8: supercluster.v1.Resource.resilience:type_name -> supercluster.v1.Resilience
-	25, // 9: supercluster.v1.Resource.transform:type_name -> supercluster.v1.Transform
-	26, // 10: supercluster.v1.Resource.gateway:type_name -> supercluster.v1.Gateway
-	27, // 11: supercluster.v1.Resource.certificate:type_name -> supercluster.v1.TLSCertificate
-	28, // 12: supercluster.v1.Resource.telemetry:type_name -> supercluster.v1.Telemetry
-	29, // 13: supercluster.v1.Resource.waf:type_name -> supercluster.v1.Waf
-	30, // 14: supercluster.v1.Resource.limit:type_name -> supercluster.v1.Limit
-	31, // 15: supercluster.v1.Resource.access:type_name -> supercluster.v1.Access
-	32, // 16: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
-	33, // 17: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
-	0,  // 18: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
-	34, // 19: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	35, // 20: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 21: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
-	36, // 22: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
-	37, // 23: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 24: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
-	36, // 25: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
-	37, // 26: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 27: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
-	34, // 28: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	35, // 29: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	36, // 30: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
-	0,  // 31: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
-	37, // 32: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
-	10, // 33: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
-	34, // 34: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	35, // 35: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 36: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
-	38, // 37: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
-	39, // 38: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
-	33, // 39: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
-	40, // 40: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
-	1,  // 41: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
-	3,  // 42: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
-	5,  // 43: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
-	7,  // 44: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
-	9,  // 45: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
-	12, // 46: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
-	14, // 47: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
-	2,  // 48: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
-	4,  // 49: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
-	6,  // 50: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
-	8,  // 51: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
-	11, // 52: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
-	13, // 53: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
-	15, // 54: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
-	48, // [48:55] is the sub-list for method output_type
-	41, // [41:48] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	23, // 7: supercluster.v1.Resource.backup_schedule:type_name -> supercluster.v1.BackupSchedule
+	24, // 8: supercluster.v1.Resource.fault:type_name -> supercluster.v1.Fault
+	25, // 9: supercluster.v1.Resource.resilience:type_name -> supercluster.v1.Resilience
+	26, // 10: supercluster.v1.Resource.transform:type_name -> supercluster.v1.Transform
+	27, // 11: supercluster.v1.Resource.gateway:type_name -> supercluster.v1.Gateway
+	28, // 12: supercluster.v1.Resource.certificate:type_name -> supercluster.v1.TLSCertificate
+	29, // 13: supercluster.v1.Resource.telemetry:type_name -> supercluster.v1.Telemetry
+	30, // 14: supercluster.v1.Resource.waf:type_name -> supercluster.v1.Waf
+	31, // 15: supercluster.v1.Resource.limit:type_name -> supercluster.v1.Limit
+	32, // 16: supercluster.v1.Resource.access:type_name -> supercluster.v1.Access
+	33, // 17: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
+	34, // 18: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
+	0,  // 19: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
+	35, // 20: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	36, // 21: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 22: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
+	37, // 23: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
+	38, // 24: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 25: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
+	37, // 26: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
+	38, // 27: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 28: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
+	35, // 29: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	36, // 30: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	37, // 31: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
+	0,  // 32: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
+	38, // 33: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
+	10, // 34: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
+	35, // 35: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	36, // 36: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 37: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
+	39, // 38: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
+	40, // 39: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
+	34, // 40: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
+	41, // 41: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
+	1,  // 42: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
+	3,  // 43: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
+	5,  // 44: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
+	7,  // 45: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
+	9,  // 46: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
+	12, // 47: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
+	14, // 48: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
+	2,  // 49: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
+	4,  // 50: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
+	6,  // 51: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
+	8,  // 52: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
+	11, // 53: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
+	13, // 54: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
+	15, // 55: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
+	49, // [49:56] is the sub-list for method output_type
+	42, // [42:49] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_kinds_proto_init() }
@@ -1755,6 +1774,7 @@ func file_supercluster_v1_kinds_proto_init() {
 	if File_supercluster_v1_kinds_proto != nil {
 		return
 	}
+	file_supercluster_v1_backup_proto_init()
 	file_supercluster_v1_certificate_proto_init()
 	file_supercluster_v1_config_proto_init()
 	file_supercluster_v1_federation_proto_init()
@@ -1777,6 +1797,7 @@ func file_supercluster_v1_kinds_proto_init() {
 		(*Resource_Tenant)(nil),
 		(*Resource_Namespace)(nil),
 		(*Resource_Placement)(nil),
+		(*Resource_BackupSchedule)(nil),
 		(*Resource_Fault)(nil),
 		(*Resource_Resilience)(nil),
 		(*Resource_Transform)(nil),

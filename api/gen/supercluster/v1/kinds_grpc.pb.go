@@ -37,7 +37,7 @@ const (
 // ResourceService puts, reads, lists and deletes records of any kind that users write, shows their history and brings back
 // what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
 // namespace means `default`; a tenant is in neither, a namespace only in a tenant. The name of a placement is its prefix, that of a whole
-// namespace `/`. Revisions of tenants, namespaces and placements are those of shard 0 (system).
+// namespace `/`. `backup-schedule` is a kind in no tenant. Revisions of tenants, namespaces, placements and backup schedules are those of shard 0 (system).
 type ResourceServiceClient interface {
 	// PutResource writes a resource whole: fields that are left out are cleared.
 	PutResource(ctx context.Context, in *PutResourceRequest, opts ...grpc.CallOption) (*PutResourceResponse, error)
@@ -147,7 +147,7 @@ type ResourceService_WatchResourcesClient = grpc.ServerStreamingClient[WatchReso
 // ResourceService puts, reads, lists and deletes records of any kind that users write, shows their history and brings back
 // what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
 // namespace means `default`; a tenant is in neither, a namespace only in a tenant. The name of a placement is its prefix, that of a whole
-// namespace `/`. Revisions of tenants, namespaces and placements are those of shard 0 (system).
+// namespace `/`. `backup-schedule` is a kind in no tenant. Revisions of tenants, namespaces, placements and backup schedules are those of shard 0 (system).
 type ResourceServiceServer interface {
 	// PutResource writes a resource whole: fields that are left out are cleared.
 	PutResource(context.Context, *PutResourceRequest) (*PutResourceResponse, error)

@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"supercluster/internal/fault"
+	"supercluster/region"
+	"supercluster/region/archive"
+)
+
+// BackupSource has the flags of commands that read what schedules wrote.
+type BackupSource struct {
+	Access archive.Access
+	key    string
+}
+
+// BackupSourceFlags adds the flags for a bucket to a command, and with decrypts the one for a key.
+func BackupSourceFlags(cmd *cobra.Command, getenv func(string) string, decrypts bool) *BackupSource {
+	s := &BackupSource{Access: archive.Access{Getenv: getenv}}
+	cmd.Flags().StringVar(&s.Access.File, "credentials", "", "file with the S3 endpoint and credentials, in place of the AWS_* variables")
+	cmd.Flags().StringVar(&s.Access.Profile, "profile", "", "section of that file, if not [default]")
+	if decrypts {
+		cmd.Flags().StringVar(&s.key, "age-key", "", "file with the private key for encrypted backups")
+	}
+	return s
+}
+
+// Scheduled calls use with the files that schedules wrote to a bucket or folder. It returns false for a path that has none.
+func (s *BackupSource) Scheduled(ctx context.Context, target string, use func(*archive.Archive, []archive.File) error) (bool, error) {
+	a, err := archive.Open(target, s.Access)
+	if err != nil {
+		return true, err
+	}
+	defer a.Close()
+	switch files, err := a.List(ctx); {
+	case len(files) == 0 && !archive.IsBucket(target):
+		return false, nil
+	case err != nil:
+		return true, err
+	default:
+		return true, use(a, files)
+	}
+}
+
+// Open opens one backup in the file system.
+func (s *BackupSource) Open(path string) (io.ReadCloser, error) {
+	return s.decrypt(region.OpenBackup(path))
+}
+
+func (s *BackupSource) decrypt(file io.ReadCloser, err error) (io.ReadCloser, error) {
+	if err != nil {
+		return nil, err
+	}
+	keys, err := archive.Identities(s.key)
+	if err != nil {
+		file.Close()
+		return nil, err
+	}
+	return archive.Decrypt(file, keys)
+}
+
+// Files returns the files of a span for a replay.
+func (s *BackupSource) Files(ctx context.Context, a *archive.Archive, span archive.Span) (all []region.BackupFile) {
+	for _, f := range span.Files {
+		all = append(all, region.BackupFile{Name: f.Name(), Open: func() (io.ReadCloser, error) { return s.decrypt(a.Get(ctx, f)) }})
+	}
+	return all
+}
+
+// spanText is what is printed of a scheduled full backup with its changes.
+type spanText struct {
+	Region        string    `json:"region"`
+	Schedule      string    `json:"schedule"`
+	Chain         string    `json:"chain"`
+	From          time.Time `json:"from"`
+	Until         time.Time `json:"until"`
+	FromRevision  uint64    `json:"from_revision"`
+	UntilRevision uint64    `json:"until_revision"`
+	Files         int       `json:"files"`
+	Encrypted     bool      `json:"encrypted"`
+}
+
+func describeSpan(s archive.Span, files []archive.File) backupText {
+	f := s.Files[0]
+	b := backupText{File: f.Name(), State: "whole", Span: &spanText{f.Region, f.Schedule, f.Chain, f.Time, s.Until, f.Revision, s.End().Revision, len(s.Files), f.Encrypted}}
+	for _, f := range s.Files {
+		b.Size += f.Size
+	}
+	if err := s.Gap(files); err != nil {
+		b.State, b.Error = "later changes lost", errorText(err)
+	}
+	return b
+}
+
+// spanTable lists scheduled backups.
+func spanTable(all []backupText) *table {
+	const layout = "2006-01-02T15:04:05.000Z"
+	t := &table{header: []string{"REGION", "SCHEDULE", "CHAIN", "FROM", "UNTIL", "REVISIONS", "FILES", "SIZE", "STATE"}}
+	for _, b := range all {
+		s := b.Span
+		t.add(s.Region, s.Schedule, s.Chain, s.From.Format(layout), s.Until.Format(layout), fmt.Sprintf("%d-%d", s.FromRevision, s.UntilRevision),
+			fmt.Sprint(s.Files), sizeText(uint64(b.Size)), b.State)
+	}
+	return t
+}
+
+// printBackups prints scheduled backups and single files, the latter as rows of t.
+func (a *App) printBackups(scheduled, single []backupText, t *table) error {
+	if a.flags.output == outputTable && len(scheduled) > 0 {
+		if err := a.printPlain(scheduled, spanTable(scheduled)); err != nil || len(single) == 0 {
+			return err
+		}
+	}
+	return a.printPlain(append(append([]backupText{}, scheduled...), single...), t)
+}
+
+// verifySpans replays every full backup of an archive with its changes.
+func (a *App) verifySpans(ctx context.Context, source *BackupSource, from *archive.Archive, files []archive.File) (all []backupText, wrong error) {
+	spans := archive.Spans(files)
+	if len(spans) == 0 {
+		return nil, fault.New(fault.NotFound, "there is no full backup").WithHint("name what `to` of the schedule says")
+	}
+	for _, s := range spans {
+		dir, err := os.MkdirTemp("", "supercluster-verify-")
+		if err != nil {
+			return all, backupFault(os.TempDir(), err)
+		}
+		replay := region.Replay{Files: source.Files(ctx, from, s), Progress: func(step string) { fmt.Fprintln(a.Err, step) }}
+		err = errors.Join(replay.Merge(ctx, dir, io.Discard), os.RemoveAll(dir))
+		b := describeSpan(s, files)
+		switch {
+		case fault.Is(err, fault.Corrupt):
+			b.State, b.Error = "damaged", errorText(err)
+		case err != nil:
+			return all, err
+		case b.Error == "":
+			b.State = "verified"
+		}
+		all, wrong = append(all, b), errors.Join(wrong, err, s.Gap(files))
+	}
+	return all, wrong
+}

@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"filippo.io/age"
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+func (a *App) backupStatusCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show how far each backup schedule is; fails if one has a problem",
+		Example: "  supercluster backup status\n  supercluster backup status --wait 5m", Args: args(0, 0),
+	}
+	wait := cmd.Flags().Duration("wait", 0, "wait up to this long until every schedule that is not paused has the present revision")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return a.connect(func(c *client) error {
+			r, late, err := a.awaitSchedules(cmd.Context(), c, *wait)
+			if err != nil {
+				return err
+			}
+			if err := a.print(r, func(t *table) { scheduleTable(t, r) }); err != nil {
+				return err
+			}
+			return scheduleFault(r, late, *wait)
+		})
+	}
+	return cmd
+}
+
+// awaitSchedules returns the status once all schedules have the present revision, or after wait with late set.
+func (a *App) awaitSchedules(ctx context.Context, c *client, wait time.Duration) (r *pb.ListScheduleStatusResponse, late bool, err error) {
+	end := time.Now().Add(wait)
+	ctx, cancel := context.WithTimeout(ctx, wait+a.flags.timeout)
+	defer cancel()
+	for revision := uint64(0); ; time.Sleep(100 * time.Millisecond) {
+		if r, err = pb.NewBackupServiceClient(c.pool).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{}); err != nil || wait == 0 {
+			return r, false, err
+		}
+		revision = cmp.Or(revision, r.GetRevision())
+		late = slices.ContainsFunc(r.GetSchedules(), func(s *pb.ScheduleStatus) bool {
+			return s.GetState() != "paused" && (s.GetState() != "ok" || s.GetRevision() < revision)
+		})
+		if !late || time.Now().After(end) {
+			return r, late, nil
+		}
+	}
+}
+
+func scheduleFault(r *pb.ListScheduleStatusResponse, late bool, wait time.Duration) error {
+	var problems []string
+	active := false
+	for _, s := range r.GetSchedules() {
+		active = active || s.GetState() != "paused"
+		for _, p := range s.GetProblems() {
+			problems = append(problems, "schedule "+s.GetName()+": "+p)
+		}
+	}
+	switch {
+	case len(problems) > 0:
+		return fault.List(fault.Unavailable, problems)
+	case late:
+		return fault.New(fault.Deadline, "not every schedule had the present revision after %s", wait).WithHint("wait longer than changes_every")
+	case !active:
+		return fault.New(fault.NotFound, "no backup schedule runs in this region").WithHint("apply a document of `kind: backup-schedule`, or end its pause")
+	}
+	return nil
+}
+
+func scheduleTable(t *table, r *pb.ListScheduleStatusResponse) {
+	t.header = []string{"SCHEDULE", "STATE", "LAST FULL", "SIZE", "COVERED UNTIL", "REVISION", "NODE", "TO"}
+	for _, s := range r.GetSchedules() {
+		t.add(s.GetName(), s.GetState(), timeText(s.GetLastFull()), sizeText(s.GetSize()), timeText(s.GetCoveredUntil()), utoa(s.GetRevision()), r.GetNode(), s.GetTo())
+	}
+}
+
+func (a *App) backupKeygenCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "keygen FILE", Short: "Write a private key of age to a new file, and print the recipient for a schedule",
+		Long:    "Write a private key of age to a new file, and print the recipient for a schedule. Keep the file away from the servers: only a restore needs it, and\nnothing restores without it.",
+		Example: "  supercluster backup keygen backup.key", Args: args(1, 1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			key, err := age.GenerateX25519Identity()
+			if err != nil {
+				return err
+			}
+			f, err := os.OpenFile(args[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+			if err == nil {
+				_, err = fmt.Fprintf(f, "# public key: %s\n%s\n", key.Recipient(), key)
+				err = cmp.Or(err, f.Sync(), f.Close())
+			}
+			if err != nil {
+				return fault.Wrap(fault.Invalid, err, "the key cannot be written").WithHint("name a file that does not exist yet")
+			}
+			var t table
+			t.add(key.Recipient().String())
+			return a.printPlain(map[string]string{"recipient": key.Recipient().String()}, &t)
+		},
+	}
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"supercluster/internal/procs"
+	"supercluster/internal/tests3"
+)
+
+var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
+
+// pageCommands returns the shell blocks of a page of docs by their heading.
+func pageCommands(t *testing.T, page string) map[string]string {
+	text, err := os.ReadFile("../../docs/" + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := map[string]string{}
+	for _, section := range regexp.MustCompile(`\n###? `).Split(string(text), -1) {
+		heading, _, _ := strings.Cut(section, "\n")
+		for _, block := range shellBlock.FindAllStringSubmatch(section, -1) {
+			all[heading] += block[1]
+		}
+	}
+	return all
+}
+
+// runRecovery runs a script of testdata/recovery with the commands of TestScripts, and:
+//
+//	page HEADING [OLD NEW]...   run the shell blocks below a heading, with texts replaced
+//	region NAME NODE...         write an identity and NODE.yaml for each node; sets $NAME to the addresses of the API, and $NODE_HTTP
+//	capture NAME REGEXP         set a variable to the first group of a match in the last output
+func runRecovery(t *testing.T, script string, page map[string]string, env ...string) {
+	if testing.Short() || raceDetector {
+		t.Skip("SKIP: it starts the program many times: run it without -short and -race")
+	}
+	cmds := commands()
+	cmds["region"] = cmdRecoveryRegion
+	cmds["page"] = func(ts *testscript.TestScript, _ bool, args []string) {
+		if page[args[0]] == "" {
+			ts.Fatalf("the page has no commands below %q", args[0])
+		}
+		for i := 1; i < len(args); i += 2 {
+			if !strings.Contains(page[args[0]], args[i]) { // an address or path of the page must never be used as it is
+				ts.Fatalf("the commands do not have %q", args[i])
+			}
+		}
+		ts.Check(ts.Exec("sh", "-ec", strings.NewReplacer(args[1:]...).Replace(page[args[0]])))
+	}
+	cmds["capture"] = func(ts *testscript.TestScript, _ bool, args []string) {
+		found := regexp.MustCompile("(?m)" + args[1]).FindStringSubmatch(ts.ReadFile("stdout"))
+		if found == nil {
+			ts.Fatalf("the output does not match")
+		}
+		ts.Setenv(args[0], found[1])
+	}
+	testscript.Run(t, testscript.Params{Files: []string{"testdata/recovery/" + script}, Cmds: cmds, RequireExplicitExec: true, Setup: func(e *testscript.Env) error {
+		e.Vars = append(e.Vars, env...)
+		return setup(e)
+	}})
+}
+
+func cmdRecoveryRegion(ts *testscript.TestScript, _ bool, args []string) {
+	name, nodes := args[0], args[1:]
+	ts.Check(ts.Exec("supercluster", "region", "init", "--out", "id-"+name, "--name", name))
+	ports, err := procs.FreePorts(6 * len(nodes))
+	ts.Check(err)
+	at := func(node, n int) string { return fmt.Sprintf("127.0.0.1:%d", ports[6*node+n]) }
+	var members, api []string
+	for i, node := range nodes {
+		members, api = append(members, node+": "+at(i, 0)), append(api, at(i, 1))
+		ts.Setenv(node+"_HTTP", at(i, 2))
+	}
+	ts.Setenv(name, strings.Join(api, ","))
+	for i, node := range nodes {
+		ts.Check(os.WriteFile(ts.MkAbs(node+".yaml"), fmt.Appendf(nil, `region: %[1]s
+node: %[2]s
+data-dir: %[2]s-data
+identity: {dir: id-%[1]s}
+members: {%[3]s}
+listen: {grpc: %s, http: %s, dns: %s, probe: %s, federation: %s, admin: 127.0.0.1:0}
+`, name, node, strings.Join(members, ", "), at(i, 1), at(i, 2), at(i, 3), at(i, 4), at(i, 5)), 0o600))
+	}
+}
+
+// TestBackup_Page runs every command of docs/backup.md with three servers, a peer and a real S3 server.
+func TestBackup_Page(t *testing.T) {
+	page := pageCommands(t, "backup.md")
+	script, err := os.ReadFile("testdata/recovery/bucket.txtar")
+	for heading := range page {
+		if !strings.Contains(string(script), "\npage '"+heading+"'") {
+			t.Errorf("the commands below %q are not run (%v)", heading, err)
+		}
+	}
+	runRecovery(t, "bucket.txtar", page, "S3="+tests3.Start(t), "KEY="+tests3.Key, "SECRET="+tests3.Secret)
+}
+
+func TestBackup_Folder(t *testing.T) { runRecovery(t, "folder.txtar", nil) }

@@ -1,0 +1,152 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+
+	"supercluster/internal/fault"
+)
+
+const (
+	// maxListed bounds the memory of a listing.
+	maxListed = 1_000_000
+	// UploadLimit bounds one Put. An unfinished upload of twice this age belongs to nobody.
+	UploadLimit = time.Hour
+	// cleanLimit bounds the removal of a failed upload.
+	cleanLimit = 2 * time.Second
+)
+
+// storage is a folder or a bucket. Its errors are faults.
+type storage interface {
+	put(ctx context.Context, name string, r io.Reader) error
+	get(ctx context.Context, name string) (io.ReadCloser, error)
+	rename(ctx context.Context, from, to string) error
+	remove(ctx context.Context, name string) error
+	list(ctx context.Context, fn func(name string, size int64) error) error
+	close()
+}
+
+// Archive is a folder or a prefix of a bucket.
+type Archive struct {
+	target  string
+	storage storage
+}
+
+// IsBucket reports whether a target is the URL of a bucket.
+func IsBucket(target string) bool { return strings.HasPrefix(target, "s3://") }
+
+// Open prepares access to a folder or to s3://BUCKET/PREFIX. It reads the credentials and makes no connection.
+func Open(target string, access Access) (*Archive, error) {
+	if !IsBucket(target) {
+		return &Archive{target, folder(target)}, nil
+	}
+	b, err := openBucket(target, access)
+	if err != nil {
+		return nil, err
+	}
+	return &Archive{target, b}, nil
+}
+
+// Close ends idle connections.
+func (a *Archive) Close() { a.storage.close() }
+
+// List returns the files of all schedules, oldest first.
+func (a *Archive) List(ctx context.Context) (all []File, err error) {
+	err = a.storage.list(ctx, func(name string, size int64) error {
+		if f, ok := ParseName(name); ok {
+			f.Size = size
+			all = append(all, f)
+		}
+		if len(all) > maxListed {
+			return fault.New(fault.TooLarge, "%s has more than %d backup files", a.target, maxListed).WithHint("give each schedule a place of its own")
+		}
+		return nil
+	})
+	slices.SortFunc(all, func(x, y File) int { return cmp.Or(x.Time.Compare(y.Time), cmp.Compare(x.Last.Index, y.Last.Index)) })
+	return all, err
+}
+
+// Get opens a file as it is stored.
+func (a *Archive) Get(ctx context.Context, f File) (io.ReadCloser, error) {
+	return a.storage.get(ctx, f.Name())
+}
+
+// Remove removes a file; one that is not there is no error.
+func (a *Archive) Remove(ctx context.Context, f File) error { return a.storage.remove(ctx, f.Name()) }
+
+// Sweep removes uploads that a crash left unfinished.
+func (a *Archive) Sweep(ctx context.Context, now time.Time) error {
+	return a.storage.list(ctx, func(name string, _ int64) error {
+		if m := partialName.FindStringSubmatch(name); m != nil {
+			if began, err := time.Parse(timeLayout, m[1]); err == nil && now.Sub(began) > 2*UploadLimit {
+				return a.storage.remove(ctx, name)
+			}
+		}
+		return nil
+	})
+}
+
+// Put stores what write writes, encrypted if there are recipients. It reads the file back, compares it, and then names it as write describes it.
+func (a *Archive) Put(ctx context.Context, recipients []age.Recipient, write func(io.Writer) (File, error)) (f File, err error) {
+	ctx, cancel := context.WithTimeout(ctx, UploadLimit)
+	defer cancel()
+	partial := "upload_" + time.Now().UTC().Format(timeLayout) + "_" + rand.Text() + partialSuffix
+	defer func() {
+		if err != nil {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanLimit)
+			defer cancel()
+			_ = a.storage.remove(ctx, partial) // otherwise Sweep does
+		}
+	}()
+	sent := sha256.New()
+	err = Pipe(func(w io.Writer) error {
+		return encrypt(io.MultiWriter(w, sent), recipients, func(w io.Writer) (err error) {
+			f, err = write(w)
+			return err
+		})
+	}, func(r io.Reader) error { return a.storage.put(ctx, partial, r) })
+	if err != nil {
+		return f, err
+	}
+	f.Encrypted, f.Time = len(recipients) > 0, f.Time.UTC().Truncate(time.Millisecond)
+	if f.Size, err = a.readBack(ctx, partial, sent.Sum(nil)); err != nil {
+		return f, err
+	}
+	return f, a.storage.rename(ctx, partial, f.Name())
+}
+
+func (a *Archive) readBack(ctx context.Context, name string, want []byte) (size int64, err error) {
+	r, err := a.storage.get(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	defer r.Close()
+	got := sha256.New()
+	if size, err = io.Copy(got, r); err == nil && !bytes.Equal(got.Sum(nil), want) {
+		err = fault.New(fault.Corrupt, "%s gave back other bytes than were written", a.target).WithHint("check the storage and what lies on the way to it")
+	}
+	return size, err
+}
+
+// Pipe runs write and read concurrently, connected by a pipe. It returns the error that came first, since the other one follows from it.
+func Pipe(write func(io.Writer) error, read func(io.Reader) error) error {
+	r, w := io.Pipe()
+	ends := make(chan error, 2)
+	go func() {
+		err := write(w)
+		ends <- err
+		w.CloseWithError(err)
+	}()
+	ends <- read(r)
+	r.Close()
+	return cmp.Or(<-ends, <-ends)
+}

@@ -1,0 +1,109 @@
+package archive
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"strings"
+
+	"filippo.io/age"
+
+	"supercluster/internal/fault"
+)
+
+const ageMagic = "age-encryption.org/"
+
+// Recipients parses public keys of age.
+func Recipients(keys []string) ([]age.Recipient, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	all, err := age.ParseRecipients(strings.NewReader(strings.Join(keys, "\n")))
+	if err != nil {
+		return nil, fault.Field("recipients", "are not all public keys of age")
+	}
+	return all, nil
+}
+
+// Identities reads a file with private keys of age; none for an empty path.
+func Identities(path string) ([]age.Identity, error) {
+	if path == "" {
+		return nil, nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, errors.Unwrap(err), "the file of --age-key cannot be read") // not the path: it may be the key itself
+	}
+	defer f.Close()
+	all, err := age.ParseIdentities(f)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%s is no file of private keys of age", path).WithHint("name the file that `supercluster backup keygen` or `age-keygen` wrote")
+	}
+	return all, nil
+}
+
+func encrypt(w io.Writer, recipients []age.Recipient, write func(io.Writer) error) error {
+	if len(recipients) == 0 {
+		return write(w)
+	}
+	sealed, err := age.Encrypt(w, recipients...)
+	if err != nil {
+		return err
+	}
+	if err := write(sealed); err != nil {
+		return err
+	}
+	return sealed.Close()
+}
+
+// Decrypt returns the content of a file that may be encrypted. It closes the file if it fails.
+func Decrypt(file io.ReadCloser, keys []age.Identity) (content io.ReadCloser, err error) {
+	defer func() {
+		if err != nil {
+			file.Close()
+		}
+	}()
+	in := bufio.NewReader(file)
+	front, err := in.Peek(len(ageMagic))
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return nil, err
+	case string(front) != ageMagic:
+		return faultReader{in, file, func(err error) error { return err }}, nil
+	case len(keys) == 0:
+		return nil, fault.New(fault.Invalid, "the backup is encrypted").WithHint("name the file with a recipient's private key by --age-key")
+	}
+	plain, err := age.Decrypt(in, keys...)
+	if err != nil {
+		return nil, decryptFault(err)
+	}
+	return faultReader{plain, file, decryptFault}, nil
+}
+
+func decryptFault(err error) error {
+	if _, known := fault.As(err); known || errors.Is(err, context.Canceled) {
+		return err
+	}
+	if _, other := errors.AsType[*age.NoIdentityMatchError](err); other {
+		return fault.New(fault.Denied, "the backup is encrypted for another key").WithHint("use the private key of a recipient that the schedule had at that time")
+	}
+	return fault.New(fault.Corrupt, "the encrypted backup is damaged: %v", err).WithHint("this file cannot be restored: use another backup")
+}
+
+// faultReader converts the errors of a reader, except io.EOF.
+type faultReader struct {
+	r io.Reader
+	io.Closer
+	convert func(error) error
+}
+
+// Read implements io.Reader.
+func (f faultReader) Read(p []byte) (int, error) {
+	n, err := f.r.Read(p)
+	if err != nil && err != io.EOF {
+		err = f.convert(err)
+	}
+	return n, err
+}

@@ -1,0 +1,154 @@
+package schedule
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/archive"
+	"supercluster/region/backup"
+	"supercluster/region/record"
+	"supercluster/region/store"
+)
+
+const (
+	// tailBytes is the memory for entries that are not in a backup yet. A quarter of it starts an upload before its time.
+	tailBytes = 64 << 20
+	// tick is how often schedules are read and checked for being due.
+	tick = 200 * time.Millisecond
+	// maxFull bounds the full backups that run at once, since each pins the state.
+	maxFull = 2
+)
+
+// Region is this node's part of its region, as package region gives it.
+type Region interface {
+	Leads() (bool, <-chan struct{})
+	Leader() string
+	Alive() []string
+	Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error)
+	Range(ctx context.Context, rng record.Range, revision uint64, level record.Level) (record.RangeResult, record.Freshness, error)
+	Linearize(ctx context.Context) (record.Positions, error)
+	Tail() *store.Tail
+	PinBackup(ctx context.Context, use func(h *backup.Header, write func(io.Writer) error) error) error
+}
+
+// Config configures a Runner.
+type Config struct {
+	Region        Region
+	Node, Version string
+	Access        archive.Access
+	// Paused pauses all schedules on this node.
+	Paused bool
+	// Check reads a full backup to its end and compares its hashes.
+	Check func(io.Reader) error
+	// Made is told of each full backup that this node made or, with a duration of 0, found when it began to lead.
+	Made  func(at time.Time, size uint64, took time.Duration)
+	Log   *slog.Logger
+	Meter metric.Meter
+}
+
+// Runner runs the schedules while this node leads.
+type Runner struct {
+	cfg   Config
+	slots chan struct{} // of full backups
+	lost  metric.Int64Counter
+
+	mu      sync.Mutex
+	workers map[string]*worker
+}
+
+// New returns a Runner that does not run yet.
+func New(cfg Config) (*Runner, error) {
+	r := &Runner{cfg: cfg, slots: make(chan struct{}, maxFull), workers: map[string]*worker{}}
+	return r, r.measure()
+}
+
+// Run runs until ctx ends, and then stores the last changes. The region must be ready before, and stop afterwards.
+func (r *Runner) Run(ctx context.Context) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for {
+		if all, err := r.schedules(ctx, record.LevelLocal); err == nil {
+			r.cfg.Region.Tail().Limit(tailFor(all))
+			if leads, _ := r.cfg.Region.Leads(); !leads {
+				all = nil
+			}
+			r.reconcile(ctx, all, &running)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+	}
+}
+
+func tailFor(all []*pb.BackupSchedule) int64 {
+	if slices.ContainsFunc(all, func(s *pb.BackupSchedule) bool { return !s.GetPaused() && s.GetChangesEvery().AsDuration() > 0 }) {
+		return tailBytes
+	}
+	return 0
+}
+
+// schedules reads all schedules, by name.
+func (r *Runner) schedules(ctx context.Context, level record.Level) (all []*pb.BackupSchedule, err error) {
+	found, _, err := r.cfg.Region.Range(ctx, record.Range{Shard: record.ShardSystem, Kind: record.KindBackupSchedule, Scope: record.ScopeRegion}, 0, level)
+	for i := range found.Records {
+		s := &pb.BackupSchedule{}
+		if err := proto.Unmarshal(found.Records[i].Value, s); err != nil {
+			return nil, err
+		}
+		s.Paused = s.GetPaused() || r.cfg.Paused
+		all = append(all, s)
+	}
+	return all, err
+}
+
+// reconcile stops the workers of schedules that changed or are gone, and starts the missing ones.
+func (r *Runner) reconcile(ctx context.Context, all []*pb.BackupSchedule, running *sync.WaitGroup) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, w := range r.workers {
+		if !slices.ContainsFunc(all, func(s *pb.BackupSchedule) bool { return proto.Equal(s, w.schedule) }) {
+			w.stop()
+			delete(r.workers, name)
+		}
+	}
+	for _, s := range all {
+		if s.GetPaused() || r.workers[s.GetName()] != nil {
+			continue
+		}
+		working, stop := context.WithCancel(ctx)
+		w := &worker{Runner: r, schedule: s, stop: stop, log: r.cfg.Log.With("schedule", s.GetName())}
+		r.workers[s.GetName()] = w
+		running.Go(func() {
+			w.run(working)
+			if ctx.Err() != nil {
+				w.flush(ctx)
+			}
+		})
+	}
+}
+
+func (r *Runner) running() map[string]*worker {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.workers)
+}
+
+// open opens the archive of a schedule. Each task does that anew, so changed credentials need no restart.
+func (r *Runner) open(s *pb.BackupSchedule) (*archive.Archive, error) {
+	access := r.cfg.Access
+	access.Profile = s.GetProfile()
+	return archive.Open(s.GetTo(), access)
+}

@@ -1,0 +1,169 @@
+package schedule
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"go.opentelemetry.io/otel/metric/noop"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region"
+	"supercluster/region/archive"
+	"supercluster/region/backup"
+	"supercluster/region/record"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// scene is a region of one node with a schedule into a folder.
+type scene struct {
+	*testing.T
+	region  *region.Region
+	runner  *Runner
+	stop    func() // of the runner
+	dir     string
+	archive *archive.Archive
+}
+
+func background(t *testing.T, run func(context.Context) error) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		must(0, run(ctx))
+	}()
+	stop = func() {
+		cancel()
+		<-done
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
+func newScene(t *testing.T, every, changes time.Duration) *scene {
+	if testing.Short() {
+		t.Skip("SKIP: it takes several seconds: run it without -short")
+	}
+	t.Parallel()
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	s := &scene{T: t, dir: t.TempDir()}
+	s.archive = must(archive.Open(s.dir, archive.Access{}))
+	s.region = must(region.New(region.Config{Region: "eu", Node: "n1", Members: map[string]string{"n1": l.Addr().String()}, Listener: l, DataDir: t.TempDir(), Dev: true}))
+	s.runner = must(New(Config{
+		Region: s.region, Node: "n1", Check: region.CheckBackup, Made: func(time.Time, uint64, time.Duration) {}, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{},
+	}))
+	background(t, s.region.Run)
+	<-s.region.Ready()
+	s.stop = background(t, s.runner.Run)
+	value := must(proto.Marshal(&pb.BackupSchedule{Name: "main", To: s.dir, Every: durationpb.New(every), ChangesEvery: durationpb.New(changes), Keep: 2}))
+	s.await("the feature level", func() bool {
+		_, err := s.put(record.Key{Kind: record.KindBackupSchedule, Scope: record.ScopeRegion, Name: "main"}, value)
+		return err == nil
+	})
+	s.await("the first backup", func() bool { return s.state() == "ok" })
+	return s
+}
+
+func (s *scene) put(k record.Key, value []byte) (record.Result, error) {
+	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
+	defer cancel()
+	return s.region.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: k.Shard, Then: []record.TxnOp{{Type: record.TxnPut, Key: k, Value: value}}}})
+}
+
+func (s *scene) write(size int) uint64 {
+	return must(s.put(record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindConfig, Name: "x"}, make([]byte, size))).Revision
+}
+
+func (s *scene) state() string {
+	if w := s.runner.running()["main"]; w != nil {
+		return w.now().status(w.schedule).GetState()
+	}
+	return ""
+}
+
+func (s *scene) await(what string, ok func() bool) {
+	s.Helper()
+	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			s.Fatalf("waiting for %s: state %s, files %+v", what, s.state(), s.files())
+		}
+	}
+}
+
+func (s *scene) files() []archive.File { return must(s.archive.List(s.Context())) }
+
+func (s *scene) restorable(revision uint64) (span archive.Span) {
+	s.Helper()
+	s.await("a revision", func() bool {
+		var err error
+		span, err = archive.Plan(s.files(), backup.Moment{})
+		return err == nil && span.End().Revision >= revision
+	})
+	return span
+}
+
+func TestSchedule_KeepsSoMany(t *testing.T) {
+	s := newScene(t, 500*time.Millisecond, tick)
+	first := s.files()[0]
+	otherSchedule, otherRegion := first, first
+	otherSchedule.Schedule, otherRegion.RegionID = "other", "00000000"
+	for _, f := range []archive.File{otherSchedule, otherRegion} {
+		must(0, os.WriteFile(s.dir+"/"+f.Name(), nil, 0o600))
+	}
+	s.await("two backups, and those of others", func() bool {
+		s.write(1)
+		full := slices.DeleteFunc(s.files(), func(f archive.File) bool { return !f.Full() })
+		return len(full) == 4 && !slices.Contains(full, first) && full[1].Time.Equal(first.Time)
+	})
+}
+
+func TestSchedule_LostFile(t *testing.T) {
+	s := newScene(t, time.Hour, tick)
+	lost := s.restorable(s.write(1)).End()
+	must(0, s.archive.Remove(t.Context(), lost))
+	if span := s.restorable(s.write(1)); lost.Full() || span.End().Chain == lost.Chain {
+		t.Errorf("after the loss of %+v: %+v", lost, span)
+	}
+}
+
+// TestSchedule_Outage: writes go on. After a short outage the chain continues, after one that overflows the tail a new one begins.
+func TestSchedule_Outage(t *testing.T) {
+	s := newScene(t, time.Hour, tick)
+	chain := s.files()[0].Chain
+	for _, writes := range []int{1, tailBytes>>20 + 1} {
+		must(0, os.Rename(s.dir, s.dir+"-away"))
+		last := s.write(1)
+		s.await("the failure", func() bool { return s.state() == "failing" })
+		for range writes {
+			last = s.write(1 << 20)
+		}
+		must(0, os.Rename(s.dir+"-away", s.dir))
+		if end := s.restorable(last).End(); (end.Chain == chain) != (writes == 1) {
+			t.Errorf("after %d MiB: chain %s, before %s", writes, end.Chain, chain)
+		}
+		s.await("the recovery", func() bool { return s.state() == "ok" })
+	}
+}
+
+func TestSchedule_StoresTheLastChangesAtAStop(t *testing.T) {
+	s := newScene(t, time.Hour, time.Hour)
+	s.await("the first look for changes", func() bool {
+		p := s.runner.running()["main"].now()
+		return p.covered.After(p.full.Time)
+	})
+	last := s.write(1)
+	s.stop()
+	s.restorable(last)
+}

@@ -1,0 +1,175 @@
+package schedule
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/archive"
+	"supercluster/region/record"
+)
+
+// Methods of the node channel. The composition root gives HandleSees and HandleStatus to Region.Handle under them.
+const (
+	MethodSees   uint8 = 26
+	MethodStatus uint8 = 27
+)
+
+// askLimit bounds a question to another node, probeLimit one to an archive on behalf of a caller.
+const (
+	askLimit   = 5 * time.Second
+	probeLimit = 3 * time.Second
+)
+
+// Probe reports why this node cannot list the archive of a schedule.
+func (r *Runner) Probe(ctx context.Context, s *pb.BackupSchedule) error {
+	if s.GetPaused() || r.cfg.Paused {
+		return nil
+	}
+	a, err := r.open(s)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+	defer cancel()
+	_, err = a.List(ctx)
+	return err
+}
+
+// shared asks the other nodes whether they can read a file, since any of them may lead next. One that does not answer is asked at the next audit.
+func (w *worker) shared(ctx context.Context, f archive.File) error {
+	for _, node := range w.cfg.Region.Alive() {
+		if node == w.cfg.Node {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, askLimit)
+		problem, err := w.cfg.Region.Call(asking, node, MethodSees, []byte(f.Name()))
+		cancel()
+		if err == nil && len(problem) > 0 {
+			return fault.New(fault.Unavailable, "node %s cannot read the backups that %s writes: %s", node, w.cfg.Node, problem)
+		}
+	}
+	return nil
+}
+
+// HandleSees answers why this node cannot open the file of a name; nothing if it can.
+func (r *Runner) HandleSees(ctx context.Context, _ string, name []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+	defer cancel()
+	all, err := r.schedules(ctx, record.LevelLinearizable)
+	f, ok := archive.ParseName(string(name))
+	at := slices.IndexFunc(all, func(s *pb.BackupSchedule) bool { return s.GetName() == f.Schedule })
+	if !ok || at < 0 {
+		return nil, err
+	}
+	a, err := r.open(all[at])
+	if err != nil {
+		return []byte(err.Error()), nil
+	}
+	defer a.Close()
+	file, err := a.Get(ctx, f)
+	if err != nil {
+		return []byte(err.Error()), nil
+	}
+	return nil, file.Close()
+}
+
+// Status asks the leader how far each schedule is.
+func (r *Runner) Status(ctx context.Context) (*pb.ListScheduleStatusResponse, error) {
+	leader := r.cfg.Region.Leader()
+	if leader == "" {
+		return nil, fault.New(fault.Unavailable, "the region has no leader, so no backups are made").WithHint("see `supercluster members`")
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	answer, err := r.cfg.Region.Call(ctx, leader, MethodStatus, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.ListScheduleStatusResponse{}
+	return resp, proto.Unmarshal(answer, resp)
+}
+
+// HandleStatus answers Status on the leader.
+func (r *Runner) HandleStatus(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+	at, err := r.cfg.Region.Linearize(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all, err := r.schedules(ctx, record.LevelLocal)
+	if err != nil {
+		return nil, err
+	}
+	resp, workers := &pb.ListScheduleStatusResponse{Node: r.cfg.Node, Revision: at.Data}, r.running()
+	for _, s := range all {
+		var p progress
+		if w := workers[s.GetName()]; w != nil && proto.Equal(w.schedule, s) {
+			p = w.now()
+		}
+		resp.Schedules = append(resp.Schedules, p.status(s))
+	}
+	return proto.Marshal(resp)
+}
+
+func (p progress) status(s *pb.BackupSchedule) *pb.ScheduleStatus {
+	out := &pb.ScheduleStatus{Name: s.GetName(), To: s.GetTo(), State: "starting", Size: uint64(p.full.Size), Revision: max(p.end.Revision, p.full.Revision)}
+	if !p.full.Time.IsZero() {
+		out.LastFull, out.CoveredUntil = timestamppb.New(p.full.Time), timestamppb.New(p.covered)
+	}
+	for _, problem := range p.problems {
+		if problem != "" && !slices.Contains(out.Problems, problem) {
+			out.Problems = append(out.Problems, problem)
+		}
+	}
+	switch {
+	case s.GetPaused():
+		out.State = "paused"
+	case len(out.Problems) > 0:
+		out.State = "failing"
+	case p.chained && p.audited != (archive.File{}):
+		out.State = "ok"
+	}
+	return out
+}
+
+func (r *Runner) measure() error {
+	m := r.cfg.Meter
+	good, err1 := m.Float64ObservableGauge("supercluster.backup.schedule.last_good_time", metric.WithUnit("s"), metric.WithDescription(
+		"Up to when the verified backups of a schedule reach, by type (full, changes), in seconds since 1970; 0 before the first. On the leader."))
+	interval, err2 := m.Float64ObservableGauge("supercluster.backup.schedule.interval", metric.WithUnit("s"),
+		metric.WithDescription("How often a schedule is to make backups, by type. On the leader."))
+	problems, err3 := m.Int64ObservableGauge("supercluster.backup.schedule.problems",
+		metric.WithDescription("Problems that `backup status` shows for a schedule. On the leader."))
+	lost, err4 := m.Int64Counter("supercluster.backup.schedule.losses",
+		metric.WithDescription("Times that a verified file was missing from its folder or bucket later."))
+	if err := cmp.Or(err1, err2, err3, err4); err != nil {
+		return err
+	}
+	r.lost = lost
+	lost.Add(context.Background(), 0) // Prometheus sees no increase in a counter that appears with 1
+	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+		for name, w := range r.running() {
+			p, schedule := w.now(), attribute.String("schedule", name)
+			observe := func(kind string, last time.Time, every time.Duration) {
+				if labels := metric.WithAttributes(schedule, attribute.String("type", kind)); every > 0 {
+					o.ObserveFloat64(good, float64(max(last.UnixMilli(), 0))/1000, labels)
+					o.ObserveFloat64(interval, every.Seconds(), labels)
+				}
+			}
+			observe("full", p.full.Time, w.schedule.GetEvery().AsDuration())
+			observe("changes", p.covered, w.schedule.GetChangesEvery().AsDuration())
+			o.ObserveInt64(problems, int64(len(p.status(w.schedule).GetProblems())), metric.WithAttributes(schedule))
+		}
+		return nil
+	}, good, interval, problems)
+	return err
+}

@@ -1,0 +1,189 @@
+package schedule
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"supercluster/region/archive"
+	"supercluster/region/backup"
+	"supercluster/region/record"
+)
+
+// chainPrefix begins the names of chains for the schedule's recipients. Other recipients need a new chain, since they cannot read the old full backup.
+func (w *worker) chainPrefix() string {
+	sum := sha256.Sum256([]byte(strings.Join(w.schedule.GetRecipients(), " ")))
+	return hex.EncodeToString(sum[:4])
+}
+
+func (w *worker) newChain() string {
+	var id [4]byte
+	rand.Read(id[:])
+	return w.chainPrefix() + hex.EncodeToString(id[:])
+}
+
+// header describes the state once this node has every acknowledged write.
+func (w *worker) header(ctx context.Context) (head backup.Header, err error) {
+	err = w.cfg.Region.PinBackup(ctx, func(h *backup.Header, _ func(io.Writer) error) error {
+		head = *h
+		return nil
+	})
+	return head, err
+}
+
+func (w *worker) file(h *backup.Header, chain string, last record.LogPoint) archive.File {
+	return archive.File{
+		Region: h.Region, RegionID: h.RegionID[:8], Schedule: w.schedule.GetName(), Time: h.Time, Revision: h.Revision, Chain: chain, After: h.After, Last: last,
+	}
+}
+
+// list returns the files of this schedule of a region. Others may share the archive.
+func (w *worker) list(ctx context.Context, a *archive.Archive, regionID string) ([]archive.File, error) {
+	all, err := a.List(ctx)
+	return slices.DeleteFunc(all, func(f archive.File) bool {
+		return !strings.HasPrefix(regionID, f.RegionID) || f.Schedule != w.schedule.GetName()
+	}), err
+}
+
+// resume finds where the leader before stopped.
+func (w *worker) resume(ctx context.Context, a *archive.Archive) error {
+	h, err := w.header(ctx)
+	if err != nil {
+		return err
+	}
+	files, err := w.list(ctx, a, h.RegionID)
+	if err != nil {
+		return err
+	}
+	span, err := archive.Plan(files, backup.Moment{})
+	if err != nil {
+		return nil // nothing to continue
+	}
+	full, end := span.Files[0], span.End()
+	_, inTail := w.cfg.Region.Tail().Behind(end.Last)
+	continues := w.schedule.GetChangesEvery().AsDuration() == 0 || inTail && end.Last.Checksum != 0
+	w.update(func(p *progress) {
+		p.full, p.end, p.covered, p.chained = full, end, span.Until, continues && strings.HasPrefix(end.Chain, w.chainPrefix())
+	})
+	w.cfg.Made(full.Time, uint64(full.Size), 0)
+	return nil
+}
+
+// addFull stores a full backup. Its content is checked on the way, since the node cannot decrypt what it reads back.
+func (w *worker) addFull(ctx context.Context, a *archive.Archive) error {
+	select {
+	case w.slots <- struct{}{}:
+		defer func() { <-w.slots }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	began, before := time.Now(), w.now()
+	chain := before.end.Chain
+	if !before.chained || w.schedule.GetChangesEvery().AsDuration() == 0 {
+		chain = w.newChain()
+	}
+	f, err := w.put(ctx, a, func(out io.Writer) (f archive.File, err error) {
+		err = w.cfg.Region.PinBackup(ctx, func(h *backup.Header, write func(io.Writer) error) error {
+			h.Version, h.Time = w.cfg.Version, time.Now().UTC()
+			f = w.file(h, chain, w.cfg.Region.Tail().Point(h.AppliedIndex))
+			return archive.Pipe(func(check io.Writer) error { return write(io.MultiWriter(out, check)) }, w.cfg.Check)
+		})
+		return f, err
+	})
+	if err != nil {
+		return err
+	}
+	w.update(func(p *progress) {
+		if p.full = f; chain != p.end.Chain {
+			p.end, p.chained, p.covered = f, true, f.Time
+		}
+	})
+	w.cfg.Made(f.Time, uint64(f.Size), time.Since(began))
+	w.log.Info("a scheduled backup was made and verified", "file", f.Name(), "size", f.Size, "took", time.Since(began))
+	return nil
+}
+
+func (w *worker) put(ctx context.Context, a *archive.Archive, write func(io.Writer) (archive.File, error)) (archive.File, error) {
+	recipients, err := archive.Recipients(w.schedule.GetRecipients())
+	if err != nil {
+		return archive.File{}, err
+	}
+	return a.Put(ctx, recipients, write)
+}
+
+// addChanges stores the entries after the end of the chain, if there are any.
+func (w *worker) addChanges(ctx context.Context, a *archive.Archive) error {
+	began, end := time.Now().UTC(), w.now().end
+	h, err := w.header(ctx)
+	if err != nil {
+		return err
+	}
+	entries, ok := w.cfg.Region.Tail().After(end.Last)
+	if !ok {
+		w.breakChain(end.Chain, "more changed since the last file than a node keeps in memory")
+		return nil
+	}
+	if entries = slices.DeleteFunc(entries, func(e record.Applied) bool { return e.Index > h.AppliedIndex }); len(entries) > 0 {
+		h.Version, h.Time, h.After = w.cfg.Version, began, end.Last.Index
+		next := w.file(&h, end.Chain, entries[len(entries)-1].Point())
+		if end, err = w.put(ctx, a, func(out io.Writer) (archive.File, error) { return next, backup.WriteChanges(out, &h, entries) }); err != nil {
+			return err
+		}
+	}
+	w.update(func(p *progress) {
+		if p.chained && p.end.Chain == end.Chain {
+			p.end, p.covered = end, began
+		}
+	})
+	return nil
+}
+
+// breakChain asks for a full backup that begins a new chain.
+func (w *worker) breakChain(chain, why string) {
+	w.log.Warn("the backups cannot be continued; a full backup follows", "reason", why)
+	w.update(func(p *progress) { p.chained = p.chained && p.end.Chain != chain })
+}
+
+// audit checks that the archive still has what restores the newest state, and that the other nodes see it. Then it removes what has expired.
+func (w *worker) audit(ctx context.Context, a *archive.Archive) error {
+	p := w.now()
+	files, err := w.list(ctx, a, p.full.RegionID)
+	if err != nil {
+		return err
+	}
+	// Files that are added during a listing may be missing from it.
+	chain := slices.DeleteFunc(slices.Clone(files), func(f archive.File) bool {
+		return f.Chain != p.end.Chain || !f.Full() && f.Last.Index > p.end.Last.Index
+	})
+	if span, err := archive.Plan(chain, backup.Moment{}); err != nil || span.End().Last.Index < p.end.Last.Index || !slices.Contains(chain, p.full) {
+		w.lost.Add(ctx, 1)
+		w.breakChain(p.end.Chain, "a file is missing from "+w.schedule.GetTo())
+		return nil
+	}
+	if err := cmp.Or(w.shared(ctx, p.full), w.prune(ctx, a, files, p.full)); err != nil {
+		return err
+	}
+	w.update(func(now *progress) { now.audited = p.full })
+	return nil
+}
+
+// prune removes expired files once after each full backup. It counts from that backup, so nothing expires while backups fail.
+func (w *worker) prune(ctx context.Context, a *archive.Archive, files []archive.File, full archive.File) error {
+	if w.now().audited == full {
+		return nil
+	}
+	keep := int(w.schedule.GetKeep())
+	files = slices.DeleteFunc(files, func(f archive.File) bool { return f.Time.After(full.Time) })
+	for _, f := range archive.Expired(files, keep, full.Time.Add(-time.Duration(keep)*w.schedule.GetEvery().AsDuration())) {
+		if err := cmp.Or(ctx.Err(), a.Remove(ctx, f)); err != nil {
+			return err
+		}
+	}
+	return a.Sweep(ctx, time.Now())
+}

@@ -1,0 +1,151 @@
+package schedule
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/archive"
+)
+
+// task is one of the things that a worker repeats. Each has a goroutine, so a long full backup does not delay the changes.
+type task int
+
+const (
+	taskFull task = iota
+	taskChanges
+	taskAudit
+	tasks
+)
+
+const (
+	// A failed task is tried again after firstRetry, then twice as late each time, up to lastRetry.
+	firstRetry = time.Second
+	lastRetry  = time.Minute
+	// maxAuditEvery bounds the time between two audits, which is otherwise that of ten files of changes.
+	maxAuditEvery = 10 * time.Minute
+	// flushLimit bounds the last upload of a node that stops.
+	flushLimit = 2 * time.Second
+)
+
+// worker runs one version of a schedule while this node leads.
+type worker struct {
+	*Runner
+	schedule *pb.BackupSchedule
+	stop     context.CancelFunc
+	log      *slog.Logger
+
+	guard    sync.Mutex
+	progress progress
+}
+
+// progress is what a schedule has in its archive.
+type progress struct {
+	// full is the newest full backup, and end the file that the next changes continue.
+	full, end archive.File
+	// chained is false while a new chain must begin.
+	chained bool
+	// covered: all writes acknowledged before this time are stored.
+	covered time.Time
+	// audited is the newest full backup at the time of the last audit.
+	audited  archive.File
+	problems [tasks]string
+}
+
+func (w *worker) now() progress {
+	w.guard.Lock()
+	defer w.guard.Unlock()
+	return w.progress
+}
+
+func (w *worker) update(change func(*progress)) {
+	w.guard.Lock()
+	defer w.guard.Unlock()
+	change(&w.progress)
+}
+
+func (w *worker) run(ctx context.Context) {
+	every, changes := w.schedule.GetEvery().AsDuration(), w.schedule.GetChangesEvery().AsDuration()
+	w.insist(ctx, taskFull, w.resume)
+	var all sync.WaitGroup
+	defer all.Wait()
+	audit := maxAuditEvery
+	if changes > 0 {
+		audit = min(audit, 10*changes)
+		all.Go(func() {
+			w.repeat(ctx, taskChanges, w.addChanges, func(p progress, since time.Duration) bool {
+				behind, _ := w.cfg.Region.Tail().Behind(p.end.Last)
+				return p.chained && (since >= changes-tick/2 || behind > tailBytes/4)
+			})
+		})
+	}
+	all.Go(func() {
+		w.repeat(ctx, taskAudit, w.audit, func(p progress, since time.Duration) bool {
+			return p.chained && (since >= audit || p.audited != p.full)
+		})
+	})
+	// Abs: a backup from a clock that was far ahead must not suspend the schedule.
+	w.repeat(ctx, taskFull, w.addFull, func(p progress, _ time.Duration) bool { return !p.chained || time.Since(p.full.Time).Abs() >= every })
+}
+
+type step func(context.Context, *archive.Archive) error
+
+// repeat runs a task whenever it is due, until ctx ends. due is told how long ago the last run began.
+func (w *worker) repeat(ctx context.Context, t task, do step, due func(progress, time.Duration) bool) {
+	var last time.Time
+	for ctx.Err() == nil {
+		if due(w.now(), time.Since(last)) {
+			last = time.Now()
+			w.insist(ctx, t, do)
+		}
+		pause(ctx, tick)
+	}
+}
+
+// insist runs a task until it succeeds or ctx ends.
+func (w *worker) insist(ctx context.Context, t task, do step) {
+	for wait := firstRetry; ctx.Err() == nil; wait = min(2*wait, lastRetry) {
+		err := w.try(ctx, do)
+		if err == nil || ctx.Err() != nil {
+			w.update(func(p *progress) { p.problems[t] = "" })
+			return
+		}
+		if w.now().problems[t] != err.Error() {
+			w.log.Error("a scheduled backup failed; it is tried again", "error", err)
+		}
+		w.update(func(p *progress) { p.problems[t] = err.Error() })
+		pause(ctx, wait)
+	}
+}
+
+func (w *worker) try(ctx context.Context, do step) error {
+	ctx, cancel := context.WithTimeout(ctx, archive.UploadLimit)
+	defer cancel()
+	a, err := w.open(w.schedule)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	return do(ctx, a)
+}
+
+// flush stores the last changes of a node that stops.
+func (w *worker) flush(ctx context.Context) {
+	if w.schedule.GetChangesEvery().AsDuration() == 0 || !w.now().chained {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushLimit)
+	defer cancel()
+	if err := w.try(ctx, w.addChanges); err != nil {
+		w.log.Warn("the last changes were not backed up; the next leader does that", "error", err)
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}

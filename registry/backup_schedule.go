@@ -1,0 +1,130 @@
+package registry
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+)
+
+// Defaults and limits of backup schedules.
+const (
+	defaultBackupEvery  = 24 * time.Hour
+	maxBackupEvery      = 31 * 24 * time.Hour
+	defaultChangesEvery = time.Minute
+	defaultBackupsKept  = 7
+	maxBackupsKept      = 1000
+	maxRecipients       = 32
+	// maxChangeFiles bounds the files that a schedule keeps, since the leader and a restore list all of them.
+	maxChangeFiles = 200_000
+)
+
+// bucketURL has no room for a user, a password or a query, so credentials cannot get into the record.
+var bucketURL = regexp.MustCompile(`^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/?$`)
+
+func backupScheduleKind() Kind {
+	valid := func(m *pb.BackupSchedule) error {
+		_, err := normalBackupSchedule(proto.Clone(m))
+		return err
+	}
+	event := func(e *pb.Event, _ NamespaceKey, _ *record.Record) proto.Message {
+		m := &pb.BackupSchedule{}
+		e.Value = &pb.Event_BackupSchedule{BackupSchedule: m}
+		return m
+	}
+	at := func(*View, NamespaceKey) (record.Key, error) { return backupScheduleKey(""), nil }
+	return Kind{
+		Words{"backup schedule", "backup schedule", "backup schedules", nil},
+		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
+		Shown{},
+		document[*pb.BackupSchedule]{"ResourceService/PutResource", (*pb.BackupSchedule).GetName, valid, false},
+		Watch{pb.Kind_KIND_BACKUP_SCHEDULE, record.KindBackupSchedule, event},
+		Resource{label, normalBackupSchedule, putBackupSchedule, nil, &apart{inRegion, at, "", removeBackupSchedule}},
+	}
+}
+
+func backupScheduleKey(name string) record.Key {
+	return record.Key{Shard: record.ShardSystem, Kind: record.KindBackupSchedule, Scope: record.ScopeRegion, Name: name}
+}
+
+func normalBackupSchedule(m proto.Message) (proto.Message, error) {
+	s := m.(*pb.BackupSchedule)
+	s.Meta = nil
+	s.Every = cmp.Or(s.Every, durationpb.New(defaultBackupEvery))
+	s.ChangesEvery = cmp.Or(s.ChangesEvery, durationpb.New(defaultChangesEvery))
+	s.Keep = cmp.Or(s.Keep, defaultBackupsKept)
+	return s, cmp.Or(label("backup_schedule.name", s.GetName()), validBackupTarget(s), validBackupTimes(s), validRecipients(s.GetRecipients()))
+}
+
+// validBackupTarget never repeats the target in an error, since it may contain a password.
+func validBackupTarget(s *pb.BackupSchedule) error {
+	switch {
+	case !path.IsAbs(s.GetTo()) && !bucketURL.MatchString(s.GetTo()):
+		return fault.Field("backup_schedule.to", "is neither the absolute path of a folder nor s3://BUCKET/PREFIX").
+			WithHint("the S3 endpoint and the credentials belong in the environment of each node, or in its file backup.credentials")
+	case path.IsAbs(s.GetTo()) && s.GetProfile() != "":
+		return fault.Field("backup_schedule.profile", "is for buckets, and the schedule names a folder")
+	}
+	return cmp.Or(text("backup_schedule.to", s.GetTo(), 512), text("backup_schedule.profile", s.GetProfile(), 63))
+}
+
+func validBackupTimes(s *pb.BackupSchedule) error {
+	every, changes := s.GetEvery().AsDuration(), s.GetChangesEvery().AsDuration()
+	switch {
+	case every < time.Second || every > maxBackupEvery:
+		return fault.Field("backup_schedule.every", "is %s; it must be from 1s to %s", every, maxBackupEvery)
+	case s.GetKeep() > maxBackupsKept:
+		return fault.Field("backup_schedule.keep", "is %d; the limit is %d", s.GetKeep(), maxBackupsKept)
+	case changes == 0:
+		return nil
+	case changes < time.Second || changes > time.Hour:
+		return fault.Field("backup_schedule.changes_every", "is %s; it must be from 1s to 1h, or 0s for full backups only", changes)
+	}
+	if files := int64(every/changes) * int64(s.GetKeep()); files > maxChangeFiles {
+		return fault.Field("backup_schedule.changes_every", "would keep up to %d files of changes; the limit is %d", files, maxChangeFiles).
+			WithHint("raise changes_every, or lower every or keep")
+	}
+	return nil
+}
+
+// validRecipients never repeats a key in an error, since it may be a private one.
+func validRecipients(all []string) error {
+	if len(all) > maxRecipients {
+		return fault.Field("backup_schedule.recipients", "are %d; the limit is %d", len(all), maxRecipients)
+	}
+	const postQuantum = "age1pq1"
+	for i, key := range all {
+		field := fmt.Sprintf("backup_schedule.recipients[%d]", i)
+		if _, err := age.ParseRecipients(strings.NewReader(key)); err != nil || strings.Contains(key, "\n") {
+			return fault.Field(field, "is no public key of age").WithHint("it begins with age1; `supercluster backup keygen` and `age-keygen` make one")
+		}
+		if strings.HasPrefix(key, postQuantum) != strings.HasPrefix(all[0], postQuantum) {
+			return fault.Field(field, "mixes post-quantum keys with others, which age refuses")
+		}
+	}
+	return nil
+}
+
+func putBackupSchedule(_ *View, m proto.Message, c Condition, w Write) (record.Op, proto.Message, error) {
+	s, err := normalBackupSchedule(proto.Clone(m))
+	if err != nil {
+		return record.Op{}, nil, err
+	}
+	op, err := w.describe(backupScheduleKey(s.(*pb.BackupSchedule).GetName()), 0, s, c)
+	return op, s, err
+}
+
+func removeBackupSchedule(_ *View, ref Ref, w Write) (record.Op, error) {
+	return w.txn(0, record.ShardSystem, nil, []record.TxnOp{remove(backupScheduleKey(ref.Name))}, nil), nil
+}
