@@ -100,7 +100,7 @@ func TestPasswords_Flood(t *testing.T) {
 		_ = p.verify(t.Context(), "a", ann, []byte("right"))
 		var flood sync.WaitGroup
 		for range 3 * maxWaiting {
-			flood.Go(func() { _ = p.inTurn(t.Context(), "a", func() error { time.Sleep(time.Second); return nil }) })
+			flood.Go(func() { _ = p.places.With(t.Context(), "a", func() error { time.Sleep(time.Second); return nil }) })
 		}
 		synctest.Wait()
 		began := time.Now()
@@ -110,12 +110,10 @@ func TestPasswords_Flood(t *testing.T) {
 		if err := p.verify(t.Context(), "a", ann, []byte("right")); err != nil || time.Since(began) > 0 {
 			t.Errorf("a known password: %v after %v", err, time.Since(began))
 		}
-		if err := p.inTurn(t.Context(), "b", func() error { return nil }); err != nil || time.Since(began) != time.Second {
+		if err := p.places.With(t.Context(), "b", func() error { return nil }); err != nil || time.Since(began) != time.Second {
 			t.Errorf("another tenant: %v after %v", err, time.Since(began))
 		}
-		if flood.Wait(); len(p.queues) > 0 {
-			t.Errorf("%d queues are left", len(p.queues))
-		}
+		flood.Wait()
 	})
 }
 

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/turns"
 	"supercluster/waf/engine"
 	"supercluster/waf/rules"
 )
@@ -62,7 +63,7 @@ type Server struct {
 
 	cfg     Config
 	engines engines
-	places  places
+	places  *turns.Places
 	judged  metric.Float64Histogram
 }
 
@@ -93,7 +94,7 @@ func New(cfg Config) (*Server, error) {
 		metric.WithExplicitBucketBoundaries(.0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1))
 	s := &Server{
 		cfg: cfg, judged: judged, engines: engines{files: cfg.Files, all: map[string]*made{}},
-		places: places{all: make(chan struct{}, cfg.AtOnce), waiting: cfg.Waiting, queues: map[string]*queue{}},
+		places: turns.New(cfg.AtOnce, cfg.Waiting),
 	}
 	_, _ = s.engines.of("") // compiles the core rules, for which the first requests would wait longer than their time-out
 	return s, err
@@ -116,10 +117,12 @@ func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Ch
 	tenant, _, _ := strings.Cut(name[0], "/")
 	began, became := time.Now(), busy
 	var answer *authv3.CheckResponse
-	var err error
-	crowded := s.places.with(ctx, tenant, func() { answer, became, err = s.check(ctx, policy[0], name[0], in, r) })
+	err := s.places.With(ctx, tenant, func() (err error) {
+		answer, became, err = s.check(ctx, policy[0], name[0], in, r)
+		return err
+	})
 	s.judged.Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(attribute.String("tenant", cut(tenant, 63)), attribute.String("result", became)))
-	return answer, cmp.Or(crowded, err)
+	return answer, err
 }
 
 func (s *Server) check(ctx context.Context, policy, name string, in *authv3.CheckRequest, r *engine.Request) (answer *authv3.CheckResponse, became string, err error) {

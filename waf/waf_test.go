@@ -1,21 +1,15 @@
 package waf
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/bubble"
-	"supercluster/internal/fault"
 	"supercluster/waf/engine"
 	"supercluster/waf/rules"
 	"supercluster/waf/samples"
@@ -84,26 +78,4 @@ func TestReadRuleSet_NamesWhatIsWrong(t *testing.T) {
 			t.Errorf("%.60q: %v, want %s", text, err, want)
 		}
 	}
-}
-
-// A flood of one tenant is refused beyond its queue, and another tenant waits for one request.
-func TestPlaces_Flood(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		p := places{all: make(chan struct{}, 1), waiting: 10, queues: map[string]*queue{}}
-		var flood sync.WaitGroup
-		for range 11 {
-			flood.Go(func() { _ = p.with(context.Background(), "acme", func() { time.Sleep(time.Second) }) })
-		}
-		synctest.Wait()
-		began := time.Now()
-		if err := p.with(t.Context(), "acme", func() {}); !fault.Is(err, fault.Exhausted) {
-			t.Errorf("one too many: %v", err)
-		}
-		if err := p.with(t.Context(), "beta", func() {}); err != nil || time.Since(began) != time.Second {
-			t.Errorf("another tenant: %v after %v", err, time.Since(began))
-		}
-		if flood.Wait(); len(p.queues)+p.total != 0 {
-			t.Errorf("%d requests are left in %v", p.total, p.queues)
-		}
-	})
 }
