@@ -23,13 +23,16 @@ import (
 // counting is the global limits of a region of one node. Its callers are the proxy edge-1 of the tenant default.
 type counting struct {
 	*limits.Service
-	cut, hangs atomic.Bool
+	cut, slow, hangs atomic.Bool
 }
 
 func newCounting(t testing.TB, views Views, g *grpc.Server) *counting {
 	c := &counting{}
 	var err error
 	if c.Service, err = limits.New(limits.Config{Node: "n1", Nodes: c, View: views.View, Caller: func(ctx context.Context) access.Principal {
+		if c.slow.Load() {
+			time.Sleep(30 * time.Millisecond)
+		}
 		if c.hangs.Load() {
 			<-ctx.Done()
 		}
@@ -178,11 +181,12 @@ func TestEnvoy_LimitsWithoutServers(t *testing.T) {
 	s, dead := start(t, r), start(t, r)
 	e := readyEnvoy(t, s.address, dead.address)
 	dead.stop()
+	s.counting.slow.Store(true) // within the time-out
 	if res, _ := e.exchange("GET", "/both", ""); told(res) != "200 [4] [3] 0" {
 		t.Errorf("with local and global rates the client is told %s", told(res))
 	}
 	if n := e.passes("/both"); n != 3 {
-		t.Errorf("with one of two servers %d pass", n)
+		t.Errorf("with a dead and a slow server %d pass", n)
 	}
 	for n, fail := range []func(){func() { s.counting.cut.Store(true) }, func() { s.counting.hangs.Store(true) }, s.stop} {
 		fail()

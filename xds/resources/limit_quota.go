@@ -52,12 +52,12 @@ func chained(name string, filters []proto.Message) (proto.Message, error) {
 }
 
 // countingServers are the servers of the bootstrap. A call that one of them does not take goes to another.
-func countingServers() *corev3.GrpcService {
+func countingServers(all *pb.LimitLevels) *corev3.GrpcService {
 	return &corev3.GrpcService{
 		TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: serverClusterName}},
 		RetryPolicy: &corev3.RetryPolicy{
 			RetryOn: "connect-failure,refused-stream,reset,unavailable", NumRetries: wrapperspb.UInt32(4),
-			RetryBackOff: &corev3.BackoffStrategy{BaseInterval: durationpb.New(time.Millisecond)},
+			RetryBackOff: &corev3.BackoffStrategy{BaseInterval: durationpb.New(time.Millisecond), MaxInterval: countingTime(all)}, // also bounds each attempt
 		},
 	}
 }
@@ -87,14 +87,14 @@ func globalRates(of ir.Policies) []proto.Message {
 	return []proto.Message{&globalv3.RateLimit{
 		Domain: serverName, RateLimits: descriptors, Timeout: countingTime(all), RateLimitedAsResourceExhausted: true, DisableXEnvoyRatelimitedHeader: true,
 		FailureModeDeny: slices.ContainsFunc(all.GetLevels(), denies), StatusOnError: &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
-		RateLimitService: &rlsconfigv3.RateLimitServiceConfig{GrpcService: countingServers(), TransportApiVersion: corev3.ApiVersion_V3},
+		RateLimitService: &rlsconfigv3.RateLimitServiceConfig{GrpcService: countingServers(all), TransportApiVersion: corev3.ApiVersion_V3},
 	}}
 }
 
 // connectionLimits returns the filter that holds a stream to a server while a request lasts, if a policy counts connections.
 func connectionLimits(of ir.Policies) []proto.Message {
 	all := of.Limit
-	servers := countingServers()
+	servers := countingServers(all)
 	for _, p := range all.GetLevels() {
 		c := p.GetConnections()
 		if c == nil {
