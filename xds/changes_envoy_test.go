@@ -109,7 +109,7 @@ func trafficChange(rnd *rand.Rand, plain *pb.GatewayListener, other uint32) (str
 		{Kind: pb.TargetKind_TARGET_KIND_GATEWAY, Name: "edge"},
 	}[rnd.IntN(4)]
 	name := "p" + strconv.Itoa(int(target.GetKind()))
-	switch rnd.IntN(9) {
+	switch rnd.IntN(10) {
 	case 0: // the route that has the requests
 		route := &pb.Route{Name: "shop", Hosts: []string{"shop.example", some("a", "b", "c") + ".example"}}
 		if rnd.IntN(2) == 0 {
@@ -154,6 +154,10 @@ func trafficChange(rnd *rand.Rand, plain *pb.GatewayListener, other uint32) (str
 			m.Scope, m.Connections = pb.LimitScope_LIMIT_SCOPE_GLOBAL, &pb.ConnectionLimit{Max: 10_000}
 		}
 		return "limit " + name, &pb.Resource{Value: &pb.Resource_Limit{Limit: m}}
+	case 8:
+		return "access " + name, &pb.Resource{Value: &pb.Resource_Access{Access: &pb.Access{
+			Name: name, Target: target, Allow: []*pb.AccessRule{{Methods: []string{"GET", some("PUT", "POST")}}},
+		}}}
 	default:
 		g := &pb.Gateway{Name: "edge", Listeners: []*pb.GatewayListener{plain}}
 		if rnd.IntN(2) == 0 {

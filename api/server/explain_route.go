@@ -54,6 +54,7 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 		ns, resp.Tenant, resp.Namespace = owner, owner.Tenant, owner.Namespace
 	}
 	q := ir.Request{Host: req.GetHost(), Method: strings.ToUpper(cmp.Or(req.GetMethod(), "GET")), Path: path, Headers: req.GetHeaders()}
+	resp.Warnings = append(resp.Warnings, ir.PathWarnings(v.View, ns, q, routesOf(v.View, ns))...)
 	for n, m := range ir.Matching(q, routesOf(v.View, ns)) {
 		rv, _ := v.Route(ns.Tenant, ns.Namespace, m.Name)
 		out := &pb.MatchingRoute{Host: m.Host, Matches: ir.Matches(m.Rule), GoesTo: ir.GoesTo(m.Rule), Record: &pb.ExplainedRecord{

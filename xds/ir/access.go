@@ -3,6 +3,8 @@ package ir
 import (
 	"cmp"
 	"fmt"
+	"iter"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -68,6 +70,30 @@ func (p Policies) accessClusters() (all []string) {
 
 // PathForms returns the forms in which the path of a rule may arrive, without a slash at the end.
 func PathForms(path string) []string { return escapedForms(strings.TrimSuffix(path, "/")) }
+
+// AmbiguousPath matches paths that many services read as other ones: they merge slashes, decode %2F and %5C, or drop what follows a semicolon.
+const AmbiguousPath = `.*(//|;|%2[fF]|%5[cC]).*`
+
+var ambiguousPath = regexp.MustCompile("^(?:" + AmbiguousPath + ")$")
+
+// PathWarnings says if proxies refuse a request for its path, before they try the routes of a namespace.
+func PathWarnings(v *registry.View, in registry.NamespaceKey, q Request, all iter.Seq[*pb.Route]) []string {
+	if path, _, _ := strings.Cut(normalized(q.Path), "?"); !ambiguousPath.MatchString(path) {
+		return nil
+	}
+	var h Host
+	_, byHost := routesFor(q.Host, all)
+	for n := 0; n < len(byHost) && !coverAll(h.Routes); n++ {
+		for _, r := range byHost[n] {
+			r.Policies.Access = access(v, []registry.TargetKey{in.Target(pb.TargetKind_TARGET_KIND_ROUTE, r.Name)})
+			h.Routes = append(h.Routes, r)
+		}
+	}
+	if !h.PathDecidesAccess() {
+		return nil
+	}
+	return []string{"proxies answer 400 instead: a service may read this path as that of a route with an access policy; `literal_paths: true` there allows it"}
+}
 
 // PathDecidesAccess reports whether a request could avoid an access policy by matching another route to the same service. A path that the service
 // reads otherwise than the proxy, such as //admin, would do that. Only policies for routes differ between such routes.

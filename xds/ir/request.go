@@ -27,8 +27,24 @@ type Match struct {
 // Matching returns the routes that match a request, the one that counts first. all are the routes of a namespace, sorted
 // by name. It decides as Envoy does with the route table.
 func Matching(q Request, all iter.Seq[*pb.Route]) []Match {
+	hosts, byHost := routesFor(q.Host, all)
+	q.Path, q.Headers = normalized(q.Path), lowered(q.Headers)
+	var matching []Match
+	for at, routes := range byHost {
+		slices.SortStableFunc(routes, byRank)
+		for _, r := range routes {
+			if r.matches(&q) && !slices.ContainsFunc(matching, func(m Match) bool { return m.Name == r.Name }) {
+				matching = append(matching, Match{hosts[at], r})
+			}
+		}
+	}
+	return matching
+}
+
+// routesFor returns a host and the wider ones, and the routes of each.
+func routesFor(name string, all iter.Seq[*pb.Route]) ([]string, [][]Route) {
 	var hosts []string
-	for host := PlainHost(q.Host); ; host = registry.WiderHost(host) {
+	for host := PlainHost(name); ; host = registry.WiderHost(host) {
 		if hosts = append(hosts, host); host == "*" {
 			break
 		}
@@ -41,17 +57,7 @@ func Matching(q Request, all iter.Seq[*pb.Route]) []Match {
 			}
 		}
 	}
-	q.Path, q.Headers = normalized(q.Path), lowered(q.Headers)
-	var matching []Match
-	for at, routes := range byHost {
-		slices.SortStableFunc(routes, byRank)
-		for _, r := range routes {
-			if r.matches(&q) && !slices.ContainsFunc(matching, func(m Match) bool { return m.Name == r.Name }) {
-				matching = append(matching, Match{hosts[at], r})
-			}
-		}
-	}
-	return matching
+	return hosts, byHost
 }
 
 // PlainHost returns a host as routes have it.

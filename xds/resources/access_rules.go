@@ -18,16 +18,13 @@ import (
 	"supercluster/xds/ir"
 )
 
-// ambiguousPath matches paths that many services read as other ones: they merge slashes, decode %2F and %5C, or drop what follows a semicolon.
-const ambiguousPath = `.*(//|;|%2[fF]|%5[cC]).*`
-
 // pathGuard returns a route that refuses ambiguous paths, if the routes of a host need one before them.
 func pathGuard(host ir.Host) []*routev3.Route {
 	if !host.PathDecidesAccess() {
 		return nil
 	}
 	return []*routev3.Route{{
-		Match:  &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_SafeRegex{SafeRegex: &matcherv3.RegexMatcher{Regex: ambiguousPath}}},
+		Match:  &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_SafeRegex{SafeRegex: &matcherv3.RegexMatcher{Regex: ir.AmbiguousPath}}},
 		Action: answering(400, "the path has a double slash, a semicolon or an escaped slash\n"),
 	}}
 }
@@ -67,7 +64,7 @@ func requested(r *pb.AccessRule, literal bool) *rbacconfigv3.Permission {
 		}
 	}
 	if len(paths) > 0 && !literal { // /public/..%2Fadmin is not below /public
-		all = append(all, &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_NotRule{NotRule: pathIs(pattern(ambiguousPath))}})
+		all = append(all, &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_NotRule{NotRule: pathIs(pattern(ir.AmbiguousPath))}})
 	}
 	return &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_AndRules{AndRules: &rbacconfigv3.Permission_Set{Rules: all}}}
 }
