@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 	"golang.org/x/sync/errgroup"
 
+	"supercluster/federation/adoption"
 	"supercluster/federation/channels"
 	"supercluster/federation/exports"
 	"supercluster/federation/feed"
@@ -49,6 +50,9 @@ type Config struct {
 	Socket net.PacketConn
 	// Forward executes a call that another region forwarded. If it is nil they are refused.
 	Forward func(ctx context.Context, c *ForwardedCall) ([]byte, error)
+	// Operator reports whether the caller, an operator in its own region, is one here. This region follows the adoptions of such callers; if it is nil,
+	// those of nobody.
+	Operator func(c *ForwardedCall) bool
 	// SendOnce turns duplicates of small changes off. That halves their bytes, and a lost packet delays them by a round trip.
 	SendOnce bool
 	Tuning   Tuning
@@ -91,6 +95,7 @@ type Federation struct {
 	healer     *heal.Healer
 	channels   *channels.Set
 	placements *placement.Table
+	adopter    *adoption.Adopter
 	verifier   *heal.Verifier
 	gauges     metric.Registration
 	forwards   atomic.Int64 // forwarded calls of peers that are being executed
@@ -146,6 +151,7 @@ func (f *Federation) makeParts() (err error) {
 	}
 	f.healer, f.verifier = heal.New(here, f.peers, f.uplinks, f.fence), heal.NewVerifier(here, f.peers, f.uplinks)
 	f.channels, f.placements = channels.New(here, f.peers, f.progress.Ages, f.uplinks), placement.New(here, f.peers)
+	f.adopter = adoption.New(adoption.Config{Here: here, Peers: f.peers, Operator: f.operator, Age: func(region [16]byte) (time.Duration, bool) { return f.Ages()(region) }})
 	if f.gauges, err = newGauges(here.Meter, f); err != nil {
 		return err
 	}
@@ -207,3 +213,15 @@ const MethodAges = progress.MethodAges
 
 // MethodReach is the method of the node channel by which the leader sends the reachability of other regions to the other nodes.
 const MethodReach = reach.MethodReach
+
+// Adopter returns the part that takes over the names of a lost home; nil for a nil Federation.
+func (f *Federation) Adopter() *adoption.Adopter {
+	if f == nil {
+		return nil
+	}
+	return f.adopter
+}
+
+func (f *Federation) operator(region [16]byte, principal string) bool {
+	return f.cfg.Operator != nil && f.cfg.Operator(&ForwardedCall{Origin: region, RuleName: f.peers.RuleName(region), Principal: principal})
+}

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"errors"
 
 	"golang.org/x/sync/errgroup"
 
@@ -61,7 +62,7 @@ func (f *Federation) duties(ctx context.Context) error {
 	for {
 		err := f.duty(ctx)
 		if err == nil {
-			err = sums.Update(ctx)
+			err = errors.Join(f.adopter.Duty(ctx), sums.Update(ctx))
 		}
 		switch {
 		case ctx.Err() != nil:

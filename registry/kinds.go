@@ -102,6 +102,7 @@ var kinds = [...]Kind{
 		Resource{placementPrefix, normalPlacement, putPlacement, showPlacement, &apart{NamespaceOf, placementsAt, everyName, removePlacement}},
 	},
 	record.KindInvitation: {Words{"invitation", "invitation", "invitations", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
+	record.KindSuperseded: {Words{"superseded record", "superseded record", "superseded records", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
 	record.KindSetting:    {Words{"setting", "setting", "settings", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
 	record.KindService: {
 		Words{"the definition of service", "service definition", "service definitions", noDefinition},

@@ -141,7 +141,7 @@ func removePlacement(v *View, ref Ref, w Write) (record.Op, error) {
 // showPlacement names the home as this region calls it.
 func showPlacement(v *View, in NamespaceKey, r *record.Record) proto.Message {
 	m := new(pb.Placement)
-	_ = proto.Unmarshal(r.Value, m) // what cannot be read is shown by its names
+	_ = proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(r.Value, m) // what cannot be read is shown by its names
 	m.Tenant, m.Namespace, m.Epoch = in.Tenant, in.Namespace, 0
 	if parts := strings.SplitN(r.Key.Name, "/", 3); len(parts) == 3 {
 		m.Prefix = parts[2]

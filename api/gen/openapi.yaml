@@ -484,6 +484,33 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/federation/adopt:
+        post:
+            tags:
+                - AdoptionService
+            description: |-
+                Adopt changes a placement and keeps its records. In the new home the copies become its own records; any other region follows that adoption.
+                 It answers when all records have passed. After a time-out the work goes on, and the same call waits again.
+            operationId: AdoptionService_Adopt
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/AdoptRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/AdoptResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/federation/channels:
         get:
             tags:
@@ -807,6 +834,71 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/ListQuarantineResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/federation/superseded:
+        get:
+            tags:
+                - AdoptionService
+            description: ListSuperseded lists what former homes set aside when they returned. Versions that this region had imported are left out.
+            operationId: AdoptionService_ListSuperseded
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: prefix
+                  in: query
+                  description: Only names with this prefix.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListSupersededResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        delete:
+            tags:
+                - AdoptionService
+            description: DiscardSuperseded deletes what this region has set aside.
+            operationId: AdoptionService_DiscardSuperseded
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: prefix
+                  in: query
+                  description: Only names with this prefix.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/DiscardSupersededResponse'
                 default:
                     description: Default error response
                     content:
@@ -2770,6 +2862,29 @@ components:
                         type: string
                     description: 'Plans of consumers, one of them; empty: no plan is needed.'
             description: AccessRule allows requests for which all of it holds.
+        AdoptRequest:
+            type: object
+            properties:
+                placement:
+                    $ref: '#/components/schemas/Placement'
+                force:
+                    type: boolean
+                    description: Adopt although the present home is still heard.
+        AdoptResponse:
+            type: object
+            properties:
+                placement:
+                    $ref: '#/components/schemas/Placement'
+                from:
+                    type: string
+                    description: The name of the former home.
+                records:
+                    type: string
+                    description: The new home's records under the placement, in this region.
+                warnings:
+                    type: array
+                    items:
+                        type: string
         Answer:
             type: object
             properties:
@@ -3503,6 +3618,11 @@ components:
                 about:
                     type: string
                 problem:
+                    type: string
+        DiscardSupersededResponse:
+            type: object
+            properties:
+                discarded:
                     type: string
         Endpoint:
             type: object
@@ -4807,6 +4927,16 @@ components:
                     items:
                         $ref: '#/components/schemas/ServiceSummary'
                 next_page_token:
+                    type: string
+        ListSupersededResponse:
+            type: object
+            properties:
+                records:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Superseded'
+                    description: 'At most 1,000, or about 1 MiB: a longer prefix shows others.'
+                total:
                     type: string
         ListTenantsResponse:
             type: object
@@ -6379,6 +6509,19 @@ components:
                     type: integer
                     description: How long to wait before a retry.
             description: Error is the body of every answer that is not a success.
+        Superseded:
+            type: object
+            properties:
+                region:
+                    type: string
+                    description: The former home.
+                kept:
+                    $ref: '#/components/schemas/Resource'
+                current:
+                    allOf:
+                        - $ref: '#/components/schemas/Resource'
+                    description: Absent if there is none of the name.
+            description: Superseded is a record of a former home beside the one that counts.
         TLSCertificate:
             type: object
             properties:
@@ -7074,6 +7217,8 @@ components:
                     type: string
                     description: The sum of the weights of those that serve.
 tags:
+    - name: AdoptionService
+      description: AdoptionService gives names to a new home together with their records.
     - name: BackupService
       description: BackupService reports on backup schedules. They are written by ResourceService, as kind `backup-schedule`.
     - name: ClusterService

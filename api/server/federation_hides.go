@@ -73,7 +73,7 @@ func (s *Server) hidesNothing(ctx context.Context, tenant, namespace uint32, p *
 		what = fmt.Sprintf("%q in %s", p.GetPrefix(), what)
 	}
 	return fault.New(fault.Conflict, "another home of %s begins without the records that are there: %s", what, strings.Join(all, "; ")).
-		WithHint("keep copies of what is needed, to write it anew in the new home, then repeat this with --force (`force` in the API)")
+		WithHint("keep copies of what is needed, to write it anew in the new home, then repeat this with --force (`force` in the API); if the home is lost for good, --adopt takes its records over")
 }
 
 // shown says how many routes, config entries and service definitions the end of an exchange takes out of sight: those of a region, under

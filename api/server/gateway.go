@@ -52,6 +52,7 @@ func (s *Server) newGateway() (http.Handler, error) {
 		pb.RegisterTenantServiceHandlerClient(ctx, mux, pb.NewTenantServiceClient(conn)),
 		pb.RegisterRegistryServiceHandlerClient(ctx, mux, pb.NewRegistryServiceClient(conn)),
 		pb.RegisterConfigServiceHandlerClient(ctx, mux, pb.NewConfigServiceClient(conn)),
+		pb.RegisterAdoptionServiceHandlerClient(ctx, mux, pb.NewAdoptionServiceClient(conn)),
 		pb.RegisterBackupServiceHandlerClient(ctx, mux, pb.NewBackupServiceClient(conn)),
 		pb.RegisterResourceServiceHandlerClient(ctx, mux, pb.NewResourceServiceClient(conn)),
 		pb.RegisterClusterServiceHandlerClient(ctx, mux, pb.NewClusterServiceClient(conn)),

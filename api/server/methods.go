@@ -117,6 +117,9 @@ var methodTable = []row{
 
 	{v1 + "RolloutService/ListRollouts", access.VerbList, access.KindProxy, classRead, small, slog.LevelDebug, false},
 	{v1 + "RolloutService/ControlRollout", access.VerbPut, record.KindResilience, classWrite, small, slog.LevelInfo, false},
+	{v1 + "AdoptionService/Adopt", access.VerbPut, access.KindPlacement, classWrite, small, slog.LevelInfo, false},
+	{v1 + "AdoptionService/ListSuperseded", access.VerbList, access.KindPlacement, classRead, small, slog.LevelDebug, false},
+	{v1 + "AdoptionService/DiscardSuperseded", access.VerbDelete, access.KindPlacement, classWrite, small, slog.LevelInfo, false},
 
 	{v1 + "ProxyService/ListProxies", access.VerbList, access.KindProxy, classRead, small, slog.LevelDebug, false},
 	{v1 + "ProxyService/GetProxy", access.VerbGet, access.KindProxy, classRead, small, slog.LevelDebug, false},

@@ -20,6 +20,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/federation/adoption"
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
@@ -30,6 +31,8 @@ import (
 type Config struct {
 	// Schedules is nil where no backup schedules run.
 	Schedules Schedules
+	// Adopter is set together with Federation.
+	Adopter *adoption.Adopter
 
 	Region     Region
 	Views      Views
@@ -182,6 +185,7 @@ func (s *Server) registerServices() {
 	pb.RegisterTenantServiceServer(s, tenantService{s: s})
 	pb.RegisterRegistryServiceServer(s, registryService{s: s})
 	pb.RegisterConfigServiceServer(s, configService{s: s})
+	pb.RegisterAdoptionServiceServer(s, adoptionService{s: s})
 	pb.RegisterBackupServiceServer(s, backupService{s: s})
 	pb.RegisterResourceServiceServer(s, resourceService{s: s})
 	pb.RegisterWatchServiceServer(s, watchService{s: s})

@@ -14,7 +14,7 @@ func apiFiles() []protoreflect.FileDescriptor {
 	return []protoreflect.FileDescriptor{
 		pb.File_supercluster_v1_consumer_proto,
 		pb.File_supercluster_v1_rollout_proto,
-		pb.File_supercluster_v1_registry_proto, pb.File_supercluster_v1_config_proto, pb.File_supercluster_v1_operate_proto, pb.File_supercluster_v1_backup_proto,
+		pb.File_supercluster_v1_registry_proto, pb.File_supercluster_v1_config_proto, pb.File_supercluster_v1_operate_proto, pb.File_supercluster_v1_backup_proto, pb.File_supercluster_v1_adoption_proto,
 		pb.File_supercluster_v1_federation_proto, pb.File_supercluster_v1_kinds_proto, pb.File_supercluster_v1_trafficstatus_proto, pb.File_supercluster_v1_waf_proto,
 	}
 }

@@ -102,3 +102,8 @@ func TestBackup_Page(t *testing.T) {
 }
 
 func TestBackup_Folder(t *testing.T) { runRecovery(t, "folder.txtar", nil) }
+
+// TestAdopt_Runbook loses a home, adopts its names and brings it back, by the commands of the runbook.
+func TestAdopt_Runbook(t *testing.T) {
+	runRecovery(t, "adopt.txtar", pageCommands(t, "runbook-federation.md"))
+}

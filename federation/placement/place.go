@@ -130,10 +130,14 @@ func (tb *Table) disagreement(r state.Reader, p *peering.Peer, links []state.Ten
 			return err
 		})
 		if mine != "" && mine != said.GetHome() {
+			advice := ""
+			if adopted := new(pb.StoredAdoption); proto.Unmarshal(rec.Value, adopted) == nil && len(adopted.GetFrom()) > 0 {
+				advice = "; that is an adoption: follow it by naming the same home here, with --adopt"
+			}
 			return &pb.Disagreement{
 				Region:  tb.peers.Name(p.ID),
 				About:   fmt.Sprintf("namespace %s, prefix %q", said.GetNamespace(), said.GetPrefix()),
-				Problem: fmt.Sprintf("it names region %s as the home, this region %s", said.GetHome(), mine),
+				Problem: fmt.Sprintf("it names region %s as the home, this region %s%s", said.GetHome(), mine, advice),
 			}
 		}
 	}

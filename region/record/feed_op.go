@@ -23,21 +23,6 @@ type Link struct {
 	Writer   Writer // zero if nobody is recorded, also below
 }
 
-// Place assigns the placed records of a namespace with a name prefix to a home. The first placement of a namespace
-// has an empty prefix and declares it federated.
-type Place struct {
-	Tenant    uint32
-	Namespace uint32
-	UID       [16]byte // of the tenant
-	Name      string   // of the namespace
-	Prefix    string
-	Home      [16]byte
-	Removed   bool
-	Value     []byte // value of the record that describes the placement
-	Writer    Writer
-	Trace     Trace
-}
-
 // SetChannel creates or changes a channel of this region. ID 0 creates one. Apply sets the generation. Channels are
 // never deleted; an unused one gets a selector that matches little.
 type SetChannel struct {
@@ -189,14 +174,6 @@ func appendPeer(dst []byte, b *Peer) []byte {
 	return dst
 }
 
-func appendPlace(dst []byte, b *Place) []byte {
-	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(b.Tenant)), uint64(b.Namespace))
-	dst = appendString(appendString(append(dst, b.UID[:]...), b.Name), b.Prefix)
-	dst = append(append(dst, b.Home[:]...), flag(b.Removed, 1))
-	dst = appendWriter(appendBytes(dst, b.Value), &b.Writer)
-	return appendOptionalTrace(dst, &b.Trace)
-}
-
 func appendImport(dst []byte, b *Import) []byte {
 	dst = appendPosition(appendChannelName(dst, b.RegionID, b.Channel), &b.From)
 	dst = binary.AppendUvarint(dst, uint64(len(b.Records)))
@@ -227,10 +204,7 @@ func (c *cursor) feedOp(op *Op) (ok bool, err error) {
 	case OpLink:
 		op.Link = &Link{RegionID: c.id(), Remote: c.id(), Tenant: c.uint32(), Writer: c.lastWriter()}
 	case OpPlace:
-		op.Place = &Place{
-			Tenant: c.uint32(), Namespace: c.uint32(), UID: c.id(), Name: c.string(), Prefix: c.string(), Home: c.id(),
-			Removed: c.uint8() != 0, Value: c.bytes(), Writer: c.writer(), Trace: c.optionalTrace(),
-		}
+		op.Place = c.placeOp()
 	case OpSetChannel:
 		op.SetChannel = &SetChannel{}
 		if op.SetChannel.Channel, err = c.channel(); err == nil {
@@ -300,6 +274,8 @@ func (op *Op) Level() uint32 {
 		return op.Txn.level(t)
 	case op.Raise != nil:
 		return max(op.Raise.Level, LevelRaise)
+	case op.Place != nil && op.Place.From != [16]byte{}:
+		return LevelAdoption
 	case op.SetChannel != nil && op.SetChannel.Channel.Generation > 0:
 		return LevelDocuments
 	case t == OpImport || t == OpReplace || t == OpBackfill || t == OpWithdraw || op.Peer != nil && op.Peer.Compare || !op.lastWriter().isZero():
@@ -361,7 +337,7 @@ func (op *Op) FeedBytes() int {
 	case op.Peer != nil:
 		size = overhead + len(op.Peer.Value) + op.Peer.Writer.bytes()
 	case op.Place != nil:
-		size = overhead + len(op.Place.Value) + len(op.Place.Prefix) + len(op.Place.Name) + op.Place.Writer.bytes()
+		size = overhead + len(op.Place.From) + len(op.Place.Value) + len(op.Place.Prefix) + len(op.Place.Name) + op.Place.Writer.bytes()
 	case op.Take != nil:
 		size = overhead + selectorBytes(op.Take.Selector) + op.Take.Writer.bytes()
 	case op.SetChannel != nil:

@@ -2,6 +2,7 @@ package record
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 )
 
@@ -93,11 +94,53 @@ func DecodeSelectorRow(b []byte) (Selector, error) {
 	return s, c.endOf("selector", len(b))
 }
 
+// Place assigns the placed records of a namespace with a name prefix to a home. The first placement of a namespace
+// has an empty prefix and declares it federated.
+type Place struct {
+	Tenant    uint32
+	Namespace uint32
+	UID       [16]byte // of the tenant
+	Name      string   // of the namespace
+	Prefix    string
+	Home      [16]byte
+	Removed   bool
+	Value     []byte // value of the record that describes the placement
+	Writer    Writer
+	Trace     Trace
+	// From is the former home whose records the new one adopts; zero if records stay behind.
+	From [16]byte
+}
+
+func appendPlace(dst []byte, b *Place) []byte {
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(b.Tenant)), uint64(b.Namespace))
+	dst = appendString(appendString(append(dst, b.UID[:]...), b.Name), b.Prefix)
+	dst = append(append(dst, b.Home[:]...), flag(b.Removed, 1))
+	dst = appendWriter(appendBytes(dst, b.Value), &b.Writer)
+	dst = appendOptionalTrace(dst, &b.Trace)
+	if b.From != [16]byte{} {
+		dst = append(dst, b.From[:]...)
+	}
+	return dst
+}
+
+func (c *cursor) placeOp() *Place {
+	b := &Place{
+		Tenant: c.uint32(), Namespace: c.uint32(), UID: c.id(), Name: c.string(), Prefix: c.string(), Home: c.id(),
+		Removed: c.uint8() != 0, Value: c.bytes(), Writer: c.writer(), Trace: c.optionalTrace(),
+	}
+	if len(c.b) > 0 {
+		b.From = c.id()
+		c.bad = c.bad || b.From == [16]byte{}
+	}
+	return b
+}
+
 // Placement assigns the placed records of a namespace with a name prefix to a home.
 type Placement struct {
 	Prefix string
 	Home   uint32 // alias
 	Epoch  uint64 // increases with each change of the home
+	From   uint32 // alias of the former home if its records were adopted, else 0
 }
 
 // FederatedNamespace is a namespace whose records may leave the region: its name between regions, and the homes of
@@ -132,22 +175,35 @@ func DecodeFederatedKey(b []byte) (tenant, namespace uint32, err error) {
 	return binary.BigEndian.Uint32(b[1:]), binary.BigEndian.Uint32(b[5:]), nil
 }
 
+// adoptedFormat is the format of a federated namespace in which each placement has its former home.
+const adoptedFormat = 2
+
 // AppendFederated appends the value of a federated namespace's row.
 func AppendFederated(dst []byte, s *FederatedNamespace) []byte {
-	dst = appendString(append(append(dst, rowFormat), s.Tenant[:]...), s.Namespace)
+	format := byte(rowFormat)
+	if slices.ContainsFunc(s.Placements, func(p Placement) bool { return p.From != 0 }) {
+		format = adoptedFormat
+	}
+	dst = appendString(append(append(dst, format), s.Tenant[:]...), s.Namespace)
 	dst = binary.AppendUvarint(dst, uint64(len(s.Placements)))
 	for i := range s.Placements {
 		p := &s.Placements[i]
 		dst = binary.AppendUvarint(appendString(dst, p.Prefix), uint64(p.Home))
 		dst = binary.AppendUvarint(dst, p.Epoch)
+		if format == adoptedFormat {
+			dst = binary.AppendUvarint(dst, uint64(p.From))
+		}
 	}
 	return dst
 }
 
 // DecodeFederated reads the value of a federated namespace's row.
 func DecodeFederated(b []byte) (s FederatedNamespace, err error) {
-	c, err := rowCursor(b, "federated namespace")
-	if err != nil {
+	var c cursor
+	adopted := len(b) > 0 && b[0] == adoptedFormat
+	if adopted {
+		c.b = b[1:]
+	} else if c, err = rowCursor(b, "federated namespace"); err != nil {
 		return FederatedNamespace{}, err
 	}
 	s.Tenant, s.Namespace = c.id(), c.string()
@@ -156,6 +212,9 @@ func DecodeFederated(b []byte) (s FederatedNamespace, err error) {
 	}
 	for i := range s.Placements {
 		s.Placements[i] = Placement{Prefix: c.string(), Home: c.uint32(), Epoch: c.uint64()}
+		if adopted {
+			s.Placements[i].From = c.uint32()
+		}
 	}
 	return s, c.endOf("federated namespace", len(b))
 }

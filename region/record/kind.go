@@ -44,6 +44,9 @@ const (
 	KindAccess      Kind = 32
 	KindConsumer    Kind = 33 // name = the consumer's name
 	KindRollout     Kind = 34 // name = the policy's kind/name
+
+	// KindSuperseded is a record that a former home set aside after an adoption; see SupersededKey.
+	KindSuperseded Kind = 35
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -100,6 +103,7 @@ var kinds = [...]KindRow{
 	KindConsumer:    {"consumer", "consumers", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
 	KindRollout:     {"rollout", "rollouts", ScopeRegion, NeverLeaves, 0, LevelKinds},
 
+	KindSuperseded:     {"superseded", "superseded", ScopeRegion, ClassConfig, 0, LevelAdoption},
 	KindBackupSchedule: {"backup-schedule", "backup-schedules", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds},
 }
 

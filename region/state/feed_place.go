@@ -40,9 +40,16 @@ func (m *machine) place(op *record.Op, r *record.Result) error {
 	if err != nil {
 		return err
 	}
-	next, ok := withPlacement(ns, b, home, r)
+	from, err := m.formerHome(ns, b, home, r)
+	if err != nil || r.Status != record.StatusOK {
+		return err
+	}
+	next, ok := withPlacement(ns, b, home, from, r)
 	if !ok {
 		return nil
+	}
+	if next == nil && from == 0 && ns.Home(b.Prefix).From != 0 {
+		return nil // the record must go on announcing the adoption
 	}
 	if next != nil {
 		m.row = record.AppendFederated(m.row[:0], next)
@@ -71,7 +78,7 @@ func (m *machine) validPlace(b *record.Place, r *record.Result) bool {
 }
 
 // withPlacement returns the namespace after a placement; nil if nothing changes.
-func withPlacement(ns *record.FederatedNamespace, b *record.Place, home uint32, r *record.Result) (*record.FederatedNamespace, bool) {
+func withPlacement(ns *record.FederatedNamespace, b *record.Place, home, from uint32, r *record.Result) (*record.FederatedNamespace, bool) {
 	next := record.FederatedNamespace{Tenant: b.UID, Namespace: b.Name}
 	switch {
 	case ns == nil && b.Prefix == "":
@@ -96,13 +103,13 @@ func withPlacement(ns *record.FederatedNamespace, b *record.Place, home uint32, 
 	case found && next.Placements[at].Home == home:
 		return nil, true
 	case found:
-		next.Placements[at].Home = home
+		next.Placements[at].Home, next.Placements[at].From = home, from
 		next.Placements[at].Epoch++
 	case len(next.Placements) >= record.MaxPlacements:
 		refuse(r, record.StatusTooLarge, "a namespace has %d placements; that is the limit", record.MaxPlacements)
 		return nil, false
 	default:
-		next.Placements = slices.Insert(next.Placements, at, record.Placement{Prefix: b.Prefix, Home: home, Epoch: 1})
+		next.Placements = slices.Insert(next.Placements, at, record.Placement{Prefix: b.Prefix, Home: home, Epoch: 1, From: from})
 	}
 	return &next, true
 }

@@ -111,11 +111,14 @@ func (m *machine) linked(in *inbound, k *record.FeedKey, row *record.Imported) (
 		return false, err
 	}
 	row.Tenant, row.Namespace = at.tenant, at.namespace
-	if !k.Regional && ns.Home(k.Name).Home != in.alias {
-		row.Quarantine = record.QuarantineNotHome
-		return false, nil
+	if k.Regional {
+		return true, nil
 	}
-	return true, nil
+	p := ns.Home(k.Name)
+	if p.Home != in.alias && p.From != in.alias { // records of a former home were adopted, so they need no attention
+		row.Quarantine = record.QuarantineNotHome
+	}
+	return p.Home == in.alias, nil
 }
 
 // findCollision looks for a record of this region with the name of an imported placed one.
@@ -133,7 +136,9 @@ func (m *machine) findCollision(in *inbound, k record.Key) (record.Quarantine, e
 		return record.QuarantineNone, err
 	}
 	if rec.Origin == (record.Origin{}) {
-		return record.QuarantineCollision, nil
+		if p, err := m.placementOf(k); err != nil || p.From != AliasSelf { // a former home gives way: see handOver
+			return record.QuarantineCollision, err
+		}
 	}
 	return record.QuarantineNone, nil
 }
@@ -156,6 +161,9 @@ func (m *machine) newestShown(in *inbound, k record.Key) (v version, row []byte,
 
 // commitShown writes the changes in in.shown as one revision of each shard.
 func (m *machine) commitShown(in *inbound, w record.Writer, t record.Trace, revision uint64) error {
+	if err := m.handOver(in); err != nil {
+		return err
+	}
 	for _, shard := range [2]uint32{record.ShardSystem, record.ShardData} {
 		m.beginPlan(shard, w, t, "")
 		m.plan.changes = slices.Grow(m.plan.changes, len(in.shown))

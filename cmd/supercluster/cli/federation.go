@@ -20,7 +20,7 @@ func (a *App) federationCommand() *cobra.Command {
 	return group("federation", "What is exchanged with other regions; `region peer` joins them",
 		"  supercluster federation status\n  supercluster federation lag --watch\n  supercluster federation verify",
 		a.federationStatusCommand(), a.linksCommand(), a.lagCommand(), a.channelsCommand(), a.verifyCommand(),
-		channel, a.importCommand(), a.quarantineCommand())
+		channel, a.importCommand(), a.quarantineCommand(), a.supersededCommand())
 }
 
 func (a *App) federationStatusCommand() *cobra.Command {

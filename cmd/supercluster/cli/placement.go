@@ -25,26 +25,32 @@ func forceFlag(cmd *cobra.Command) *bool {
 }
 
 // place puts a placement; an empty prefix declares the namespace federated.
-func (a *App) place(cmd *cobra.Command, p *pb.Placement, force bool) error {
+func (a *App) place(cmd *cobra.Command, p *pb.Placement, force, adopt bool) error {
 	if p.Home == "" {
 		return fault.Field("--home", "is missing: name the region that is to be the home").WithHint("`supercluster region peer ls` lists the regions")
 	}
 	return a.call(cmd, func(ctx context.Context, c *client) error {
 		p.Tenant, p.Namespace = first(c.tenant, "default"), first(p.GetNamespace(), c.namespace, "default")
+		if adopt {
+			return a.adopt(ctx, c, p, force)
+		}
 		r, err := c.federation.PutPlacement(ctx, &pb.PutPlacementRequest{Placement: p, Force: force})
 		if err != nil {
 			return err
 		}
 		return a.print(r, func(t *table) {
-			x := r.GetPlacement()
-			what := "namespace " + x.GetNamespace() + " of tenant " + x.GetTenant()
-			if x.GetPrefix() != "" {
-				what = "what begins with " + x.GetPrefix() + " in " + what
-			}
-			t.note("the home of %s is %s (epoch %d)", what, x.GetHome(), x.GetEpoch())
+			t.note("%s", homeText(r.GetPlacement()))
 			t.note("Say the same in the other regions: each goes by its own placements, and `supercluster federation status` shows where they differ.")
 		})
 	})
+}
+
+func homeText(x *pb.Placement) string {
+	what := "namespace " + x.GetNamespace() + " of tenant " + x.GetTenant()
+	if x.GetPrefix() != "" {
+		what = "what begins with " + x.GetPrefix() + " in " + what
+	}
+	return fmt.Sprintf("the home of %s is %s (epoch %d)", what, x.GetHome(), x.GetEpoch())
 }
 
 func (a *App) namespaceFederateCommand() *cobra.Command {
@@ -54,12 +60,13 @@ func (a *App) namespaceFederateCommand() *cobra.Command {
 shown elsewhere. Instances and their health belong to the region that registers them. Say the same in every region; ` + "`placement put`" + ` gives
 parts of it another home.
 
-` + movedHelp,
-		Example: "  supercluster namespace federate default --home dc1", Args: args(1, 1),
+` + movedHelp + adoptHelp,
+		Example: "  supercluster namespace federate default --home dc1\n  supercluster namespace federate default --home us --adopt", Args: args(1, 1),
 	}
 	home, force := cmd.Flags().String("home", "", "region that is the home, by name or id"), forceFlag(cmd)
+	adopt := adoptFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.place(cmd, &pb.Placement{Namespace: args[0], Home: *home}, *force)
+		return a.place(cmd, &pb.Placement{Namespace: args[0], Home: *home}, *force, *adopt)
 	}
 	return cmd
 }
@@ -70,15 +77,16 @@ func (a *App) placementPutCommand() *cobra.Command {
 		Long: `Give the placed records whose names begin with a prefix to a home. The longest prefix wins. The namespace must be federated
 (` + "`namespace federate`" + `).
 
-` + movedHelp,
-		Example: "  supercluster placement put app/eu/ --home dc2\n  supercluster placement put app/ --home dc1 -n team-a", Args: args(1, 1),
+` + movedHelp + adoptHelp,
+		Example: "  supercluster placement put app/eu/ --home dc2\n  supercluster placement put app/ --home dc1 -n team-a\n  supercluster placement put app/eu/ --home us --adopt", Args: args(1, 1),
 	}
 	home, force := cmd.Flags().String("home", "", "region that is the home, by name or id"), forceFlag(cmd)
+	adopt := adoptFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if args[0] == "" {
 			return fault.New(fault.Invalid, "the prefix is empty").WithHint("the whole namespace is `supercluster namespace federate NAME --home REGION`")
 		}
-		return a.place(cmd, &pb.Placement{Prefix: args[0], Home: *home}, *force)
+		return a.place(cmd, &pb.Placement{Prefix: args[0], Home: *home}, *force, *adopt)
 	}
 	return cmd
 }

@@ -1,0 +1,97 @@
+package server
+
+import (
+	"context"
+	"strings"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/adoption"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+)
+
+type adoptionService struct {
+	pb.UnimplementedAdoptionServiceServer
+	s *Server
+}
+
+// begin decides whether the caller may do something with the placements of a namespace, and finds it.
+func (a adoptionService) begin(ctx context.Context, verb access.Verb, in registry.NamespaceKey, prefix string) (adoption.Space, error) {
+	f := federationService{s: a.s}
+	if _, _, err := f.begin(ctx, core.On(verb, access.KindPlacement, in.Tenant, in.Namespace, prefix)); err != nil {
+		return adoption.Space{}, err
+	}
+	tenant, namespace, err := f.placeOf(ctx, "", in.Tenant, in.Namespace)
+	if err == nil {
+		err = a.s.core.Reads.CatchUp(ctx)
+	}
+	return adoption.Space{Tenant: tenant.ID, Namespace: namespace.id}, err
+}
+
+func (a adoptionService) writer(ctx context.Context) record.Writer {
+	return a.s.core.Writes.Of(ctx, &callFrom(ctx).Caller, nil).Writer
+}
+
+func (a adoptionService) Adopt(ctx context.Context, req *pb.AdoptRequest) (*pb.AdoptResponse, error) {
+	p := req.GetPlacement()
+	in, prefix := registry.NamespaceOf(p.GetTenant(), p.GetNamespace()), strings.TrimPrefix(p.GetPrefix(), "/")
+	space, err := a.begin(ctx, access.VerbPut, in, prefix)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := registry.Normal(record.KindPlacement, p); err != nil {
+		return nil, err
+	}
+	home, err := federationService{s: a.s}.regionNamed(ctx, "placement.home", p.GetHome())
+	if err != nil {
+		return nil, err
+	}
+	resp, err := a.s.cfg.Adopter.Adopt(ctx, adoption.Order{Space: space, Prefix: prefix, Home: home, Force: req.GetForce(), Writer: a.writer(ctx)})
+	if err != nil {
+		return nil, err
+	}
+	resp.Placement.Tenant = in.Tenant
+	return resp, nil
+}
+
+func (a adoptionService) ListSuperseded(ctx context.Context, req *pb.ListSupersededRequest) (*pb.ListSupersededResponse, error) {
+	in := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
+	space, err := a.begin(ctx, access.VerbList, in, req.GetPrefix())
+	if err != nil {
+		return nil, err
+	}
+	all, total, err := a.s.cfg.Adopter.Superseded(space, req.GetPrefix())
+	if err != nil {
+		return nil, err
+	}
+	resp, v := &pb.ListSupersededResponse{Total: total}, a.s.core.Reads.Begin()
+	show := func(rec *record.Record) (*pb.Resource, error) {
+		ref := registry.RefTo(rec.Key.Kind, in.Tenant, in.Namespace, rec.Key.Name)
+		if err := callFrom(ctx).Decide(core.About(access.VerbGet, ref)); err != nil {
+			return nil, err
+		}
+		return resourceService{s: a.s}.answer(v, ref, rec)
+	}
+	for i := range all {
+		one := &pb.Superseded{Region: all[i].Region}
+		if one.Kept, err = show(&all[i].Kept); err == nil && all[i].Current != nil {
+			one.Current, err = show(all[i].Current)
+		}
+		if err != nil {
+			return nil, err
+		}
+		resp.Records = append(resp.Records, one)
+	}
+	return resp, nil
+}
+
+func (a adoptionService) DiscardSuperseded(ctx context.Context, req *pb.DiscardSupersededRequest) (*pb.DiscardSupersededResponse, error) {
+	space, err := a.begin(ctx, access.VerbDelete, registry.NamespaceOf(req.GetTenant(), req.GetNamespace()), req.GetPrefix())
+	if err != nil {
+		return nil, err
+	}
+	n, err := a.s.cfg.Adopter.Discard(ctx, space, req.GetPrefix(), a.writer(ctx))
+	return &pb.DiscardSupersededResponse{Discarded: n}, err
+}

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+const adoptHelp = `
+
+If the home is lost for good, use --adopt in the new home: its copies become its own records, and clients go on reading them. In any other region
+the same command follows that adoption.`
+
+func adoptFlag(cmd *cobra.Command) *bool {
+	cmd.Flag("force").Usage += "; with --adopt: although the home is still heard"
+	return cmd.Flags().Bool("adopt", false, "the home is lost for good: the new one takes over the copies of its records")
+}
+
+func (a *App) adopt(ctx context.Context, c *client, p *pb.Placement, force bool) error {
+	r, err := pb.NewAdoptionServiceClient(c.pool).Adopt(ctx, &pb.AdoptRequest{Placement: p, Force: force})
+	if fault.Is(err, fault.Deadline) || fault.Is(err, fault.OutcomeUnknown) {
+		return fault.New(fault.KindOf(err), "the adoption has not ended within --timeout").WithHint("if it began it goes on; the same command waits for it")
+	} else if err != nil {
+		return err
+	}
+	return a.print(r, func(t *table) {
+		t.note("%s; records taken over from %s: %d", homeText(r.GetPlacement()), r.GetFrom(), r.GetRecords())
+		t.notes = append(t.notes, r.GetWarnings()...)
+		t.note("Regions that list you among their operators follow by themselves. Run the same command in those that `supercluster federation status` still shows to differ.")
+	})
+}
+
+func (a *App) supersededCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "superseded [PREFIX]", Short: "List what only a former home had, beside the records that count since its names were adopted",
+		Example: "  supercluster federation superseded\n  supercluster federation superseded app/limit --export | supercluster apply -f -\n  supercluster federation superseded --discard",
+		Args:    args(0, 1),
+	}
+	export := cmd.Flags().Bool("export", false, "print the former home's records as documents for apply")
+	discard := cmd.Flags().Bool("discard", false, "in the former home: delete what it has set aside")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *export && *discard {
+			return fault.Field("--export", "and --discard exclude each other")
+		}
+		return a.call(cmd, func(ctx context.Context, c *client) error {
+			service, prefix := pb.NewAdoptionServiceClient(c.pool), first(args...)
+			if *discard {
+				r, err := service.DiscardSuperseded(ctx, &pb.DiscardSupersededRequest{Tenant: c.tenant, Namespace: c.namespace, Prefix: prefix})
+				if err != nil {
+					return err
+				}
+				return a.print(r, func(t *table) { t.note("discarded %d that this region had set aside", r.GetDiscarded()) })
+			}
+			r, err := service.ListSuperseded(ctx, &pb.ListSupersededRequest{Tenant: c.tenant, Namespace: c.namespace, Prefix: prefix})
+			switch {
+			case err != nil:
+				return err
+			case *export:
+				return a.exportSuperseded(r)
+			}
+			return a.print(r, func(t *table) { supersededTable(t, r) })
+		})
+	}
+	return cmd
+}
+
+func (a *App) exportSuperseded(r *pb.ListSupersededResponse) error {
+	if r.GetTotal() > uint64(len(r.GetRecords())) {
+		return fault.New(fault.TooLarge, "%d records are too much for one answer", r.GetTotal()).WithHint("name a longer prefix")
+	}
+	for _, s := range r.GetRecords() {
+		kind, m, _, _ := unwrapped(s.GetKept())
+		text, err := described(kind, m)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(a.Out, "---")
+		if err := a.printText(text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func supersededTable(t *table, r *pb.ListSupersededResponse) {
+	brief := func(r *pb.Resource) string {
+		switch value := r.GetConfig().GetValue(); {
+		case r == nil:
+			return "(none)"
+		case r.GetConfig() == nil || len(value) > 40:
+			return "(see -o yaml)"
+		default:
+			return fmt.Sprintf("%q", value)
+		}
+	}
+	t.header = []string{"REGION", "KIND", "NAME", "IT HAD", "CURRENT"}
+	for _, s := range r.GetRecords() {
+		kind, _, name, _ := unwrapped(s.GetKept())
+		t.add(s.GetRegion(), kind, name, brief(s.GetKept()), brief(s.GetCurrent()))
+	}
+	t.note("%d of %d", len(r.GetRecords()), r.GetTotal())
+}

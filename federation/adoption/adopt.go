@@ -1,0 +1,145 @@
+package adoption
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/local"
+	"supercluster/federation/peering"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+const (
+	// silence is how old the copy of a home must be before it counts as lost. A living one is heard every second.
+	silence = 3 * time.Second
+	// patience is how long Adopt waits for that, or for the announcement of the new home.
+	patience = silence + 500*time.Millisecond
+	poll     = 50 * time.Millisecond
+)
+
+// Config is what an Adopter needs.
+type Config struct {
+	Here  *local.Region
+	Peers *peering.Registry
+	// Age returns how old this region's copy of another one is.
+	Age func(region [16]byte) (time.Duration, bool)
+	// Operator reports whether an operator of another region is one here, too.
+	Operator func(region [16]byte, principal string) bool
+}
+
+// Adopter carries out adoptions.
+type Adopter struct {
+	cfg Config
+	// idle is the system revision at which Duty last found nothing to do or to wait for.
+	idle uint64
+	// swept has the times of the adoptions under which Duty has found no own records left.
+	swept map[int64]bool
+}
+
+// New returns the Adopter of this region.
+func New(cfg Config) *Adopter { return &Adopter{cfg: cfg, swept: map[int64]bool{}} }
+
+// Order asks for the names with a prefix to get a new home.
+type Order struct {
+	Space
+	Prefix string
+	Home   [16]byte
+	// Force adopts from a home that is still heard.
+	Force  bool
+	Writer record.Writer
+}
+
+func (a *Adopter) read(in Space, fn func(state.Reader, *space) error) error {
+	return a.cfg.Here.Read(func(r state.Reader) error {
+		s, err := readSpace(r, in)
+		if err == nil && s == nil {
+			return fault.New(fault.NotFound, "the namespace is not federated, so it has no copies of another region").WithHint("`supercluster placement ls` lists those that are")
+		} else if err != nil {
+			return err
+		}
+		return fn(r, s)
+	})
+}
+
+func (a *Adopter) name(s *space, alias uint32) string { return a.cfg.Peers.Name(s.id(alias)) }
+
+// Adopt carries out an order and waits until all records have passed. It may be repeated.
+func (a *Adopter) Adopt(ctx context.Context, o Order) (done *pb.AdoptResponse, err error) {
+	if _, err := a.cfg.Here.Store.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	for began := time.Now(); ; {
+		var op record.Op
+		err = a.read(o.Space, func(r state.Reader, s *space) (err error) {
+			home := s.alias(hex.EncodeToString(o.Home[:]))
+			if c := s.find(state.AliasSelf, home, o.Prefix); c != nil {
+				done, err = a.outcome(r, s, c)
+			} else {
+				op, err = a.begin(s, home, &o, time.Since(began))
+			}
+			return err
+		})
+		if err == nil && op.Place != nil {
+			_, err = a.cfg.Here.Propose(ctx, op)
+		}
+		if done != nil || err != nil && (!fault.Is(err, fault.Conflict) || time.Since(began) > patience) {
+			return done, err
+		}
+		if !local.Pause(ctx, poll) {
+			return nil, fault.New(fault.Deadline, "the adoption has not ended yet").WithHint("run the same command again to wait for it")
+		}
+	}
+}
+
+// begin returns the operation that starts an adoption. An error of kind Conflict may pass soon.
+func (a *Adopter) begin(s *space, home uint32, o *Order, waited time.Duration) (record.Op, error) {
+	from := s.Home(o.Prefix).Home
+	c := claim{home: home, from: from, prefix: o.Prefix, stored: &pb.StoredAdoption{Time: o.Writer.Time, Principal: o.Writer.Actor}}
+	age, heard := a.cfg.Age(s.id(from))
+	if !heard { // after a start: a living home gets the time to show itself
+		age = waited
+	}
+	switch announced := s.find(home, home, o.Prefix); {
+	case home == 0:
+		return record.Op{}, fault.New(fault.NotFound, "there is no region %x", o.Home)
+	case home == from:
+		return record.Op{}, fault.New(fault.Invalid, "region %s is the home already, so there is nothing to adopt", a.name(s, home))
+	case home != state.AliasSelf && (announced == nil || !announced.arrived):
+		return record.Op{}, fault.New(fault.Conflict, "region %s has not adopted these names, or its records have not arrived here", a.name(s, home)).
+			WithHint("run the same command there first; its tenant must be linked here, and `supercluster federation lag` must show its config and services")
+	case home != state.AliasSelf:
+		c.stored = announced.stored
+	case s.regions[from-1].Removed:
+		return record.Op{}, fault.New(fault.Invalid, "the home was removed as a peer, and its records with it").
+			WithHint("change the home without --adopt, and bring records back from their history with `supercluster rollback`")
+	case age < silence && !o.Force:
+		return record.Op{}, fault.New(fault.Conflict, "region %s is not lost: it was heard %s ago", a.name(s, from), age.Round(time.Millisecond)).
+			WithHint("--force adopts anyway; what it writes until it learns of that is set aside")
+	}
+	return s.place(&c, o.Writer)
+}
+
+// outcome returns nil until an adoption has ended.
+func (a *Adopter) outcome(r state.Reader, s *space, c *claim) (*pb.AdoptResponse, error) {
+	if settled, err := s.settled(r); err != nil || !settled || !c.arrived {
+		return nil, err
+	}
+	out := &pb.AdoptResponse{From: a.name(s, c.from), Placement: &pb.Placement{
+		Namespace: s.FederatedNamespace.Namespace, Prefix: c.prefix, Home: a.name(s, c.home), Epoch: s.Home(c.prefix).Epoch,
+	}}
+	for _, p := range s.Placements {
+		if p.Home == c.from {
+			out.Warnings = append(out.Warnings, fmt.Sprintf("region %s is still the home of prefix %q", out.GetFrom(), p.Prefix))
+		}
+	}
+	return out, s.each(r, c.prefix, func(rec *record.Record) {
+		if c.home == state.AliasSelf || rec.Origin.Home == s.id(c.home) {
+			out.Records++
+		}
+	})
+}

@@ -1,0 +1,125 @@
+package adoption
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// round collects the work of one call of Duty in a namespace.
+type round struct {
+	*Adopter
+	ops []record.Op
+	// waits: something is under way that does not move the system revision.
+	waits bool
+}
+
+// Duty announces adoptions that have ended here, follows those of other regions, and sets aside what this region has left under them.
+func (a *Adopter) Duty(ctx context.Context) error {
+	var spaces []Space
+	var at record.Positions
+	err := a.cfg.Here.Read(func(r state.Reader) (err error) {
+		if at, err = state.PositionsOf(r); err != nil || at.System == a.idle {
+			return err
+		}
+		return state.EachFederated(r, func(tenant, namespace uint32, _ *record.FederatedNamespace) error {
+			spaces = append(spaces, Space{tenant, namespace})
+			return nil
+		})
+	})
+	busy := false
+	for _, in := range spaces {
+		d := round{Adopter: a}
+		failed := a.read(in, d.plan)
+		for i := 0; failed == nil && i < len(d.ops); i++ {
+			_, failed = a.cfg.Here.Propose(ctx, d.ops[i])
+		}
+		err, busy = errors.Join(err, failed), busy || d.waits || len(d.ops) > 0
+	}
+	if err == nil && !busy {
+		a.idle = at.System
+	}
+	return err
+}
+
+// plan finds the next step. This region's claims come first, so one adoption ends before the next begins.
+func (d *round) plan(r state.Reader, s *space) error {
+	if len(s.claims) == 0 {
+		return nil
+	}
+	settled, err := s.settled(r)
+	d.waits = !settled
+	for i := 0; settled && err == nil && len(d.ops) == 0 && i < len(s.claims); i++ {
+		switch c := &s.claims[i]; {
+		case c.by == state.AliasSelf && !c.arrived:
+			err = d.announce(r, s, c)
+		case c.by == state.AliasSelf && c.from == state.AliasSelf && !d.swept[c.stored.GetTime()]:
+			d.ops, err = s.leftovers(r, c.prefix, d.writer("superseded by an adoption"))
+			d.swept[c.stored.GetTime()] = err == nil && len(d.ops) == 0
+		case c.by != state.AliasSelf && c.by == c.home && c.from != c.home:
+			err = d.follow(r, s, c)
+		}
+	}
+	return err
+}
+
+func (d *round) writer(why string) record.Writer {
+	return record.Writer{Time: d.cfg.Here.Now().UnixNano(), Actor: "federation", Message: why}
+}
+
+// announce tells the other regions how far they must import before they have all adopted records.
+func (d *round) announce(r state.Reader, s *space, c *claim) error {
+	channels, err := state.Channels(r)
+	if err != nil {
+		return err
+	}
+	c.stored.Incarnation, c.stored.Sequences = 1, map[uint32]uint64{}
+	for _, channel := range channels {
+		f, _, err := state.FeedStateOf(r, state.AliasSelf, channel.ID)
+		if err != nil {
+			return err
+		}
+		if channel.Class == record.ClassConfig || channel.Class == record.ClassServices {
+			c.stored.Incarnation, c.stored.Sequences[channel.ID] = f.Position.Incarnation, f.Position.Sequence
+		}
+	}
+	op, err := s.place(c, d.writer("all records are adopted"))
+	d.ops = append(d.ops, op)
+	return err
+}
+
+// follow makes a peer's adoption this region's placement, if it was ordered by an operator of this region or the former home has followed it. A
+// setting remembers that, so that an old claim never undoes a later change of the home.
+func (d *round) follow(r state.Reader, s *space, c *claim) error {
+	mark := record.Key{
+		Kind: record.KindSetting, Scope: record.ScopeRegion, Name: fmt.Sprintf("adoption/%x/%d/%d/%s", s.id(c.by), s.Space.Tenant, s.Space.Namespace, c.prefix),
+	}
+	id := fmt.Sprint(c.stored.GetTime())
+	if followed, _, err := state.Get(r, mark, 0); err != nil || string(followed.Value) == id {
+		return err
+	}
+	w := d.writer(fmt.Sprintf("adopted by region %s", d.name(s, c.by)))
+	switch {
+	case s.find(state.AliasSelf, c.home, c.prefix) != nil:
+		d.cfg.Here.Log.Warn("this region follows an adoption", "home", d.name(s, c.by), "namespace", s.FederatedNamespace.Namespace, "prefix", c.prefix)
+		d.ops = append(d.ops, record.Op{Type: record.OpTxn, Txn: &record.Txn{Writer: w, Then: []record.TxnOp{{Type: record.TxnPut, Key: mark, Value: []byte(id)}}}})
+	case s.Home(c.prefix).Home != c.from || s.overtaken(c):
+	case s.find(c.from, c.home, c.prefix) == nil && !d.cfg.Operator(s.id(c.by), c.stored.GetPrincipal()):
+	case !c.arrived:
+		d.waits = true
+	default:
+		op, err := s.place(c, w)
+		d.ops = append(d.ops, op)
+		return err
+	}
+	return nil
+}
+
+// overtaken reports whether the former home of a claim has adopted the names back since. Operators order the two far enough apart for clocks to tell.
+func (s *space) overtaken(c *claim) bool {
+	back := s.find(c.from, c.from, c.prefix)
+	return back != nil && back.from == c.by && back.stored.GetTime() > c.stored.GetTime()
+}

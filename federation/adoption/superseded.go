@@ -1,0 +1,121 @@
+package adoption
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// Bounds of one transaction, of one round of the duty, and of a list.
+const (
+	txnRecords   = 256
+	txnBytes     = 256 << 10
+	roundRecords = 8192
+	roundTxns    = 32
+	listRecords  = 1000
+	listBytes    = 1 << 20
+)
+
+// leftovers returns transactions that set aside this region's records which no record of the new home has replaced.
+func (s *space) leftovers(r state.Reader, prefix string, w record.Writer) (ops []record.Op, err error) {
+	var keys []record.Key
+	if err := s.each(r, prefix, func(rec *record.Record) {
+		if rec.Origin == (record.Origin{}) && len(keys) < roundRecords {
+			keys = append(keys, rec.Key)
+		}
+	}); err != nil {
+		return nil, err
+	}
+	for len(keys) > 0 && len(ops) < roundTxns {
+		txn := &record.Txn{Shard: record.ShardData, Writer: w}
+		for n, size := 0, 0; len(keys) > 0 && n < txnRecords && size < txnBytes; n, keys = n+1, keys[1:] {
+			rec, _, err := state.Get(r, keys[0], 0)
+			if err != nil {
+				return nil, err
+			}
+			size += len(rec.Value) + 2*len(rec.Key.Name)
+			// If the new home's record arrives first, the delete is refused, and the whole transaction with it.
+			txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: rec.Key}, record.TxnOp{
+				Type: record.TxnPut, Key: record.SupersededKey(rec.Key, rec.ModifyRevision), Value: rec.Value, Attributes: record.Attributes{Format: rec.Attributes.Format},
+			})
+		}
+		ops = append(ops, record.Op{Type: record.OpTxn, Txn: txn})
+	}
+	return ops, nil
+}
+
+// Superseded is a record that a former home set aside, under its original key, and the record that has the name now, if any.
+type Superseded struct {
+	Region  string
+	Kept    record.Record
+	Current *record.Record
+}
+
+// Superseded returns the first of the records with a prefix that this region and others have set aside, and the number of all.
+func (a *Adopter) Superseded(in Space, prefix string) (all []Superseded, total uint64, err error) {
+	size := 0
+	err = a.read(in, func(r state.Reader, s *space) (err error) {
+		for alias := uint32(state.AliasSelf); err == nil && int(alias) <= len(s.regions); alias++ {
+			err = state.EachHead(r, in.records(record.KindSuperseded, alias, prefix), func(head *record.Record) error {
+				one, err := superseded(r, head.Key, s.id(alias))
+				if err != nil || one == nil {
+					return err
+				}
+				if total++; len(all) < listRecords && size < listBytes {
+					one.Region = a.name(s, alias)
+					if all, size = append(all, *one), size+len(one.Kept.Value); one.Current != nil {
+						size += len(one.Current.Value)
+					}
+				}
+				return nil
+			})
+		}
+		return err
+	})
+	return all, total, err
+}
+
+// superseded returns nil for a version that is the last one which this region imported from its home, and for a kind that it does not know.
+func superseded(r state.Reader, k record.Key, home [16]byte) (*Superseded, error) {
+	kept, _, err := state.Get(r, k, 0)
+	original, ok := record.SupersededOf(k)
+	if err != nil || !ok || !slices.Contains(record.PlacedKinds(), original.Kind) {
+		return nil, err
+	}
+	kept.Key = original
+	versions, err := state.History(r, original, record.ConfigVersions)
+	last := slices.IndexFunc(versions, func(v record.Record) bool { return v.Origin.Home == home })
+	if err != nil || last >= 0 && bytes.Equal(versions[last].Value, kept.Value) {
+		return nil, err
+	}
+	one := &Superseded{Kept: kept}
+	if len(versions) > 0 && !versions[0].Deleted {
+		one.Current = new(versions[0])
+	}
+	return one, nil
+}
+
+// Discard deletes the records with a prefix that this region has set aside.
+func (a *Adopter) Discard(ctx context.Context, in Space, prefix string, w record.Writer) (n uint64, err error) {
+	rng := in.records(record.KindSuperseded, record.ScopeRegion, prefix)
+	rng.Limit, rng.KeysOnly = txnRecords, true
+	for {
+		txn := &record.Txn{Shard: record.ShardData, Writer: w}
+		if err := a.cfg.Here.Read(func(r state.Reader) error {
+			found, err := state.ReadRange(r, rng, 0)
+			for i := range found.Records {
+				txn.Then, rng.From = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: found.Records[i].Key}), found.Records[i].Key.Name
+			}
+			return err
+		}); err != nil || len(txn.Then) == 0 {
+			return n, err
+		}
+		if _, err := a.cfg.Here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn}); err != nil {
+			return n, err
+		}
+		n += uint64(len(txn.Then))
+	}
+}
