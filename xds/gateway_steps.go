@@ -234,8 +234,7 @@ func (s *gatewayStep) share(name string, whole bool) {
 	}
 }
 
-// borrow gives the gateway a cluster of another tenant, under a name of its own. The files of a client certificate are on the machines of that
-// tenant: the paths may mean others here.
+// borrow gives the gateway a cluster of another tenant, under a name of its own.
 func (s *gatewayStep) borrow(name string, m *ir.Mesh, cluster string, whole bool) {
 	c, ok := m.Cluster(cluster)
 	if !ok {
@@ -243,15 +242,22 @@ func (s *gatewayStep) borrow(name string, m *ir.Mesh, cluster string, whole bool
 		return
 	}
 	e := *m.Endpoints(cluster)
-	c.Name, e.Name = name, name
-	if c.TLS.GetCertificate() != "" {
-		c.TLS = proto.CloneOf(c.TLS)
-		c.TLS.Certificate, c.TLS.Key = "", ""
-	}
+	c, e.Name = borrowed(name, c), name
 	if whole {
 		s.p.put(&s.b, resources.Cluster)(resources.EnvoyCluster(c))
 	}
 	s.p.put(&s.b, resources.Endpoint)(resources.ByZone(resources.EnvoyEndpoints, &e))
+}
+
+// borrowed returns a cluster as the gateway of another tenant has it. The files of a client certificate are on the machines of its own
+// tenant: the paths may mean others there.
+func borrowed(name string, c ir.Cluster) ir.Cluster {
+	c.Name = name
+	if c.TLS.GetCertificate() != "" {
+		c.TLS = proto.CloneOf(c.TLS)
+		c.TLS.Certificate, c.TLS.Key = "", ""
+	}
+	return c
 }
 
 // record takes the gateway as its record is, and what it logs and traces. A listener that is not valid keeps its last valid form. It reports whether hosts have other owners.

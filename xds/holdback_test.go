@@ -132,3 +132,21 @@ func TestEnvoy_StartsWithWhatAnotherTook(t *testing.T) {
 	}
 	eventually(t, "both have it", func() bool { x := status(); return x.GetApplied() == 2 && len(x.GetRejections()) == 0 })
 }
+
+// What is held back for a gateway leaves the metric with its last proxy.
+func TestHoldBack_EndsWithItsGateway(t *testing.T) {
+	r := shop(t)
+	r.serve(t, 80)
+	b := newBench(t, r)
+	d := b.connectGateway("edge")
+	d.send(cds)
+	d.settle()
+	r.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+	b.publish()
+	d.expect("cluster [web]")
+	d.refuse(cds, "web: no good")
+	before := len(b.cache.held)
+	if d.disconnect(); before != 1 || len(b.cache.held) != 0 {
+		t.Errorf("held back are %d, then %d", before, len(b.cache.held))
+	}
+}

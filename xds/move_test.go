@@ -62,9 +62,12 @@ func (x *trial) close() {
 	}
 }
 
-// decide writes the state and the canaries of the rollout of `web`, if that runs.
+// decide writes the state and the canaries of the running rollouts of a kind.
 func (r *registryOf) decide(t failer, kind record.Kind, state pb.RolloutState, canaries ...uint64) {
-	if rollout, ok := r.View().Rollout(registry.RefTo(kind, "", "", "web")); ok && rollout.Running() {
+	for _, rollout := range r.View().RunningRollouts() {
+		if rollout.Policy().Kind != kind {
+			continue
+		}
 		next := rollout.Ended(state, "")
 		next.Canaries = canaries
 		op, err := registry.UpdateRolloutOp(r.View(), rollout, next, registry.Write{})

@@ -27,7 +27,7 @@ const (
 func (s *Server) Preview(ctx context.Context, tenant string, records []*pb.Resource) ([]*pb.TrafficChange, error) {
 	var clients []*session
 	for _, st := range s.snapshot() {
-		if c := st.session.Load(); c.client.namespace.Tenant == tenant {
+		if c := st.session.Load(); c.client.namespace.Tenant == tenant || s.serves(c.client, tenant) {
 			clients = append(clients, c)
 		}
 	}
@@ -52,6 +52,7 @@ func (s *Server) Preview(ctx context.Context, tenant string, records []*pb.Resou
 
 // preview is the plan of a tenant with some records, and for which clients it differs from what is published.
 type preview struct {
+	tenant  string
 	view    *registry.View
 	changed registry.Changes
 	mesh    *ir.Mesh
@@ -89,7 +90,7 @@ func (p *publisher) preview(tenant string, records []*pb.Resource) (*preview, er
 	if size > maxPreviewed {
 		return nil, fault.New(fault.Unsupported, "tenant %q has %d services and routes, and above %d this is not computed", tenant, size, maxPreviewed)
 	}
-	q := &preview{certificates: map[string]string{}, audiences: map[audienceKey]map[change]bool{}, clients: map[change]uint32{}}
+	q := &preview{tenant: tenant, certificates: map[string]string{}, audiences: map[audienceKey]map[change]bool{}, clients: map[change]uint32{}}
 	var err error
 	if q.view, q.changed, err = view.With(q.plannable(view, records)); err != nil {
 		return nil, err
@@ -140,6 +141,10 @@ func (q *preview) visit(s *session, visit func(kind, name string)) {
 		q.visitCalls(s, visit)
 		return
 	}
+	if s.client.namespace.Tenant != q.tenant {
+		q.visitServed(s, visit)
+		return
+	}
 	for _, name := range q.diff.Clusters {
 		envoy := resources.EnvoyName(name)
 		old := s.published(resources.Cluster, envoy)
@@ -156,6 +161,18 @@ func (q *preview) visit(s *session, visit func(kind, name string)) {
 			visit("certificate", name)
 		}
 	}
+}
+
+// visitServed does it for the gateway of another tenant that serves this one.
+func (q *preview) visitServed(s *session, visit func(kind, name string)) {
+	for _, name := range q.diff.Clusters {
+		there := ir.OfTenant(q.tenant, name)
+		c, exists := q.mesh.Cluster(name)
+		if old := s.published(resources.Cluster, there); old != nil && (!exists || !same(old)(resources.EnvoyCluster(borrowed(there, c)))) {
+			visit("service", serviceText(name))
+		}
+	}
+	q.visitHosts(s, visit)
 }
 
 // visitCalls does it for a gRPC client.
@@ -213,7 +230,7 @@ func (q *preview) gatewayHosts(g *gateway) (names []string, hostOf func(name str
 	treated := q.mesh.Treated(q.view, target)
 	add := func(namespace string, hosts []string) {
 		for _, host := range hosts {
-			if of, _ := owners.Of(host); of == registry.NamespaceOf(g.key.Tenant, namespace) {
+			if of, _ := owners.Of(host); of == registry.NamespaceOf(q.tenant, namespace) {
 				names = append(names, host)
 			}
 		}
