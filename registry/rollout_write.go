@@ -115,7 +115,7 @@ func UpdateRolloutOp(v *View, r *RolloutView, next *pb.RolloutRecord, w Write) (
 	return op, err
 }
 
-// ControlRolloutOp stops, promotes or retries the rollout of a policy. If it is in that state already, the operation changes nothing.
+// ControlRolloutOp stops, promotes, retries or discards the rollout of a policy. If it is in that state already, the operation changes nothing.
 func ControlRolloutOp(v *View, of Ref, action pb.RolloutAction, w Write) (record.Op, error) {
 	key, err := ResourceKey(v, of)
 	if err = cmp.Or(err, w.check()); err != nil {
@@ -131,6 +131,10 @@ func ControlRolloutOp(v *View, of Ref, action pb.RolloutAction, w Write) (record
 		by += ": " + w.Writer.Message
 	}
 	switch {
+	case action == pb.RolloutAction_ROLLOUT_ACTION_DISCARD:
+		op := w.txn(key.Tenant, record.ShardData, nil, []record.TxnOp{remove(rolloutKey(key))}, nil)
+		guard(op.Txn, rolloutKey(key), r.ModifyRevision)
+		return op, nil
 	case r.Promoted() && !promote:
 		return record.Op{}, fault.New(fault.Conflict, "the new version of %s is promoted already", of).
 			WithHint("`supercluster history %s %s` lists earlier versions, and `supercluster rollback` brings one back", of.Kind.Name(), of.Name)

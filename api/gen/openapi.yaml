@@ -1625,7 +1625,7 @@ paths:
         post:
             tags:
                 - RolloutService
-            description: ControlRollout stops, promotes or retries a rollout. The caller must be allowed to write the policy.
+            description: ControlRollout stops, promotes, retries or discards a rollout. The caller must be allowed to write the policy.
             operationId: RolloutService_ControlRollout
             parameters:
                 - name: kind

@@ -189,6 +189,12 @@ func (u *Runner) write(ctx context.Context, v *registry.View, r *registry.Rollou
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	res, err := u.cfg.Region.Propose(ctx, op)
+	if full := res.Status == record.StatusNoSpace || res.Status == record.StatusQuota; full && next.GetState() == pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK {
+		// The store still takes deletes. The canaries must lose the candidate, even if only the log keeps the reason.
+		if op, err = registry.ControlRolloutOp(v, r.Policy(), pb.RolloutAction_ROLLOUT_ACTION_DISCARD, registry.Write{Writer: by}); err == nil {
+			res, err = u.cfg.Region.Propose(ctx, op)
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -197,3 +197,16 @@ func TestRollout_AfterARollback(t *testing.T) {
 		})
 	}
 }
+
+func TestRollout_WithAFullDisk(t *testing.T) {
+	simulate(t, 2, func(r *region) {
+		r.begin(&pb.Rollout{}, "web")
+		r.run(5 * second)
+		r.Do(record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{Kind: record.AlarmNoSpace, Replica: 1, Raised: true}})
+		r.after(minute, "WAITING 1 the decision cannot be written", 1)
+		r.status = answers(200, 503)
+		if r.run(20 * second); len(r.View.RunningRollouts()) > 0 {
+			r.t.Error("the canary keeps a version that fails")
+		}
+	})
+}

@@ -20,7 +20,8 @@ func (a *App) rolloutCommand() *cobra.Command {
 		"  supercluster rollout status\n  supercluster rollout stop waf shop", a.rolloutStatusCommand(),
 		a.rolloutControlCommand("stop", pb.RolloutAction_ROLLOUT_ACTION_STOP, "Take the new version of a policy back from all proxies", "all proxies get the old version"),
 		a.rolloutControlCommand("promote", pb.RolloutAction_ROLLOUT_ACTION_PROMOTE, "Give the new version of a policy to all proxies and regions now", "all proxies get the new version"),
-		a.rolloutControlCommand("retry", pb.RolloutAction_ROLLOUT_ACTION_RETRY, "Roll out again a version that was rolled back or stopped", "the new version is rolling out"))
+		a.rolloutControlCommand("retry", pb.RolloutAction_ROLLOUT_ACTION_RETRY, "Roll out again a version that was rolled back or stopped", "the new version is rolling out"),
+		a.rolloutControlCommand("discard", pb.RolloutAction_ROLLOUT_ACTION_DISCARD, "Delete a rollout with its new version, and keep the policy as it is", "the rollout is deleted"))
 }
 
 func (a *App) rolloutControlCommand(verb string, action pb.RolloutAction, short, result string) *cobra.Command {
@@ -132,7 +133,7 @@ func stillRunning(before map[string]uint64, all []*pb.RolloutStatus) (map[string
 	}
 	for _, what := range slices.Sorted(maps.Keys(before)) {
 		if known[what] != before[what] {
-			return nil, fault.New(fault.Conflict, "%s was written again or deleted during its rollout", what).WithHint("see what holds now: supercluster get %s", what)
+			return nil, fault.New(fault.Conflict, "the rollout of %s was replaced or deleted", what).WithHint("see what holds now: supercluster get %s", what)
 		}
 	}
 	return running, nil

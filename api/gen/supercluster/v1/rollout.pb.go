@@ -92,6 +92,7 @@ const (
 	RolloutAction_ROLLOUT_ACTION_STOP        RolloutAction = 1 // give all proxies the old version
 	RolloutAction_ROLLOUT_ACTION_PROMOTE     RolloutAction = 2 // give all proxies the new version
 	RolloutAction_ROLLOUT_ACTION_RETRY       RolloutAction = 3 // begin again with a version that was rolled back or stopped
+	RolloutAction_ROLLOUT_ACTION_DISCARD     RolloutAction = 4 // delete the rollout with its new version; the policy stays as it is
 )
 
 // Enum value maps for RolloutAction.
@@ -101,12 +102,14 @@ var (
 		1: "ROLLOUT_ACTION_STOP",
 		2: "ROLLOUT_ACTION_PROMOTE",
 		3: "ROLLOUT_ACTION_RETRY",
+		4: "ROLLOUT_ACTION_DISCARD",
 	}
 	RolloutAction_value = map[string]int32{
 		"ROLLOUT_ACTION_UNSPECIFIED": 0,
 		"ROLLOUT_ACTION_STOP":        1,
 		"ROLLOUT_ACTION_PROMOTE":     2,
 		"ROLLOUT_ACTION_RETRY":       3,
+		"ROLLOUT_ACTION_DISCARD":     4,
 	}
 )
 
@@ -1210,12 +1213,13 @@ const file_supercluster_v1_rollout_proto_rawDesc = "" +
 	"\x15ROLLOUT_STATE_WAITING\x10\x02\x12\x1a\n" +
 	"\x16ROLLOUT_STATE_PROMOTED\x10\x03\x12\x1d\n" +
 	"\x19ROLLOUT_STATE_ROLLED_BACK\x10\x04\x12\x19\n" +
-	"\x15ROLLOUT_STATE_STOPPED\x10\x05*~\n" +
+	"\x15ROLLOUT_STATE_STOPPED\x10\x05*\x9a\x01\n" +
 	"\rRolloutAction\x12\x1e\n" +
 	"\x1aROLLOUT_ACTION_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13ROLLOUT_ACTION_STOP\x10\x01\x12\x1a\n" +
 	"\x16ROLLOUT_ACTION_PROMOTE\x10\x02\x12\x18\n" +
-	"\x14ROLLOUT_ACTION_RETRY\x10\x032\x96\x02\n" +
+	"\x14ROLLOUT_ACTION_RETRY\x10\x03\x12\x1a\n" +
+	"\x16ROLLOUT_ACTION_DISCARD\x10\x042\x96\x02\n" +
 	"\x0eRolloutService\x12u\n" +
 	"\fListRollouts\x12$.supercluster.v1.ListRolloutsRequest\x1a%.supercluster.v1.ListRolloutsResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/rollouts\x12\x8c\x01\n" +
 	"\x0eControlRollout\x12&.supercluster.v1.ControlRolloutRequest\x1a'.supercluster.v1.ControlRolloutResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/api/v1/rollouts/{kind}/{name}B\xb5\x01\n" +

@@ -33,7 +33,7 @@ const (
 type RolloutServiceClient interface {
 	// ListRollouts shows the last rollout of each policy of a namespace.
 	ListRollouts(ctx context.Context, in *ListRolloutsRequest, opts ...grpc.CallOption) (*ListRolloutsResponse, error)
-	// ControlRollout stops, promotes or retries a rollout. The caller must be allowed to write the policy.
+	// ControlRollout stops, promotes, retries or discards a rollout. The caller must be allowed to write the policy.
 	ControlRollout(ctx context.Context, in *ControlRolloutRequest, opts ...grpc.CallOption) (*ControlRolloutResponse, error)
 }
 
@@ -73,7 +73,7 @@ func (c *rolloutServiceClient) ControlRollout(ctx context.Context, in *ControlRo
 type RolloutServiceServer interface {
 	// ListRollouts shows the last rollout of each policy of a namespace.
 	ListRollouts(context.Context, *ListRolloutsRequest) (*ListRolloutsResponse, error)
-	// ControlRollout stops, promotes or retries a rollout. The caller must be allowed to write the policy.
+	// ControlRollout stops, promotes, retries or discards a rollout. The caller must be allowed to write the policy.
 	ControlRollout(context.Context, *ControlRolloutRequest) (*ControlRolloutResponse, error)
 	mustEmbedUnimplementedRolloutServiceServer()
 }
