@@ -52,7 +52,7 @@ rollout: {steps: [5, 50, 100], wait: 1m, max_errors: 1}
 	})
 	hit, spared := canary.Between(from, time.Now()), other.Between(from, time.Now())
 	d.Check(err == nil && hit.Failed > 0, "the canary refused %d requests, and serves again", hit.Failed)
-	d.Check(spared.Total > 0 && spared.Failed == 0, "the other Envoy never had the policy: %d of its %d requests failed", spared.Failed, spared.Total)
+	d.Check(spared.Total > 0 && spared.Failed == 0, "the other Envoy never had the policy: %d of its %d requests failed %s", spared.Failed, spared.Total, spared.Problem)
 	return nil
 }
 
