@@ -71,7 +71,7 @@ func TestCertificate_Refused(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", name, err, tt.want)
 		}
-		if err != nil && tt.key != "" && strings.Contains(err.Error(), tt.key[40:60]) {
+		if err != nil && tt.key != "" && strings.Contains(err.Error(), tt.key[95:115]) { // of the private number: before it stands the curve, which the chain names too
 			t.Errorf("%s: the error shows the key: %v", name, err)
 		}
 	}
@@ -102,7 +102,7 @@ func TestCertificate_IsNeverShown(t *testing.T) {
 		}
 	}
 	again, err := ResourceAnswer(nil, NamespaceOf("", ""), nil, r)
-	if err != nil || strings.Contains(string(put.Value), key[40:60]) {
+	if err != nil || strings.Contains(string(put.Value), key[95:115]) { // of the private number: before it stands the curve, which the chain names too
 		t.Fatalf("the key is stored as it is, or %v", err)
 	}
 	stored := again.GetCertificate()
