@@ -54,9 +54,12 @@ generate-check: ## fail when the committed generated code is stale
 bench: build ## measure against the peers: make bench BENCH=write|read|xds|envoy|traffic|guard|start|federation|gate
 	tools/bench.sh $(BENCH)
 
-chaos: build tools ## three regions in one process under 20 plans of faults, then three servers that lose their leader 20 times, and a global limit (6 minutes)
+chaos: build tools ## three regions in one process under 20 plans of faults, then three servers that lose their leader 20 times, are upgraded and replaced, and a global limit (8 minutes)
 	go run -pgo=$(PGO) ./chaos inproc --seeds 20
 	go run -pgo=$(PGO) ./chaos leaders --binary bin/supercluster
+	test -x bin/supercluster-released || tools/released.sh bin/supercluster-released
+	go run -pgo=$(PGO) ./chaos members --binary bin/supercluster
+	go run -pgo=$(PGO) ./chaos catch-up --binary bin/supercluster --records 100000
 	go run -pgo=$(PGO) ./chaos rates --binary bin/supercluster --rate 500 --window 8s
 
 chaos-full: build ## real processes: 12 plans of faults, and the seeded bugs (25 minutes): SEEDS=n FROM=m make chaos-full

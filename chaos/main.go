@@ -38,6 +38,8 @@ var scenes = []scene{
 	{"bugs", "whether the tests and the seeds find the seeded bugs", 0, bugs.Scene},
 	{"leaders", "leaders, and servers that Envoy is connected to, killed under load", 10 * time.Minute, leaders.Scene},
 	{"rates", "a global limit of 1,000 requests a second over three servers and two Envoys, while each server is killed in turn", 5 * time.Minute, rates.Scene},
+	{"members", "an upgrade from the released version, two nodes replaced, down to one and up to three, under load", 10 * time.Minute, leaders.MembersScene},
+	{"catch-up", "time and memory in which a new node catches up, with 100,000 records and a million", 30 * time.Minute, leaders.CatchUpScene},
 	{"power", "power losses of one server and of three at once, and changed bytes in the files of a replica; as root", 0, power.Scene},
 	{"regions", "a region lost, and one cut off, while Envoy and gRPC clients send requests; as root", 10 * time.Minute, regions.Scene},
 	{"federation", "servers of three regions killed, a region cut off while 100,000 keys change, and relays killed", 15 * time.Minute, federation.Scene},

@@ -10,10 +10,10 @@ groups:
           runbook: docs/runbook.md#a-region-has-no-leader
       - alert: RegionQuorumAtRisk # as seen by the node that hears most of the others
         expr: |
-          max by (job) (sum by (job, instance) (supercluster_region_node_up))
-            == floor((max by (job) (count by (job, instance) (supercluster_region_node_up)) + 1) / 2)
-          and max by (job) (sum by (job, instance) (supercluster_region_node_up))
-            < max by (job) (count by (job, instance) (supercluster_region_node_up))
+          max by (job) (sum by (job, instance) (supercluster_region_node_up{voting!="no"}))
+            == floor((max by (job) (count by (job, instance) (supercluster_region_node_up{voting!="no"})) + 1) / 2)
+          and max by (job) (sum by (job, instance) (supercluster_region_node_up{voting!="no"}))
+            < max by (job) (count by (job, instance) (supercluster_region_node_up{voting!="no"}))
         for: 1m
         annotations:
           summary: "If one more node of {{ $labels.job }} fails, it takes no writes"

@@ -28,7 +28,7 @@ func TestCorrupt_EntryStopsTheReplicaWithAnInstruction(t *testing.T) {
 		kind fault.Kind
 		hint string // what the operator is to do
 	}{
-		"garbage": {fault.Corrupt, "then restore the region from a backup to have all nodes again"},
+		"garbage": {fault.Corrupt, "then replace it with `supercluster members replace`"},
 		"newer":   {fault.Unsupported, "upgrade this node to the version that the others run, then start it again"},
 	} {
 		child := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$")

@@ -7,6 +7,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/region/roster"
 	"supercluster/region/state"
 )
 
@@ -44,7 +45,7 @@ func (r *Region) checkDisk(ctx context.Context, p *parts) error {
 	}
 	raised := r.raised(p)
 	switch {
-	case disk.Low && !raised:
+	case disk.Low && !raised && p.self().Role == roster.Voter: // the region does not depend on the others
 		r.log.Error("the disk is low: the region refuses growth, deletes still work",
 			"free", disk.Free, "reserve", disk.Reserve)
 		r.alarm(ctx, p, true)

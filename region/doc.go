@@ -3,8 +3,8 @@
 // It composes its children: region/store (what a replica keeps on its disk), region/node (the Raft group, grouped
 // proposals, shared linearizable reads) and region/wire (the one port on which the nodes of the region talk). It
 // owns the background work that a region needs wherever it runs: the region's identity, the node's own record,
-// default compaction and purge, the claim of the state clock, the feature level, the guard of free disk space. It knows
-// nothing of what a record means, except the records of nodes.
+// default compaction and purge, the claim of the state clock, the feature level, the guard of free disk space, changes of
+// members by the rules of region/roster. It knows nothing of what a record means, except those of nodes, members and join tokens.
 //
 // Invariants:
 //

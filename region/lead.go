@@ -46,7 +46,7 @@ func (r *Region) lead(ctx context.Context, p *parts) error {
 	}
 }
 
-// reign claims the state clock, then compacts, purges and raises the feature level for as long as this node leads.
+// reign claims the state clock, then changes members, compacts, purges and raises the feature level for as long as this node leads.
 func (r *Region) reign(ctx context.Context, p *parts, term uint64) {
 	claim := record.Op{Type: record.OpClaim, Claim: &record.Claim{Term: term, Replica: p.folder.Replica()}}
 	if !r.again(ctx, "claiming the state clock", func(ctx context.Context) error {
@@ -58,6 +58,9 @@ func (r *Region) reign(ctx context.Context, p *parts, term uint64) {
 	}) {
 		return
 	}
+	var changing sync.WaitGroup
+	defer changing.Wait()
+	changing.Go(func() { r.members.lead(ctx, p) })
 	compact := time.NewTicker(compactEvery)
 	defer compact.Stop()
 	purge := time.NewTimer(0)

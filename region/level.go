@@ -10,6 +10,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/region/roster"
 	"supercluster/region/state"
 	"supercluster/region/wire"
 )
@@ -39,12 +40,16 @@ func (p *parts) allApply(need uint32) error {
 		return nil
 	}
 	behind := p.behind(need)
+	if len(behind) == 0 && p.manualFinish {
+		return fault.New(fault.Unsupported, "this needs feature level %d; the region has %d until its upgrade is finished", need, has).
+			WithHint("`supercluster upgrade finish` raises it")
+	}
 	if len(behind) == 0 {
 		return fault.New(fault.Unavailable, "this needs feature level %d; the region has %d and is about to rise", need, has).
 			WithHint("try again in a moment")
 	}
 	return fault.New(fault.Unsupported, "this needs feature level %d; the region has %d until %s can do it", need, has, strings.Join(behind, " and ")).
-		WithHint("upgrade every node of the region; until then what earlier versions do goes on")
+		WithHint("upgrade every node of the region; until then what earlier versions do goes on. For a node that is lost: `supercluster upgrade finish --without NODE`")
 }
 
 // behind lists the members below a feature level by what they said last, by name.
@@ -69,32 +74,33 @@ func (p *parts) saidLevel(name string, replica uint64) uint32 {
 	return max(n.GetFeatureLevel(), record.BaseLevel)
 }
 
-// tellLevel answers the leader.
+// tellLevel answers the leader: the level, and whether it is to rise by hand only.
 func (r *Region) tellLevel(context.Context, string, []byte) ([]byte, error) {
-	return binary.AppendUvarint(nil, uint64(r.level)), nil
+	return append(binary.AppendUvarint(nil, uint64(r.level)), byte(one(r.cfg.ManualFinish))), nil
 }
 
 // askLevel asks a member for its feature level. One that does not know the question is of the version before it.
-func (r *Region) askLevel(ctx context.Context, member string) (uint32, error) {
+func (r *Region) askLevel(ctx context.Context, member string) (_ uint32, manual bool, _ error) {
 	answer, err := r.wire.Call(ctx, member, wire.MethodLevel, nil)
 	if fault.Is(err, fault.Unsupported) {
-		return record.BaseLevel, nil
+		return record.BaseLevel, false, nil
 	}
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	level, n := binary.Uvarint(answer)
 	if n <= 0 || level < uint64(record.BaseLevel) || level > 1<<31 {
-		return 0, fault.New(fault.Corrupt, "node %q answers with feature level % x", member, answer)
+		return 0, false, fault.New(fault.Corrupt, "node %q answers with feature level % x", member, answer)
 	}
-	return uint32(level), nil
+	return uint32(level), len(answer) > n && answer[n] == 1, nil
 }
 
-// levels are those of all members: what they answer, and of one that is away what it said last.
-func (r *Region) levels(ctx context.Context, p *parts) map[string]uint32 {
+// levels are those of all members: what they answer, and of one that is away what it said last. manual: one of them wants the
+// level to rise by hand only.
+func (r *Region) levels(ctx context.Context, p *parts) (levels map[string]uint32, manual bool) {
 	ctx, cancel := context.WithTimeout(ctx, levelWait)
 	defer cancel()
-	levels := map[string]uint32{}
+	levels = map[string]uint32{}
 	for name, replica := range p.folder.Members() {
 		levels[name] = p.saidLevel(name, replica)
 	}
@@ -102,18 +108,18 @@ func (r *Region) levels(ctx context.Context, p *parts) map[string]uint32 {
 	var asked sync.WaitGroup
 	for _, name := range append(r.wire.Reachable(), r.cfg.Node) {
 		asked.Go(func() {
-			level, err := r.askLevel(ctx, name)
+			level, byHand, err := r.askLevel(ctx, name)
 			if err != nil {
 				r.log.Debug("a node does not tell its feature level", "node", name, "error", err)
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			levels[name] = level
+			levels[name], manual = level, manual || byHand
 		})
 	}
 	asked.Wait()
-	return levels
+	return levels, manual
 }
 
 // raising is the leader's work on the feature level.
@@ -136,7 +142,8 @@ func (a *raising) step(ctx context.Context) (done bool) {
 	}
 	lowest := a.r.level
 	var behind []string
-	for name, level := range a.r.levels(ctx, a.p) {
+	levels, manual := a.r.levels(ctx, a.p)
+	for name, level := range levels {
 		lowest = min(lowest, level)
 		if level <= has {
 			behind = append(behind, name)
@@ -150,19 +157,69 @@ func (a *raising) step(ctx context.Context) (done bool) {
 		}
 		return false
 	}
-	op := record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: lowest}}
+	if manual {
+		if a.said != "manual finish" {
+			a.said = "manual finish"
+			a.r.log.Info("every node can do the next feature level: `supercluster upgrade finish` raises it", "level", has, "next", lowest)
+		}
+		return false
+	}
+	if err := a.raise(ctx, has, lowest); err != nil {
+		if ctx.Err() == nil {
+			a.r.log.Warn("raising the feature level failed; it is tried again", "level", lowest, "error", err)
+		}
+		return false
+	}
+	return lowest == a.r.level
+}
+
+func (a *raising) raise(ctx context.Context, from, to uint32) error {
+	op := record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: to}}
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
 	result, err := a.p.node.Propose(ctx, op) // not Region.Propose, which refuses what the region does not have yet
 	if err == nil {
 		err = result.Fault(&op)
 	}
-	if err != nil {
-		if ctx.Err() == nil {
-			a.r.log.Warn("raising the feature level failed; it is tried again", "level", lowest, "error", err)
-		}
-		return false
+	if err == nil {
+		a.r.log.Info("the feature level of the region rose: earlier versions can not join it any more", "from", from, "to", to)
 	}
-	a.r.log.Info("the feature level of the region rose: earlier versions can not join it any more", "from", has, "to", lowest)
-	return lowest == a.r.level
+	return err
+}
+
+// finish raises the feature level at an operator's request, and gives it. The versions of the dead members in without do not count: a
+// lost node could otherwise never be replaced.
+func (a *raising) finish(ctx context.Context, without []string) (uint32, error) {
+	if err := a.p.node.Linearize(ctx); err != nil {
+		return 0, err
+	}
+	has := a.r.Status().FeatureLevel
+	if has >= a.r.level {
+		return has, nil
+	}
+	levels, _ := a.r.levels(ctx, a.p)
+	for _, name := range without {
+		if _, member := levels[name]; !member || a.r.hears(name) {
+			return 0, fault.Field("without", "%q is no dead member of the region", name).WithHint("`supercluster members` lists them; upgrade a node that is alive")
+		}
+	}
+	lowest, able := a.r.level, roster.Reports{}
+	var behind []string
+	for _, m := range a.p.folder.Roster().Current() {
+		switch level := levels[m.Name]; {
+		case slices.Contains(without, m.Name):
+		case level <= has:
+			behind = append(behind, m.Name)
+		default:
+			lowest, able[m.Replica] = min(lowest, level), roster.Report{UpToDate: a.r.hears(m.Name)}
+		}
+	}
+	if len(behind) > 0 {
+		return 0, fault.New(fault.Conflict, "the feature level stays %d until %s can do more", has, strings.Join(behind, " and ")).
+			WithHint("upgrade every node first; name one that is lost with --without")
+	}
+	if err := a.p.folder.Roster().HasQuorum(able); err != nil {
+		return 0, err
+	}
+	return lowest, a.raise(ctx, has, lowest)
 }

@@ -18,6 +18,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/node"
 	"supercluster/region/record"
+	"supercluster/region/roster"
 	"supercluster/region/store"
 	"supercluster/region/wire"
 )
@@ -30,8 +31,8 @@ type Tuning = node.Tuning
 
 // Config says what a region's node is and where it keeps its data.
 type Config struct {
-	// Region and Node are names. Members maps the name of every node of the region, this one included, to the
-	// host:port of its Raft port.
+	// Region and Node are names. Members maps names of nodes, this one included, to the host:port of their Raft
+	// ports: the founders at the first start, later where to ask for the members.
 	Region  string
 	Node    string
 	Members map[string]string
@@ -55,6 +56,13 @@ type Config struct {
 	ClientTLS *tls.Config
 	// NodeCAs gives the CAs of the other nodes for each connection to one; nil: those of ClientTLS.
 	NodeCAs func() *x509.CertPool
+	// Fingerprints gives the SHA-256 of each of those CAs, in hex, for join tokens; nil without TLS.
+	Fingerprints func() []string
+	// Standby has this node join without a vote. As a standby it takes the place of a voter that has been dead for TakeOverAfter; 0: never.
+	Standby       bool
+	TakeOverAfter time.Duration
+	// ManualFinish keeps the feature level from rising by itself.
+	ManualFinish bool
 	// Bootstrap allows the first start, on an empty folder.
 	Bootstrap bool
 	// Dev is for one node on a desk: short elections, and the first start needs no Bootstrap.
@@ -76,13 +84,14 @@ type StateTuning struct {
 
 // Region is one node's part of its region. It starts nothing before Run.
 type Region struct {
-	cfg   Config
-	log   *slog.Logger
-	wire  *wire.Wire
-	parts atomic.Pointer[parts] // set when Run has opened the folder
-	ready chan struct{}
-	level uint32                          // the feature level that this node tells; a test may play another version
-	disk  func() (store.DiskState, error) // of tests
+	cfg     Config
+	log     *slog.Logger
+	wire    *wire.Wire
+	members *Members
+	parts   atomic.Pointer[parts] // set when Run has opened the folder
+	ready   chan struct{}
+	level   uint32                          // the feature level that this node tells; a test may play another version
+	disk    func() (store.DiskState, error) // of tests
 }
 
 // parts is what exists while the node runs.
@@ -93,6 +102,8 @@ type parts struct {
 	// disk is the store's DiskState; tests put another in its place.
 	disk    func() (store.DiskState, error)
 	history history
+	// manualFinish is that of the configuration.
+	manualFinish bool
 }
 
 // New checks the configuration and makes a node that does not run yet.
@@ -116,6 +127,7 @@ func New(cfg Config) (*Region, error) {
 		return nil, err
 	}
 	r := &Region{cfg: cfg, log: cfg.Log, wire: w, ready: make(chan struct{}), level: record.FeatureLevel}
+	r.members = newMembers(r)
 	w.Handle(wire.MethodHold, r.hold)
 	w.Handle(wire.MethodLevel, r.tellLevel)
 	if err := r.measure(cfg.Meter); err != nil {
@@ -177,6 +189,7 @@ func (r *Region) Run(ctx context.Context) error {
 		return err
 	}
 	defer p.folder.Close()
+	r.members.connect(p.folder.Roster())
 	r.parts.Store(p)
 	if id, known := p.folder.RegionID(); known {
 		r.wire.AnswerProbes(r.probeAnswer(p))
@@ -216,12 +229,12 @@ func (r *Region) Run(ctx context.Context) error {
 func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) (*parts, error) {
 	folder, err := node.OpenFolder(ctx, node.FolderConfig{
 		Dir: r.cfg.DataDir, Region: r.cfg.Region, Node: r.cfg.Node, Members: slices.Collect(maps.Keys(r.cfg.Members)),
-		RegionID: r.cfg.ID, Bootstrap: r.cfg.Bootstrap, Dev: r.cfg.Dev, Probe: r.probe, AnswerProbes: answerProbes, Log: r.log,
+		RegionID: r.cfg.ID, Bootstrap: r.cfg.Bootstrap, Standby: r.cfg.Standby, Dev: r.cfg.Dev, Probe: r.probe, AnswerProbes: answerProbes, Log: r.log,
 	})
 	if err != nil {
 		return nil, err
 	}
-	p := &parts{folder: folder}
+	p := &parts{folder: folder, manualFinish: r.cfg.ManualFinish}
 	p.store, err = store.New(store.Config{
 		Dir: folder.StateDir(), Shard: 1, Replica: folder.Replica(), Restored: folder.Restored(), Log: r.log, Meter: r.cfg.Meter,
 		FS: r.cfg.State.FS, RingEvents: r.cfg.State.RingEvents,
@@ -275,14 +288,38 @@ func (r *Region) Handle(method uint8, fn func(ctx context.Context, from string, 
 	r.wire.Handle(method, fn)
 }
 
-// Alive lists the nodes heard within 2 s, this one included, by name.
-func (r *Region) Alive() []string { return r.wire.Alive() }
+// Alive lists the nodes heard within 2 s, this one included, by name. Nodes that are joining are left out: they take no work yet.
+func (r *Region) Alive() []string {
+	alive, p := r.wire.Alive(), r.parts.Load()
+	if p == nil {
+		return alive
+	}
+	return withoutJoining(alive, p.folder.Roster())
+}
 
-// Connected lists the other members that can be called now, and reports whether they and this node are a majority. A process that ends is out
-// at once, a silent machine after wire.DeadAfter.
+func withoutJoining(names []string, list *roster.Roster) []string {
+	return slices.DeleteFunc(names, func(name string) bool {
+		m := list.Named(name)
+		return m == nil || m.Role == roster.Joining
+	})
+}
+
+// Connected lists the other members that can be called now, and reports whether they and this node are a majority of the voters.
+// A process that ends is out at once, a silent machine after wire.DeadAfter. A node that is joining is in no list and no majority.
 func (r *Region) Connected() (others []string, majority bool) {
 	others = r.wire.Reachable()
-	return others, 2*(len(others)+1) > len(r.cfg.Members)
+	p := r.parts.Load()
+	if p == nil {
+		return others, false
+	}
+	list, here := p.folder.Roster(), 0
+	voters := list.Voters()
+	for _, v := range voters {
+		if list.Has(v.Replica) && (v.Name == r.cfg.Node || slices.Contains(others, v.Name)) {
+			here++
+		}
+	}
+	return withoutJoining(others, list), 2*here > len(voters) && p.self().Role != roster.Joining
 }
 
 // LastHeard says how long ago a node was last heard; false when never.

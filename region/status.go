@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/node"
 	"supercluster/region/record"
+	"supercluster/region/roster"
 )
 
 // Status is what this node knows of its region.
@@ -38,6 +39,8 @@ type Status struct {
 	VersionLevel uint32
 	// Behind are the nodes that keep the region below VersionLevel, by name: of an earlier version, or not started yet.
 	Behind []string
+	// ManualFinish: this node keeps the feature level from rising by itself.
+	ManualFinish bool
 	// Clock is the replicated state clock.
 	Clock time.Duration
 	// Age is how long ago this node last knew that it was not behind.
@@ -48,6 +51,7 @@ type Status struct {
 type NodeStatus struct {
 	Name    string
 	Replica uint64
+	Role    roster.Role
 	Raft    string
 	GRPC    string
 	HTTP    string
@@ -62,7 +66,7 @@ type NodeStatus struct {
 
 // Status says what this node knows of its region. Before it runs, that is its names.
 func (r *Region) Status() Status {
-	s := Status{Region: r.cfg.Region, Node: r.cfg.Node, Age: neverFresh, VersionLevel: r.level}
+	s := Status{Region: r.cfg.Region, Node: r.cfg.Node, Age: neverFresh, VersionLevel: r.level, ManualFinish: r.cfg.ManualFinish}
 	p := r.parts.Load()
 	if p == nil {
 		return s
@@ -100,32 +104,34 @@ func (r *Region) Leaderless() time.Duration {
 }
 
 func (p *parts) nameOf(leader node.Leader) string {
-	for name, id := range p.folder.Members() {
-		if id == leader.Replica {
-			return name
-		}
+	if m := p.folder.Roster().Replica(leader.Replica); m != nil {
+		return m.Name
 	}
 	return ""
 }
 
 // Nodes lists the nodes of the region by name: the members, with the addresses that they wrote into their records.
 func (r *Region) Nodes() []NodeStatus {
-	nodes := make([]NodeStatus, 0, len(r.cfg.Members))
+	var members []roster.Member
+	var leader node.Leader
 	p := r.parts.Load()
-	leader := ""
 	if p != nil {
-		l, _ := p.node.Leader()
-		leader = p.nameOf(l)
+		members = p.folder.Roster().Current()
+		leader, _ = p.node.Leader()
+	} else {
+		for name := range r.cfg.Members {
+			members = append(members, roster.Member{Name: name, Role: roster.Voter})
+		}
 	}
-	for name, raft := range r.cfg.Members {
-		n := NodeStatus{Name: name, Raft: raft, Self: name == r.cfg.Node, Leader: name == leader}
-		if ago, ok := r.wire.LastHeard(name); ok {
+	nodes := make([]NodeStatus, 0, len(members))
+	for _, m := range members {
+		n := NodeStatus{Name: m.Name, Replica: m.Replica, Role: m.Shown(), Raft: r.members.address(m), Self: m.Name == r.cfg.Node}
+		if ago, ok := r.wire.LastHeard(m.Name); ok {
 			n.LastHeard, n.Alive = ago, ago < wireDead
 		}
 		if p != nil {
-			n.Replica = p.folder.Members()[name]
-			n.FeatureLevel = p.saidLevel(name, n.Replica)
-			if rec, ok := p.nodeRecord(name); ok {
+			n.Leader, n.FeatureLevel = m.Replica == leader.Replica, p.saidLevel(m.Name, m.Replica)
+			if rec, ok := p.nodeRecord(m.Name); ok && (!m.Joined() || rec.GetReplica() == m.Replica) {
 				n.GRPC, n.HTTP = rec.GetGrpcAddress(), rec.GetHttpAddress()
 			}
 		}

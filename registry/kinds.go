@@ -104,6 +104,8 @@ var kinds = [...]Kind{
 	record.KindInvitation: {Words{"invitation", "invitation", "invitations", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
 	record.KindSuperseded: {Words{"superseded record", "superseded record", "superseded records", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
 	record.KindSetting:    {Words{"setting", "setting", "settings", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
+	record.KindToken:      {Words{"token", "token", "tokens", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
+	record.KindMember:     {Words{"member", "member", "members", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
 	record.KindService: {
 		Words{"the definition of service", "service definition", "service definitions", noDefinition},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete, access.VerbDiscover},

@@ -37,5 +37,6 @@ tools/released.sh bin/supercluster-released
 export RELEASED_SUPERCLUSTER="$PWD/bin/supercluster-released"
 at_once=2 run -race $(go list ./... | grep -vE "$raced|$pure")
 # Without the race detector, with which a start of the program and a seed take ten times as long.
-run -run 'TestScripts/(next|released)$' ./cmd/supercluster
+run -run 'TestScripts/(next|released|members_federated)$' ./cmd/supercluster
 FEED_SEEDS=3000 run -run Property ./federation/feed
+MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region

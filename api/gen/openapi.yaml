@@ -1130,6 +1130,88 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+        post:
+            tags:
+                - MemberService
+            description: |-
+                AddMember gives the token with which a node joins, in addition to the members or in place of a dead one. It revokes an earlier
+                 token for that name.
+            operationId: MemberService_AddMember
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/AddMemberRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/AddMemberResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/members/{name}:
+        delete:
+            tags:
+                - MemberService
+            description: RemoveMember takes a node out of the region for good, and revokes the token for its name.
+            operationId: MemberService_RemoveMember
+            parameters:
+                - name: name
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/RemoveMemberResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/members/{name}/promote:
+        post:
+            tags:
+                - MemberService
+            description: PromoteMember makes a standby a voter.
+            operationId: MemberService_PromoteMember
+            parameters:
+                - name: name
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/PromoteMemberRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/PromoteMemberResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/proxies:
         get:
             tags:
@@ -2597,6 +2679,31 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/upgrade/finish:
+        post:
+            tags:
+                - MemberService
+            description: FinishUpgrade raises the feature level to the highest one that all members can do.
+            operationId: MemberService_FinishUpgrade
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/FinishUpgradeRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/FinishUpgradeResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/waf-events:
         get:
             tags:
@@ -2862,6 +2969,30 @@ components:
                         type: string
                     description: 'Plans of consumers, one of them; empty: no plan is needed.'
             description: AccessRule allows requests for which all of it holds.
+        AddMemberRequest:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: 'Of the new node: a DNS label.'
+                standby:
+                    type: boolean
+                    description: It gets all data and no vote.
+                replaces:
+                    type: string
+                    description: The dead voter whose place it takes; may be the same as name.
+        AddMemberResponse:
+            type: object
+            properties:
+                token:
+                    type: string
+                    description: A secret, shown once. Empty when the node has joined already and runs.
+                expires:
+                    type: string
+                    format: date-time
+                replaced_replica:
+                    type: string
+                    description: The replica id of the node that is replaced.
         AdoptRequest:
             type: object
             properties:
@@ -4070,6 +4201,20 @@ components:
                         - $ref: '#/components/schemas/Rollout'
                     description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
             description: Fault delays or fails requests on purpose, until a time at which it ends by itself.
+        FinishUpgradeRequest:
+            type: object
+            properties:
+                without:
+                    type: array
+                    items:
+                        type: string
+                    description: Dead members whose version does not count. They must be upgraded before they start again, or be replaced.
+        FinishUpgradeResponse:
+            type: object
+            properties:
+                feature_level:
+                    type: integer
+                    format: uint32
         FirewallEvent:
             type: object
             properties:
@@ -4385,6 +4530,9 @@ components:
                     items:
                         type: string
                     description: 'The nodes that keep the region below it, by name: of an earlier version, or not started yet.'
+                manual_finish:
+                    type: boolean
+                    description: 'This node has upgrade.finish: manual, so the feature level waits for FinishUpgrade.'
         Hash:
             type: object
             properties:
@@ -5088,6 +5236,12 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Certificate'
                     description: That of the node's server; absent without TLS, and while the node does not answer.
+                role:
+                    type: string
+                    description: 'voter, joining, standby or leaving. Servers of versions before leave it empty: all their members vote.'
+                progress:
+                    type: string
+                    description: 'Of a node that joins or leaves: how far it is, or what it waits for.'
         MessageChange:
             type: object
             properties:
@@ -5281,6 +5435,14 @@ components:
                 not_computed:
                     type: string
                     description: Why it was not computed; empty if it was.
+        PromoteMemberRequest:
+            type: object
+            properties:
+                name:
+                    type: string
+        PromoteMemberResponse:
+            type: object
+            properties: {}
         Proxy:
             type: object
             properties:
@@ -5807,6 +5969,9 @@ components:
                     $ref: '#/components/schemas/WriteHeader'
                 instance:
                     $ref: '#/components/schemas/Instance'
+        RemoveMemberResponse:
+            type: object
+            properties: {}
         RemovePeerResponse:
             type: object
             properties:
@@ -7229,6 +7394,10 @@ tags:
       description: FederationService shows and changes what this region exchanges with others.
     - name: FirewallService
       description: FirewallService has what firewalls found.
+    - name: MemberService
+      description: |-
+        MemberService changes the members of the region. A call returns when the change is recorded; the leader carries it out, and
+         ClusterService.ListMembers shows how far it is. Every call may be repeated.
     - name: ProxyService
       description: ProxyService shows the xDS clients and makes their bootstraps.
     - name: RegistryService

@@ -33,7 +33,7 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 		Age: durationpb.New(st.Age), Keys: st.Keys, Bytes: st.Bytes,
 		Started: timestamppb.New(k.s.started), Dev: k.s.cfg.Dev,
 		Proxies: uint32(len(proxyService{s: k.s}.ownProxies())), FeatureLevel: st.FeatureLevel, Backup: k.s.backups.status(),
-		Certificates: k.certificates(), VersionLevel: st.VersionLevel, NodesBehind: st.Behind,
+		Certificates: k.certificates(), VersionLevel: st.VersionLevel, NodesBehind: st.Behind, ManualFinish: st.ManualFinish,
 	}
 	if st.Leaderless > 0 {
 		resp.Leaderless = durationpb.New(st.Leaderless)
@@ -56,10 +56,14 @@ func (k clusterService) ListMembers(ctx context.Context, _ *pb.ListMembersReques
 	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindCluster}); err != nil {
 		return nil, err
 	}
-	// Both ask every node: one that is silent costs the time of one question.
+	// All three ask every node: one that is silent costs the time of one question.
 	var certificates map[string]*pb.Certificate
 	var asking sync.WaitGroup
 	asking.Go(func() { certificates = k.nodeCertificates(ctx) })
+	var progress map[string]string
+	if members := k.s.cfg.Members; members != nil {
+		asking.Go(func() { progress = members.Progress(ctx) })
+	}
 	connected := map[string]uint32{}
 	for _, p := range (proxyService{s: k.s}).allProxies(ctx) {
 		connected[p.GetNode()]++
@@ -73,7 +77,7 @@ func (k clusterService) ListMembers(ctx context.Context, _ *pb.ListMembersReques
 				FeatureLevel: n.FeatureLevel,
 			},
 			Leader: n.Leader, Alive: n.Alive, LastHeard: durationpb.New(n.LastHeard), Proxies: connected[n.Name], Self: n.Self,
-			Certificate: certificates[n.Name],
+			Certificate: certificates[n.Name], Role: string(n.Role), Progress: progress[n.Name],
 		})
 	}
 	return resp, nil

@@ -55,6 +55,7 @@ func (s *Server) newGateway() (http.Handler, error) {
 		pb.RegisterAdoptionServiceHandlerClient(ctx, mux, pb.NewAdoptionServiceClient(conn)),
 		pb.RegisterBackupServiceHandlerClient(ctx, mux, pb.NewBackupServiceClient(conn)),
 		pb.RegisterResourceServiceHandlerClient(ctx, mux, pb.NewResourceServiceClient(conn)),
+		pb.RegisterMemberServiceHandlerClient(ctx, mux, pb.NewMemberServiceClient(conn)),
 		pb.RegisterClusterServiceHandlerClient(ctx, mux, pb.NewClusterServiceClient(conn)),
 		pb.RegisterRolloutServiceHandlerClient(ctx, mux, pb.NewRolloutServiceClient(conn)),
 		pb.RegisterProxyServiceHandlerClient(ctx, mux, pb.NewProxyServiceClient(conn)),

@@ -89,6 +89,11 @@ var methodTable = []row{
 
 	{v1 + "WatchService/Watch", access.VerbWatch, access.KindEvents, classOpen, small, slog.LevelDebug, false},
 
+	{v1 + "MemberService/AddMember", access.VerbAdmin, access.KindCluster, classWrite, small, slog.LevelInfo, false},
+	{v1 + "MemberService/PromoteMember", access.VerbAdmin, access.KindCluster, classWrite, small, slog.LevelInfo, false},
+	{v1 + "MemberService/RemoveMember", access.VerbAdmin, access.KindCluster, classWrite, small, slog.LevelInfo, false},
+	{v1 + "MemberService/FinishUpgrade", access.VerbAdmin, access.KindCluster, classWrite, small, slog.LevelInfo, false},
+
 	{v1 + "ClusterService/GetStatus", access.VerbGet, access.KindCluster, classRead, small, slog.LevelDebug, false},
 	{v1 + "ClusterService/ListMembers", access.VerbList, access.KindCluster, classRead, small, slog.LevelDebug, false},
 	{v1 + "ClusterService/Compact", access.VerbAdmin, access.KindCluster, classWrite, small, slog.LevelInfo, false},

@@ -36,6 +36,7 @@ type Config struct {
 
 	Region     Region
 	Views      Views
+	Members    Members      // nil: they can not change
 	Proxies    Proxies      // nil: this node has none
 	Rollouts   Rollouts     // needed once a rollout is listed
 	Heartbeats Heartbeats   // nil: heartbeats are unsupported
@@ -189,6 +190,7 @@ func (s *Server) registerServices() {
 	pb.RegisterBackupServiceServer(s, backupService{s: s})
 	pb.RegisterResourceServiceServer(s, resourceService{s: s})
 	pb.RegisterWatchServiceServer(s, watchService{s: s})
+	pb.RegisterMemberServiceServer(s, memberService{s: s})
 	pb.RegisterClusterServiceServer(s, clusterService{s: s})
 	pb.RegisterRolloutServiceServer(s, rolloutService{s: s})
 	pb.RegisterProxyServiceServer(s, proxyService{s: s})

@@ -12,6 +12,7 @@ import (
 // apiFiles are the proto files of the requests.
 func apiFiles() []protoreflect.FileDescriptor {
 	return []protoreflect.FileDescriptor{
+		pb.File_supercluster_v1_members_proto,
 		pb.File_supercluster_v1_consumer_proto,
 		pb.File_supercluster_v1_rollout_proto,
 		pb.File_supercluster_v1_registry_proto, pb.File_supercluster_v1_config_proto, pb.File_supercluster_v1_operate_proto, pb.File_supercluster_v1_backup_proto, pb.File_supercluster_v1_adoption_proto,

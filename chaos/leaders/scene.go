@@ -1,7 +1,8 @@
 // Package leaders is the scene of one region: three servers as real processes, writers with a recorded history and a
 // real Envoy, while the leader is killed again and again, and then the server that Envoy is connected to. It checks that
 // the history is linearizable, that every acknowledged write is there, that writes go on in time, and that the proxy
-// keeps its configuration, fails no request and follows another server.
+// keeps its configuration, fails no request and follows another server. Two more scenes upgrade such a region and
+// change its members, and measure how a new node catches up.
 package leaders
 
 import (

@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "rewrite the generated part of docs/cli.
 // tree is the whole command line as main makes it.
 func tree() *cobra.Command {
 	root := cli.New(&cli.App{Out: io.Discard, Err: io.Discard, Getenv: func(string) string { return "" }})
-	cli.AddRun(root, devCommand(), serverCommand())
+	cli.AddRun(root, devCommand(), serverCommand(), joinCommand())
 	cli.AddBackup(root, restoreCommand())
 	return root
 }

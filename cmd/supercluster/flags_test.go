@@ -21,7 +21,7 @@ func fails(t *testing.T, args ...string) (text string, code int) {
 	var out, errOut bytes.Buffer
 	app := &cli.App{Out: &out, Err: &errOut, Getenv: os.Getenv, Version: "test"}
 	root := cli.New(app)
-	cli.AddRun(root, devCommand(), serverCommand())
+	cli.AddRun(root, devCommand(), serverCommand(), joinCommand())
 	cli.AddBackup(root, restoreCommand())
 	root.SetArgs(args)
 	code = cli.Report(&errOut, root.ExecuteContext(t.Context()))

@@ -55,7 +55,7 @@ const exitInterrupted = 130
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
 	app := &cli.App{In: in, Out: out, Err: errOut, Getenv: os.Getenv, Version: version}
 	root := cli.New(app)
-	cli.AddRun(root, devCommand(), serverCommand())
+	cli.AddRun(root, devCommand(), serverCommand(), joinCommand())
 	cli.AddBackup(root, restoreCommand())
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)

@@ -36,6 +36,7 @@ func TestMain(m *testing.M) {
 //	dev [ARG...]              start a dev server on free ports; sets SUPERCLUSTER_SERVER, HTTP, DNS, ADMIN, PROBE
 //	start CONFIG [ARG...]     start a server with a configuration file
 //	serve CONFIG [ARG...]     the same, and wait until it is ready
+//	join ARG...               start a server by supercluster join
 //	halt                      end the server that was started last, gently; its exit code must be 0
 //	crash [NODE]              end it, or the newest server with the configuration NODE.yaml, as a power failure does
 //	ended REGEXP              wait until the server that was started last ended by itself; its output must match
@@ -116,7 +117,7 @@ func commands() map[string]func(ts *testscript.TestScript, neg bool, args []stri
 		"dev": cmdDev, "start": cmdStart, "serve": cmdServe, "halt": cmdHalt, "crash": cmdCrash, "ended": cmdEnded, "said": cmdSaid, "silent": cmdSilent, "backend": cmdBackend, "eventually": cmdEventually,
 		"watch": cmdWatch, "waitfor": cmdWaitFor, "fetch": cmdFetch, "resolve": cmdResolve, "ports": cmdPorts, "certs": cmdCerts,
 		"proxy": cmdProxy, "ack": cmdACK, "nack": cmdNACK, "sources": cmdSources, "envoy": cmdEnvoy,
-		"hangup": cmdHangup, "answers": cmdAnswers, "requests": cmdRequests,
+		"hangup": cmdHangup, "join": cmdJoin, "answers": cmdAnswers, "requests": cmdRequests,
 	}
 }
 
@@ -230,6 +231,10 @@ func cmdDev(ts *testscript.TestScript, _ bool, args []string) {
 
 func cmdStart(ts *testscript.TestScript, _ bool, args []string) {
 	launch(ts, nil, append([]string{"server", "--config"}, args...)...).server = true
+}
+
+func cmdJoin(ts *testscript.TestScript, _ bool, args []string) {
+	launch(ts, nil, append([]string{"join"}, args...)...).server = true
 }
 
 func cmdServe(ts *testscript.TestScript, neg bool, args []string) {

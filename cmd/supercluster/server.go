@@ -25,7 +25,8 @@ environment (SUPERCLUSTER_*), then flags; docs/configuration.md lists the keys.
 The first start of a node needs --bootstrap; on a folder that this node made it changes nothing, so it may stand in a unit file.
 With other members a first start waits until one of them answers that this node is new, and is refused when one knows it: a
 node that lost its disk must not vote again under its old name. Keep the flag out of the unit of a region of one node, which
-has nobody to ask. docs/running.md has units and the whole table.
+has nobody to ask. docs/running.md has units and the whole table. A further node of a region that exists begins with
+` + "`supercluster join`" + `.
 
 With identity.* the first start gives the region the id of those files; a region with another id is refused. They are
 the same on every node: make them once, with ` + "`supercluster region init`" + `, and copy them.
@@ -42,25 +43,30 @@ other regions, by the identities that were exchanged when they joined. The admin
 	file := cmd.PersistentFlags().String("config", "", "configuration file, YAML or JSON")
 	bootstrap := cmd.Flags().Bool("bootstrap", false, "allow the first start, on an empty folder; a used one is started as without it")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		asked, stop := hangups()
-		defer stop()
-		c, err := loadConfig(cmd, *file)
-		if err != nil {
-			return err
-		}
-		began := time.Now()
-		say := func(text string) { fmt.Fprintf(cmd.OutOrStdout(), "region %s, node %s: %s\n", c.Region, c.Node, text) }
-		return serve(cmd.Context(), start{
-			config: c, bootstrap: *bootstrap, version: version, logs: cmd.ErrOrStderr(),
-			ready: func() { say(fmt.Sprintf("ready in %d ms", time.Since(began).Milliseconds())) },
-			reloading: &reloading{
-				asked: asked, load: func() (config.Server, error) { return loadConfig(cmd, *file) },
-				say: func(what string) { say("reloaded: " + what) },
-			},
-		})
+		return runServer(cmd, *file, start{bootstrap: *bootstrap})
 	}
 	cmd.AddCommand(validateCommand(file), configCommand(file))
 	return noClientFlags(cmd)
+}
+
+// runServer runs a node until the command ends.
+func runServer(cmd *cobra.Command, file string, how start) error {
+	asked, stop := hangups()
+	defer stop()
+	c, err := loadConfig(cmd, file)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	say := func(text string) { fmt.Fprintf(cmd.OutOrStdout(), "region %s, node %s: %s\n", c.Region, c.Node, text) }
+	return serve(cmd.Context(), start{
+		config: c, bootstrap: how.bootstrap, joined: how.joined, say: say, version: version, logs: cmd.ErrOrStderr(),
+		ready: func() { say(fmt.Sprintf("ready in %d ms", time.Since(began).Milliseconds())) },
+		reloading: &reloading{
+			asked: asked, load: func() (config.Server, error) { return loadConfig(cmd, file) },
+			say: func(what string) { say("reloaded: " + what) },
+		},
+	})
 }
 
 func validateCommand(file *string) *cobra.Command {

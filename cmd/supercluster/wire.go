@@ -44,6 +44,10 @@ type start struct {
 	bootstrap bool
 	version   string
 	logs      io.Writer
+	// joined: `join` started it.
+	joined bool
+	// say prints a line about this node for people; may be nil.
+	say func(string)
 	// ready is called once everything serves.
 	ready func()
 	// made is given the parts before they run; only dev uses it.
@@ -111,6 +115,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "admin", Run: func(ctx context.Context) error { return p.serveAdmin(ctx) }},
 		{Name: "probe", Run: func(ctx context.Context) error { return serveProbe(ctx, p.listeners.probe) }},
 		{Name: "api assembly", Run: p.makeAPI},
+		{Name: "join progress", Run: p.showProgress},
 		{Name: "region", Run: p.region.Run, Ready: p.region.Ready(), StopWithin: 15 * time.Second},
 		{Name: "live view", Run: p.live.Run, Ready: p.live.Ready()},
 		{Name: "backup schedules", Run: p.runSchedules},
@@ -186,14 +191,13 @@ func (p *process) loadFiles(now time.Time) (err error) {
 
 func (p *process) makeParts() error {
 	c, t := p.config, p.telemetry
+	cfg := p.memberConfig()
+	cfg.Listener, cfg.Bootstrap, cfg.Dev = p.listeners.raft, p.bootstrap, p.dev
+	cfg.GRPC, cfg.HTTP = advertised(c.Advertise.GRPC, c.Listen.GRPC), advertised(c.Advertise.HTTP, c.Listen.HTTP)
+	cfg.Federation, cfg.Probe = p.federationAddress(), p.probeAddress()
+	cfg.Log, cfg.Meter = t.Log().With("part", "region"), t.Meter("region")
 	var err error
-	p.region, err = region.New(region.Config{
-		Region: c.Region, ID: p.regionID(), Node: c.Node, Members: c.Members, DataDir: c.DataDir, Listener: p.listeners.raft,
-		GRPC: advertised(c.Advertise.GRPC, c.Listen.GRPC), HTTP: advertised(c.Advertise.HTTP, c.Listen.HTTP),
-		Federation: p.federationAddress(), Probe: p.probeAddress(),
-		ServerTLS: p.serverTLS(), ClientTLS: p.clientTLS(), NodeCAs: p.nodeCAs(), Bootstrap: p.bootstrap, Dev: p.dev,
-		Log: t.Log().With("part", "region"), Meter: t.Meter("region"),
-	})
+	p.region, err = region.New(cfg)
 	if err != nil {
 		return err
 	}
@@ -245,7 +249,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 	c, t := p.config, p.telemetry
 	p.api, err = server.New(server.Config{
 		Region: p.region, Views: p.live, Proxies: p.xds, Heartbeats: p.health, Sources: p.sources(), Reach: p.reaches().Reach, Federation: p.exchange(),
-		Rollouts: p.rollouts, Homes: p.homes(), ForwardedRole: p.forwardedRole(), Schedules: p.schedules, Adopter: p.federation.Adopter(),
+		Rollouts: p.rollouts, Members: p.region.Members(), Homes: p.homes(), ForwardedRole: p.forwardedRole(), Schedules: p.schedules, Adopter: p.federation.Adopter(),
 		Principal: p.principal(), NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
 		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Hosts: hosts(c), Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),
 		Limits: server.Limits{Limits: core.Limits{

@@ -213,12 +213,17 @@ func (c *checker) rest() {
 		key, value string
 		allowed    []string
 	}{
+		{"role", s.Role, []string{"voter", "standby"}},
+		{"upgrade.finish", s.Upgrade.Finish, []string{"auto", "manual"}},
 		{"log.level", s.Log.Level, []string{"debug", "info", "warn", "error"}},
 		{"log.format", s.Log.Format, []string{"text", "json"}},
 	} {
 		if !slices.Contains(f.allowed, f.value) {
 			c.problem(f.key, "%q is not one of %s", f.value, strings.Join(f.allowed, ", "))
 		}
+	}
+	if after := s.Standby.After; after != 0 && after < 5*time.Second {
+		c.problem("standby.after", "%v is less than 5s, and a restart would cost a node its place; 0s is never", after)
 	}
 	if s.DNS.TTL < 0 || s.DNS.TTL > time.Hour {
 		c.problem("dns.ttl", "%v is not between 0s and 1h", s.DNS.TTL)

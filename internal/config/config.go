@@ -12,8 +12,11 @@ type Server struct {
 	Region  string
 	Node    string
 	DataDir string
-	// Members maps the nodes of the region to the host:port of their Raft ports.
+	// Members maps nodes to the host:port of their Raft ports: the founders, later where to ask.
 	Members   map[string]string
+	Role      string
+	Standby   Standby
+	Upgrade   Upgrade
 	Listen    Listen
 	Advertise Advertise
 	Identity  Identity
@@ -33,6 +36,12 @@ type Server struct {
 	Log            Log
 	OTLP           OTLP
 }
+
+// Standby says when a standby takes the place of a dead voter.
+type Standby struct{ After time.Duration }
+
+// Upgrade says who raises the feature level.
+type Upgrade struct{ Finish string }
 
 // Listen holds the addresses listened on, host:port.
 type Listen struct {
@@ -95,7 +104,10 @@ type OTLP struct{ Endpoint string }
 // Default gives the configuration that nobody changed.
 func Default() Server {
 	return Server{
-		Region: "dc1",
+		Region:  "dc1",
+		Role:    "voter",
+		Standby: Standby{After: 10 * time.Minute},
+		Upgrade: Upgrade{Finish: "auto"},
 		Listen: Listen{
 			HTTP: "127.0.0.1:8500", GRPC: "127.0.0.1:8502", DNS: "127.0.0.1:8600", Federation: "127.0.0.1:8302",
 			Probe: "127.0.0.1:8303", Admin: "127.0.0.1:8505",

@@ -72,9 +72,12 @@ func identityFields() []Field {
 		dataDir(file("data-dir", "data-dir", "Folder for the data of this node alone.", func(s *Server) *string { return &s.DataDir })),
 		{
 			Key: "members", Flag: "member", kind: kindMap,
-			Doc: "Every node of the region, this one included, with the host:port of its Raft port (a flag for each: NAME=HOST:PORT).",
+			Doc: "The nodes that found the region, later where to ask for its members; always this one too. Each with the host:port of its Raft port (a flag for each: NAME=HOST:PORT).",
 			set: setMembers, get: getMembers,
 		},
+		text("role", "role", "What this node joins as: voter, or standby, which has all data and no vote until it takes the place of a dead voter.", func(s *Server) *string { return &s.Role }),
+		duration("standby.after", "standby-after", "How long a voter must be dead until this standby takes its place, at least 5s; 0s: never.", func(s *Server) *time.Duration { return &s.Standby.After }),
+		text("upgrade.finish", "upgrade-finish", "auto: the feature level rises once every node can do more; manual: it waits for an operator, and until then nodes can go back.", func(s *Server) *string { return &s.Upgrade.Finish }),
 	}
 }
 

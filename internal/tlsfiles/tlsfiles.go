@@ -1,8 +1,10 @@
 package tlsfiles
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/hex"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -132,6 +134,15 @@ func (id *Identity) Client(protocols ...string) *tls.Config {
 // CAs gives the CA certificates as they are now. crypto/tls has no way to ask for them at a handshake, so who connects
 // again and again asks here each time.
 func (id *Identity) CAs() *x509.CertPool { return id.current.Load().pool }
+
+// Fingerprints gives the SHA-256 of each CA certificate, in hex.
+func (id *Identity) Fingerprints() (all []string) {
+	for _, ca := range id.current.Load().authorities {
+		sum := sha256.Sum256(ca.Raw)
+		all = append(all, hex.EncodeToString(sum[:]))
+	}
+	return all
+}
 
 // Ends tells when a certificate began to hold and when it ends.
 type Ends struct{ From, Until time.Time }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"os"
@@ -43,13 +44,17 @@ const (
 // mayBegin waits until this node may begin on an empty folder, or says why it may not. In a region of several members one of
 // them must answer that this node is new; there is no limit to that wait.
 func (f *Folder) mayBegin(ctx context.Context, cfg FolderConfig) error {
-	if err := unused(cfg.Dir); err != nil {
+	if err := cmp.Or(joinUnfinished(cfg.Dir), unused(cfg.Dir)); err != nil {
 		return err
+	}
+	if cfg.Standby {
+		return fault.New(fault.Conflict, "data folder %s is empty, and a standby founds no region", cfg.Dir).
+			WithHint("`supercluster members add %s --role standby` makes the token for `supercluster join`", cfg.Node)
 	}
 	if !cfg.Bootstrap && !cfg.Dev {
 		return fault.New(fault.Conflict, "data folder %s is empty", cfg.Dir).
 			WithHint("first start of a new region: add --bootstrap on every node; if this node had data before, " +
-				"its disk is lost or not mounted: bring it back, do not bootstrap")
+				"its disk is lost or not mounted: bring it back, do not bootstrap; a further node or a replacement begins with `supercluster join`")
 	}
 	if len(cfg.Members) == 1 || cfg.Probe == nil {
 		return nil
@@ -146,7 +151,7 @@ func mayGoOn(ctx context.Context, cfg FolderConfig) error {
 func knownFault(cfg FolderConfig, member string) error {
 	return fault.New(fault.Conflict, "node %q answers that region %q exists and knows node %q", member, cfg.Region, cfg.Node).
 		WithHint("this node's disk was lost or is not mounted, or it was restored from a backup a second time while the others went on: bring its data " +
-			"folder back; what it had acknowledged must not be forgotten")
+			"folder back; what it had acknowledged must not be forgotten. A further node or a replacement begins with `supercluster join`")
 }
 
 // probed is the result of probing a member.

@@ -14,7 +14,7 @@ func startFault(dir string, err error) error {
 	switch {
 	case errors.Is(err, dragonboat.ErrInvalidShardSettings):
 		return fault.Wrap(fault.Conflict, err, "the Raft log in %s was made for other members", dir).
-			WithHint("members can not be changed by the configuration yet: restore the list that the region was made with")
+			WithHint("its identity.json is that of another folder: bring the right one back, or replace the node")
 	case errors.Is(err, dragonboat.ErrReplicaRemoved):
 		return fault.Wrap(fault.Conflict, err, "this node was removed from its region")
 	default:

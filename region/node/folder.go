@@ -15,8 +15,10 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"supercluster/internal/fault"
+	"supercluster/region/roster"
 )
 
 // What is in a data folder.
@@ -30,6 +32,8 @@ const (
 
 	// folderFormat is the layout of the folder; another one is refused.
 	folderFormat = 1
+	// rosterFormat is that of a folder whose region has changed its members, which needs feature level 5.
+	rosterFormat = 2
 )
 
 // FolderConfig names a data folder and the node that it is for.
@@ -43,6 +47,8 @@ type FolderConfig struct {
 	// Bootstrap allows the first start, on an empty folder; so does Dev. Neither changes anything for a used folder.
 	Bootstrap bool
 	Dev       bool
+	// Standby: the node is not to vote, and so founds no region.
+	Standby bool
 	// Probe asks a member whether its region knows this node. AnswerProbes is called before the first probe: from then on this node answers
 	// the others, with ProbeNew or ProbeRestored, or all would wait for each other.
 	Probe        func(ctx context.Context, member string) (ProbeResult, error)
@@ -58,7 +64,7 @@ type identity struct {
 	Replica uint64 `json:"replica"`
 	// Boot counts the starts.
 	Boot uint64 `json:"boot"`
-	// Members are those of the first start, with their replica ids.
+	// Members are the founders, with their replica ids; none on a node that joined.
 	Members map[string]uint64 `json:"members"`
 	// RegionID is empty until the region has one.
 	RegionID string `json:"region_id,omitempty"`
@@ -66,6 +72,12 @@ type identity struct {
 	Started bool `json:"started,omitempty"`
 	// Restored is the index at which the log of a restored region begins; 0: the region was not restored.
 	Restored uint64 `json:"restored,omitempty"`
+	// Claim is that of this node in the roster; empty for a founder. It and the next two are only in rosterFormat.
+	Claim string `json:"claim,omitempty"`
+	// Roster is the newest one that this node knows.
+	Roster *roster.Roster `json:"roster,omitempty"`
+	// Removed: this node is no member any more.
+	Removed bool `json:"removed,omitempty"`
 	// Checksum is over all of the above; folders of the oldest versions have none.
 	Checksum string `json:"crc32c,omitempty"`
 }
@@ -84,6 +96,8 @@ type Folder struct {
 
 	mu sync.Mutex
 	id identity
+	// roster is read for each Raft message, and so without mu, which is held during a sync.
+	roster atomic.Pointer[roster.Roster]
 }
 
 // OpenFolder locks a data folder, checks that it belongs to this node and counts the start. An empty folder needs Bootstrap or Dev
@@ -128,7 +142,7 @@ func (f *Folder) open(ctx context.Context, cfg FolderConfig) error {
 		if cfg.Bootstrap {
 			cfg.Log.Info("the data folder is in use since an earlier start: --bootstrap changes nothing", "data_dir", f.dir)
 		}
-		if err := f.dropRestore(); err != nil {
+		if err := errors.Join(f.dropRestore(), f.dropClaim()); err != nil {
 			return err
 		}
 		if f.id.Restored > 0 && f.id.Boot == restoreBoot {
@@ -148,8 +162,8 @@ func parseIdentity(dir string, data []byte) (identity, error) {
 		return id, fault.Wrap(fault.Corrupt, err, "%s in data folder %s does not parse", identityName, dir).
 			WithHint("restore the file; without it the node must not vote again")
 	}
-	if id.Format != folderFormat {
-		return id, fault.New(fault.Unsupported, "data folder %s has format %d, this version knows %d", dir, id.Format, folderFormat).
+	if id.Format != folderFormat && id.Format != rosterFormat {
+		return id, fault.New(fault.Unsupported, "data folder %s has format %d, this version knows %d", dir, id.Format, rosterFormat).
 			WithHint("start the version that wrote it")
 	}
 	sum, err := id.sum()
@@ -166,7 +180,7 @@ func parseIdentity(dir string, data []byte) (identity, error) {
 // belongs refuses the folder of another node or region, and one whose contents were lost.
 func (f *Folder) belongs(cfg FolderConfig) error {
 	id := f.id
-	names := slices.Sorted(slices.Values(cfg.Members))
+	founders := slices.Sorted(maps.Keys(id.Members))
 	switch {
 	case id.Region != cfg.Region:
 		return fault.New(fault.Conflict, "data folder %s belongs to region %q, not %q", f.dir, id.Region, cfg.Region).
@@ -174,9 +188,11 @@ func (f *Folder) belongs(cfg FolderConfig) error {
 	case id.Node != cfg.Node:
 		return fault.New(fault.Conflict, "data folder %s belongs to node %q, not %q", f.dir, id.Node, cfg.Node).
 			WithHint("set node: %s, or another data-dir", id.Node)
-	case !slices.Equal(names, slices.Sorted(maps.Keys(id.Members))):
-		return fault.New(fault.Conflict, "the region was made with other members: %v", slices.Sorted(maps.Keys(id.Members))).
-			WithHint("members can not be changed by the configuration yet; addresses can")
+	case id.Removed:
+		return f.removedFault()
+	case id.Roster == nil && slices.ContainsFunc(founders, func(name string) bool { return !slices.Contains(cfg.Members, name) }):
+		return fault.New(fault.Conflict, "the region was made with other members: %v", founders).
+			WithHint("keep them in members, which has their addresses; `supercluster members remove` takes a node out")
 	case id.RegionID != "" && cfg.RegionID != [16]byte{} && id.RegionID != hex.EncodeToString(cfg.RegionID[:]):
 		return fault.New(fault.Conflict, "data folder %s belongs to region id %s, and the identity is that of %x", f.dir, id.RegionID, cfg.RegionID).
 			WithHint("name the identity files of region %s, or another data-dir", id.RegionID)
@@ -284,9 +300,6 @@ func (f *Folder) Replica() uint64 { return f.id.Replica }
 
 // Boot is the number of this start of the node; no other start ever had it.
 func (f *Folder) Boot() uint64 { return f.id.Boot }
-
-// Members are the replica ids of all members.
-func (f *Folder) Members() map[string]uint64 { return maps.Clone(f.id.Members) }
 
 // JustRestored: this is the first start since the region was restored.
 func (f *Folder) JustRestored() bool { return f.id.Restored > 0 && f.id.Boot == restoreBoot+1 }

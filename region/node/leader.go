@@ -96,16 +96,16 @@ func (n *Node) handOver() {
 	n.cfg.Quiet(quiet)
 	cancel()
 	for until := time.Now().Add(handOverTime); time.Now().Before(until); {
-		others := n.cfg.Reachable()
-		for _, name := range others {
+		others := n.successors()
+		for _, to := range others {
 			if leader, _ := n.leader.get(); leader.Replica != n.cfg.Folder.Replica() {
 				return
 			}
-			if err := n.host.RequestLeaderTransfer(shard, n.cfg.Folder.Members()[name]); err != nil {
-				n.cfg.Log.Debug("leadership could not be handed over", "to", name, "error", err)
+			if err := n.host.RequestLeaderTransfer(shard, to.Replica); err != nil {
+				n.cfg.Log.Debug("leadership could not be handed over", "to", to.Name, "error", err)
 			}
 			if n.ledByOther(transferTime) {
-				n.cfg.Log.Info("leadership handed over", "to", name)
+				n.cfg.Log.Info("leadership handed over", "to", to.Name)
 				return
 			}
 		}

@@ -8,10 +8,12 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
+	pb "github.com/lni/dragonboat/v4/raftpb"
 	sm "github.com/lni/dragonboat/v4/statemachine"
 	"go.opentelemetry.io/otel/metric"
 
@@ -40,7 +42,6 @@ type Config struct {
 // Node is one replica of the Raft group. It starts nothing before Run.
 type Node struct {
 	cfg     Config
-	members *members
 	leader  *leaderCell
 	metrics *metrics
 	grouper *grouper
@@ -48,6 +49,10 @@ type Node struct {
 	host    *dragonboat.NodeHost
 	tan     *tanLog
 	running chan struct{} // closed when the replica was started
+
+	hostMu   sync.RWMutex // held for reading by useHost
+	hostOpen bool
+	received atomic.Uint64
 
 	failing sync.Once
 	failed  chan struct{}
@@ -63,13 +68,8 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	ids := cfg.Folder.Members()
-	names := make([]string, 0, len(ids))
-	for name := range ids {
-		names = append(names, name)
-	}
 	n := &Node{
-		cfg: cfg, members: newMembers(names), leader: newLeaderCell(cfg.silent), metrics: m,
+		cfg: cfg, leader: newLeaderCell(cfg.silent), metrics: m,
 		running: make(chan struct{}), failed: make(chan struct{}),
 	}
 	n.grouper = newGrouper(cfg.Folder.Replica(), cfg.Folder.Boot(), cfg.Tuning.MaxGroups, cfg.Log, m, n.leader)
@@ -134,6 +134,7 @@ func (n *Node) Run(ctx context.Context) error {
 	var parts sync.WaitGroup
 	parts.Go(func() { n.grouper.run(inner, log) })
 	parts.Go(func() { n.reads.run(inner, log) })
+	n.setHostOpen(true)
 	close(n.running)
 	select {
 	case <-n.failed:
@@ -142,6 +143,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	cancel()
 	parts.Wait()
+	n.setHostOpen(false)
 	return n.close()
 }
 
@@ -229,7 +231,7 @@ func (n *Node) start() (err error) {
 	}
 	n.host = host
 	replicas := map[uint64]string{}
-	for name, id := range n.cfg.Folder.Members() {
+	for name, id := range n.cfg.Folder.id.Members { // the founders; none for a node that joined
 		replicas[id] = hostID(name)
 	}
 	if n.cfg.Folder.Restored() > 0 {
@@ -238,7 +240,7 @@ func (n *Node) start() (err error) {
 	machine := func(uint64, uint64) sm.IOnDiskStateMachine {
 		return &guard{IOnDiskStateMachine: n.cfg.Machine, tan: n.tan, replica: n.cfg.Folder.Replica(), fail: n.Fail}
 	}
-	if err := host.StartOnDiskReplica(replicas, false, machine, n.groupConfig()); err != nil {
+	if err := host.StartOnDiskReplica(replicas, n.cfg.Folder.self().Joined(), machine, n.groupConfig()); err != nil {
 		host.Close()
 		return startFault(n.cfg.Folder.RaftDir(), err)
 	}
@@ -275,7 +277,7 @@ func (g *guard) reaches(index uint64) error {
 	if err != nil {
 		return err
 	}
-	if index < snapshot.OnDiskIndex {
+	if index < snapshot.OnDiskIndex && !holdsState(snapshot) {
 		return fault.New(fault.Corrupt, "the state ends at entry %d, and the Raft log begins after entry %d", index, snapshot.OnDiskIndex).
 			WithHint(replaceHint)
 	}
@@ -288,6 +290,16 @@ func (g *guard) reaches(index uint64) error {
 			WithHint(replaceHint)
 	}
 	return nil
+}
+
+// emptySnapshot is more than the size of a snapshot file without a state: a header of 1 KiB, an empty table of sessions, checksums.
+const emptySnapshot = 1<<10 + 64
+
+// holdsState reports whether a snapshot was received and not yet loaded when the node stopped. Dragonboat loads it at the start, and
+// empties its file afterwards.
+func holdsState(snapshot pb.Snapshot) bool {
+	file, err := os.Stat(snapshot.Filepath)
+	return !snapshot.Dummy && err == nil && file.Size() > emptySnapshot
 }
 
 // Update applies entries.

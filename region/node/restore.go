@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -129,9 +128,8 @@ func (f *Folder) prepareAndImport(ctx context.Context, cfg RestoreConfig) error 
 // offlineHost is the configuration of a host without connections.
 func (f *Folder) offlineHost(dir string) config.NodeHostConfig {
 	n := &Node{
-		cfg:     Config{Node: f.id.Node, Folder: f, Transport: noTransport{}},
-		members: newMembers(slices.Collect(maps.Keys(f.id.Members))),
-		tan:     newTanLog(nil),
+		cfg: Config{Node: f.id.Node, Folder: f, Transport: noTransport{}},
+		tan: newTanLog(nil),
 	}
 	c := n.hostConfig()
 	c.NodeHostDir, c.RaftEventListener, c.EnableMetrics = dir, nil, false

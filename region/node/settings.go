@@ -6,6 +6,7 @@ import (
 
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/raftio"
+	pb "github.com/lni/dragonboat/v4/raftpb"
 
 	"supercluster/internal/fault"
 )
@@ -55,6 +56,8 @@ type Tuning struct {
 	MaxGroups     int // of writes in flight
 	// FS is the file system of the log.
 	FS config.IFS
+	// Sent is shown the Raft messages that this node sends.
+	Sent func([]pb.Message)
 }
 
 func (n *Node) tick() time.Duration {
@@ -69,7 +72,7 @@ func (n *Node) hostConfig() config.NodeHostConfig {
 	log := config.GetTinyMemLogDBConfig()
 	log.KVWriteBufferSize = tanBuffer
 	return config.NodeHostConfig{
-		NodeHostID:          hostID(n.cfg.Node),
+		NodeHostID:          hostID(n.cfg.Folder.self().Host()),
 		NodeHostDir:         n.cfg.Folder.RaftDir(),
 		RTTMillisecond:      uint64(n.tick().Milliseconds()),
 		RaftAddress:         n.cfg.Node,
@@ -79,8 +82,8 @@ func (n *Node) hostConfig() config.NodeHostConfig {
 		MaxReceiveQueueSize: maxQueueBytes,
 		Expert: config.ExpertConfig{
 			LogDBFactory:        tanFactory{n.tan},
-			TransportFactory:    n.cfg.Transport,
-			NodeRegistryFactory: n.members,
+			TransportFactory:    guardedFactory{n.cfg.Transport, n},
+			NodeRegistryFactory: members{n.cfg.Folder},
 			// ExecShards is stored with the log and can never change.
 			Engine: config.EngineConfig{ExecShards: 4, CommitShards: 2, ApplyShards: 2, SnapshotShards: 2, CloseShards: 2},
 			LogDB:  log,
@@ -102,6 +105,8 @@ func (n *Node) groupConfig() config.Config {
 		SnapshotEntries:     snapshotEvery,
 		CompactionOverhead:  logTail,
 		MaxInMemLogSize:     maxLogMemory,
+		// Also after its promotion: Dragonboat panics when it replays the entry that added it otherwise.
+		IsNonVoting: n.cfg.Folder.self().Joined(),
 	}
 	if n.cfg.Tuning.SnapshotEvery > 0 {
 		c.SnapshotEntries, c.CompactionOverhead = n.cfg.Tuning.SnapshotEvery, n.cfg.Tuning.LogTail

@@ -48,7 +48,8 @@ const (
 // away for some seconds under load, the others elected one leader after the other and it never caught up.
 type tanLog struct {
 	raftio.ILogDB
-	dirs []string
+	dirs    []string
+	durable durable
 
 	mu     sync.Mutex
 	states map[raftio.NodeInfo]pb.State
@@ -81,6 +82,9 @@ func (l *tanLog) SaveRaftState(updates []pb.Update, worker uint64) error {
 	}
 	l.mu.Unlock()
 	err := l.ILogDB.SaveRaftState(updates, worker)
+	for i := 0; err == nil && i < len(updates); i++ {
+		l.durable.saved(&updates[i])
+	}
 	for _, i := range restore {
 		updates[i].State = pb.State{}
 	}
@@ -134,6 +138,7 @@ func (l *tanLog) IterateEntries(entries []pb.Entry, size, shard, replica, low, h
 	before := len(entries)
 	entries, size, err := l.ILogDB.IterateEntries(entries, size, shard, replica, low, part, most)
 	l.stopOn(err, "the Raft log can not be read")
+	l.durable.read(entries)
 	if err == nil && len(entries) > before && entries[len(entries)-1].Index+1 < high {
 		size = max(size, maxSize+1)
 	}

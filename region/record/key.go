@@ -197,7 +197,7 @@ func DecodeTransactionKey(b []byte) (shard uint32, revision uint64, err error) {
 
 // ReplaceHint tells users what to do with a replica that lost or cannot read data that it had acknowledged.
 const ReplaceHint = "keep this node stopped: the others go on without it, and it must not vote on what it lost; check its disk, " +
-	"then restore the region from a backup to have all nodes again"
+	"then replace it with `supercluster members replace`; if no majority is left, restore the region from a backup"
 
 func errCorrupt(format string, args ...any) error {
 	return fault.New(fault.Corrupt, format, args...).WithHint(ReplaceHint)

@@ -22,6 +22,10 @@ const (
 	// rows. Name = link/region/tenant, channel/id, import/region or fence; and healing, which is the report of the
 	// last one.
 	KindSetting Kind = 7
+	// KindToken has the hash of a secret. Name = join/node for the token with which a node joins.
+	KindToken Kind = 10
+	// KindMember has one record, roster: the members of the region, once they are not just its founders.
+	KindMember Kind = 12
 	// KindBackupSchedule makes the leader back up the region: name = the schedule's name.
 	KindBackupSchedule Kind = 14
 
@@ -83,6 +87,8 @@ var kinds = [...]KindRow{
 	KindPlacement:   {"placement", "placements", ScopeRegion, ClassControl, LevelHistory, 1},
 	KindInvitation:  {"invitation", "invitations", ScopeRegion, NeverLeaves, 0, 1},
 	KindSetting:     {"setting", "settings", ScopeRegion, NeverLeaves, 0, 1},
+	KindToken:       {"token", "tokens", ScopeRegion, NeverLeaves, 0, LevelMembers},
+	KindMember:      {"member", "members", ScopeRegion, NeverLeaves, 0, LevelMembers},
 	KindService:     {"service", "services", ScopePlaced, ClassServices, LevelHistory, 1},
 	KindInstance:    {"instance", "instances", ScopeRegion, ClassEndpoints, 0, 1},
 	KindCheck:       {"check", "checks", ScopeRegion, ClassEndpoints, 0, 1},
@@ -201,6 +207,15 @@ const LevelTenancy = 5
 // Numbered reports whether Apply gives each record of a kind a numeric id, which the keys of other records contain. Such
 // records are created and deleted by operations of their own.
 func (k Kind) Numbered() bool { return k == KindTenant || k == KindNamespace }
+
+// LevelMembers is the feature level from which the members of a region can change.
+const LevelMembers = 5
+
+// ChangesMembers reports whether records of a kind are written to change the members, in a region of a feature level. These are taken
+// while the region refuses growth: the node with the full disk may be the one to replace.
+func (k Kind) ChangesMembers(level uint32) bool {
+	return level >= LevelMembers && (k == KindMember || k == KindToken)
+}
 
 // LevelBackendTLS is the feature level from which nodes know TLS towards instances, and the checks https, tls and udp. The
 // version before it takes a check of an unknown type for one of TCP.

@@ -108,7 +108,7 @@ func (m *machine) writable(list []record.TxnOp, r *record.Result) (bool, error) 
 		if op.Type == record.TxnGet || op.Type == record.TxnRange {
 			continue
 		}
-		if op.Type == record.TxnPut && m.full() {
+		if op.Type == record.TxnPut && m.full() && !op.Key.Kind.ChangesMembers(m.head.Level) {
 			refuseGrowth(r)
 			return false, nil
 		}

@@ -20,11 +20,13 @@ func (w *Wire) serve(ctx context.Context, accepted *inboundConn) {
 	if w.cfg.Server != nil {
 		conn = tls.Server(raw, w.cfg.Server)
 	}
-	h, err := w.receiveHello(ctx, conn)
+	members := w.peers.Load()
+	h, err := w.receiveHello(ctx, conn, members)
+	l := members.links[h.from]
 	if err != nil {
 		w.metrics.refused(ctx)
 		err = w.inbound.reason(accepted, err)
-		if _, member := w.cfg.Members[h.from]; !member {
+		if l == nil {
 			h.from = "" // else a stranger could fill the log with invented names
 		}
 		if ctx.Err() == nil && w.refusals.shouldLog(raw.RemoteAddr(), h.from, err, time.Now()) {
@@ -32,6 +34,13 @@ func (w *Wire) serve(ctx context.Context, accepted *inboundConn) {
 		}
 		return
 	}
+	if h.kind == KindGuest {
+		w.serveGuest(ctx, conn, h.from)
+	}
+	if h.kind == KindGuest || h.kind == KindProbe {
+		return
+	}
+	defer context.AfterFunc(l.member, func() { raw.Close() })()
 	w.inbound.identify(accepted, h.from, h.kind)
 	_ = raw.SetDeadline(time.Time{})
 	switch h.kind {
@@ -40,7 +49,7 @@ func (w *Wire) serve(ctx context.Context, accepted *inboundConn) {
 	case KindSnapshot:
 		err = w.serveSnapshot(conn)
 	case KindNode:
-		err = w.serveNode(ctx, conn, h.from)
+		err = w.serveNode(ctx, conn, l)
 	}
 	if err != nil && ctx.Err() == nil && !gone(err) {
 		w.log.Warn("a connection of a node ended", "from", h.from, "kind", h.kind.String(), "error", err)
@@ -48,7 +57,7 @@ func (w *Wire) serve(ctx context.Context, accepted *inboundConn) {
 }
 
 // receiveHello does the TLS handshake, reads the first frame and answers it. An error means that the connection is refused.
-func (w *Wire) receiveHello(ctx context.Context, conn net.Conn) (hello, error) {
+func (w *Wire) receiveHello(ctx context.Context, conn net.Conn, members *peers) (hello, error) {
 	if t, ok := conn.(*tls.Conn); ok {
 		if err := t.Handshake(); err != nil {
 			return hello{}, tlsFault(err)
@@ -67,18 +76,21 @@ func (w *Wire) receiveHello(ctx context.Context, conn net.Conn) (hello, error) {
 		return hello{}, err
 	}
 	answer := welcome{region: w.cfg.Region}
-	refusal := w.checkHello(h)
-	if refusal == nil {
-		refusal = w.verifyNode(conn, h.from)
+	refusal := w.checkHello(h, members)
+	l, lasting := members.links[h.from], h.kind != KindProbe && h.kind != KindGuest
+	if refusal == nil && h.kind != KindGuest && !members.noFounder(h) {
+		refusal = verifyNode(conn, h.from, l.at.Address)
 	}
-	if refusal == nil && h.kind != KindProbe {
+	if refusal == nil && lasting {
 		refusal = w.lostDisk(h.from, h.regionID)
 	}
-	if refusal == nil && h.kind != KindProbe && !w.awaitJoin(ctx) {
+	if refusal == nil && lasting && !w.awaitJoin(ctx) {
 		refusal = fault.New(fault.Unavailable, "node %q has an empty data folder, and waits for another member to say that it may begin", w.cfg.Node)
 	}
 	if refusal != nil {
 		answer.refusal, answer.kind = refusal.Text(), refusal.Kind
+	} else if members.noFounder(h) {
+		answer.probe.Known = true
 	} else if probe := w.probes.Load(); probe != nil && h.kind == KindProbe {
 		answer.probe = (*probe)(ctx, h.from)
 	}
@@ -92,21 +104,34 @@ func (w *Wire) receiveHello(ctx context.Context, conn net.Conn) (hello, error) {
 	return h, nil
 }
 
+// noFounder reports whether a probe is of a node that is no founder, or no longer one, in a region whose members have changed. It is told
+// that the region exists: otherwise removed nodes with emptied folders would found it a second time.
+func (p *peers) noFounder(h hello) bool {
+	l := p.links[h.from]
+	return h.kind == KindProbe && p.changed && (l == nil || l.at.Replica != 0)
+}
+
 // checkHello refuses a first frame from another region, for another node, from no member or of an unknown kind.
-func (w *Wire) checkHello(h hello) *fault.Error {
+func (w *Wire) checkHello(h hello, members *peers) *fault.Error {
 	own := w.regionID()
-	_, member := w.cfg.Members[h.from]
+	l := members.links[h.from]
 	switch {
 	case h.region != w.cfg.Region:
 		return fault.New(fault.Denied, "this is region %q, not %q", w.cfg.Region, h.region)
 	case own != [16]byte{} && h.regionID != [16]byte{} && own != h.regionID:
 		return fault.New(fault.Denied, "node %q belongs to another region of the name %q: their ids differ", h.from, h.region)
+	case h.kind == KindGuest && w.guests != nil, members.noFounder(h):
+		return nil
 	case h.to != w.cfg.Node:
 		return fault.New(fault.Denied, "this is node %q, not %q: check the addresses of members", w.cfg.Node, h.to)
-	case !member || h.from == w.cfg.Node:
+	case l == nil:
 		return fault.New(fault.Denied, "%q is not another member of region %q", h.from, w.cfg.Region)
 	case h.kind < KindRaft || h.kind > KindProbe:
 		return fault.New(fault.Unsupported, "connection kind %d is not known to this version", h.kind)
+	case h.kind != KindProbe && h.fromReplica != l.at.Replica:
+		return fault.New(fault.Denied, "node %q knows another node of the name %q: one has replaced the other", w.cfg.Node, h.from)
+	case h.kind != KindProbe && h.toReplica != members.replica:
+		return fault.New(fault.Denied, "this is another node of the name %q: one has replaced the other", w.cfg.Node)
 	default:
 		return nil
 	}

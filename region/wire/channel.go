@@ -28,6 +28,10 @@ const (
 	MethodFirewall    uint8 = 13 // api/server: what firewalls told the node
 	MethodPreview     uint8 = 14 // api/server: what records would change for the node's proxies
 	MethodCounters    uint8 = 15 // limits: tokens and connections, to the node that owns their key
+	MethodReport      uint8 = 20 // region: whether the node is up to date, and may vote
+	MethodChange      uint8 = 21 // region: a change of members or of the feature level, to the node that leads
+	MethodJoin        uint8 = 22 // region, of guests: use a join token
+	MethodRoster      uint8 = 23 // region, of guests: the list of members
 )
 
 const (
@@ -46,8 +50,8 @@ func (w *Wire) Call(ctx context.Context, node string, method uint8, payload []by
 	if node == w.cfg.Node {
 		return w.answer(ctx, node, method, append([]byte(nil), payload...))
 	}
-	l, ok := w.links[node]
-	if !ok {
+	l := w.link(node)
+	if l == nil {
 		return nil, fault.New(fault.NotFound, "%q is not a member of region %q", node, w.cfg.Region)
 	}
 	return l.call(ctx, method, payload)
@@ -72,8 +76,8 @@ func (w *Wire) LastHeard(node string) (time.Duration, bool) {
 	if node == w.cfg.Node {
 		return 0, true
 	}
-	l, ok := w.links[node]
-	if !ok {
+	l := w.link(node)
+	if l == nil {
 		return 0, false
 	}
 	at := l.heard.Load()
@@ -99,7 +103,7 @@ func (w *Wire) Alive() []string {
 func (w *Wire) Reachable() []string {
 	var reachable []string
 	for _, name := range w.Alive() {
-		if l := w.links[name]; l != nil && l.connected() {
+		if l := w.link(name); l != nil && l.connected() {
 			reachable = append(reachable, name)
 		}
 	}
@@ -108,9 +112,13 @@ func (w *Wire) Reachable() []string {
 
 // link keeps the node connection to one other member.
 type link struct {
-	w     *Wire
-	peer  string
-	heard atomic.Pointer[time.Time]
+	w    *Wire
+	peer string
+	at   Peer
+	// member ends, by leave, when the peer is no member any more.
+	member context.Context
+	leave  context.CancelFunc
+	heard  atomic.Pointer[time.Time]
 	// refusal is why the last attempt to connect failed; the same kind of error is logged once.
 	refusal atomic.Pointer[fault.Error]
 
@@ -121,8 +129,9 @@ type link struct {
 	waiting map[uint64]chan response
 }
 
-func newLink(w *Wire, peer string) *link {
-	return &link{w: w, peer: peer, up: make(chan struct{}), waiting: map[uint64]chan response{}}
+func newLink(w *Wire, peer string, at Peer) *link {
+	member, leave := context.WithCancel(context.Background())
+	return &link{w: w, peer: peer, at: at, member: member, leave: leave, up: make(chan struct{}), waiting: map[uint64]chan response{}}
 }
 
 func (l *link) hear() {
@@ -138,7 +147,7 @@ func (l *link) run(ctx context.Context) {
 	}
 	pause := 20 * time.Millisecond
 	for ctx.Err() == nil {
-		conn, _, err := l.w.dial(ctx, l.peer, KindNode)
+		conn, _, err := l.w.dialAt(ctx, l.member, l.peer, l.at, KindNode)
 		if err == nil {
 			l.refusal.Store(nil)
 			l.hear()
@@ -312,7 +321,8 @@ func (l *link) forget(id uint64) {
 }
 
 // serveNode answers the calls that arrive on one connection.
-func (w *Wire) serveNode(ctx context.Context, conn net.Conn, from string) error {
+func (w *Wire) serveNode(ctx context.Context, conn net.Conn, l *link) error {
+	from := l.peer
 	ctx, cancel := context.WithCancel(ctx)
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -334,7 +344,7 @@ func (w *Wire) serveNode(ctx context.Context, conn net.Conn, from string) error 
 		if err != nil {
 			return err
 		}
-		w.links[from].hear()
+		l.hear()
 		if r.method == MethodLiveness {
 			if err := s.send((&response{id: r.id}).encode()); err != nil {
 				return err

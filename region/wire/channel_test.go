@@ -191,7 +191,7 @@ func TestCall_PeerRestartsOnTheSameAddress(t *testing.T) {
 		broken <- err
 	}()
 	eventually(t, "the call was sent", time.Second, func() bool {
-		l := n1.links["n2"]
+		l := n1.link("n2")
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return len(l.waiting) == 1

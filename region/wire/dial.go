@@ -11,10 +11,16 @@ import (
 
 // dial connects to a member and does the handshake. The connection is tracked until it is closed.
 func (w *Wire) dial(ctx context.Context, node string, kind Kind) (net.Conn, welcome, error) {
-	address, ok := w.cfg.Members[node]
-	if !ok || node == w.cfg.Node {
+	l := w.link(node)
+	if l == nil {
 		return nil, welcome{}, fault.New(fault.NotFound, "%q is not another member of region %q", node, w.cfg.Region)
 	}
+	return w.dialAt(ctx, l.member, node, l.at, kind)
+}
+
+// dialAt is dial for any peer. The connection is closed when life ends.
+func (w *Wire) dialAt(ctx, life context.Context, node string, at Peer, kind Kind) (net.Conn, welcome, error) {
+	address := at.Address
 	if f := w.cfg.Faults; f != nil {
 		if err := f.Dial(w.cfg.Node, node, kind); err != nil {
 			return nil, welcome{}, dialFault(node, address, err)
@@ -34,7 +40,7 @@ func (w *Wire) dial(ctx context.Context, node string, kind Kind) (net.Conn, welc
 		return nil, welcome{}, fault.New(fault.Unavailable, "this node is stopping")
 	}
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	conn, answer, err := w.handshake(ctx, raw, node, kind)
+	conn, answer, err := w.handshake(ctx, raw, node, at, kind)
 	if err == nil && !stop() {
 		err = dialFault(node, address, context.Cause(ctx))
 	}
@@ -44,17 +50,18 @@ func (w *Wire) dial(ctx context.Context, node string, kind Kind) (net.Conn, welc
 		return nil, answer, err
 	}
 	_ = raw.SetDeadline(time.Time{})
-	return &tracked{Conn: conn, release: func() { w.untrack(raw) }}, answer, nil
+	forget := context.AfterFunc(life, func() { raw.Close() })
+	return &tracked{Conn: conn, release: func() { forget(); w.untrack(raw) }}, answer, nil
 }
 
 // handshake does TLS and exchanges the first frames on a new connection.
-func (w *Wire) handshake(ctx context.Context, raw net.Conn, node string, kind Kind) (net.Conn, welcome, error) {
+func (w *Wire) handshake(ctx context.Context, raw net.Conn, node string, at Peer, kind Kind) (net.Conn, welcome, error) {
 	conn := raw
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
 	if w.cfg.Client != nil {
 		cfg := w.cfg.Client.Clone()
 		if cfg.ServerName == "" {
-			cfg.ServerName, _, _ = net.SplitHostPort(w.cfg.Members[node])
+			cfg.ServerName, _, _ = net.SplitHostPort(at.Address)
 		}
 		if w.cfg.Roots != nil {
 			cfg.RootCAs = w.cfg.Roots()
@@ -65,7 +72,7 @@ func (w *Wire) handshake(ctx context.Context, raw net.Conn, node string, kind Ki
 		}
 		conn = client
 	}
-	h := hello{kind: kind, region: w.cfg.Region, regionID: w.regionID(), from: w.cfg.Node, to: node}
+	h := hello{kind: kind, region: w.cfg.Region, regionID: w.regionID(), from: w.cfg.Node, to: node, fromReplica: w.peers.Load().replica, toReplica: at.Replica}
 	if _, err := conn.Write(newFrame(frameHello, h.encode())); err != nil {
 		return nil, welcome{}, err
 	}

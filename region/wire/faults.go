@@ -11,6 +11,7 @@ const (
 	KindSnapshot Kind = 2
 	KindNode     Kind = 3
 	KindProbe    Kind = 4 // one question, see Probe
+	KindGuest    Kind = 5 // one call, see Guest
 )
 
 // String gives the name of the kind.
@@ -24,6 +25,8 @@ func (k Kind) String() string {
 		return "node"
 	case KindProbe:
 		return "probe"
+	case KindGuest:
+		return "guest"
 	default:
 		return "unknown"
 	}

@@ -19,6 +19,8 @@ type hello struct {
 	regionID [16]byte // zero while the node does not know it
 	from     string
 	to       string
+	// fromReplica and toReplica are as in Peer. They are left out between founders, which may be of a version without them.
+	fromReplica, toReplica uint64
 }
 
 // welcome answers it.
@@ -38,7 +40,11 @@ func (h *hello) encode() []byte {
 	b = append(b, h.regionID[:]...)
 	b = appendText(b, h.region)
 	b = appendText(b, h.from)
-	return appendText(b, h.to)
+	b = appendText(b, h.to)
+	if h.fromReplica != 0 || h.toReplica != 0 {
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, h.fromReplica), h.toReplica)
+	}
+	return b
 }
 
 func decodeHello(b []byte) (hello, error) {
@@ -53,6 +59,9 @@ func decodeHello(b []byte) (hello, error) {
 	h.kind = Kind(d.u8())
 	copy(h.regionID[:], d.take(16))
 	h.region, h.from, h.to = d.text(), d.text(), d.text()
+	if len(d.b) == 16 {
+		h.fromReplica, h.toReplica = d.u64(), d.u64()
+	}
 	return h, d.done()
 }
 

@@ -12,7 +12,7 @@ import (
 // verifyNode refuses a connection whose certificate is not that of the member that its first frame names. Clients of the region and
 // proxies have certificates of the same CA, so a node's must be valid for its host in members, as when it is dialed. Without TLS the
 // port is on loopback only, and the name is not verified.
-func (w *Wire) verifyNode(conn net.Conn, node string) *fault.Error {
+func verifyNode(conn net.Conn, node, address string) *fault.Error {
 	t, ok := conn.(*tls.Conn)
 	if !ok {
 		return nil
@@ -21,7 +21,7 @@ func (w *Wire) verifyNode(conn net.Conn, node string) *fault.Error {
 	if len(chains) == 0 || len(chains[0]) == 0 {
 		return fault.New(fault.Unauthenticated, "whoever says to be node %q showed no certificate of the configured CA", node)
 	}
-	host, _, _ := net.SplitHostPort(w.cfg.Members[node]) // valid, see New
+	host, _, _ := net.SplitHostPort(address) // no certificate is valid for an empty host
 	if err := chains[0][0].VerifyHostname(host); err != nil {
 		return fault.New(fault.Denied, "whoever says to be node %q has not the certificate of that node: %v", node, err).
 			WithHint("issue node %s a certificate for %s, its host in members", node, host)

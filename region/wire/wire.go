@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,7 +38,7 @@ const DeadAfter = 2 * time.Second
 type Config struct {
 	Region string
 	Node   string
-	// Members maps names to addresses, host:port; this node included.
+	// Members maps names to addresses, host:port; this node included. They count until SetMembers.
 	Members map[string]string
 	// Listen is the address to listen on; empty means Members[Node].
 	Listen string
@@ -68,8 +67,9 @@ type Wire struct {
 	metrics  metrics
 	listener net.Listener
 	handlers [256]Handler
-	links    map[string]*link // one for each other member; the map never changes
+	guests   func(context.Context, Guest) ([]byte, error)
 
+	peers    atomic.Pointer[peers]
 	region   atomic.Pointer[regionState]
 	probes   atomic.Pointer[func(ctx context.Context, node string) ProbeAnswer]
 	receiver atomic.Pointer[receiver]
@@ -78,10 +78,11 @@ type Wire struct {
 	joined   chan struct{} // closed by join
 	join     func()
 
-	mu    sync.Mutex
-	conns map[net.Conn]struct{} // every open connection, for shut
-	ended bool
-	group sync.WaitGroup
+	mu      sync.Mutex
+	conns   map[net.Conn]struct{} // every open connection, for shut
+	running context.Context       // of Run; nil before
+	ended   bool
+	group   sync.WaitGroup
 }
 
 // receiver passes what arrives to Dragonboat. After close it passes nothing, and no call is running: Dragonboat frees what its handlers
@@ -136,14 +137,15 @@ func New(cfg Config) (*Wire, error) {
 	}
 	w := &Wire{
 		cfg: cfg, log: cfg.Log, metrics: m,
-		conns: map[net.Conn]struct{}{}, links: map[string]*link{}, joined: make(chan struct{}),
+		conns: map[net.Conn]struct{}{}, joined: make(chan struct{}),
 	}
 	w.join = sync.OnceFunc(func() { close(w.joined) })
-	for name := range cfg.Members {
-		if name != cfg.Node {
-			w.links[name] = newLink(w, name)
-		}
+	founders := map[string]Peer{}
+	for name, address := range cfg.Members {
+		founders[name] = Peer{Address: address}
 	}
+	w.peers.Store(&peers{})
+	w.SetMembers(founders, false)
 	w.handlers[MethodLiveness] = func(context.Context, string, []byte) ([]byte, error) { return nil, nil }
 	return w, nil
 }
@@ -194,9 +196,12 @@ func (w *Wire) Run(ctx context.Context) error {
 	defer cancel()
 	stop := context.AfterFunc(ctx, w.shut)
 	defer stop()
-	for _, l := range w.links {
-		w.group.Go(func() { l.run(ctx) })
+	w.mu.Lock()
+	w.running = ctx
+	for _, l := range w.peers.Load().links {
+		w.startLink(l)
 	}
+	w.mu.Unlock()
 	err := w.accept(ctx)
 	cancel()
 	w.shut()
@@ -263,16 +268,6 @@ func (w *Wire) untrack(conn net.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.conns, conn)
-}
-
-// names lists the members by name.
-func (w *Wire) names() []string {
-	names := make([]string, 0, len(w.cfg.Members))
-	for name := range w.cfg.Members {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
 }
 
 // Close closes the port of a Wire that was never run.

@@ -73,7 +73,7 @@ servers, separated by commas, are tried in turn.
 	add(root, groupRegistry, a.authCommand(), a.consumerCommand())
 	add(root, groupRecords, append(a.resourceCommands(), a.applyCommand())...)
 	add(root, groupConfig, a.configCommand(), a.schemaCommand(), a.txnCommand(), a.tenantCommand(), a.namespaceCommand(), a.placementCommand())
-	add(root, groupOperate, a.statusCommand(), a.membersCommand(), a.backupCommand(), a.federationCommand(), a.contextCommand(), a.versionCommand())
+	add(root, groupOperate, a.statusCommand(), a.membersCommand(), a.upgradeCommand(), a.backupCommand(), a.federationCommand(), a.contextCommand(), a.versionCommand())
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {

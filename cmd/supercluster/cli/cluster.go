@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/roster"
 )
 
 func (a *App) statusCommand() *cobra.Command {
@@ -61,7 +62,7 @@ func statusTable(t *table, s *pb.GetStatusResponse) {
 	t.add("started", timeText(s.GetStarted()))
 	t.add("version", fmt.Sprintf("%s, feature level %d", s.GetVersion(), s.GetFeatureLevel()))
 	if s.GetFeatureLevel() < s.GetVersionLevel() {
-		t.add("next level", fmt.Sprintf("%d, %s", s.GetVersionLevel(), levelText(s.GetNodesBehind())))
+		t.add("next level", fmt.Sprintf("%d, %s", s.GetVersionLevel(), levelText(s)))
 	}
 	if s.GetDev() {
 		t.note("This is a development server: everybody may do everything, and its data may be temporary.")
@@ -69,7 +70,11 @@ func statusTable(t *table, s *pb.GetStatusResponse) {
 }
 
 // levelText tells what the region waits for before its feature level rises.
-func levelText(behind []string) string {
+func levelText(s *pb.GetStatusResponse) string {
+	behind := s.GetNodesBehind()
+	if len(behind) == 0 && s.GetManualFinish() {
+		return "waits for `supercluster upgrade finish`"
+	}
 	if len(behind) == 0 {
 		return "in a moment"
 	}
@@ -102,7 +107,8 @@ func backupStatusText(b *pb.BackupStatus) string {
 }
 
 func (a *App) membersCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "members", Short: "List the nodes of the region", Example: "  supercluster members", Args: args(0, 0)}
+	cmd := &cobra.Command{Use: "members", Short: "List the nodes of the region; add, replace and remove them", Example: "  supercluster members", Args: unknownCommand}
+	cmd.AddCommand(a.memberAddCommand(), a.memberReplaceCommand(), a.memberPromoteCommand(), a.memberRemoveCommand())
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
@@ -114,6 +120,9 @@ func (a *App) membersCommand() *cobra.Command {
 				t.header = []string{"NODE", "STATE", "ROLE", "HEARD", "GRPC", "HTTP", "RAFT", "PROXIES", "LEVEL", "CERTIFICATE"}
 				for _, m := range r.GetMembers() {
 					t.add(memberRow(m)...)
+					if m.GetProgress() != "" {
+						t.note("%s %s", m.GetNode().GetName(), m.GetProgress())
+					}
 				}
 			})
 		})
@@ -125,6 +134,9 @@ func memberRow(m *pb.Member) []string {
 	state, role, heard := "dead", "-", ageText(m.GetLastHeard())
 	if m.GetAlive() {
 		state, role = "alive", "follower"
+	}
+	if roleOf(m) != roster.Voter {
+		role = m.GetRole()
 	}
 	if m.GetLeader() {
 		role = "leader"

@@ -5,6 +5,11 @@ members:
   n1: 10.0.0.1:8300
   n2: 10.0.0.2:8300
   n3: '[fd00::3]:8300'
+role: voter
+standby:
+  after: 10m0s
+upgrade:
+  finish: auto
 listen:
   http: 0.0.0.0:8500
   grpc: '[::]:8502'

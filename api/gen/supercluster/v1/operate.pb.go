@@ -246,7 +246,9 @@ type GetStatusResponse struct {
 	// The highest feature level that the version of this node can do.
 	VersionLevel uint32 `protobuf:"varint,25,opt,name=version_level,json=versionLevel,proto3" json:"version_level,omitempty"`
 	// The nodes that keep the region below it, by name: of an earlier version, or not started yet.
-	NodesBehind   []string `protobuf:"bytes,26,rep,name=nodes_behind,json=nodesBehind,proto3" json:"nodes_behind,omitempty"`
+	NodesBehind []string `protobuf:"bytes,26,rep,name=nodes_behind,json=nodesBehind,proto3" json:"nodes_behind,omitempty"`
+	// This node has upgrade.finish: manual, so the feature level waits for FinishUpgrade.
+	ManualFinish  bool `protobuf:"varint,40,opt,name=manual_finish,json=manualFinish,proto3" json:"manual_finish,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -463,6 +465,13 @@ func (x *GetStatusResponse) GetNodesBehind() []string {
 	return nil
 }
 
+func (x *GetStatusResponse) GetManualFinish() bool {
+	if x != nil {
+		return x.ManualFinish
+	}
+	return false
+}
+
 // Certificate tells when one ends.
 type Certificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -668,7 +677,11 @@ type Member struct {
 	Proxies   uint32               `protobuf:"varint,5,opt,name=proxies,proto3" json:"proxies,omitempty"`
 	Self      bool                 `protobuf:"varint,6,opt,name=self,proto3" json:"self,omitempty"`
 	// That of the node's server; absent without TLS, and while the node does not answer.
-	Certificate   *Certificate `protobuf:"bytes,7,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	Certificate *Certificate `protobuf:"bytes,7,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	// voter, joining, standby or leaving. Servers of versions before leave it empty: all their members vote.
+	Role string `protobuf:"bytes,8,opt,name=role,proto3" json:"role,omitempty"`
+	// Of a node that joins or leaves: how far it is, or what it waits for.
+	Progress      string `protobuf:"bytes,9,opt,name=progress,proto3" json:"progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -750,6 +763,20 @@ func (x *Member) GetCertificate() *Certificate {
 		return x.Certificate
 	}
 	return nil
+}
+
+func (x *Member) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Member) GetProgress() string {
+	if x != nil {
+		return x.Progress
+	}
+	return ""
 }
 
 type ListMembersResponse struct {
@@ -1740,7 +1767,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"state_hash\x18\x01 \x01(\bR\tstateHash\"\x0f\n" +
 	"\rBackupRequest\"$\n" +
 	"\x0eBackupResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\x8e\a\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\xb3\a\n" +
 	"\x11GetStatusResponse\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\tR\bregionId\x12\x12\n" +
@@ -1772,7 +1799,8 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"dead_nodes\x18\x17 \x03(\tR\tdeadNodes\x12@\n" +
 	"\fcertificates\x18\x18 \x03(\v2\x1c.supercluster.v1.CertificateR\fcertificates\x12#\n" +
 	"\rversion_level\x18\x19 \x01(\rR\fversionLevel\x12!\n" +
-	"\fnodes_behind\x18\x1a \x03(\tR\vnodesBehind\"\x8f\x01\n" +
+	"\fnodes_behind\x18\x1a \x03(\tR\vnodesBehind\x12#\n" +
+	"\rmanual_finish\x18( \x01(\bR\fmanualFinish\"\x8f\x01\n" +
 	"\vCertificate\x12\x10\n" +
 	"\x03use\x18\x01 \x01(\tR\x03use\x127\n" +
 	"\tnot_after\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\x12\x1b\n" +
@@ -1785,7 +1813,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\bfailures\x18\x04 \x01(\x04R\bfailures\x122\n" +
 	"\x06failed\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x06failed\x12\x18\n" +
 	"\afailure\x18\x06 \x01(\tR\afailure\"\x14\n" +
-	"\x12ListMembersRequest\"\x89\x02\n" +
+	"\x12ListMembersRequest\"\xb9\x02\n" +
 	"\x06Member\x12)\n" +
 	"\x04node\x18\x01 \x01(\v2\x15.supercluster.v1.NodeR\x04node\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x14\n" +
@@ -1794,7 +1822,9 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"last_heard\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\tlastHeard\x12\x18\n" +
 	"\aproxies\x18\x05 \x01(\rR\aproxies\x12\x12\n" +
 	"\x04self\x18\x06 \x01(\bR\x04self\x12>\n" +
-	"\vcertificate\x18\a \x01(\v2\x1c.supercluster.v1.CertificateR\vcertificate\"H\n" +
+	"\vcertificate\x18\a \x01(\v2\x1c.supercluster.v1.CertificateR\vcertificate\x12\x12\n" +
+	"\x04role\x18\b \x01(\tR\x04role\x12\x1a\n" +
+	"\bprogress\x18\t \x01(\tR\bprogress\"H\n" +
 	"\x13ListMembersResponse\x121\n" +
 	"\amembers\x18\x01 \x03(\v2\x17.supercluster.v1.MemberR\amembers\"5\n" +
 	"\x0eCompactRequest\x12#\n" +

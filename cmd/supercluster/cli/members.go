@@ -1,0 +1,221 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/roster"
+)
+
+// memberPause is the time between two looks at a change of members.
+const memberPause = 250 * time.Millisecond
+
+// inviteFlags are the flags of the commands that make a join token.
+type inviteFlags struct {
+	out  string
+	wait time.Duration
+}
+
+func (f *inviteFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.out, "out", "", "write the token to this file, which only its owner can read")
+	cmd.Flags().DurationVar(&f.wait, "wait", 0, "show the progress of the node until it has joined, for this long at most")
+}
+
+func (a *App) memberAddCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "add NODE", Short: "Make the token with which a further node joins", Args: args(1, 1),
+		Long: `Make the token with which a further node joins. Give it to ` + "`supercluster join`" + ` on the new machine within ten minutes.
+The node comes in without a vote, catches up, and is promoted by itself. A token works once; a new one for the same name
+revokes it. docs/members.md has the whole procedure.`,
+		Example: "  supercluster members add n4\n  supercluster members add n5 --role standby --out n5.token",
+	}
+	var flags inviteFlags
+	flags.add(cmd)
+	role := cmd.Flags().String("role", "voter", "voter, or standby: it gets all data and no vote")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if r := roster.Role(*role); r != roster.Voter && r != roster.Standby {
+			return fault.Field("--role", "%q is not one of voter, standby", *role)
+		}
+		return a.inviteMember(cmd, &pb.AddMemberRequest{Name: args[0], Standby: roster.Role(*role) == roster.Standby}, flags)
+	}
+	return cmd
+}
+
+func (a *App) memberReplaceCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "replace NODE", Short: "Make the token with which a new machine takes the place of a dead node", Args: args(1, 1),
+		Long: `Make the token with which a new machine, or the same one with an empty data folder, takes the place of a dead node.
+After ` + "`supercluster join`" + ` there the region does the rest: the new node catches up without a vote, the dead one is removed,
+the new one is promoted. Both commands may be run again after any interruption. docs/members.md has the whole procedure.`,
+		Example: "  supercluster members replace n2\n  supercluster members replace n2 --with n4 --out n4.token --wait 30m",
+	}
+	var flags inviteFlags
+	flags.add(cmd)
+	with := cmd.Flags().String("with", "", "name of the new node (default: that of the dead one)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if args[0] == "" {
+			return fault.Field("NODE", "is empty")
+		}
+		return a.inviteMember(cmd, &pb.AddMemberRequest{Name: cmp.Or(*with, args[0]), Replaces: args[0]}, flags)
+	}
+	return cmd
+}
+
+// inviteMember prints the token alone on standard output, so that scripts can take it.
+func (a *App) inviteMember(cmd *cobra.Command, req *pb.AddMemberRequest, flags inviteFlags) (err error) {
+	var file *secretFile
+	if flags.out != "" {
+		if file, err = newTokenFile(flags.out); err != nil {
+			return err
+		}
+		defer file.close()
+	}
+	var resp *pb.AddMemberResponse
+	err = a.call(cmd, func(ctx context.Context, c *client) (err error) {
+		resp, err = pb.NewMemberServiceClient(c.pool).AddMember(ctx, req)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	how := "TOKEN"
+	if file != nil && resp.GetToken() != "" {
+		if err := file.keepAs(flags.out, resp.GetToken()+"\n"); err != nil {
+			return err
+		}
+		resp.Token, how = "", "--token-file "+flags.out
+	}
+	err = a.print(resp, func(t *table) {
+		if resp.GetToken() != "" {
+			t.note("%s", resp.GetToken())
+		}
+	})
+	if resp.GetExpires() == nil {
+		a.remark("the new node %s has joined already and is alive, so no token is needed; `supercluster members` shows how it is", req.GetName())
+	} else {
+		a.remark("the token works once, until %s; on the new machine: supercluster join %s --config %s.yaml", timeText(resp.GetExpires()), how, req.GetName())
+	}
+	if err != nil || flags.wait <= 0 {
+		return err
+	}
+	return a.awaitMember(cmd, req.GetName(), flags.wait, nil, func(m *pb.Member) bool {
+		return m != nil && m.GetNode().GetReplica() != resp.GetReplacedReplica() && (roleOf(m) == roster.Voter || roleOf(m) == roster.Standby)
+	})
+}
+
+func (a *App) memberPromoteCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "promote NODE", Short: "Give a standby a vote", Example: "  supercluster members promote n4", Args: args(1, 1)}
+	wait := cmd.Flags().Duration("wait", time.Minute, "how long to wait until it votes; the region goes on without this command")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		err := a.call(cmd, func(ctx context.Context, c *client) error {
+			resp, err := pb.NewMemberServiceClient(c.pool).PromoteMember(ctx, &pb.PromoteMemberRequest{Name: args[0]})
+			if err != nil {
+				return err
+			}
+			return a.print(resp, func(*table) {})
+		})
+		if err != nil || *wait <= 0 {
+			return err
+		}
+		return a.awaitMember(cmd, args[0], *wait, nil, func(m *pb.Member) bool { return m != nil && roleOf(m) == roster.Voter })
+	}
+	return cmd
+}
+
+func (a *App) memberRemoveCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "remove NODE", Short: "Take a node out of the region for good", Example: "  supercluster members remove n3", Args: args(1, 1),
+		Long: `Take a node out of the region for good, alive or dead. A leader hands leadership over first. The node ends by itself, and
+its data folder is of no use afterwards. Do not stop a living node before it is removed: the region may need its vote for that.
+What would cost the quorum is refused. For a node that has not joined yet this revokes its token.`,
+	}
+	wait := cmd.Flags().Duration("wait", time.Minute, "how long to wait until it is gone; the region goes on without this command")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var others []string // the server that is asked may be the one that ends
+		err := a.call(cmd, func(ctx context.Context, c *client) error {
+			list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+			if err != nil {
+				return err
+			}
+			for _, m := range list.GetMembers() {
+				if n := m.GetNode(); n.GetName() != args[0] && n.GetGrpcAddress() != "" {
+					others = append(others, n.GetGrpcAddress())
+				}
+			}
+			resp, err := pb.NewMemberServiceClient(c.pool).RemoveMember(ctx, &pb.RemoveMemberRequest{Name: args[0]})
+			if err != nil {
+				return err
+			}
+			return a.print(resp, func(*table) {})
+		})
+		if err != nil || *wait <= 0 {
+			return err
+		}
+		return a.awaitMember(cmd, args[0], *wait, others, func(m *pb.Member) bool { return m == nil })
+	}
+	return cmd
+}
+
+// atServers is this run with other servers.
+func (a *App) atServers(servers ...string) *App {
+	other := *a
+	other.flags.server = strings.Join(servers, ",")
+	return &other
+}
+
+// awaitMember shows the progress of a member until done, which gets nil when there is none of the name.
+func (a *App) awaitMember(cmd *cobra.Command, name string, limit time.Duration, further []string, done func(*pb.Member) bool) error {
+	s, err := a.settings()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), limit)
+	defer cancel()
+	return a.atServers(append(s.servers, further...)...).connect(func(c *client) error {
+		for said := "has not joined"; ; {
+			list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+			m := memberNamed(list.GetMembers(), name)
+			switch {
+			case err == nil && done(m):
+				a.sayMember(name, m, list.GetMembers())
+				return nil
+			case err != nil && ctx.Err() == nil:
+				said = "is not known: " + errorText(err)
+			case m.GetProgress() != "" && m.GetProgress() != said:
+				said = m.GetProgress()
+				a.remark("%s %s", name, said)
+			}
+			if !sleep(ctx, memberPause) {
+				return cmp.Or[error](cmd.Context().Err(), fault.New(fault.Deadline, "after %v node %s %s", limit, name, said).
+					WithHint("the region goes on with the change: `supercluster members --watch` shows it"))
+			}
+		}
+	})
+}
+
+func (a *App) sayMember(name string, m *pb.Member, all []*pb.Member) {
+	is := "no member any more"
+	if m != nil {
+		is = "a " + string(roleOf(m))
+	}
+	voters := len(slices.DeleteFunc(slices.Clone(all), func(m *pb.Member) bool { return roleOf(m) != roster.Voter }))
+	a.say("%s is %s; voters: %d, of which %d may fail", name, is, voters, (voters-1)/2)
+}
+
+func memberNamed(all []*pb.Member, name string) *pb.Member {
+	for _, m := range all {
+		if m.GetNode().GetName() == name {
+			return m
+		}
+	}
+	return nil
+}
+
+func roleOf(m *pb.Member) roster.Role { return cmp.Or(roster.Role(m.GetRole()), roster.Voter) }

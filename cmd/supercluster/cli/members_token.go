@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"crypto/rand"
+	"os"
+
+	"supercluster/internal/fault"
+	"supercluster/region/roster"
+)
+
+// newTokenFile makes a file beside path that keepAs moves there. An earlier token may be overwritten, so that the command can be run
+// again; nothing else may.
+func newTokenFile(path string) (*secretFile, error) {
+	if info, err := os.Lstat(path); err == nil {
+		var text []byte
+		if info.Mode().IsRegular() && info.Size() <= roster.MaxTokenBytes {
+			text, _ = os.ReadFile(path) // what can not be read is no token
+		}
+		if _, err := roster.ParseToken(string(text)); err != nil {
+			return nil, fault.Field("--out", "%s exists already, and is no join token", path).WithHint("name a new file")
+		}
+	}
+	return newSecret(path + "." + rand.Text()[:8])
+}
+
+// keepAs writes the file and gives it another name.
+func (s *secretFile) keepAs(path, text string) error {
+	if err := s.write([]byte(text), nil); err != nil {
+		return err
+	}
+	if err := os.Rename(s.file.Name(), path); err != nil {
+		s.kept = false
+		return fault.Wrap(fault.Unavailable, err, "%s cannot be written", path)
+	}
+	return nil
+}

@@ -1,0 +1,206 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/roster"
+)
+
+func (a *App) upgradeCommand() *cobra.Command {
+	return group("upgrade", "Upgrade a region one node after the other", "  supercluster upgrade check\n  supercluster upgrade finish",
+		a.upgradeCheckCommand(), a.upgradeFinishCommand())
+}
+
+func (a *App) upgradeFinishCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "finish", Short: "Raise the feature level by hand; the version before can not run afterwards", Args: args(0, 0),
+		Example: "  supercluster upgrade finish\n  supercluster upgrade finish --without n2",
+	}
+	without := cmd.Flags().StringSlice("without", nil, "a dead node whose version does not count, so that it can be replaced")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return a.call(cmd, func(ctx context.Context, c *client) error {
+			resp, err := pb.NewMemberServiceClient(c.pool).FinishUpgrade(ctx, &pb.FinishUpgradeRequest{Without: *without})
+			if err != nil {
+				return err
+			}
+			return a.print(resp, func(t *table) { t.note("the region has feature level %d", resp.GetFeatureLevel()) })
+		})
+	}
+	return cmd
+}
+
+// upgradeNode is one node in the answer of `upgrade check`.
+type upgradeNode struct {
+	Name    string      `json:"name"`
+	Role    roster.Role `json:"role"`
+	Leader  bool        `json:"leader"`
+	Version string      `json:"version"`
+	// Problem says why the region can not count on it; empty when it can.
+	Problem string `json:"problem,omitempty"`
+}
+
+// upgradeVerdict is the answer of `upgrade check`.
+type upgradeVerdict struct {
+	Nodes []upgradeNode `json:"nodes"`
+	OK    bool          `json:"ok"`
+	// Next is the node that the verdict is about; empty when all have the version.
+	Next         string `json:"next"`
+	Verdict      string `json:"verdict"`
+	FeatureLevel uint32 `json:"feature_level"`
+}
+
+func (a *App) upgradeCheckCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "check [NODE]", Short: "Say whether the next node may be stopped, and which one it is", Args: args(0, 1),
+		Long: `Say whether the next node may be stopped, and which one it is: one that does not run the version of this program, the
+leader last. It may when all other nodes are up to date, they are a majority, and no member joins or leaves; the exit code
+is 0 then. Each node is asked at its own gRPC address, and may be of the version before. docs/upgrade.md has the procedure.`,
+		Example: "  supercluster upgrade check\n  supercluster upgrade check n2 --wait 2m",
+	}
+	wait := cmd.Flags().Duration("wait", 0, "look again until the answer is yes, for this long at most")
+	to := cmd.Flags().String("to", "", "the version that the nodes are to have (default: that of this program)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		for until := time.Now().Add(*wait); ; {
+			v, err := a.checkUpgrade(cmd, strings.Join(args, ""), cmp.Or(*to, a.Version))
+			// A server that starts may reset a connection, which looks like a failed handshake.
+			final := v.OK || fault.Is(err, fault.Invalid) || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Denied)
+			if !final && time.Now().Before(until) && sleep(cmd.Context(), memberPause) {
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			return a.printVerdict(&v)
+		}
+	}
+	return cmd
+}
+
+func (a *App) printVerdict(v *upgradeVerdict) error {
+	t := table{header: []string{"NODE", "ROLE", "VERSION", "STATE"}}
+	for _, n := range v.Nodes {
+		role := string(n.Role)
+		if n.Leader {
+			role = "leader"
+		}
+		t.add(n.Name, role, orDash(n.Version), cmp.Or(n.Problem, "up to date"))
+	}
+	if v.OK {
+		t.note("%s", v.Verdict)
+	}
+	if err := a.printPlain(v, &t); err != nil || v.OK {
+		return err
+	}
+	return fault.New(fault.Conflict, "%s", v.Verdict).WithHint("--wait looks again until the answer is yes")
+}
+
+func (a *App) checkUpgrade(cmd *cobra.Command, node, version string) (v upgradeVerdict, err error) {
+	var members []*pb.Member
+	if err := a.call(cmd, func(ctx context.Context, c *client) error {
+		list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+		members = list.GetMembers()
+		return err
+	}); err != nil {
+		return v, err
+	}
+	if node != "" && memberNamed(members, node) == nil {
+		return v, fault.New(fault.NotFound, "the region has no node %q", node).WithHint("`supercluster members` lists them")
+	}
+	// A node is up to date when it has applied, a moment later, what any had applied at the first look.
+	var newest uint64
+	for _, s := range a.statuses(cmd.Context(), members) {
+		newest = max(newest, s.GetAppliedIndex())
+	}
+	sleep(cmd.Context(), memberPause)
+	manual, possible := false, uint32(0)
+	for i, s := range a.statuses(cmd.Context(), members) {
+		m := members[i]
+		v.Nodes = append(v.Nodes, upgradeNode{m.GetNode().GetName(), roleOf(m), m.GetLeader(), s.GetVersion(), problemOf(m, s, newest)})
+		v.FeatureLevel, possible, manual = max(v.FeatureLevel, s.GetFeatureLevel()), max(possible, s.GetVersionLevel()), manual || s.GetManualFinish()
+	}
+	v.judge(node, version)
+	if v.OK && v.Next == "" && manual && possible > v.FeatureLevel {
+		v.Verdict += fmt.Sprintf("; `supercluster upgrade finish` raises it to %d", possible)
+	}
+	return v, nil
+}
+
+// statuses asks each member itself; nil for one that does not answer.
+func (a *App) statuses(ctx context.Context, members []*pb.Member) []*pb.GetStatusResponse {
+	ctx, cancel := context.WithTimeout(ctx, min(a.flags.timeout, 2*connectTime))
+	defer cancel()
+	all := make([]*pb.GetStatusResponse, len(members))
+	var asked sync.WaitGroup
+	for i, m := range members {
+		if n := m.GetNode(); m.GetAlive() && n.GetGrpcAddress() != "" {
+			asked.Go(func() {
+				_ = a.atServers(n.GetGrpcAddress()).connect(func(c *client) error {
+					s, err := c.cluster.GetStatus(ctx, &pb.GetStatusRequest{})
+					if s.GetNode() == n.GetName() {
+						all[i] = s
+					}
+					return err
+				})
+			})
+		}
+	}
+	asked.Wait()
+	return all
+}
+
+func problemOf(m *pb.Member, s *pb.GetStatusResponse, newest uint64) string {
+	switch role := roleOf(m); {
+	case role == roster.Joining || role == roster.Leaving:
+		return "is " + string(role)
+	case !m.GetAlive():
+		return "is dead"
+	case s == nil:
+		return "does not answer at " + cmp.Or(m.GetNode().GetGrpcAddress(), "any address yet")
+	case s.GetLeader() == "":
+		return "knows no leader"
+	case s.GetAppliedIndex() < newest:
+		return fmt.Sprintf("is %d entries behind", newest-s.GetAppliedIndex())
+	}
+	return ""
+}
+
+// judge decides whether a node may stop; without a name, the next one that runs another version.
+func (v *upgradeVerdict) judge(node, version string) {
+	v.Next = node
+	for _, leader := range []bool{false, true} {
+		i := slices.IndexFunc(v.Nodes, func(n upgradeNode) bool { return n.Leader == leader && n.Problem == "" && n.Version != version })
+		if i >= 0 && v.Next == "" {
+			v.Next = v.Nodes[i].Name
+		}
+	}
+	var problems []string
+	voters, votes := 0, false
+	for _, n := range v.Nodes {
+		if n.Role == roster.Voter {
+			voters, votes = voters+1, votes || n.Name == v.Next
+		}
+		if n.Problem != "" && (n.Name != v.Next || n.Role == roster.Joining || n.Role == roster.Leaving) {
+			problems = append(problems, n.Name+" "+n.Problem)
+		}
+	}
+	switch {
+	case len(problems) > 0:
+		v.Verdict = "no node may stop now: " + strings.Join(problems, ", ")
+	case v.Next == "":
+		v.OK, v.Verdict = true, fmt.Sprintf("all nodes run %s, and the region has feature level %d", version, v.FeatureLevel)
+	case votes && voters < 3:
+		v.Verdict = fmt.Sprintf("the region takes no writes while %s is stopped: that needs 3 voters, and it has %d", v.Next, voters)
+	default:
+		v.OK, v.Verdict = true, v.Next+" may stop now"
+	}
+}

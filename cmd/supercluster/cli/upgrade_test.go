@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"supercluster/region/roster"
+)
+
+func TestUpgradeCheck_Order(t *testing.T) {
+	for _, tt := range []struct{ versions, problem, asked, want string }{
+		{"old old old", "", "", "n2 may stop"},
+		{"old new old", "", "", "n3 may stop"},
+		{"old new new", "", "", "n1 may stop"},
+		{"new new new", "", "", "all nodes run new"},
+		{"old old new", "is 9 entries behind", "", "no node may stop"},
+		{"new new new", "is dead", "", "no node may stop"},
+		{"old old old", "is dead", "n3", "n3 may stop"},
+	} {
+		var v upgradeVerdict
+		for i, version := range strings.Fields(tt.versions) {
+			v.Nodes = append(v.Nodes, upgradeNode{Name: "n" + itoa(i+1), Role: roster.Voter, Leader: i == 0, Version: version})
+		}
+		v.Nodes[2].Problem = tt.problem
+		if v.judge(tt.asked, "new"); !strings.HasPrefix(v.Verdict, tt.want) || v.OK == strings.HasPrefix(tt.want, "no ") {
+			t.Errorf("%+v: %+v", tt, v)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/lni/dragonboat/v4/config"
+	"github.com/lni/dragonboat/v4/raftio"
+	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"supercluster/internal/fault"
+)
+
+// durable knows what the log has synced, and keeps messages from telling other replicas what a power loss could take back. Dragonboat
+// sends entries before it syncs them, and never syncs for the commit index alone. That is safe while members are fixed, but:
+//
+//   - An only voter wins a term, and commits an entry, before it has synced either. A replica without a vote would apply an entry that
+//     the leader loses.
+//   - A replica stops for good when it learns that its removal is committed. If the other one of two voters lost that commit index, it
+//     would wait for the vote of the first forever. The same follows if a leader commits its own removal, which it does when
+//     another node's proposal reaches it; so changes of members are not forwarded.
+type durable struct {
+	mu                 sync.Mutex
+	term, last, commit uint64
+	// removal is the index of the newest entry that removes a replica, removed that replica.
+	removal, removed uint64
+}
+
+// saved notes an update that the log has written. Tan syncs those with entries, a snapshot or a new term.
+func (d *durable) saved(u *pb.Update) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.term, d.last = max(d.term, u.Term), max(d.last, u.Commit) // what is committed is in the log or its snapshot
+	if n := len(u.EntriesToSave); n > 0 {
+		if u.EntriesToSave[0].Index <= d.removal {
+			d.removal, d.removed = 0, 0 // overwritten
+		}
+		d.last, d.commit = u.EntriesToSave[n-1].Index, u.Commit
+		d.findRemoval(u.EntriesToSave)
+	}
+}
+
+// read notes entries of an earlier start: a new leader reads all that are not committed.
+func (d *durable) read(entries []pb.Entry) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.findRemoval(entries)
+}
+
+func (d *durable) findRemoval(entries []pb.Entry) {
+	for i := range entries {
+		if e := &entries[i]; e.IsConfigChange() && e.Index > d.removal {
+			var change pb.ConfigChange
+			if change.Unmarshal(e.Cmd) == nil && change.Type == pb.RemoveNode {
+				d.removal, d.removed = e.Index, change.ReplicaID
+			}
+		}
+	}
+}
+
+// filter drops messages and lowers commit indexes, in place. Raft repeats both with its next heartbeat.
+func (d *durable) filter(messages []pb.Message) []pb.Message {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i := 0; i < len(messages); i++ {
+		switch m := &messages[i]; {
+		case m.Type == pb.Replicate && m.Term > d.term, m.Type == pb.Propose && len(m.Entries) > 0 && m.Entries[0].IsConfigChange():
+			messages = slices.Delete(messages, i, i+1)
+			i--
+		case m.Type == pb.Replicate, m.Type == pb.Heartbeat:
+			m.Commit = min(m.Commit, d.last)
+			if m.To == d.removed && d.commit < d.removal {
+				m.Commit = min(m.Commit, d.removal-1)
+			}
+		}
+	}
+	return messages
+}
+
+// guardedFactory makes the transport of a node: what it sends passes durable, and a snapshot that can not be stored stops the node
+// with an error where Dragonboat would panic.
+type guardedFactory struct {
+	config.TransportFactory
+	n *Node
+}
+
+// Create is called by Dragonboat when its host starts.
+func (f guardedFactory) Create(cfg config.NodeHostConfig, batch raftio.MessageHandler, store raftio.ChunkHandler) raftio.ITransport {
+	return guardedTransport{f.TransportFactory.Create(cfg, batch, func(c pb.Chunk) bool {
+		defer func() {
+			if cause := recover(); cause != nil {
+				f.n.Fail(fault.New(fault.Exhausted, "the region's state can not be stored in %s: %v", cfg.NodeHostDir, cause).
+					WithHint("make room on the disk for three times the state, then start the node again"))
+			}
+		}()
+		if c.ChunkId == 0 {
+			f.n.received.Store(0)
+		}
+		f.n.received.Add(uint64(len(c.Data)))
+		return store(c)
+	}), f.n}
+}
+
+type guardedTransport struct {
+	raftio.ITransport
+	n *Node
+}
+
+// GetConnection opens a connection for batches of messages.
+func (t guardedTransport) GetConnection(ctx context.Context, target string) (raftio.IConnection, error) {
+	c, err := t.ITransport.GetConnection(ctx, target)
+	if err != nil {
+		return nil, err
+	}
+	return guardedConnection{c, t.n}, nil
+}
+
+type guardedConnection struct {
+	raftio.IConnection
+	n *Node
+}
+
+// SendMessageBatch sends what may be sent of a batch.
+func (c guardedConnection) SendMessageBatch(batch pb.MessageBatch) error {
+	if batch.Requests = c.n.tan.durable.filter(batch.Requests); len(batch.Requests) == 0 {
+		return nil
+	}
+	if sent := c.n.cfg.Tuning.Sent; sent != nil {
+		sent(batch.Requests)
+	}
+	return c.IConnection.SendMessageBatch(batch)
+}

@@ -1,0 +1,103 @@
+package roster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func founders(n uint64) (*Roster, *Group) {
+	r, g := &Roster{Origin: 1, Next: n + 1}, &Group{}
+	for id := uint64(1); id <= n; id++ {
+		r.Members = append(r.Members, Member{Name: fmt.Sprint("n", id), Replica: id, Role: Voter})
+		g.Voters = append(g.Voters, id)
+	}
+	return r, g
+}
+
+func up(ids ...uint64) Reports {
+	reports := Reports{}
+	for _, id := range ids {
+		reports[id] = Report{Answers: true, UpToDate: true}
+	}
+	return reports
+}
+
+// works takes all steps, and compares the changes of the group.
+func works(t *testing.T, r *Roster, g *Group, reports Reports, want ...string) {
+	t.Helper()
+	var got []string
+	for s := r.Step(*g, reports); s.Action != ""; s = r.Step(*g, reports) {
+		if s.Action == Record {
+			continue
+		}
+		is := func(id uint64) bool { return id == s.Member.Replica }
+		g.Voters, g.NonVoters = slices.DeleteFunc(g.Voters, is), slices.DeleteFunc(g.NonVoters, is)
+		list := map[Action]*[]uint64{Add: &g.NonVoters, Promote: &g.Voters, Remove: &g.Removed}[s.Action]
+		*list, got = append(*list, s.Member.Replica), append(got, fmt.Sprint(s.Action, " ", s.Member.Replica))
+		r.Observe(*g)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("steps %q, want %q", got, want)
+	}
+}
+
+func says(t *testing.T, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+}
+
+func TestReplace(t *testing.T) {
+	r, g := founders(5)
+	first, second := Offer{Node: "n4", Replaces: 4, ReplacesName: "n4"}, Offer{Node: "n5", Replaces: 5, ReplacesName: "n5"}
+	says(t, r.mayJoin(first, up(1, 2, 3, 4)), "n4 is alive")
+	_, err := r.Admit(first, "a:1", "claim", up(1, 2, 3))
+	says(t, err, "")
+	says(t, r.mayJoin(second, up(1, 2, 3)), "one node at a time")
+	works(t, r, g, up(1, 2, 3), "add 6")
+	works(t, r, g, up(1, 2, 3, 6), "remove 4", "promote 6")
+	says(t, r.mayJoin(second, up(1, 2, 3, 6)), "")
+	says(t, r.mayJoin(first, up(1, 2, 3)), "has a node n4 already")
+}
+
+func TestRemove_KeepsTheQuorum(t *testing.T) {
+	r, g := founders(5)
+	says(t, r.Remove("n1", up(1, 2, 3)), "1 node must be back first")
+	says(t, r.Remove("n1", up(1, 2)), "2 nodes must be back first")
+	says(t, r.Remove("n1", up(1, 2, 3, 4)), "")
+	works(t, r, g, up(1, 2, 3)) // n4 died after the request
+	works(t, r, g, up(1, 2, 3, 4), "remove 1")
+
+	r, _ = founders(2)
+	says(t, r.Remove("n1", up(1, 2)), "")
+	says(t, r.Remove("n2", up(1, 2)), "last voter")
+}
+
+func TestStandby_OnlyWhenAskedAndDue(t *testing.T) {
+	r, g := founders(3)
+	_, err := r.Admit(Offer{Node: "n4", Standby: true}, "a:1", "claim", nil)
+	says(t, err, "")
+	reports := up(1, 2, 4)
+	reports[3] = Report{SilentNanos: 9}
+	works(t, r, g, reports, "add 4")
+	reports[4] = Report{Answers: true, UpToDate: true, TakeOverNanos: 10}
+	works(t, r, g, reports)
+	reports[3] = Report{SilentNanos: 10}
+	works(t, r, g, reports, "remove 3", "promote 4")
+}
+
+func TestParseToken_Cut(t *testing.T) {
+	text := (&Token{RegionID: strings.Repeat("ab", 16), Ask: map[string]string{"n1": "a:1"}, Secret: "s"}).Encode()
+	if got, err := ParseToken(text + "\n"); err != nil || got.Secret != "s" {
+		t.Errorf("%v, %v", got, err)
+	}
+	for i := range text {
+		for _, part := range []string{text[:i], text[:i] + text[i+1:]} {
+			_, err := ParseToken(part)
+			says(t, err, "not a whole join token")
+		}
+	}
+}
