@@ -163,18 +163,6 @@ func (v *View) RunningRollouts() (all []*RolloutView) {
 	return all
 }
 
-// VersionsInForce lists every version of the policies of a kind in a namespace that a proxy may have: the stable ones, then the candidates
-// of running rollouts.
-func (v *View) VersionsInForce(kind record.Kind, in NamespaceKey) []*PolicyView {
-	all := slices.Collect(policies[*PolicyView](v, kind, in.Tenant, in.Namespace))
-	for r := range v.Rollouts(in) {
-		if r.Running() && r.Candidate.Kind == kind {
-			all = append(all, r.Candidate)
-		}
-	}
-	return all
-}
-
 // WithCandidates returns the view of a proxy that gets the candidates of some rollouts: TrafficPolicies, TrafficPolicyFor and
 // TrafficPoliciesFor have these instead of the stable versions. It takes constant time.
 func (v *View) WithCandidates(of ...*RolloutView) *View {

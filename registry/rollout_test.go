@@ -31,9 +31,6 @@ func TestRollout_LateDecisionIsRefused(t *testing.T) {
 		write(hashedBy("a", nil))
 		write(hashedBy("b", &pb.Rollout{}))
 		r := s.View.RunningRollouts()[0]
-		if all := s.View.VersionsInForce(record.KindResilience, r.Policy().NamespaceKey); len(all) != 2 || all[1] != r.Candidate {
-			t.Errorf("in force are %v", all)
-		}
 		late, err := registry.UpdateRolloutOp(s.View, r, r.Ended(pb.RolloutState_ROLLOUT_STATE_PROMOTED, ""), registry.Write{})
 		if err != nil {
 			t.Fatal(err)
