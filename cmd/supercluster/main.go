@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"runtime/pprof"
 	"slices"
 	"strings"
@@ -21,10 +22,10 @@ import (
 	"supercluster/internal/lifecycle"
 )
 
-// version is set by the linker.
-var version = "dev"
-
 func main() {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		version, commit = identify(version, commit, info)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -53,7 +54,7 @@ const exitInterrupted = 130
 
 // run is main with its surroundings as arguments.
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	app := &cli.App{In: in, Out: out, Err: errOut, Getenv: os.Getenv, Version: version}
+	app := &cli.App{In: in, Out: out, Err: errOut, Getenv: os.Getenv, Version: version, Commit: commit, Local: localNode}
 	root := cli.New(app)
 	cli.AddRun(root, devCommand(), serverCommand(), joinCommand())
 	cli.AddBackup(root, restoreCommand())

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"time"
@@ -78,21 +77,7 @@ func validateCommand(file *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			now := time.Now()
-			id, err := loadTLS(c, now)
-			if err != nil {
-				return err
-			}
-			certain, likely := misfits(c, id, now)
-			if problem := cmp.Or(certain, likely); problem != nil && len(c.Members) > 1 {
-				return problem
-			} else if problem != nil {
-				warn(cmd, []string{problem.Error() + ": a region of several nodes needs another one"})
-			}
-			if _, err := loadIdentity(c, now); err != nil {
-				return err
-			}
-			if _, err := loadSecretsKey(c.Secrets.Key); err != nil {
+			if err := validateFiles(cmd, c); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "the configuration of node %s in region %s is valid\n", c.Node, c.Region)

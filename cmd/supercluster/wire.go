@@ -103,7 +103,7 @@ func serve(ctx context.Context, s start) error {
 		s.made(p)
 	}
 	group := lifecycle.Group{Log: p.telemetry.Log(), OnReady: s.ready}
-	return group.Run(ctx, p.parts()...)
+	return group.Run(ctx, append(p.parts(), p.notifyPart())...)
 }
 
 // parts lists everything that runs, once, in start order. They stop in the reverse order.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/cmd/supercluster/doctor"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 )
@@ -19,6 +20,9 @@ type App struct {
 	Err     io.Writer
 	Getenv  func(string) string
 	Version string
+	Commit  string
+	// Local reads and checks the configuration of a node on this machine.
+	Local func(cmd *cobra.Command, file string) doctor.Local
 
 	flags flags
 	// terminal: Out is a terminal; colour: and may get that.
@@ -68,6 +72,7 @@ servers, separated by commas, are tried in turn.
 		&cobra.Group{ID: groupRecords, Title: "Everything that is written, of any kind:"},
 		&cobra.Group{ID: groupConfig, Title: "Configuration:"}, &cobra.Group{ID: groupOperate, Title: "Operate:"},
 	)
+	add(root, groupOperate, a.doctorCommand(), a.supportBundleCommand(), manualCommand())
 	add(root, groupRun, a.regionCommand(), a.tlsCommand())
 	add(root, groupRegistry, a.serviceCommand(), a.routeCommand(), a.lookupCommand(), a.explainCommand(), a.proxyCommand(), a.trafficCommand(), a.rolloutCommand(), a.wafCommand())
 	add(root, groupRegistry, a.authCommand(), a.consumerCommand())

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"strings"
 	"time"
 
@@ -153,20 +152,4 @@ func memberRow(m *pb.Member) []string {
 		level = utoa(n.GetFeatureLevel())
 	}
 	return []string{n.GetName(), state, role, heard, orDash(n.GetGrpcAddress()), orDash(n.GetHttpAddress()), orDash(n.GetRaftAddress()), utoa(m.GetProxies()), level, certificateText(m.GetCertificate())}
-}
-
-func (a *App) versionCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "version", Short: "Show the version of this program", Example: "  supercluster version -o json", Args: args(0, 0),
-		RunE: func(*cobra.Command, []string) error {
-			v := struct {
-				Version string `json:"version"`
-				Go      string `json:"go"`
-				System  string `json:"system"`
-			}{a.Version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
-			t := table{}
-			t.note("supercluster %s (%s, %s)", v.Version, v.Go, v.System)
-			return a.printPlain(v, &t)
-		},
-	}
 }

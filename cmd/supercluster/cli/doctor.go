@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"supercluster/cmd/supercluster/doctor"
+	"supercluster/internal/fault"
+)
+
+// examination is the flags that doctor and support-bundle share, and what they found.
+type examination struct {
+	file    string
+	offline bool
+
+	local    doctor.Local
+	survey   *doctor.Survey // nil when offline
+	findings []doctor.Finding
+}
+
+func examinationFlags(cmd *cobra.Command) *examination {
+	e := &examination{}
+	cmd.Flags().StringVar(&e.file, "config", "", "configuration file of the node on this machine: look at the machine too")
+	cmd.Flags().BoolVar(&e.offline, "offline", false, "look at this machine only, as before a first start; needs --config")
+	return e
+}
+
+func (a *App) examine(cmd *cobra.Command, e *examination) error {
+	if err := checkOutput(a.flags.output); err != nil {
+		return err
+	}
+	if e.offline && e.file == "" {
+		return fault.New(fault.Invalid, "--offline needs --config").WithHint("name the configuration file of the node on this machine")
+	}
+	if e.file == "" {
+		e.findings = []doctor.Finding{{Check: "disk fsync", Result: doctor.Skipped, Detail: "measured on a node's machine only", Advice: "run doctor there, with --config"}}
+	} else {
+		e.local = a.Local(cmd, e.file)
+		e.findings = doctor.Machine(cmd.Context(), e.local)
+	}
+	if e.offline {
+		return cmd.Context().Err()
+	}
+	s, err := a.settings()
+	if err != nil {
+		return err
+	}
+	if c := e.local.Config; c != nil && a.flags.server == "" && len(s.servers) == 1 && s.servers[0] == defaultServer {
+		a.flags.server = cmp.Or(c.Advertise.GRPC, c.Listen.GRPC)
+	}
+	e.survey = a.surveyRegion(cmd)
+	e.findings = append(e.findings, doctor.Region(e.survey)...)
+	return cmd.Context().Err()
+}
+
+func (a *App) doctorCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "doctor", Short: "Check a region and a node's machine, and say what to do",
+		Long: `Check members, ports, clocks, disk room, file limits, certificates, peers, backups and versions of a region. Every
+living node is asked at its advertised addresses. Nothing is changed.
+
+With --config this machine is checked too: the configuration, time synchronization, fsync time (200 KiB are written
+to a temporary file in the data folder) and ports. Run it as the server's user. Unless another server is named, that
+node is asked about the region.
+
+The exit code is 1 when a check failed, and with --strict also after a warning.`,
+		Example: `  supercluster doctor
+  supercluster doctor --config /etc/supercluster/server.yaml --offline   # before the first start
+  supercluster doctor --strict -o json`,
+		Args: args(0, 0),
+	}
+	e := examinationFlags(cmd)
+	strict := cmd.Flags().Bool("strict", false, "count warnings as failures")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := a.examine(cmd, e); err != nil {
+			return err
+		}
+		marks := map[doctor.Result]string{doctor.OK: "✓", doctor.Warning: "!", doctor.Failed: "✗", doctor.Skipped: "-"}
+		count, t := map[doctor.Result]int{}, table{}
+		for _, f := range e.findings {
+			count[f.Result]++
+			t.add(marks[f.Result]+" "+f.Check, f.Detail)
+			if f.Advice != "" {
+				t.add("", "→ "+f.Advice)
+			}
+		}
+		if err := a.printPlain(e.findings, &t); err != nil {
+			return err
+		}
+		if count[doctor.Failed] > 0 || *strict && count[doctor.Warning] > 0 {
+			return fmt.Errorf("%d failure(s), %d warning(s)", count[doctor.Failed], count[doctor.Warning])
+		}
+		return nil
+	}
+	return cmd
+}

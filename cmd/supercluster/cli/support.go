@@ -1,0 +1,141 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	"supercluster/cmd/supercluster/doctor"
+	"supercluster/internal/config"
+	"supercluster/internal/fault"
+)
+
+func (a *App) supportBundleCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "support-bundle", Short: "Write what a maintainer needs to know into one file, without secrets",
+		Long: `Write a gzipped tar file of text files: the findings of doctor, versions, status and metrics of every node, and the
+state of federation and backups. With --config it has the node's effective configuration and its goroutine and heap
+profiles (call stacks and counts, no memory contents). What cannot be had is listed in missing.txt, so the command
+also works while the region is down. Nothing is sent anywhere.
+
+It holds no stored values, no key files and no copy of the environment; credentials in URLs and logs are removed where
+they are recognized. It does hold addresses, and names of nodes, tenants and services: read it before you share it.`,
+		Example: `  supercluster support-bundle
+  journalctl -u supercluster | supercluster support-bundle --config /etc/supercluster/server.yaml --log -`,
+		Args: args(0, 0),
+	}
+	e := examinationFlags(cmd)
+	out := cmd.Flags().String("out", "", "file to write; must not exist (default supercluster-support-TIME.tar.gz)")
+	log := cmd.Flags().String("log", "", "log file whose last 16 MiB are added; - is standard input")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		b := doctor.Bundle{}
+		if err := a.bundleLog(b, *log); err != nil {
+			return fault.Wrap(fault.Invalid, err, "--log cannot be read")
+		}
+		if err := a.examine(cmd, e); err != nil {
+			return err
+		}
+		for name, value := range map[string]any{"doctor.json": e.findings, "version.json": a.build()} {
+			data, err := json.MarshalIndent(value, "", "  ")
+			b.Add(name, data, err)
+		}
+		a.bundleLocal(cmd.Context(), b, e.local)
+		if e.survey != nil {
+			bundleRegion(b, e.survey)
+		}
+		return a.writeBundle(b, first(*out, time.Now().UTC().Format("supercluster-support-20060102T150405Z.tar.gz")))
+	}
+	return cmd
+}
+
+func (a *App) bundleLog(b doctor.Bundle, path string) (err error) {
+	in := a.In
+	if path == "" {
+		return nil
+	} else if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		in = f
+	}
+	b["local/log.txt"], err = doctor.Tail(in, doctor.MaxFile)
+	return err
+}
+
+func (a *App) bundleLocal(ctx context.Context, b doctor.Bundle, l doctor.Local) {
+	if l.Config == nil {
+		return
+	}
+	text, err := l.Config.Print()
+	b.Add("local/config.yaml", text, err)
+	if !l.Running || !config.Loopback(l.Config.Listen.Admin) {
+		b.Add("local profiles", nil, errors.New("no server runs with this configuration"))
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+	defer cancel()
+	for _, profile := range []string{"goroutine", "heap"} {
+		// debug=2 would print the arguments of calls.
+		text, _, err := getPage(ctx, &http.Transport{}, "http://"+l.Config.Listen.Admin+"/debug/pprof/"+profile+"?debug=1")
+		b.Add("local/"+profile+".txt", text, err)
+	}
+}
+
+func bundleRegion(b doctor.Bundle, s *doctor.Survey) {
+	if s.Err != nil {
+		b.Add("region", nil, s.Err)
+		return
+	}
+	add := func(name string, m proto.Message, err error) {
+		var data []byte
+		if err == nil {
+			data, err = apiJSON(m)
+		}
+		if !fault.Is(err, fault.Unsupported) {
+			b.Add(name, data, err)
+		}
+	}
+	add("federation.json", s.Federation, s.FederationErr)
+	add("backups.json", s.Schedules, s.SchedulesErr)
+	for _, n := range s.Nodes {
+		dir := "node-" + url.PathEscape(n.Name()) + "/"
+		add(dir+"member.json", n.Member, nil)
+		if n.Status != nil {
+			add(dir+"status.json", n.Status, nil)
+		}
+		if !n.Member.GetAlive() {
+			n.Err = errors.New("the node is dead")
+		}
+		b.Add(dir+"metrics.txt", []byte(n.Metrics), n.Err)
+	}
+}
+
+func (a *App) writeBundle(b doctor.Bundle, path string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err == nil {
+		if err = errors.Join(b.Write(f, time.Now()), f.Close()); err != nil {
+			_ = os.Remove(path)
+		}
+	}
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "the bundle cannot be written").WithHint("name a new file with --out")
+	}
+	t := table{}
+	for line := range strings.Lines(string(b[doctor.Missing])) {
+		t.note("missing: %s", strings.TrimSpace(line))
+	}
+	t.note("wrote %s with %d files. It names hosts and services: read it before you share it.", path, len(b))
+	return a.printPlain(map[string]any{"file": path, "contents": slices.Sorted(maps.Keys(b))}, &t)
+}

@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/doctor"
+	"supercluster/internal/tlsfiles"
+)
+
+// surveyRegion asks a server about its region, and then every living member about itself. Those calls run concurrently, each with a
+// connection and a time limit of its own, so that one that hangs does not cost the other answers.
+func (a *App) surveyRegion(cmd *cobra.Command) *doctor.Survey {
+	s := &doctor.Survey{Now: time.Now()}
+	ask := func(server string, fn func(context.Context, *client) error) error {
+		one := *a
+		one.Err, one.flags.server = io.Discard, first(server, a.flags.server)
+		ctx, cancel := context.WithTimeout(cmd.Context(), a.flags.timeout)
+		defer cancel()
+		return one.connect(func(c *client) error { return fn(ctx, c) })
+	}
+	var members *pb.ListMembersResponse
+	if err := ask("", func(ctx context.Context, c *client) (err error) {
+		if s.Status, err = c.cluster.GetStatus(ctx, &pb.GetStatusRequest{}); err == nil {
+			members, err = c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+		}
+		return err
+	}); err != nil {
+		s.Err = errors.New(errorText(err))
+		return s
+	}
+	var calls sync.WaitGroup
+	calls.Go(func() {
+		s.FederationErr = ask("", func(ctx context.Context, c *client) (err error) {
+			s.Federation, err = c.federation.GetFederation(ctx, &pb.GetFederationRequest{})
+			return err
+		})
+	})
+	calls.Go(func() {
+		s.SchedulesErr = ask("", func(ctx context.Context, c *client) (err error) {
+			s.Schedules, err = pb.NewBackupServiceClient(c.pool).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
+			return err
+		})
+	})
+	s.Nodes = make([]doctor.Node, len(members.GetMembers()))
+	for i, m := range members.GetMembers() {
+		n := &s.Nodes[i]
+		n.Member = m
+		if n.Name() == s.Status.GetNode() {
+			n.Status = s.Status // known even where its advertised address cannot be reached
+		}
+		if m.GetAlive() {
+			calls.Go(func() {
+				n.Err = ask(m.GetNode().GetGrpcAddress(), func(ctx context.Context, c *client) error { return a.surveyNode(ctx, c, s.Status.GetRegionId(), n) })
+			})
+		}
+	}
+	calls.Wait()
+	return s
+}
+
+func (a *App) surveyNode(ctx context.Context, c *client, regionID string, n *doctor.Node) error {
+	status, err := c.cluster.GetStatus(ctx, &pb.GetStatusRequest{})
+	if err != nil {
+		return errors.New(errorText(err))
+	}
+	if status.GetNode() != n.Name() || status.GetRegionId() != regionID {
+		return fmt.Errorf("node %s of region %s answers at its address", status.GetNode(), status.GetRegion())
+	}
+	n.Status = status
+	s, err := a.settings()
+	if err != nil {
+		return err
+	}
+	scheme, transport := "http://", &http.Transport{}
+	if !s.tls.Empty() {
+		scheme = "https://"
+		if transport.TLSClientConfig, err = tlsfiles.ClientConfig(s.tls, time.Now()); err != nil {
+			return err
+		}
+		transport.ForceAttemptHTTP2 = true
+	}
+	n.Sent = time.Now()
+	text, date, err := getPage(ctx, transport, scheme+n.Member.GetNode().GetHttpAddress()+"/metrics")
+	n.Metrics, n.Date, n.Received = string(text), date, time.Now()
+	return err
+}
+
+// getPage reads at most doctor.MaxFile bytes of a page, and the server's time. It follows no redirect.
+func getPage(ctx context.Context, transport *http.Transport, url string) (text []byte, date time.Time, err error) {
+	defer transport.CloseIdleConnections()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, date, err
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return nil, date, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, date, fmt.Errorf("%s answers %s", url, response.Status)
+	}
+	date, _ = http.ParseTime(response.Header.Get("Date")) // zero: the clock is not checked
+	text, err = io.ReadAll(io.LimitReader(response.Body, doctor.MaxFile))
+	return text, date, err
+}

@@ -1,0 +1,144 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"supercluster/internal/config"
+)
+
+const (
+	// The disk is measured with syncSamples appends of 4 KiB, or as many as fit into syncBudget.
+	syncSamples = 50
+	syncBudget  = 2 * time.Second
+	// Every write waits for an fsync on a majority of the nodes.
+	slowSync = 10 * time.Millisecond
+	minRoom  = 2 << 30
+)
+
+// Local is the node that a configuration file describes.
+type Local struct {
+	// Config is the effective configuration; nil when the file cannot be read.
+	Config *config.Server
+	// Err is why a server would refuse to start with it.
+	Err error
+	// Running: a server answers on its probe port.
+	Running bool
+}
+
+// Machine judges this machine as the place of a node.
+func Machine(ctx context.Context, l Local) []Finding {
+	found := run("configuration", func(c *check) {
+		if l.Err != nil {
+			c.add(Failed, "correct it; run doctor as the server's user, who owns the keys", "%v", l.Err)
+		}
+		c.pass("valid, with the certificates and keys that it names")
+	})
+	if l.Config == nil || l.Config.DataDir == "" {
+		return found
+	}
+	dir := existingParent(l.Config.DataDir)
+	found = slices.Concat(found, run("time sync", timeSync), run("disk fsync", func(c *check) { syncTime(ctx, c, dir) }),
+		run("local disk", func(c *check) { localRoom(c, dir) }), run("local ports", l.ports))
+	if !l.Running { // a running server reports its own limit
+		found = append(found, run("local files", localFiles)...)
+	}
+	return found
+}
+
+// existingParent is dir, or the folder in which a first start would make it.
+func existingParent(dir string) string {
+	for {
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+			return dir
+		}
+		dir = filepath.Dir(dir)
+	}
+}
+
+func syncTime(ctx context.Context, c *check, dir string) {
+	times, err := measureSync(ctx, dir)
+	if err != nil {
+		c.add(Failed, "data-dir must be a folder that the server's user can write; run doctor as that user", "%v", err)
+		return
+	}
+	judgeSync(c, times)
+}
+
+func judgeSync(c *check, times []time.Duration) {
+	slices.Sort(times)
+	median, p90 := times[len(times)/2].Round(time.Microsecond), times[len(times)*9/10].Round(time.Microsecond)
+	if p90 > slowSync {
+		c.add(Warning, "every write waits for this: put data-dir on an SSD of its own", "median %v, p90 %v, above %v", median, p90, slowSync)
+	}
+	c.pass("median %v, p90 %v", median, p90)
+}
+
+func measureSync(ctx context.Context, dir string) (times []time.Duration, err error) {
+	f, err := os.CreateTemp(dir, ".doctor-")
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	// Unlinked at once: a first start refuses a data folder with foreign files.
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, syncBudget)
+	defer cancel()
+	block := make([]byte, 4096)
+	for len(times) == 0 || len(times) < syncSamples && ctx.Err() == nil {
+		if _, err := f.Write(block); err != nil {
+			return nil, err
+		}
+		began := time.Now()
+		if err := f.Sync(); err != nil {
+			return nil, err
+		}
+		times = append(times, time.Since(began))
+	}
+	return times, nil
+}
+
+func (l Local) ports(c *check) {
+	if l.Running {
+		c.pass("a server runs and answers at %s", l.Config.Listen.Probe)
+		return
+	}
+	for _, one := range l.Config.Listeners() {
+		if one.Addr == "" || one.Key == "listen.federation" && l.Config.Identity.Empty() {
+			continue
+		}
+		err := bind(one.Network, one.Addr)
+		if err == nil && one.Key == "listen.dns" {
+			err = bind("udp", one.Addr)
+		}
+		if errors.Is(err, syscall.EACCES) {
+			c.add(Warning, "the server needs CAP_NET_BIND_SERVICE, which the unit of the package grants", "%s: %v", one.Key, err)
+		} else if err != nil {
+			c.add(Failed, "stop the program that has the port, or choose another address of this machine", "%s: %v", one.Key, err)
+		}
+	}
+	c.pass("all are free")
+}
+
+func bind(network, address string) (err error) {
+	var socket io.Closer
+	if network == "udp" {
+		socket, err = net.ListenPacket(network, address)
+	} else {
+		socket, err = net.Listen(network, address)
+	}
+	if err != nil {
+		return err
+	}
+	return socket.Close()
+}

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"supercluster/cmd/supercluster/doctor"
+	"supercluster/dns"
+	"supercluster/internal/config"
+)
+
+// localNode reads the configuration of the node on this machine for doctor, and checks it as `server validate` does.
+func localNode(cmd *cobra.Command, file string) doctor.Local {
+	c, warnings, err := config.Load(config.Sources{File: file, Env: os.Environ()})
+	if err != nil {
+		return doctor.Local{Err: err}
+	}
+	if err = cmp.Or(c.Check(), dns.CheckDomains(c.DNS.Domain, c.DNS.Aliases)); err == nil {
+		warn(cmd, append(warnings, c.Warnings()...))
+		err = validateFiles(cmd, c)
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), 3*probeTimeout)
+	defer cancel()
+	_, silent := askProbe(ctx, &net.Dialer{}, c.Listen.Probe)
+	c = c.Effective()
+	return doctor.Local{Config: &c, Err: err, Running: silent == nil}
+}
+
+// validateFiles checks the certificates and keys that a configuration names.
+func validateFiles(cmd *cobra.Command, c config.Server) error {
+	now := time.Now()
+	id, err := loadTLS(c, now)
+	if err != nil {
+		return err
+	}
+	certain, likely := misfits(c, id, now)
+	if problem := cmp.Or(certain, likely); problem != nil && len(c.Members) > 1 {
+		return problem
+	} else if problem != nil {
+		warn(cmd, []string{problem.Error() + ": a region of several nodes needs another one"})
+	}
+	if _, err := loadIdentity(c, now); err != nil {
+		return err
+	}
+	if _, err := loadSecretsKey(c.Secrets.Key); err != nil {
+		return err
+	}
+	return nil
+}
