@@ -1,0 +1,83 @@
+#!/usr/bin/env bash
+# Builds what users install: deploy/build.sh [archives] [packages] [image]
+#
+#   PLATFORMS   default: linux/amd64 linux/arm64, and for archives darwin/amd64 darwin/arm64
+#   DIST        where the files go; default dist
+#   PGO         the profile, or off
+#   CA_BUNDLE   the public CAs of the image, for S3, OTLP and HTTPS checks; default: Mozilla's, from the pinned package certifi
+#
+# The bytes depend on the commit, the Go version and these settings, and not on time, folder, user or umask.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+umask 022
+export LC_ALL=C TZ=UTC PATH="$PWD/.tools/deploy/bin:$PATH"
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+[[ "$* " =~ ^((archives|packages|image) )+$ ]] || { echo "usage: $0 [archives] [packages] [image]" >&2; exit 2; }
+[ "$*" = archives ] || deploy/tools.sh
+
+commit=$(git rev-parse HEAD)
+version=$(git describe --tags --always --dirty --abbrev=7)
+# Package versions must sort: a prerelease before its release, and later commits after their tag, by time.
+tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null || echo v0.0.0)
+number=$(tr - '~' <<<"${tag#v}")
+[ "$tag" = "$version" ] || number+="+git$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${commit:0:7}"
+
+dist=$(realpath -m "${DIST:-dist}")
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir -p "$dist"
+platforms=${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}
+linux=$(grep -o 'linux/[a-z0-9]*' <<<"$platforms" || true)
+host=$(go env GOHOSTOS)/$(go env GOHOSTARCH)
+go build -o "$work/pack" ./deploy/pack
+
+compile() {
+	[ ! -e "$work/$1/supercluster" ] || return 0
+	echo "building $version for $1"
+	CGO_ENABLED=0 GOOS=${1%/*} GOARCH=${1#*/} go build -trimpath -buildvcs=false -pgo="${PGO:-$PWD/tools/server.pgo}" \
+		-ldflags "-s -w -X main.version=$version -X main.commit=$commit" -o "$work/$1/supercluster" ./cmd/supercluster
+}
+
+archives() {
+	rm -f "$dist"/supercluster_*.{tar.gz,cdx.json}
+	for platform in $platforms; do
+		compile "$platform"
+		local name="$dist/supercluster_${number}_${platform/\//_}"
+		"$work/pack" archive "$work/$platform/supercluster" LICENSE >"$name.tar.gz"
+		"$work/pack" sbom "$version" "$work/$platform/supercluster" >"$name.cdx.json"
+	done
+}
+
+packages() {
+	rm -f "$dist"/supercluster[_-]*.{deb,rpm}
+	compile "$host"
+	local stage=$work/stage
+	mkdir -p "$stage/doc"
+	cp -r --no-preserve=mode deploy/package "$stage"
+	cp -r --no-preserve=mode --parents README.md CHANGELOG.md docs deploy/config deploy/grafana "$stage/doc"
+	cp --no-preserve=mode LICENSE "$stage/doc/copyright"
+	for shell in bash fish zsh; do "$work/$host/supercluster" completion $shell >"$stage/completion.$shell"; done
+	"$work/$host/supercluster" manual "$stage/man"
+	gzip -9n "$stage"/man/*
+	for platform in $linux; do
+		compile "$platform"
+		ln -f "$work/$platform/supercluster" "$stage"
+		find "$stage" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
+		for format in deb rpm; do
+			(cd "$stage" && ARCH=${platform#*/} PACKAGE_VERSION=$number nfpm package -f package/nfpm.yaml -p $format -t "$dist")
+		done
+	done
+}
+
+image() {
+	local binaries=() roots=${CA_BUNDLE:-$(python3 -m certifi)}
+	for platform in $linux; do
+		compile "$platform"
+		binaries+=("$work/$platform/supercluster")
+	done
+	"$work/pack" image "$version" "$commit" "$roots" "${binaries[@]}" >"$dist/supercluster.oci.tar"
+}
+
+for target; do "$target"; done
+cd "$dist"
+sha256sum supercluster* | tee SHA256SUMS

@@ -1,0 +1,18 @@
+# The first node of region eu; n2 and n3 differ in node, listen and tls. Peers are not configured but invited: docs/federation.md.
+region: eu
+node: n1
+data-dir: /var/lib/supercluster
+members: {n1: "10.1.0.1:8300", n2: "10.1.0.2:8300", n3: "10.1.0.3:8300"}
+listen:
+  http: 10.1.0.1:8500
+  grpc: 10.1.0.1:8502
+  dns: 10.1.0.1:8600
+  federation: 10.1.0.1:8302 # UDP, from other regions
+  probe: 10.1.0.1:8303 # TCP, from other regions
+tls: {cert: /etc/supercluster/n1.pem, key: /etc/supercluster/n1.key, client-ca: /etc/supercluster/ca.pem}
+# These two are the same on every node of a region, and differ between regions.
+identity: {dir: /etc/supercluster/identity}
+secrets: {key: /etc/supercluster/secrets.key}
+operators: [ops]
+readers: [prometheus]
+proxies: [edge=default]

@@ -1,0 +1,24 @@
+{{- if .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ .Release.Name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{ include "supercluster.labels" . }}
+spec:
+  podSelector:
+    matchLabels: {{ include "supercluster.labels" . }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {{ include "supercluster.labels" . }}
+    {{- with .Values.networkPolicy.clients }}
+    - from: {{ toJson . }}
+      ports: [{port: 8500}, {port: 8502}, {port: 8600}, {port: 8600, protocol: UDP}]
+    {{- end }}
+    {{- with .Values.networkPolicy.peers }}
+    - from: {{ toJson . }}
+      ports: [{port: 8302, protocol: UDP}, {port: 8303}]
+    {{- end }}
+{{- end }}

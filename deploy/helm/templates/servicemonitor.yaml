@@ -1,0 +1,26 @@
+{{- if .Values.serviceMonitor.enabled }}
+{{- $secret := required "serviceMonitor.tlsSecret is missing: /metrics needs the certificate of a reader" .Values.serviceMonitor.tlsSecret | quote }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ .Release.Name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{ merge (include "supercluster.labels" . | fromYaml) .Values.serviceMonitor.labels | toJson }}
+spec:
+  selector:
+    matchLabels: {{ include "supercluster.labels" . }}
+  endpoints:
+    # Only the headless service has this port, so each pod is scraped once, ready or not.
+    - port: metrics
+      scheme: https
+      interval: {{ .Values.serviceMonitor.interval }}
+      # Metrics of traffic have labels namespace and service of their own.
+      honorLabels: true
+      relabelings:
+        - {targetLabel: job, replacement: {{ quote .Values.region }}}
+      tlsConfig:
+        serverName: {{ .Release.Name }}.{{ .Release.Namespace }}.svc
+        ca: {secret: {name: {{ $secret }}, key: ca.crt}}
+        cert: {secret: {name: {{ $secret }}, key: tls.crt}}
+        keySecret: {name: {{ $secret }}, key: tls.key}
+{{- end }}

@@ -1,0 +1,29 @@
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-nodes
+  namespace: {{ .Release.Namespace }}
+  labels: {{ include "supercluster.labels" . }}
+spec:
+  clusterIP: None
+  # Nodes must find each other before any is ready.
+  publishNotReadyAddresses: true
+  selector: {{ include "supercluster.labels" . }}
+  ports:
+    - {name: raft, port: 8300}
+    - {name: metrics, port: 8500}
+    - {name: grpc, port: 8502, appProtocol: tls}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{ include "supercluster.labels" . }}
+spec:
+  selector: {{ include "supercluster.labels" . }}
+  ports:
+    - {name: https, port: 8500}
+    - {name: grpc, port: 8502, appProtocol: tls}
+    - {name: dns, port: 53, targetPort: dns, protocol: UDP}
+    - {name: dns-tcp, port: 53, targetPort: dns-tcp}

@@ -1,0 +1,9 @@
+#!/bin/sh
+# A removal is `remove` (deb) or 0 (rpm). During an upgrade the server runs on.
+set -e
+case "$1" in
+remove | 0)
+	if [ -d /run/systemd/system ]; then systemctl stop supercluster.service; fi
+	if command -v systemctl >/dev/null; then systemctl disable supercluster.service || true; fi
+	;;
+esac

@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Builds a release for this machine's platform and tries it. Needs root. Arguments go to unittest: run.sh -k deb
+# DIST names a release that is built already.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+deploy/tools.sh --test
+export PATH="$PWD/.tools/deploy/bin:$PWD/.tools/deploy/conda/bin:$PWD/.tools/bin:$PATH"
+export PGO=off PLATFORMS=linux/$(go env GOHOSTARCH) WORK=$(mktemp -d)
+trap 'rm -rf "$WORK"' EXIT
+if [ -z "${DIST:-}" ]; then
+	export DIST=$WORK/dist
+	make release
+fi
+mkdir "$WORK/bin"
+tar -xzf "$DIST"/*_"${PLATFORMS/\//_}".tar.gz -C "$WORK/bin"
+# Processes, mounts and networks of the tests end with these namespaces, and reach nothing outside.
+PATH=$WORK/bin:$PATH unshare --mount --net --pid --fork --kill-child --mount-proc bash -ec '
+	mount -t tmpfs tmpfs /run
+	ip link set lo up
+	ip link add lan address 02:00:00:00:00:01 type bridge
+	ip address add 10.0.0.254/24 dev lan
+	ip link set lan up
+	python3 -B -m unittest discover -v -s deploy/test "$@"
+	exit # bash stays process 1, and reaps the containers' bash "$@"

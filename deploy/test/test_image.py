@@ -1,0 +1,107 @@
+"""The image, run as the Compose file and the chart describe it. runc takes the place of Docker and of the kubelet."""
+
+import functools
+import json
+import os
+import shlex
+import unittest
+
+import yaml
+
+from containers import DEBIAN, DIST, ROOT, Container, bind, folder, page, sh, tmpfs, until
+
+
+@functools.cache
+def image():
+    """Gives root folder and process of the image. umoci verifies every digest."""
+    at = folder()
+    sh(f"mkdir layout; tar -xf {DIST}/supercluster.oci.tar -C layout; umoci unpack --image layout:local bundle", at)
+    return at / "bundle/rootfs", json.loads((at / "bundle/config.json").read_text())["process"]
+
+
+def hosts(names):
+    path = folder() / "hosts"
+    path.write_text("".join(f"10.0.0.{i} {name}\n" for i, name in enumerate(names, 1)))
+    return bind(path, "/etc/hosts", True)
+
+
+def answers(container, args):
+    return until(lambda: sh(f"runc exec {container.name} {shlex.join(args)} || {{ cat {container.dir}/log; exit 1; }}"))
+
+
+class Image(unittest.TestCase):
+    def start(self, number, args, mounts, user, env=()):
+        root, process = image()
+        self.assertEqual(65532, process["user"]["uid"])
+        return Container(self, number, root, process["args"][:1] + args, mounts, user, [*process["env"], *env])
+
+    def test_compose(self):
+        at = folder()
+        sh(f"cp {ROOT}/deploy/compose/*.* .\n" + 2 * page("install.md", "compose-prepare"), at)
+        services = json.loads(sh("docker-compose config --format json", at))["services"]
+        for i, s in enumerate(services.values(), 1):
+            mounts = [bind(v["source"], v["target"], v.get("read_only")) for v in s["volumes"]]
+            server = self.start(i, s["command"], [*mounts, *map(tmpfs, s["tmpfs"]), hosts(services)], s["user"])
+            answers(server, s["healthcheck"]["test"][1:])
+        # Ports are not published here: the operator finds the regions by name.
+        sh(f"mount --bind {hosts(services)['source']} /etc/hosts")
+        self.addCleanup(sh, "umount /etc/hosts")
+        for _ in range(2):
+            self.assertIn("hello", sh(page("install.md", "compose"), at, **{name.upper(): name + ":8502" for name in services}))
+        until(lambda: sh("supercluster --context compose-us config get greeting --level local | grep hello", at))
+        until(lambda: self.assertRegex(sh("supercluster --context compose-us doctor", at), "✓ peers +2 linked"))
+
+    def test_chart_fits_the_schemas(self):
+        at, chart = folder(), f"{ROOT}/deploy/helm --set image=i:1,tlsSecret=t"
+        everything = ",replicas=5,keySecret=k,backupSecret=b,federation.identitySecret=i,storage.className=s,networkPolicy.peers[0].ipBlock.cidr=10.2.0.0/16"
+        for values in "", everything:
+            sh(f"helm lint --strict {chart}{values}; helm template sc {chart}{values} > sc.yaml", at)
+            self.assertEqual(6, sh("kubernetes-validate --strict sc.yaml", at).count("passed for resource"))
+            config = next(d for d in yaml.safe_load_all((at / "sc.yaml").read_text()) if d["kind"] == "ConfigMap")
+            (at / "server.yaml").write_text(config["data"]["server.yaml"])
+            sh("supercluster server config --config server.yaml", at)
+        monitor = yaml.safe_load(sh(f"helm template sc {chart},serviceMonitor.enabled=true,serviceMonitor.tlsSecret=p -s templates/servicemonitor.yaml", at))
+        self.assertIn(f"name: {monitor['spec']['endpoints'][0]['port']}, port: 8500", (at / "sc.yaml").read_text())
+        for key, value in ("replicas", 2), ("replica", 3), ("tlsSecret", ""), ("image", ""):
+            self.assertIn(key, sh(f"! helm template sc {chart},{key}={value}", at))
+
+    def test_chart_runs(self):
+        at = folder()
+        os.symlink(ROOT / "deploy", at / "deploy")
+        sh(page("install.md", "helm"), at)
+        objects = {d["kind"]: d for d in yaml.safe_load_all((at / "sc.yaml").read_text())}
+        spec = objects["StatefulSet"]["spec"]
+        pod = spec["template"]["spec"]
+        (server,), (init,) = pod["containers"], pod["initContainers"]
+        user = "{runAsUser}:{runAsGroup}".format(**pod["securityContext"])
+        names = [f"sc-{i}.{spec['serviceName']}.mesh.svc.cluster.local" for i in range(spec["replicas"])]
+        for i in range(len(names)):
+            volumes = {v["name"]: volume(v, at, objects["ConfigMap"], pod["securityContext"]["fsGroup"])
+                       for v in pod["volumes"] + [c["metadata"] for c in spec["volumeClaimTemplates"]]}
+
+            def mounts(container):
+                return [hosts(names)] + [bind(volumes[m["name"]], m["mountPath"], m.get("readOnly")) for m in container["volumeMounts"]]
+
+            Container(self, 11 + i, DEBIAN, ["sleep", "infinity"], mounts(init), user).sh(shlex.join(init["command"]))
+            last = self.start(1 + i, [a.replace("$(POD)", f"sc-{i}") for a in server["args"]], mounts(server) + [bind(at / "tls", "/ops")], user,
+                              [f"{e['name']}={e['value']}" for e in server["env"] if "value" in e])
+        sh(f"chown -R {user} tls", at)
+        operator = "supercluster --ca /ops/ca.pem --cert /ops/ops.pem --key /ops/ops.key".split()
+        answers(last, operator + ["config", "put", "a", "1"])
+        until(lambda: self.assertRegex(answers(last, operator + ["doctor"]), r"✓ members +3 voters.*\n✓ ports"))
+        ports = {p["name"]: p["containerPort"] for p in server["ports"]}
+        for probe in "startupProbe", "readinessProbe", "livenessProbe":
+            get = server[probe]["httpGet"]
+            sh(f"curl --noproxy '*' -fsSk '{get['scheme']}://10.0.0.1:{ports[get['port']]}{get['path']}'")
+
+
+def volume(v, secrets, config_map, group):
+    """Makes a volume with the owner and modes that fsGroup gives it."""
+    at = folder()
+    if "secret" in v:
+        sh(f"cp {secrets / v['secret']['secretName']}/* .; chmod {v['secret']['defaultMode'] | 0o440:o} *", at)
+    if "configMap" in v:
+        for name, text in config_map["data"].items():
+            (at / name).write_text(text)
+    sh(f"chgrp -R {group} .; chmod 2775 .", at)
+    return at

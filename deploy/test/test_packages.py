@@ -1,0 +1,98 @@
+"""The packages under a real systemd, with the commands of the operator's pages."""
+
+import unittest
+
+from containers import bind, boot, folder, page, sh
+
+
+def unit(name):
+    return f"systemctl show supercluster --value -p {name}"
+
+
+class Packages(unittest.TestCase):
+    def restarts(self, machine, cause):
+        before = machine.sh(unit("MainPID"))
+        machine.sh(cause)
+        machine.until(f"[ $({unit('MainPID')}) != {before} ] && systemctl is-active supercluster")
+        self.assertIn("9001", machine.sh("supercluster lookup web"))
+
+    def starts(self, machine):
+        self.assertEqual("inactive", machine.sh(unit("ActiveState")))
+        self.assertEqual("root:supercluster 640", machine.sh("stat -c '%U:%G %a' /etc/supercluster/server.yaml"))
+        self.assertIn(".SH OPTIONS", machine.sh("zcat /usr/share/man/man1/supercluster-backup-restore.1.gz"))
+        machine.sh("source /usr/share/bash-completion/completions/supercluster; complete -p supercluster")
+        # An empty folder is refused, and not tried again.
+        machine.sh("! systemctl start supercluster")
+        self.assertEqual("failed", machine.sh(unit("ActiveState")))
+        # No retry: ready means that it serves.
+        machine.sh(page("install.md", "first") + "curl -fsS http://127.0.0.1:8500/readyz")
+        self.assertIn(sh("supercluster version"), machine.sh(page("install.md", "try")))
+        self.assertEqual("supercluster", machine.sh(f"stat -c %U /proc/$({unit('MainPID')})"))
+        machine.sh("echo '# mine' >> /etc/supercluster/server.yaml")
+
+    def removes(self, machine, command):
+        machine.sh("grep '# mine' /etc/supercluster/server.yaml; systemctl is-enabled supercluster")
+        pid = machine.sh(unit("MainPID"))
+        machine.sh(f"""{command}; test ! -e /proc/{pid}; test ! -e /usr/bin/supercluster
+            test ! -L /etc/systemd/system/multi-user.target.wants/supercluster.service; test -e /var/lib/supercluster/identity.json""")
+
+    def test_deb(self):
+        machine = boot(self, 1)
+        machine.sh(page("install.md", "deb"), "/dist")
+        self.starts(machine)
+        machine.sh("systemd-analyze security --offline=true --threshold=20 /usr/lib/systemd/system/supercluster.service")
+        machine.sh("systemctl reload supercluster")
+        machine.until("journalctl -u supercluster | grep reloaded:")
+        for signal in "KILL", "ABRT":  # Go ends after the second as after a panic
+            self.restarts(machine, f"kill -{signal} $({unit('MainPID')})")
+        self.restarts(machine, """dpkg-deb -R /dist/*_$(dpkg --print-architecture).deb /tmp/next
+            sed -i 's/^Version: .*/&.1/' /tmp/next/DEBIAN/control; dpkg-deb -Znone -b /tmp/next; dpkg -i /tmp/next.deb""")
+        self.restarts(machine, """mkdir /run/systemd/system/supercluster.service.d; cd $_
+            printf '[Service]\nWatchdogSec=8\n' > short.conf; systemctl daemon-reload; systemctl restart supercluster""")
+        fed, pid = machine.sh(unit("WatchdogTimestampMonotonic")), machine.sh(unit("MainPID"))
+        machine.until(f"[ $({unit('WatchdogTimestampMonotonic')}) -gt {fed} ]")
+        self.assertEqual(pid, machine.sh(unit("MainPID")))
+        self.restarts(machine, f"kill -STOP {pid}")
+        self.removes(machine, "dpkg --remove supercluster; test -e /etc/supercluster/server.yaml")
+        self.assertIn("is kept", machine.sh(page("install.md", "purge")))
+        machine.sh("test ! -e /etc/supercluster; test -e /var/lib/supercluster/identity.json")
+
+    def test_rpm(self):
+        machine = boot(self, 1)
+        # On Debian, rpm's database does not know that useradd is installed.
+        install = page("install.md", "rpm").strip() + " --nodeps"
+        machine.sh(install, "/dist")
+        self.starts(machine)
+        self.restarts(machine, "cd /dist; " + install.replace("-U", "--reinstall"))  # runs the scripts of an upgrade
+        self.removes(machine, "rpm -e supercluster")
+
+    def test_day_one_and_limits(self):
+        desk, share = folder(), folder()
+        share.chmod(0o777)
+        nodes = [boot(self, i, bind(desk, "/desk"), bind(share, "/var/backups/supercluster")) for i in (1, 2, 3)]
+        for node in nodes:
+            node.sh(page("install.md", "deb"), "/dist")
+
+        def typed(kind, name="day-one.md"):
+            return nodes[0].sh(page(name, kind), "/desk")
+
+        typed("keys")
+        for i, node in enumerate(nodes, 1):
+            node.sh(page("day-one.md", "node"), f"/desk/n{i}")
+            if i == 1:  # alone it is not ready
+                node.until(f"{unit('StatusText')} | grep waiting")
+                self.assertEqual("activating", node.sh(unit("ActiveState")))
+        for node in nodes:
+            node.until(f"{unit('StatusText')} | grep -x serving")
+        typed("connect")
+        nodes[0].until("supercluster doctor | grep '✓ versions'")
+        typed("backup")
+        typed("monitor")
+        report = typed("check")
+        for want in "✓ members", "✓ ports", "✓ clock", "✓ certificates", "✓ backups", "support/node-n3/metrics.txt":
+            self.assertIn(want, report)
+        self.assertIn("refused with exit code 2", typed("sizes", "limits.md"))
+        nodes[0].sh("supercluster doctor --cert tls/prometheus.pem --key tls/prometheus.key", "/desk")
+        nodes[2].sh("systemctl stop supercluster")
+        self.assertEqual("success", nodes[2].sh(unit("Result")))
+        nodes[0].until("(! supercluster doctor) | grep '✗ members.*n3'")
