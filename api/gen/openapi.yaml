@@ -5086,6 +5086,8 @@ components:
                     description: 'At most 1,000, or about 1 MiB: a longer prefix shows others.'
                 total:
                     type: string
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
         ListTenantsResponse:
             type: object
             properties:

@@ -62,11 +62,15 @@ func (a adoptionService) ListSuperseded(ctx context.Context, req *pb.ListSuperse
 	if err != nil {
 		return nil, err
 	}
+	v, header, err := a.s.core.Reads.View(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
 	all, total, err := a.s.cfg.Adopter.Superseded(space, req.GetPrefix())
 	if err != nil {
 		return nil, err
 	}
-	resp, v := &pb.ListSupersededResponse{Total: total}, a.s.core.Reads.Begin()
+	resp := &pb.ListSupersededResponse{Total: total, Header: header}
 	show := func(rec *record.Record) (*pb.Resource, error) {
 		ref := registry.RefTo(rec.Key.Kind, in.Tenant, in.Namespace, rec.Key.Name)
 		if err := callFrom(ctx).Decide(core.About(access.VerbGet, ref)); err != nil {

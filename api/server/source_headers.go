@@ -180,6 +180,11 @@ func eachSource(msg proto.Message, fn func(*pb.Source)) {
 		for _, r := range m.GetResources() {
 			ofResource(r, fn)
 		}
+	case *pb.ListSupersededResponse:
+		for _, r := range m.GetRecords() {
+			ofResource(r.GetKept(), fn)
+			ofResource(r.GetCurrent(), fn)
+		}
 	case *pb.ListRolloutsResponse:
 		for _, r := range m.GetRollouts() {
 			ofResource(r.GetCandidate(), fn)

@@ -214,6 +214,7 @@ type ListSupersededResponse struct {
 	// At most 1,000, or about 1 MiB: a longer prefix shows others.
 	Records       []*Superseded `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	Total         uint64        `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	Header        *ReadHeader   `protobuf:"bytes,3,opt,name=header,proto3" json:"header,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -260,6 +261,13 @@ func (x *ListSupersededResponse) GetTotal() uint64 {
 		return x.Total
 	}
 	return 0
+}
+
+func (x *ListSupersededResponse) GetHeader() *ReadHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
 }
 
 // Superseded is a record of a former home beside the one that counts.
@@ -514,7 +522,7 @@ var File_supercluster_v1_adoption_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_adoption_proto_rawDesc = "" +
 	"\n" +
-	"\x1esupercluster/v1/adoption.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a supercluster/v1/federation.proto\x1a\x1bsupercluster/v1/kinds.proto\"f\n" +
+	"\x1esupercluster/v1/adoption.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a supercluster/v1/federation.proto\x1a\x1bsupercluster/v1/kinds.proto\x1a\x1asupercluster/v1/read.proto\"f\n" +
 	"\fAdoptRequest\x12@\n" +
 	"\tplacement\x18\x01 \x01(\v2\x1a.supercluster.v1.PlacementB\x06\xbaH\x03\xc8\x01\x01R\tplacement\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\x93\x01\n" +
@@ -526,10 +534,11 @@ const file_supercluster_v1_adoption_proto_rawDesc = "" +
 	"\x15ListSupersededRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
-	"\x06prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\"e\n" +
+	"\x06prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\"\x9a\x01\n" +
 	"\x16ListSupersededResponse\x125\n" +
 	"\arecords\x18\x01 \x03(\v2\x1b.supercluster.v1.SupersededR\arecords\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\x04R\x05total\"\x88\x01\n" +
+	"\x05total\x18\x02 \x01(\x04R\x05total\x123\n" +
+	"\x06header\x18\x03 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\"\x88\x01\n" +
 	"\n" +
 	"Superseded\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12-\n" +
@@ -580,26 +589,28 @@ var file_supercluster_v1_adoption_proto_goTypes = []any{
 	(*StoredAdoption)(nil),            // 7: supercluster.v1.StoredAdoption
 	nil,                               // 8: supercluster.v1.StoredAdoption.SequencesEntry
 	(*Placement)(nil),                 // 9: supercluster.v1.Placement
-	(*Resource)(nil),                  // 10: supercluster.v1.Resource
+	(*ReadHeader)(nil),                // 10: supercluster.v1.ReadHeader
+	(*Resource)(nil),                  // 11: supercluster.v1.Resource
 }
 var file_supercluster_v1_adoption_proto_depIdxs = []int32{
 	9,  // 0: supercluster.v1.AdoptRequest.placement:type_name -> supercluster.v1.Placement
 	9,  // 1: supercluster.v1.AdoptResponse.placement:type_name -> supercluster.v1.Placement
 	4,  // 2: supercluster.v1.ListSupersededResponse.records:type_name -> supercluster.v1.Superseded
-	10, // 3: supercluster.v1.Superseded.kept:type_name -> supercluster.v1.Resource
-	10, // 4: supercluster.v1.Superseded.current:type_name -> supercluster.v1.Resource
-	8,  // 5: supercluster.v1.StoredAdoption.sequences:type_name -> supercluster.v1.StoredAdoption.SequencesEntry
-	0,  // 6: supercluster.v1.AdoptionService.Adopt:input_type -> supercluster.v1.AdoptRequest
-	2,  // 7: supercluster.v1.AdoptionService.ListSuperseded:input_type -> supercluster.v1.ListSupersededRequest
-	5,  // 8: supercluster.v1.AdoptionService.DiscardSuperseded:input_type -> supercluster.v1.DiscardSupersededRequest
-	1,  // 9: supercluster.v1.AdoptionService.Adopt:output_type -> supercluster.v1.AdoptResponse
-	3,  // 10: supercluster.v1.AdoptionService.ListSuperseded:output_type -> supercluster.v1.ListSupersededResponse
-	6,  // 11: supercluster.v1.AdoptionService.DiscardSuperseded:output_type -> supercluster.v1.DiscardSupersededResponse
-	9,  // [9:12] is the sub-list for method output_type
-	6,  // [6:9] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	10, // 3: supercluster.v1.ListSupersededResponse.header:type_name -> supercluster.v1.ReadHeader
+	11, // 4: supercluster.v1.Superseded.kept:type_name -> supercluster.v1.Resource
+	11, // 5: supercluster.v1.Superseded.current:type_name -> supercluster.v1.Resource
+	8,  // 6: supercluster.v1.StoredAdoption.sequences:type_name -> supercluster.v1.StoredAdoption.SequencesEntry
+	0,  // 7: supercluster.v1.AdoptionService.Adopt:input_type -> supercluster.v1.AdoptRequest
+	2,  // 8: supercluster.v1.AdoptionService.ListSuperseded:input_type -> supercluster.v1.ListSupersededRequest
+	5,  // 9: supercluster.v1.AdoptionService.DiscardSuperseded:input_type -> supercluster.v1.DiscardSupersededRequest
+	1,  // 10: supercluster.v1.AdoptionService.Adopt:output_type -> supercluster.v1.AdoptResponse
+	3,  // 11: supercluster.v1.AdoptionService.ListSuperseded:output_type -> supercluster.v1.ListSupersededResponse
+	6,  // 12: supercluster.v1.AdoptionService.DiscardSuperseded:output_type -> supercluster.v1.DiscardSupersededResponse
+	10, // [10:13] is the sub-list for method output_type
+	7,  // [7:10] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_adoption_proto_init() }
@@ -609,6 +620,7 @@ func file_supercluster_v1_adoption_proto_init() {
 	}
 	file_supercluster_v1_federation_proto_init()
 	file_supercluster_v1_kinds_proto_init()
+	file_supercluster_v1_read_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
