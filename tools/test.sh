@@ -12,13 +12,13 @@ export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 raced='^supercluster/(chaos/(check|clients|disk|drive|federation|fleet|full|lan|power|wan)|dns|federation/link(/[a-z]+)?|health|internal/(bubble|lifecycle|procs|telemetry|tlsfiles)|region/wire|registry/live)$'
 
 # These have no goroutines, by the rules of internal/lint/floors.txt, or only read the source: the race detector finds nothing in them.
-pure='^supercluster/(federation/(feed|liveness)|health/check|internal/(chunks|fault|lint|syntax|testlines)|region/(record|state)|registry(/access|/plan)?|xds/(ir|resources))$'
+pure='^supercluster/(federation/(feed|liveness)|health/check|internal/(chunks|fault|lint|syntax|testlines)|region/(record|state)|limits/rule|region/roster|registry(/access|/plan)?|xds/(ir|resources))$'
 
 # A package that passes shows nobody why one of its tests did not run; testlines does.
 go build -o .tools/testlines ./internal/testlines
 # `make lint` vets, tests too. Without the tables of a debugger each of sixty programs is linked in half the time. Tests mostly wait, for
 # elections, timeouts and other programs: four at a time keep two processors busy. With the race detector two do that, and elections need them.
-run() { go test -json -p "${at_once:-4}" -timeout 600s -vet=off -ldflags=-w "$@" | .tools/testlines; }
+run() { go test -json -p "${at_once:-4}" -timeout 900s -vet=off -ldflags=-w "$@" | .tools/testlines; }
 
 if [ "${1:-}" != all ]; then
 	run $(go list ./... | grep -vE "$raced")

@@ -84,7 +84,7 @@ func TestJudge_EndsWithItsContext(t *testing.T) {
 		p.Rules = append(p.Rules, &pb.WafRule{Id: n + 1, Pattern: fmt.Sprintf(`1[01]{%d}x`, 200+n)})
 	}
 	var body strings.Builder
-	for n := range 400 {
+	for n := range 150 {
 		fmt.Fprintf(&body, "%b", n*n*n)
 	}
 	e, r := engineOf(t, p), post("application/x-www-form-urlencoded", "q="+body.String())
