@@ -200,6 +200,29 @@ func TestEnvoy_LimitsWithoutServers(t *testing.T) {
 	}
 }
 
+// Concurrent requests find the one server that lives, though Envoy may leave out only one of the two others.
+func TestEnvoy_LimitsFindTheLivingServer(t *testing.T) {
+	envoyBinary(t)
+	r := newRegistry(t)
+	r.register(t, "web", runMirror(t))
+	r.limit(t, "deny", globally+`on_error: ON_ERROR_DENY rates {requests: 1000000}`)
+	e := readyEnvoy(t, start(t, r).address, fmt.Sprint("127.0.0.1:", freePort(t)), fmt.Sprint("127.0.0.1:", freePort(t)))
+	var clients sync.WaitGroup
+	var failed atomic.Int64
+	for range 8 {
+		clients.Go(func() {
+			for range 100 {
+				if code, _ := e.get("shop.example", "/deny"); code != 200 {
+					failed.Add(1)
+				}
+			}
+		})
+	}
+	if clients.Wait(); failed.Load() > 0 {
+		t.Errorf("%d of 800 requests were not counted", failed.Load())
+	}
+}
+
 // hold opens a request whose answer does not end, and returns its status.
 func (e *envoy) hold(host string, websocket bool) (int, io.ReadCloser) {
 	e.t.Helper()

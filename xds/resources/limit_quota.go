@@ -12,6 +12,7 @@ import (
 	extprocv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_proc/v3"
 	chainv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/filter_chain/v3"
 	globalv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ratelimit/v3"
+	previousv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/retry/host/previous_hosts/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
@@ -51,12 +52,17 @@ func chained(name string, filters []proto.Message) (proto.Message, error) {
 	return &chainv3.FilterChainConfigPerRoute{FilterChain: chain}, nil
 }
 
-// countingServers are the servers of the bootstrap. A call that one of them does not take goes to another.
+// countingServers are the servers of the bootstrap. A call that one of them does not take goes to another: by round robin alone,
+// concurrent calls can meet the same dead server with every attempt, and then pass uncounted.
 func countingServers(all *pb.LimitLevels) *corev3.GrpcService {
+	previous, _ := pack(&previousv3.PreviousHostsPredicate{}) // an empty message always encodes
 	return &corev3.GrpcService{
 		TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: serverClusterName}},
 		RetryPolicy: &corev3.RetryPolicy{
-			RetryOn: "connect-failure,refused-stream,reset,unavailable", NumRetries: wrapperspb.UInt32(4),
+			RetryOn: "connect-failure,refused-stream,reset,unavailable", NumRetries: wrapperspb.UInt32(4), HostSelectionRetryMaxAttempts: hostAttempts,
+			RetryHostPredicate: []*corev3.RetryPolicy_RetryHostPredicate{{
+				Name: previousHostsName, ConfigType: &corev3.RetryPolicy_RetryHostPredicate_TypedConfig{TypedConfig: previous},
+			}},
 			RetryBackOff: &corev3.BackoffStrategy{BaseInterval: durationpb.New(time.Millisecond), MaxInterval: countingTime(all)}, // also bounds each attempt
 		},
 	}
