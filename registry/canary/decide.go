@@ -139,7 +139,7 @@ func (s *step) failure() string {
 		}
 	}
 	switch {
-	case !s.suspect.IsZero() && s.Now.Sub(s.suspect) >= confirmAfter:
+	case s.whole && !s.suspect.IsZero() && s.Now.Sub(s.suspect) >= confirmAfter:
 		return s.comparison()
 	case !s.deserted.IsZero() && s.Now.Sub(s.deserted) >= desertedAfter:
 		return fmt.Sprintf("all proxies with the new version have been disconnected for %s, or the policy no longer concerns them", desertedAfter)

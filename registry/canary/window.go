@@ -57,6 +57,8 @@ type Window struct {
 	candidate, stable counts
 	// proven counts the successes in reports that cover only time with the candidate.
 	proven uint64
+	// whole: there was such a report, and candidate has no others.
+	whole bool
 
 	applied map[uint64]time.Time // since when each canary has the candidate
 	counted map[reportKey]bool   // the reports of the last sample
@@ -133,15 +135,26 @@ func (w Window) with(f *fleet, reports []*pb.RolloutSample_Report, now time.Time
 			continue
 		}
 		if since, has := w.applied[p.key]; has {
-			w.candidate = w.candidate.plus(answers)
-			if !began.Before(since) {
-				w.proven += answers.succeeded
-			}
+			w.addCanary(answers, !began.Before(since))
 		} else if p.control() {
 			w.stable = w.stable.plus(answers)
 		}
 	}
 	return w
+}
+
+// addCanary counts the report of a canary. One that began before the candidate may have the errors of a version that was just rolled back. It
+// raises a suspicion early, and the first whole report replaces it.
+func (w *Window) addCanary(answers counts, whole bool) {
+	if whole && !w.whole {
+		w.candidate, w.whole = counts{}, true
+	}
+	if whole == w.whole {
+		w.candidate = w.candidate.plus(answers)
+	}
+	if whole {
+		w.proven += answers.succeeded
+	}
 }
 
 // held returns since when a condition holds; zero if it does not.
