@@ -20,9 +20,13 @@ import (
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/workdir"
 )
 
 func main() {
+	if workdir.Left() {
+		fmt.Fprintln(os.Stderr, "warning: this user may not enter the working folder; relative paths begin at /")
+	}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		version, commit = identify(version, commit, info)
 	}

@@ -25,7 +25,8 @@ class Packages(unittest.TestCase):
         machine.sh("! systemctl start supercluster")
         self.assertEqual("failed", machine.sh(unit("ActiveState")))
         # No retry: ready means that it serves.
-        machine.sh(page("install.md", "first") + "curl -fsS http://127.0.0.1:8500/readyz")
+        said = machine.sh(page("install.md", "first") + "curl -fsS http://127.0.0.1:8500/readyz", "/root")
+        self.assertIn("may not enter the working folder", said)
         self.assertIn(sh("supercluster version"), machine.sh(page("install.md", "try")))
         self.assertEqual("supercluster", machine.sh(f"stat -c %U /proc/$({unit('MainPID')})"))
         machine.sh("echo '# mine' >> /etc/supercluster/server.yaml")
