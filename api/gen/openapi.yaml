@@ -5065,6 +5065,9 @@ components:
                 revision:
                     type: string
                     description: The revision of the region now.
+                system_revision:
+                    type: string
+                    description: That of its system shard, which has tenants, namespaces and peers.
         ListServicesResponse:
             type: object
             properties:
@@ -6411,6 +6414,9 @@ components:
                     items:
                         type: string
                     description: What fails now, and what to do about it.
+                system_revision:
+                    type: string
+                    description: The newest revision of the system shard that the leader knows to be stored.
             description: ScheduleStatus says what a schedule has stored and verified.
         Schema:
             type: object

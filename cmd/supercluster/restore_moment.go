@@ -17,6 +17,9 @@ import (
 	"supercluster/region/backup"
 )
 
+// maxAhead is how far the clock of a node that made a backup may be ahead of this machine's.
+const maxAhead = time.Minute
+
 // restoreChoice has the flags that choose the state to restore.
 type restoreChoice struct {
 	source    *cli.BackupSource
@@ -90,6 +93,9 @@ func (c *restoreChoice) plan(files []archive.File, cfg *region.RestoreConfig, m 
 	case slices.ContainsFunc(files, func(f archive.File) bool { return f.RegionID != files[0].RegionID }):
 		return archive.Span{}, fault.New(fault.Conflict, "there are backups of several regions called %s", cfg.Region).
 			WithHint("choose one by --chain; `supercluster backup ls` shows the chains")
+	case m.Newest() && time.Until(files[len(files)-1].Time) > maxAhead && slices.ContainsFunc(files, func(f archive.File) bool { return f.Chain != files[0].Chain }):
+		return archive.Span{}, fault.New(fault.Conflict, "%s is dated in the future, so the newest chain is not known", files[len(files)-1].Name()).
+			WithHint("check this machine's clock, or choose by --chain; `supercluster backup ls` shows the chains")
 	}
 	return archive.Plan(files, m)
 }

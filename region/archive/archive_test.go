@@ -187,3 +187,18 @@ func TestSweep(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesOfWindows(t *testing.T) {
+	wide := func(text string) string { return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
+	for _, encode := range []func(string) string{wide, func(text string) string { return "\ufeff" + text }} {
+		path := filepath.Join(t.TempDir(), "file")
+		must(0, os.WriteFile(path, []byte(encode("[default]\r\nAWS_ACCESS_KEY_ID = a \r\n")), 0o600))
+		if got, err := readProfile(path, "default"); got["aws_access_key_id"] != "a" {
+			t.Errorf("%q, %v", got, err)
+		}
+		must(0, os.WriteFile(path, []byte(encode("# key\r\n"+must(age.GenerateX25519Identity()).String()+" \r\n")), 0o600))
+		if got, err := Identities(path); len(got) != 1 {
+			t.Errorf("%d keys, %v", len(got), err)
+		}
+	}
+}

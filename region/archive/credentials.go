@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 )
 
 // Access says where the endpoint and the credentials of buckets come from: a file if one is named, else the environment. The two are never mixed, so a
@@ -66,15 +67,24 @@ func readProfile(file, profile string) (map[string]string, error) {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxCredentials))
+	text, err := readText(f)
 	values, inside := map[string]string{}, false
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "[") {
 			inside = line == "["+profile+"]"
 		} else if key, value, ok := strings.Cut(line, "="); ok && inside {
-			values[strings.TrimSpace(key)] = strings.TrimSpace(value)
+			values[strings.ToLower(strings.TrimSpace(key))] = strings.TrimSpace(value)
 		}
 	}
 	return values, err
+}
+
+// readText reads a file of credentials or keys as UTF-8.
+func readText(r io.Reader) ([]byte, error) {
+	text, err := io.ReadAll(io.LimitReader(r, maxCredentials))
+	if err != nil {
+		return nil, err
+	}
+	return syntax.Text(text)
 }

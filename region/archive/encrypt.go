@@ -37,7 +37,15 @@ func Identities(path string) ([]age.Identity, error) {
 		return nil, fault.Wrap(fault.Invalid, errors.Unwrap(err), "the file of --age-key cannot be read") // not the path: it may be the key itself
 	}
 	defer f.Close()
-	all, err := age.ParseIdentities(f)
+	text, err := readText(f)
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, err, "the file of --age-key cannot be read")
+	}
+	var trimmed strings.Builder
+	for line := range strings.Lines(string(text)) {
+		trimmed.WriteString(strings.TrimSpace(line) + "\n")
+	}
+	all, err := age.ParseIdentities(strings.NewReader(trimmed.String()))
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%s is no file of private keys of age", path).WithHint("name the file that `supercluster backup keygen` or `age-keygen` wrote")
 	}

@@ -104,6 +104,8 @@ func Plan(files []File, m backup.Moment) (Span, error) {
 			return s, s.Gap(files)
 		case s.reaches(m):
 			return s, nil
+		case m.Revision != 0 && s.Gap(files) != nil && slices.ContainsFunc(files, func(g File) bool { return g.Chain == f.Chain && g.Revision >= m.Revision }):
+			return Span{}, s.Gap(files) // an older chain may have another history under the same revision
 		case s.Until.After(nearest.Until):
 			nearest = s
 		}

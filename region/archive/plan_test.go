@@ -90,3 +90,12 @@ func TestExpired(t *testing.T) {
 		}
 	}
 }
+
+// Chain b began with a restore of revision 10, and has lost a file.
+func TestPlan_NoAbandonedHistory(t *testing.T) {
+	files := []File{file("a", 0, 10), file("a", 10, 20), file("b", 0, 10), file("b", 12, 18)}
+	files[2].Time, files[3].Time = second(30), second(38)
+	if span, err := Plan(files, backup.Moment{Revision: 15}); err == nil || !strings.Contains(err.Error(), "is lost") {
+		t.Errorf("%+v, %v", span, err)
+	}
+}

@@ -129,7 +129,7 @@ func (r *Runner) reconcile(ctx context.Context, all []*pb.BackupSchedule, runnin
 			continue
 		}
 		working, stop := context.WithCancel(ctx)
-		w := &worker{Runner: r, schedule: s, stop: stop, log: r.cfg.Log.With("schedule", s.GetName())}
+		w := &worker{Runner: r, schedule: s, stop: stop, log: r.cfg.Log.With("schedule", s.GetName()), progress: progress{began: time.Now()}}
 		r.workers[s.GetName()] = w
 		running.Go(func() {
 			w.run(working)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -67,13 +68,22 @@ func newScene(t *testing.T, every, changes time.Duration) *scene {
 	background(t, s.region.Run)
 	<-s.region.Ready()
 	s.stop = background(t, s.runner.Run)
-	value := must(proto.Marshal(&pb.BackupSchedule{Name: "main", To: s.dir, Every: durationpb.New(every), ChangesEvery: durationpb.New(changes), Keep: 2}))
+	s.schedule(every, changes)
+	return s
+}
+
+// schedule writes the schedule, and waits until a worker for it has a backup.
+func (s *scene) schedule(every, changes time.Duration, recipients ...string) {
+	want := &pb.BackupSchedule{Name: "main", To: s.dir, Every: durationpb.New(every), ChangesEvery: durationpb.New(changes), Keep: 2, Recipients: recipients}
+	value := must(proto.Marshal(want))
 	s.await("the feature level", func() bool {
 		_, err := s.put(record.Key{Kind: record.KindBackupSchedule, Scope: record.ScopeRegion, Name: "main"}, value)
 		return err == nil
 	})
-	s.await("the first backup", func() bool { return s.state() == "ok" })
-	return s
+	s.await("the first backup", func() bool {
+		w := s.runner.running()["main"]
+		return w != nil && proto.Equal(w.schedule, want) && s.state() == "ok"
+	})
 }
 
 func (s *scene) put(k record.Key, value []byte) (record.Result, error) {
@@ -157,13 +167,76 @@ func TestSchedule_Outage(t *testing.T) {
 	}
 }
 
-func TestSchedule_StoresTheLastChangesAtAStop(t *testing.T) {
+// idleScene stores nothing more by itself.
+func idleScene(t *testing.T) *scene {
 	s := newScene(t, time.Hour, time.Hour)
 	s.await("the first look for changes", func() bool {
 		p := s.runner.running()["main"].now()
 		return p.covered.After(p.full.Time)
 	})
+	return s
+}
+
+func TestSchedule_StoresTheLastChangesAtAStop(t *testing.T) {
+	s := idleScene(t)
 	last := s.write(1)
 	s.stop()
 	s.restorable(last)
+}
+
+// A worker ends between a full backup and the changes that lead up to it. The next one stores those.
+func TestSchedule_ResumesWithoutAHole(t *testing.T) {
+	s := idleScene(t)
+	s.write(1)
+	s.schedule(2*time.Hour, time.Hour) // a file of changes
+	w := s.runner.running()["main"]
+	s.await("the changes", func() bool { return w.now().covered.After(w.now().began) })
+	between := s.write(1)
+	s.write(1)
+	must(0, w.addFull(t.Context(), s.archive))
+	s.schedule(time.Hour, tick)
+	s.restorable(s.write(1))
+	if _, err := archive.Plan(s.files(), backup.Moment{Revision: between}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestSchedule_OtherRecipientsBeginAChain(t *testing.T) {
+	s := newScene(t, time.Hour, tick)
+	s.restorable(s.write(1))
+	s.schedule(time.Hour, tick, must(age.GenerateX25519Identity()).Recipient().String())
+	if span := s.restorable(s.write(1)); !span.Files[0].Encrypted || !span.End().Encrypted {
+		t.Errorf("%+v", span)
+	}
+}
+
+// Without changes a recent full backup is enough, unless the region was restored to before it.
+func TestSchedule_FullBackupsOnly(t *testing.T) {
+	s := newScene(t, time.Hour, 0)
+	s.schedule(2*time.Hour, 0)
+	files := s.files()
+	if len(files) != 1 {
+		t.Fatalf("%+v", files)
+	}
+	ahead := files[0]
+	ahead.Revision += 100
+	must(0, os.Rename(s.dir+"/"+files[0].Name(), s.dir+"/"+ahead.Name()))
+	s.schedule(time.Hour, 0)
+	if newest := s.restorable(0).End(); newest == ahead {
+		t.Errorf("a restore would bring back %+v", newest)
+	}
+}
+
+func TestStatus_StorageHangs(t *testing.T) {
+	s := &pb.BackupSchedule{Every: durationpb.New(24 * time.Hour), ChangesEvery: durationpb.New(time.Minute)}
+	now, before := time.Now(), time.Now().Add(-time.Hour)
+	for _, c := range []struct {
+		began, covered time.Time
+		want           string
+	}{{before, now, "ok"}, {now, before, "ok"}, {before, before, "failing"}} {
+		full := archive.File{Time: before}
+		if got := (progress{full: full, audited: full, chained: true, began: c.began, covered: c.covered}).status(s); got.GetState() != c.want {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
 }

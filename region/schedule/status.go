@@ -29,6 +29,9 @@ const (
 	probeLimit = 3 * time.Second
 )
 
+// grace is how late a backup may be beyond half its interval, as in the alert BackupScheduleLate.
+const grace = 15 * time.Minute
+
 // Probe reports why this node cannot list the archive of a schedule.
 func (r *Runner) Probe(ctx context.Context, s *pb.BackupSchedule) error {
 	if s.GetPaused() || r.cfg.Paused {
@@ -109,7 +112,7 @@ func (r *Runner) HandleStatus(ctx context.Context, _ string, _ []byte) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	resp, workers := &pb.ListScheduleStatusResponse{Node: r.cfg.Node, Revision: at.Data}, r.running()
+	resp, workers := &pb.ListScheduleStatusResponse{Node: r.cfg.Node, Revision: at.Data, SystemRevision: at.System}, r.running()
 	for _, s := range all {
 		var p progress
 		if w := workers[s.GetName()]; w != nil && proto.Equal(w.schedule, s) {
@@ -121,7 +124,9 @@ func (r *Runner) HandleStatus(ctx context.Context, _ string, _ []byte) ([]byte, 
 }
 
 func (p progress) status(s *pb.BackupSchedule) *pb.ScheduleStatus {
-	out := &pb.ScheduleStatus{Name: s.GetName(), To: s.GetTo(), State: "starting", Size: uint64(p.full.Size), Revision: max(p.end.Revision, p.full.Revision)}
+	out := &pb.ScheduleStatus{
+		Name: s.GetName(), To: s.GetTo(), State: "starting", Size: uint64(p.full.Size), Revision: max(p.end.Revision, p.full.Revision), SystemRevision: p.system,
+	}
 	if !p.full.Time.IsZero() {
 		out.LastFull, out.CoveredUntil = timestamppb.New(p.full.Time), timestamppb.New(p.covered)
 	}
@@ -129,6 +134,9 @@ func (p progress) status(s *pb.BackupSchedule) *pb.ScheduleStatus {
 		if problem != "" && !slices.Contains(out.Problems, problem) {
 			out.Problems = append(out.Problems, problem)
 		}
+	}
+	if len(out.Problems) == 0 && (p.overdue(p.full.Time, s.GetEvery().AsDuration()) || p.overdue(p.covered, s.GetChangesEvery().AsDuration())) {
+		out.Problems = []string{"a backup is overdue, and " + s.GetTo() + " reports no error: check whether it hangs"}
 	}
 	switch {
 	case s.GetPaused():
@@ -139,6 +147,11 @@ func (p progress) status(s *pb.BackupSchedule) *pb.ScheduleStatus {
 		out.State = "ok"
 	}
 	return out
+}
+
+// overdue finds storage that hangs: a call on a dead NFS mount neither fails nor ends with its context.
+func (p progress) overdue(last time.Time, every time.Duration) bool {
+	return every > 0 && !p.began.IsZero() && time.Since(p.began) > grace && time.Since(last) > every*3/2+grace
 }
 
 func (r *Runner) measure() error {

@@ -65,14 +65,36 @@ func (w *worker) resume(ctx context.Context, a *archive.Archive) error {
 	if err != nil {
 		return nil // nothing to continue
 	}
-	full, end := span.Files[0], span.End()
+	full := span.Files[0]
+	end := lastOfChanges(files, full)
 	_, inTail := w.cfg.Region.Tail().Behind(end.Last)
-	continues := w.schedule.GetChangesEvery().AsDuration() == 0 || inTail && end.Last.Checksum != 0
+	continues := inTail && end.Last.Checksum != 0
+	if w.schedule.GetChangesEvery().AsDuration() == 0 {
+		// A backup that is ahead of the state is of a history that a restore has left.
+		continues = span.End().Last.Index <= h.AppliedIndex && span.End().Revision <= h.Revision
+	}
 	w.update(func(p *progress) {
+		if span.End().Last.Index == h.AppliedIndex {
+			p.system = h.SystemRevision
+		}
 		p.full, p.end, p.covered, p.chained = full, end, span.Until, continues && strings.HasPrefix(end.Chain, w.chainPrefix())
 	})
 	w.cfg.Made(full.Time, uint64(full.Size), 0)
 	return nil
+}
+
+// lastOfChanges returns the file after which the changes of a full backup's chain go on: its last file of changes, or its first full backup. Going on
+// after a later full backup would leave out the moments just before that.
+func lastOfChanges(files []archive.File, full archive.File) archive.File {
+	end := full
+	for _, f := range files {
+		switch {
+		case f.Chain != full.Chain:
+		case f.Full() && end.Full() && f.Last.Index < end.Last.Index, !f.Full() && (end.Full() || f.Last.Index > end.Last.Index):
+			end = f
+		}
+	}
+	return end
 }
 
 // addFull stores a full backup. Its content is checked on the way, since the node cannot decrypt what it reads back.
@@ -88,9 +110,10 @@ func (w *worker) addFull(ctx context.Context, a *archive.Archive) error {
 	if !before.chained || w.schedule.GetChangesEvery().AsDuration() == 0 {
 		chain = w.newChain()
 	}
+	var system uint64
 	f, err := w.put(ctx, a, func(out io.Writer) (f archive.File, err error) {
 		err = w.cfg.Region.PinBackup(ctx, func(h *backup.Header, write func(io.Writer) error) error {
-			h.Version, h.Time = w.cfg.Version, time.Now().UTC()
+			h.Version, h.Time, system = w.cfg.Version, time.Now().UTC(), h.SystemRevision
 			f = w.file(h, chain, w.cfg.Region.Tail().Point(h.AppliedIndex))
 			return archive.Pipe(func(check io.Writer) error { return write(io.MultiWriter(out, check)) }, w.cfg.Check)
 		})
@@ -100,7 +123,7 @@ func (w *worker) addFull(ctx context.Context, a *archive.Archive) error {
 		return err
 	}
 	w.update(func(p *progress) {
-		if p.full = f; chain != p.end.Chain {
+		if p.full, p.system = f, max(p.system, system); chain != p.end.Chain {
 			p.end, p.chained, p.covered = f, true, f.Time
 		}
 	})
@@ -138,7 +161,7 @@ func (w *worker) addChanges(ctx context.Context, a *archive.Archive) error {
 	}
 	w.update(func(p *progress) {
 		if p.chained && p.end.Chain == end.Chain {
-			p.end, p.covered = end, began
+			p.end, p.covered, p.system = end, began, max(p.system, h.SystemRevision)
 		}
 	})
 	return nil

@@ -49,6 +49,10 @@ type progress struct {
 	chained bool
 	// covered: all writes acknowledged before this time are stored.
 	covered time.Time
+	// system is the newest revision of the system shard that is known to be stored.
+	system uint64
+	// began is when the worker started.
+	began time.Time
 	// audited is the newest full backup at the time of the last audit.
 	audited  archive.File
 	problems [tasks]string

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
+	"supercluster/region/backup"
 )
 
 // BackupSource has the flags of commands that read what schedules wrote.
@@ -40,7 +42,7 @@ func (s *BackupSource) Scheduled(ctx context.Context, target string, use func(*a
 	}
 	defer a.Close()
 	switch files, err := a.List(ctx); {
-	case len(files) == 0 && !archive.IsBucket(target):
+	case len(files) == 0 && !archive.IsBucket(target) && !fault.Is(err, fault.Denied):
 		return false, nil
 	case err != nil:
 		return true, err
@@ -138,6 +140,8 @@ func (a *App) verifySpans(ctx context.Context, source *BackupSource, from *archi
 		switch {
 		case fault.Is(err, fault.Corrupt):
 			b.State, b.Error = "damaged", errorText(err)
+		case fault.Is(err, fault.Denied): // newer ones may be for this key
+			b.State, b.Error = "not readable", errorText(err)
 		case err != nil:
 			return all, err
 		case b.Error == "":
@@ -145,5 +149,19 @@ func (a *App) verifySpans(ctx context.Context, source *BackupSource, from *archi
 		}
 		all, wrong = append(all, b), errors.Join(wrong, err, s.Gap(files))
 	}
-	return all, wrong
+	return all, cmp.Or(wrong, newestRestorable(files))
+}
+
+// newestRestorable fails if the newest changes of a schedule have lost their full backup, and so are in no span.
+func newestRestorable(files []archive.File) error {
+	bySchedule := map[string][]archive.File{}
+	for _, f := range files {
+		bySchedule[f.RegionID+f.Schedule] = append(bySchedule[f.RegionID+f.Schedule], f)
+	}
+	for _, own := range bySchedule {
+		if _, err := archive.Plan(own, backup.Moment{}); err != nil {
+			return fault.Wrap(fault.Corrupt, err, "the newest full backup of schedule %s in region %s is lost", own[0].Schedule, own[0].Region)
+		}
+	}
+	return nil
 }

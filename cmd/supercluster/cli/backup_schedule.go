@@ -41,13 +41,14 @@ func (a *App) awaitSchedules(ctx context.Context, c *client, wait time.Duration)
 	end := time.Now().Add(wait)
 	ctx, cancel := context.WithTimeout(ctx, wait+a.flags.timeout)
 	defer cancel()
-	for revision := uint64(0); ; time.Sleep(100 * time.Millisecond) {
+	var present *pb.ListScheduleStatusResponse
+	for ; ; time.Sleep(100 * time.Millisecond) {
 		if r, err = pb.NewBackupServiceClient(c.pool).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{}); err != nil || wait == 0 {
 			return r, false, err
 		}
-		revision = cmp.Or(revision, r.GetRevision())
+		present = cmp.Or(present, r)
 		late = slices.ContainsFunc(r.GetSchedules(), func(s *pb.ScheduleStatus) bool {
-			return s.GetState() != "paused" && (s.GetState() != "ok" || s.GetRevision() < revision)
+			return s.GetState() != "paused" && (s.GetState() != "ok" || s.GetRevision() < present.GetRevision() || s.GetSystemRevision() < present.GetSystemRevision())
 		})
 		if !late || time.Now().After(end) {
 			return r, late, nil

@@ -184,9 +184,11 @@ type ListScheduleStatusResponse struct {
 	Node      string            `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Schedules []*ScheduleStatus `protobuf:"bytes,2,rep,name=schedules,proto3" json:"schedules,omitempty"`
 	// The revision of the region now.
-	Revision      uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// That of its system shard, which has tenants, namespaces and peers.
+	SystemRevision uint64 `protobuf:"varint,4,opt,name=system_revision,json=systemRevision,proto3" json:"system_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListScheduleStatusResponse) Reset() {
@@ -240,6 +242,13 @@ func (x *ListScheduleStatusResponse) GetRevision() uint64 {
 	return 0
 }
 
+func (x *ListScheduleStatusResponse) GetSystemRevision() uint64 {
+	if x != nil {
+		return x.SystemRevision
+	}
+	return 0
+}
+
 // ScheduleStatus says what a schedule has stored and verified.
 type ScheduleStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -255,9 +264,11 @@ type ScheduleStatus struct {
 	// The newest revision that can be restored.
 	Revision uint64 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
 	// What fails now, and what to do about it.
-	Problems      []string `protobuf:"bytes,8,rep,name=problems,proto3" json:"problems,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Problems []string `protobuf:"bytes,8,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The newest revision of the system shard that the leader knows to be stored.
+	SystemRevision uint64 `protobuf:"varint,9,opt,name=system_revision,json=systemRevision,proto3" json:"system_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ScheduleStatus) Reset() {
@@ -346,6 +357,13 @@ func (x *ScheduleStatus) GetProblems() []string {
 	return nil
 }
 
+func (x *ScheduleStatus) GetSystemRevision() uint64 {
+	if x != nil {
+		return x.SystemRevision
+	}
+	return 0
+}
+
 var File_supercluster_v1_backup_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_backup_proto_rawDesc = "" +
@@ -363,11 +381,12 @@ const file_supercluster_v1_backup_proto_rawDesc = "" +
 	"\aprofile\x18\a \x01(\tR\aprofile\x12\x16\n" +
 	"\x06paused\x18\b \x01(\bR\x06paused\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"\x1b\n" +
-	"\x19ListScheduleStatusRequest\"\x8b\x01\n" +
+	"\x19ListScheduleStatusRequest\"\xb4\x01\n" +
 	"\x1aListScheduleStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12=\n" +
 	"\tschedules\x18\x02 \x03(\v2\x1f.supercluster.v1.ScheduleStatusR\tschedules\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\x90\x02\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12'\n" +
+	"\x0fsystem_revision\x18\x04 \x01(\x04R\x0esystemRevision\"\xb9\x02\n" +
 	"\x0eScheduleStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
@@ -376,7 +395,8 @@ const file_supercluster_v1_backup_proto_rawDesc = "" +
 	"\x04size\x18\x05 \x01(\x04R\x04size\x12?\n" +
 	"\rcovered_until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\fcoveredUntil\x12\x1a\n" +
 	"\brevision\x18\a \x01(\x04R\brevision\x12\x1a\n" +
-	"\bproblems\x18\b \x03(\tR\bproblems2\x9e\x01\n" +
+	"\bproblems\x18\b \x03(\tR\bproblems\x12'\n" +
+	"\x0fsystem_revision\x18\t \x01(\x04R\x0esystemRevision2\x9e\x01\n" +
 	"\rBackupService\x12\x8c\x01\n" +
 	"\x12ListScheduleStatus\x12*.supercluster.v1.ListScheduleStatusRequest\x1a+.supercluster.v1.ListScheduleStatusResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/backup-statusB\xb4\x01\n" +
 	"\x13com.supercluster.v1B\vBackupProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
