@@ -36,10 +36,10 @@ func (b Bundle) Add(name string, data []byte, err error) {
 func (b Bundle) Write(w io.Writer, now time.Time) error {
 	credentials := []*regexp.Regexp{ // what the first group matches stays
 		regexp.MustCompile(`(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)`),
-		regexp.MustCompile(`(://)[^/\s"]+@`),
+		regexp.MustCompile(`(://)[^\s"]+@`),
 		regexp.MustCompile(`(://[^\s"?]+\?)[^\s"\\]+`),
-		regexp.MustCompile(`(?i)(bearer |authorization: basic |AGE-SECRET-KEY-)[\w.+/=~-]+`),
-		regexp.MustCompile(`(?i)((?:password|token|secret|secret_access_key) ?= ?"?)[^\s"\\]+`),
+		regexp.MustCompile(`(?i)(bearer |authorization: basic |AGE-SECRET-KEY-|\bscj1_|\bsck_)[\w.+/=~-]+`),
+		regexp.MustCompile(`(?i)((?:password|token|secret|secret_access_key)\\?"? ?[:=] ?\\?"?)[^\s"\\]+`),
 	}
 	zipped := gzip.NewWriter(w)
 	archive := tar.NewWriter(zipped)
@@ -69,7 +69,8 @@ func Tail(r io.Reader, limit int) ([]byte, error) {
 			_, _ = kept.ReadBytes('\n') // without a line end nothing is kept
 		}
 		if errors.Is(err, io.EOF) {
-			return kept.Bytes(), nil
+			// Without its zero bytes, ASCII in UTF-16 is text in which Write finds credentials.
+			return bytes.ReplaceAll(kept.Bytes(), []byte{0}, nil), nil
 		} else if err != nil {
 			return nil, err
 		}
