@@ -80,6 +80,9 @@ func PutRouteOp(v *View, in *pb.Route, expect uint64, w Write) (record.Op, *pb.R
 	}
 	out.Tenant, out.Namespace = k.Tenant, k.Namespace
 	op, err := putPlaced(ids, record.KindRoute, out.GetName(), GuardRoute(out), expect, w)
+	if err == nil && guarded(out) {
+		op.Txn.Needs = record.LevelRoutes // before, the proxies of some nodes would lose the route
+	}
 	return op, out, err
 }
 

@@ -217,6 +217,9 @@ func (k Kind) ChangesMembers(level uint32) bool {
 	return level >= LevelMembers && (k == KindMember || k == KindToken)
 }
 
+// LevelRoutes is the feature level from which nodes know routes that say more than hosts, prefix and service.
+const LevelRoutes = 5
+
 // LevelBackendTLS is the feature level from which nodes know TLS towards instances, and the checks https, tls and udp. The
 // version before it takes a check of an unknown type for one of TCP.
 const LevelBackendTLS = 5
