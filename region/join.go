@@ -74,6 +74,9 @@ func (cfg *Config) fits(t *roster.Token) error {
 		return fault.New(fault.Conflict, "the token is for node %s, and this is node %s", t.Node, cfg.Node).WithHint("set node: %s, or make another token", t.Node)
 	case t.Standby && !cfg.Standby:
 		return fault.New(fault.Conflict, "the token is for a standby").WithHint("set role: standby, or make another token")
+	case t.KeyID != "" && t.KeyID != cfg.KeyID:
+		return fault.New(fault.Conflict, "this node lacks the secrets.key of region %s, and could not read its certificates", t.Region).
+			WithHint("copy that file from another node, and name it in secrets.key")
 	case len(t.CAs) == 0 && cfg.ClientTLS != nil:
 		return fault.New(fault.Conflict, "region %s runs without TLS, and this node with it", t.Region).WithHint("all nodes need the same: docs/tls.md")
 	case len(t.CAs) > 0 && !slices.ContainsFunc(t.CAs, func(ca string) bool { return slices.Contains(own, ca) }):

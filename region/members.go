@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -173,7 +174,9 @@ func (m *Members) askAround(ctx context.Context, p *parts) {
 	have := p.folder.Roster()
 	names := map[string]string{} // by address
 	for name, address := range m.r.cfg.Members {
-		names[address] = name
+		if !slices.Contains(have.Vacated, address) {
+			names[address] = name
+		}
 	}
 	for _, member := range have.Current() {
 		names[m.address(member)] = member.Name

@@ -36,7 +36,7 @@ func together(t *testing.T, n int, run func(t *testing.T, i int)) {
 	all.Wait()
 }
 
-// Nodes are added, replaced and removed under writes, while some or all lose their power, with snapshots from every other entry to never.
+// Nodes are added, replaced and removed under writes, while one is cut off and some or all lose their power, with snapshots from every other entry to never.
 // No term has two leaders, no replica votes twice, no acknowledged write is lost, and every change ends. MEMBER_SEEDS is the number of seeds.
 func TestMembers_Seeds(t *testing.T) {
 	seeds, _ := strconv.Atoi(os.Getenv("MEMBER_SEEDS"))
@@ -75,6 +75,9 @@ func (s *site) changeOnce(fresh string) {
 	for range 1 + s.random.IntN(2) {
 		time.Sleep(time.Duration(s.random.IntN(700)) * time.Millisecond) // the moment of the fault
 		struck := slices.DeleteFunc(s.names(), func(string) bool { return s.random.IntN(5) < 2 })
+		if s.random.IntN(3) == 0 {
+			s.silence(s.names()[s.random.IntN(len(s.names()))])
+		}
 		s.t.Log("power loss of", struck)
 		s.reboot(struck...)
 	}
@@ -82,6 +85,14 @@ func (s *site) changeOnce(fresh string) {
 		s.t.Fatalf("%s did not end by its removal", victim)
 	}
 	s.settle(s.names()...)
+}
+
+// silence loses what a node sends, for up to several election timeouts.
+func (s *site) silence(name string) {
+	s.t.Log("nobody hears", name)
+	s.node(name).dark.Store(true)
+	time.Sleep(time.Duration(s.random.IntN(1500)) * time.Millisecond)
+	s.node(name).dark.Store(false)
 }
 
 // The leader, or every node, loses its power after each step of a replacement, and both commands are run again each time.
@@ -152,7 +163,9 @@ func TestUpgrade_PowerLossInEachStep(t *testing.T) {
 		s.reboot(s.names()...)
 		s.settle("n1", "n2", "n3")
 	}
-	s.await("all records", func() bool { return len(s.node(s.leader()).Status().Behind) == 0 })
+	s.await("all records", func() bool {
+		return !slices.ContainsFunc(s.machines(), func(m *machine) bool { return len(m.Status().Behind) > 0 })
+	})
 	s.refused(s.remove("n3"), "until its upgrade is finished")
 	for range 2 {
 		s.must(s.ask(func(ctx context.Context, m *Members) error { _, err := m.FinishUpgrade(ctx, nil); return err }))

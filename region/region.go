@@ -58,6 +58,8 @@ type Config struct {
 	NodeCAs func() *x509.CertPool
 	// Fingerprints gives the SHA-256 of each of those CAs, in hex, for join tokens; nil without TLS.
 	Fingerprints func() []string
+	// KeyID names the key of secrets.key, which a node that joins must have too; empty without one.
+	KeyID string
 	// Standby has this node join without a vote. As a standby it takes the place of a voter that has been dead for TakeOverAfter; 0: never.
 	Standby       bool
 	TakeOverAfter time.Duration

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 	"supercluster/region"
 	"supercluster/region/roster"
 )
@@ -71,12 +73,15 @@ func readToken(in io.Reader, args []string, path string) (*roster.Token, error) 
 	case path != "-":
 		f, err := os.Open(path)
 		if err != nil {
-			return nil, fault.Wrap(fault.Invalid, err, "--token-file cannot be read")
+			return nil, fault.Wrap(fault.Invalid, errors.Unwrap(err), "--token-file cannot be read") // not the path: it may be the token
 		}
 		defer f.Close()
 		in = f
 	}
 	text, err := io.ReadAll(io.LimitReader(in, roster.MaxTokenBytes))
+	if err == nil {
+		text, err = syntax.Text(text)
+	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "--token-file cannot be read")
 	}
@@ -93,7 +98,7 @@ func useToken(ctx context.Context, c config.Server, token *roster.Token) (_ uint
 		return 0, err
 	}
 	certain, likely := misfits(c, p.tlsFiles, now)
-	_, err = loadSecretsKey(c.Secrets.Key)
+	p.secrets, err = loadSecretsKey(c.Secrets.Key)
 	if err := cmp.Or(certain, likely, err); err != nil {
 		return 0, err
 	}
@@ -116,6 +121,9 @@ func (p *process) memberConfig() region.Config {
 	}
 	if cfg.Standby {
 		cfg.TakeOverAfter = c.Standby.After
+	}
+	if p.secrets != nil {
+		cfg.KeyID = p.secrets.ID()
 	}
 	if p.tlsFiles != nil {
 		cfg.Fingerprints = p.tlsFiles.Fingerprints

@@ -19,7 +19,7 @@ import (
 //     the leader loses.
 //   - A replica stops for good when it learns that its removal is committed. If the other one of two voters lost that commit index, it
 //     would wait for the vote of the first forever. The same follows if a leader commits its own removal, which it does when
-//     another node's proposal reaches it; so changes of members are not forwarded.
+//     another node's proposal reaches it; so changes of members are not forwarded. For a leader that inherits the entry, see commitAtStart.
 type durable struct {
 	mu                 sync.Mutex
 	term, last, commit uint64

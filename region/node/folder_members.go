@@ -125,7 +125,7 @@ func (f *Folder) joinedWith(t *roster.Token) error {
 	switch id := f.id; {
 	case id.Removed:
 		return f.removedFault()
-	case id.Claim == "" || id.RegionID != t.RegionID || id.Node != t.Node || id.Replica == t.Replaces:
+	case id.Claim == "" || id.RegionID != t.RegionID || id.Node != t.Node || id.Replica < t.Lowest:
 		return fault.New(fault.Conflict, "data folder %s is that of node %s of region %s, and a node joins with an empty one", f.dir, id.Node, id.Region).
 			WithHint("move it away, or set another data-dir; the token was not used")
 	}

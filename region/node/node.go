@@ -75,6 +75,7 @@ func New(cfg Config) (*Node, error) {
 	n.grouper = newGrouper(cfg.Folder.Replica(), cfg.Folder.Boot(), cfg.Tuning.MaxGroups, cfg.Log, m, n.leader)
 	n.reads = newReads(n.leader, m)
 	n.tan = newTanLog(n.Fail)
+	n.tan.parting = cfg.Folder.Roster().LeavesAlone(cfg.Folder.Replica())
 	return n, nil
 }
 

@@ -50,6 +50,8 @@ type tanLog struct {
 	raftio.ILogDB
 	dirs    []string
 	durable durable
+	// parting is the other one of two voters, if it was leaving when this replica started; else 0.
+	parting uint64
 
 	mu     sync.Mutex
 	states map[raftio.NodeInfo]pb.State
@@ -112,11 +114,28 @@ func (l *tanLog) stopOn(err error, what string) {
 func (l *tanLog) ReadRaftState(shard, replica, last uint64) (raftio.RaftState, error) {
 	state, err := l.ILogDB.ReadRaftState(shard, replica, last)
 	if err == nil && !pb.IsEmptyState(state.State) {
+		state.State.Commit, err = l.commitAtStart(replica, state)
 		l.mu.Lock()
 		l.states[raftio.NodeInfo{ShardID: shard, ReplicaID: replica}] = state.State
 		l.mu.Unlock()
 	}
 	return state, err
+}
+
+// commitAtStart counts the removal of the other one of two voters as committed once this log has it. The other may have committed it as a later
+// leader and stopped for good, and this replica would wait for its vote forever. It is safe because this replica proposed the entry and every
+// election needs its vote: no leader can lack the entry.
+func (l *tanLog) commitAtStart(replica uint64, s raftio.RaftState) (uint64, error) {
+	low, high := max(s.State.Commit+1, s.FirstIndex), s.FirstIndex+s.EntryCount
+	if l.parting == 0 || low >= high {
+		return s.State.Commit, nil
+	}
+	entries, _, err := l.ILogDB.IterateEntries(nil, 0, shard, replica, low, high, math.MaxUint64)
+	var found durable
+	if found.read(entries); found.removed == l.parting {
+		return found.removal, err
+	}
+	return s.State.Commit, err
 }
 
 // last is the index of the last entry of a replica's log; snapshot is the index of its newest snapshot.

@@ -149,16 +149,24 @@ func keepsQuorum(what string, voters []Member, reports Reports) error {
 		return nil
 	}
 	var away []string
+	slow := 0
 	for _, v := range voters {
 		if !reports[v.Replica].UpToDate {
 			away = append(away, v.Name)
+			if reports[v.Replica].Answers {
+				slow++
+			}
 		}
+	}
+	kind := fault.Conflict
+	if slow >= n {
+		kind = fault.Unavailable // they run, so clients try again
 	}
 	nodes := "1 node"
 	if n > 1 {
 		nodes = strconv.Itoa(n) + " nodes"
 	}
-	return fault.New(fault.Conflict, "%s needs a quorum of %d of %d voters: %s must be back first", what, len(voters)/2+1, len(voters), nodes).
+	return fault.New(kind, "%s needs a quorum of %d of %d voters: %s must be back first", what, len(voters)/2+1, len(voters), nodes).
 		WithHint("dead or behind: %s; docs/members.md says what to do about nodes that are lost", strings.Join(away, ", "))
 }
 

@@ -19,6 +19,9 @@ const (
 // MaxMembers bounds the members of a region that grows, and the names of removed ones that it remembers.
 const MaxMembers = 16
 
+// maxVacated bounds the addresses of removed members that a region remembers.
+const maxVacated = 256
+
 // Member is one replica of the Raft group.
 type Member struct {
 	Name    string `json:"name"`
@@ -67,12 +70,14 @@ type Roster struct {
 	Members []Member `json:"members"`
 	// Removed are the names of the last members that left.
 	Removed []string `json:"removed,omitempty"`
+	// Vacated are the addresses of the last members that left. Configurations may still name them, and nodes take no roster from there.
+	Vacated []string `json:"vacated,omitempty"`
 }
 
 // Clone gives a copy that may be changed.
 func (r *Roster) Clone() *Roster {
 	c := *r
-	c.Members, c.Removed = slices.Clone(r.Members), slices.Clone(r.Removed)
+	c.Members, c.Removed, c.Vacated = slices.Clone(r.Members), slices.Clone(r.Removed), slices.Clone(r.Vacated)
 	return &c
 }
 
@@ -115,6 +120,15 @@ func (r *Roster) Changing() bool {
 // Voters lists the members that vote, those that are leaving included.
 func (r *Roster) Voters() []Member {
 	return slices.DeleteFunc(slices.Clone(r.Members), func(m Member) bool { return m.Role != Voter })
+}
+
+// LeavesAlone gives the voter that is leaving if it and a replica are the only two, and no other can become one; else 0.
+func (r *Roster) LeavesAlone(replica uint64) uint64 {
+	others := without(r.Voters(), replica)
+	if len(r.Voters()) != 2 || len(others) != 1 || !others[0].Leaving || slices.ContainsFunc(r.Members, func(m Member) bool { return m.Role == Joining }) {
+		return 0
+	}
+	return others[0].Replica
 }
 
 // replacement gives the member that is on its way to take the place of another; there is at most one.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"supercluster/internal/fault"
 )
 
 func founders(n uint64) (*Roster, *Group) {
@@ -98,6 +100,27 @@ func TestParseToken_Cut(t *testing.T) {
 		for _, part := range []string{text[:i], text[:i] + text[i+1:]} {
 			_, err := ParseToken(part)
 			says(t, err, "not a whole join token")
+		}
+	}
+}
+
+func TestRemove_SlowVotersAreWaitedFor(t *testing.T) {
+	r, _ := founders(3)
+	for answers, want := range map[bool]fault.Kind{true: fault.Unavailable, false: fault.Conflict} {
+		reports := up(1, 2)
+		reports[3] = Report{Answers: answers}
+		if err := r.Remove("n1", reports); !fault.Is(err, want) {
+			t.Errorf("n3 answers: %v; got %v", answers, fault.KindOf(err))
+		}
+	}
+}
+
+func TestLeavesAlone(t *testing.T) {
+	for third, want := range map[Role]uint64{Voter: 0, Joining: 0, Standby: 2} {
+		r, _ := founders(3)
+		r.Members[1].Leaving, r.Members[2].Role = true, third
+		if got := [3]uint64{r.LeavesAlone(1), r.LeavesAlone(2), r.LeavesAlone(3)}; got != [3]uint64{want} {
+			t.Errorf("beside a %s: %v", third, got)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (r *Roster) Observe(g Group) (changed bool) {
 	var kept []Member
 	for _, m := range r.Members {
 		if slices.Contains(g.Removed, m.Replica) {
-			r.Removed, changed = append(r.Removed, m.Name), true
+			r.Removed, r.Vacated, changed = append(r.Removed, m.Name), append(r.Vacated, m.Address), true
 			continue
 		}
 		if m.Role != Voter && slices.Contains(g.Voters, m.Replica) {
@@ -60,6 +60,7 @@ func (r *Roster) Observe(g Group) (changed bool) {
 		kept = append(kept, m)
 	}
 	r.Members, r.Removed = kept, r.Removed[max(0, len(r.Removed)-MaxMembers):]
+	r.Vacated = r.Vacated[max(0, len(r.Vacated)-maxVacated):]
 	return changed
 }
 

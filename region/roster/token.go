@@ -29,6 +29,10 @@ type Token struct {
 	RegionID string `json:"region_id"`
 	// CAs are the SHA-256 fingerprints, in hex, of the CAs that the nodes trust; none without TLS.
 	CAs []string `json:"cas,omitempty"`
+	// KeyID is that of secrets.key; empty without one.
+	KeyID string `json:"key_id,omitempty"`
+	// Lowest is the lowest replica id of a data folder that may go on with this token. One below it is of a node that has left.
+	Lowest uint64 `json:"lowest"`
 	// Ask has the Raft addresses of the members by name.
 	Ask    map[string]string `json:"ask"`
 	Secret string            `json:"secret"`
@@ -43,7 +47,7 @@ func (t *Token) Encode() string {
 
 // ParseToken reads what Encode gave. An error never quotes it.
 func ParseToken(text string) (*Token, error) {
-	text = strings.TrimSpace(text)
+	text = strings.Join(strings.Fields(text), "") // terminals and mail wrap long words
 	bad := fault.New(fault.Invalid, "this is not a whole join token").
 		WithHint("copy the word that begins with %s, as `supercluster members add` or `supercluster members replace` printed it", tokenPrefix)
 	end := len(text) - tokenSum
