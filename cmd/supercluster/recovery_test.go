@@ -60,7 +60,7 @@ func runRecovery(t *testing.T, script string, page map[string]string, env ...str
 		}
 		ts.Setenv(args[0], found[1])
 	}
-	testscript.Run(t, testscript.Params{Files: []string{"testdata/recovery/" + script}, Cmds: cmds, RequireExplicitExec: true, Setup: func(e *testscript.Env) error {
+	testscript.Run(t, testscript.Params{Files: []string{"testdata/recovery/" + script}, Cmds: cmds, Condition: condition, RequireExplicitExec: true, Setup: func(e *testscript.Env) error {
 		e.Vars = append(e.Vars, env...)
 		return setup(e)
 	}})

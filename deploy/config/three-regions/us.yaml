@@ -13,6 +13,7 @@ tls: {cert: /etc/supercluster/n1.pem, key: /etc/supercluster/n1.key, client-ca: 
 # These two are the same on every node of a region, and differ between regions.
 identity: {dir: /etc/supercluster/identity}
 secrets: {key: /etc/supercluster/secrets.key}
-operators: [ops]
+# Those of the other regions may write here through their own, and adopt this region's names if it is lost.
+operators: [ops, ops@eu, ops@ap]
 readers: [prometheus]
 proxies: [edge=default]
