@@ -5,6 +5,8 @@ import re
 import unittest
 
 import yaml
+from cyclonedx.schema import SchemaVersion
+from cyclonedx.validation.json import JsonStrictValidator
 
 from containers import DIST, ROOT, WORK, folder, page, sh
 
@@ -21,6 +23,7 @@ class Release(unittest.TestCase):
 
     def test_sbom_lists_what_is_linked(self):
         sbom = json.loads(next(DIST.glob("*.cdx.json")).read_text())
+        self.assertIsNone(JsonStrictValidator(SchemaVersion.V1_6).validate_str(json.dumps(sbom)))
         linked = re.findall(r"\tdep\t(\S+)", sh(f"go version -m {WORK}/bin/supercluster"))
         self.assertEqual(["stdlib", *linked], [c["name"] for c in sbom["components"]])
         self.assertIn(sbom["metadata"]["component"]["hashes"][0]["content"], sh(f"sha256sum {WORK}/bin/supercluster"))
