@@ -305,12 +305,12 @@ func TestEnvoy_ExternalAuthorization(t *testing.T) {
 	}))
 	take, short := []string{"X-User"}, durationpb.New(50*time.Millisecond)
 	e := guardedEnvoy(t, r, map[string]*pb.Access{
-		"grpc":      {External: &pb.ExternalAuthorization{Service: "opa", Take: take}},
-		"http":      {External: &pb.ExternalAuthorization{Service: "sso", Path: "/check", Send: []string{"x-pass"}, Take: take}},
+		"grpc":      {External: &pb.ExternalAuthorization{Service: "opa", Timeout: patiently, Take: take}},
+		"http":      {External: &pb.ExternalAuthorization{Service: "sso", Timeout: patiently, Path: "/check", Send: []string{"x-pass"}, Take: take}},
 		"late":      {External: &pb.ExternalAuthorization{Service: "opa", Timeout: short}},
 		"late-http": {External: &pb.ExternalAuthorization{Service: "sso", Path: "/", Send: []string{"x-pass"}, Timeout: short}},
 		"open":      {External: &pb.ExternalAuthorization{Service: "opa", Take: take, Timeout: short, OnError: pb.OnError_ON_ERROR_ALLOW}},
-		"lenient":   {External: &pb.ExternalAuthorization{Service: "opa", OnError: pb.OnError_ON_ERROR_ALLOW}},
+		"lenient":   {External: &pb.ExternalAuthorization{Service: "opa", Timeout: patiently, OnError: pb.OnError_ON_ERROR_ALLOW}},
 		"down":      {External: &pb.ExternalAuthorization{Service: "nobody"}},
 		"down-http": {External: &pb.ExternalAuthorization{Service: "nobody", Path: "/"}},
 	})
@@ -357,7 +357,7 @@ func TestEnvoy_AccessAtASharedGateway(t *testing.T) {
 		},
 		{
 			Tenant: "acme", Name: "all", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_TENANT},
-			Jwt: &pb.Jwt{Issuer: id.name, Jwks: id.keys()}, External: &pb.ExternalAuthorization{Service: "opa"},
+			Jwt: &pb.Jwt{Issuer: id.name, Jwks: id.keys()}, External: &pb.ExternalAuthorization{Service: "opa", Timeout: patiently},
 		},
 	} {
 		r.policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: m}})

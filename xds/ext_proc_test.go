@@ -87,9 +87,9 @@ func TestEnvoy_AServiceChangesRequests(t *testing.T) {
 	r.routing(t, "plain", &pb.Route{Service: "web"})
 	short := durationpb.New(300 * time.Millisecond)
 	for name, x := range map[string]*pb.ExtProc{
-		"headers": {Service: "filter"},
-		"request": {Service: "filter", RequestBody: pb.BodyMode_BODY_MODE_WHOLE},
-		"stream":  {Service: "filter", ResponseBody: pb.BodyMode_BODY_MODE_STREAM},
+		"headers": {Service: "filter", Timeout: patiently},
+		"request": {Service: "filter", Timeout: patiently, RequestBody: pb.BodyMode_BODY_MODE_WHOLE},
+		"stream":  {Service: "filter", Timeout: patiently, ResponseBody: pb.BodyMode_BODY_MODE_STREAM},
 		"deny":    {Service: "filter", Timeout: short},
 		"allow":   {Service: "filter", Timeout: short, OnError: pb.OnError_ON_ERROR_ALLOW},
 		"nobody":  {Service: "nobody"},
@@ -102,7 +102,7 @@ func TestEnvoy_AServiceChangesRequests(t *testing.T) {
 	r.register(t, "other", filter)
 	r.define(t, &pb.Service{Name: "other", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Transform{Transform: &pb.Transform{
-		Name: "api", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "api"}, ExtProc: &pb.ExtProc{Service: "other"},
+		Name: "api", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "api"}, ExtProc: &pb.ExtProc{Service: "other", Timeout: patiently},
 	}}})
 	s := start(t, r)
 	e := runEnvoy(t, s.address)

@@ -272,7 +272,7 @@ func startWith(t testing.TB, cfg Config, options ...grpc.ServerOption) *running 
 
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(30 * time.Second) // Envoy reports its figures every 5 s
 	for !ok() {
 		if time.Now().After(deadline) {
 			t.Fatalf("never: %s", what)

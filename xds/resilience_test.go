@@ -134,18 +134,26 @@ func testRetries(t *testing.T, s *tester) {
 // With a budget only a part of many requests that fail at once is sent again.
 func testBudget(t *testing.T, s *tester) {
 	const requests = 40
-	var hits atomic.Int64
-	arrived := make(chan struct{})
+	var hits, answered atomic.Int64
+	arrived, release := make(chan struct{}), make(chan struct{})
 	s.serve(t, "budget", 1, &pb.Resilience{Retry: &pb.Retry{
 		Attempts: proto.Uint32(1), On: []pb.RetryOn{pb.RetryOn_RETRY_ON_UNAVAILABLE}, Budget: proto.Uint32(20), Backoff: durationpb.New(200 * time.Millisecond),
 	}}, func(_ int, w http.ResponseWriter, _ *http.Request) {
-		if hits.Add(1) == requests {
+		if n := hits.Add(1); n == requests {
 			close(arrived)
+		} else if n > requests {
+			<-release // a retry that ends makes room for another one
 		}
 		<-arrived
 		w.WriteHeader(http.StatusServiceUnavailable)
 	})
-	s.together(t, requests, "/budget")
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer close(release)
+	for range requests {
+		all.Go(func() { s.together(t, 1, "/budget"); answered.Add(1) })
+	}
+	eventually(t, "each is answered or sent again", func() bool { return answered.Load()+hits.Load() >= 2*requests })
 	if got := hits.Load() - requests; got < 1 || got > requests/4 {
 		t.Errorf("%d of %d requests were sent again, want a fifth at most", got, requests)
 	}
@@ -154,11 +162,18 @@ func testBudget(t *testing.T, s *tester) {
 // The first attempt goes on when its time is over, and its answer counts.
 func testHedging(t *testing.T, s *tester) {
 	var hits atomic.Int64
+	second := make(chan struct{})
 	s.serve(t, "hedge", 1, &pb.Resilience{
 		Retry: &pb.Retry{Attempts: proto.Uint32(1), Hedge: true}, Timeouts: &pb.Timeouts{Try: durationpb.New(100 * time.Millisecond)},
-	}, func(int, http.ResponseWriter, *http.Request) {
-		hits.Add(1)
-		time.Sleep(300 * time.Millisecond)
+	}, func(_ int, _ http.ResponseWriter, r *http.Request) {
+		if hits.Add(1) == 2 {
+			close(second)
+			<-r.Context().Done()
+		}
+		select {
+		case <-second:
+		case <-r.Context().Done():
+		}
 	})
 	if code, _ := s.get("shop.example", "/hedge"); code != 200 || hits.Load() != 2 {
 		t.Errorf("%d after %d attempts, want 200 after 2", code, hits.Load())
@@ -193,7 +208,7 @@ func testHash(t *testing.T, s *tester) {
 	} {
 		s.serve(t, tt.name, 3, &pb.Resilience{Balance: tt.balance}, func(n int, w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, n) })
 		used := map[string]bool{}
-		for user := range 20 {
+		for user := range 60 {
 			first := s.do(t, "GET", "/"+tt.name, tt.header+fmt.Sprint(user)).body
 			used[first] = true
 			for range 3 {
@@ -203,7 +218,7 @@ func testHash(t *testing.T, s *tester) {
 			}
 		}
 		if len(used) != 3 {
-			t.Errorf("%s: 20 users are on %d instances", tt.name, len(used))
+			t.Errorf("%s: 60 users are on %d instances", tt.name, len(used))
 		}
 	}
 	s.serve(t, "lane", 3, &pb.Resilience{Balance: &pb.Balance{Hash: &pb.Hash{Cookie: "lane", Ttl: durationpb.New(0)}}},
@@ -243,7 +258,7 @@ func testBounds(t *testing.T, s *tester) {
 func testBreaker(t *testing.T, s *tester) {
 	var broken atomic.Bool
 	var hits atomic.Int64
-	breaker := &pb.Resilience{Breaker: &pb.Breaker{Failures: 3, Recovery: durationpb.New(2 * time.Second)}}
+	breaker := &pb.Resilience{Breaker: &pb.Breaker{Failures: 3, Recovery: durationpb.New(5 * time.Second)}}
 	broken.Store(true)
 	s.serve(t, "breaker", 1, breaker, func(_ int, w http.ResponseWriter, _ *http.Request) {
 		hits.Add(1)
@@ -252,6 +267,7 @@ func testBreaker(t *testing.T, s *tester) {
 		}
 	})
 	status := func() int { code, _ := s.get("shop.example", "/breaker"); return code }
+	opened := time.Now()
 	for range 3 {
 		if got := status(); got != 500 {
 			t.Fatalf("a closed breaker: %d, want the 500 of the service", got)
@@ -262,10 +278,9 @@ func testBreaker(t *testing.T, s *tester) {
 		t.Error("the service gets a request when the breaker is open")
 	}
 	broken.Store(false)
-	opened := time.Now()
 	eventually(t, "it closes", func() bool { return status() == 200 })
-	if took := time.Since(opened); took < 500*time.Millisecond || took > 8*time.Second {
-		t.Errorf("it closed after %v, want about two seconds", took)
+	if took := time.Since(opened); took < 4*time.Second || took > 12*time.Second {
+		t.Errorf("it closed after %v, want about five seconds", took)
 	}
 	s.imported(t, "breaker", handler(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) }))
 	broken.Store(true)
@@ -274,7 +289,7 @@ func testBreaker(t *testing.T, s *tester) {
 
 // A new instance gets a small share at first, once there is one that is not new. That takes some seconds: the test goes on in what it returns.
 func testSlowStart(t *testing.T, s *tester) func(*testing.T, *tester) {
-	const window = 3 * time.Second
+	const window = 8 * time.Second
 	var hits [2]atomic.Int64
 	count := func(n int) http.HandlerFunc { return func(http.ResponseWriter, *http.Request) { hits[n].Add(1) } }
 	s.serve(t, "slow", 1, &pb.Resilience{Balance: &pb.Balance{SlowStart: durationpb.New(window)}}, func(_ int, w http.ResponseWriter, r *http.Request) { count(0)(w, r) })

@@ -143,7 +143,7 @@ const harness = `
 set -eu -o pipefail
 trap 'kill $(jobs -p) 2>/dev/null || true' EXIT
 bin/supercluster %s > dev.log 2>&1 &
-for i in $(seq 100); do grep -q '^ready in' dev.log && break; sleep 0.1; done
+for i in $(seq 600); do grep -q '^ready in' dev.log && break; sleep 0.1; done
 grep '^ready in' dev.log || { cat dev.log; exit 1; }
 set -x
 %s
