@@ -192,8 +192,8 @@ func TestFilesOfWindows(t *testing.T) {
 	wide := func(text string) string { return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
 	for _, encode := range []func(string) string{wide, func(text string) string { return "\ufeff" + text }} {
 		path := filepath.Join(t.TempDir(), "file")
-		must(0, os.WriteFile(path, []byte(encode("[default]\r\nAWS_ACCESS_KEY_ID = a \r\n")), 0o600))
-		if got, err := readProfile(path, "default"); got["aws_access_key_id"] != "a" {
+		must(0, os.WriteFile(path, []byte(encode("[default] ; ours\r\nAWS_ACCESS_KEY_ID = 'a#b' # new\r\n")), 0o600))
+		if got, err := readProfile(path, "default"); got["aws_access_key_id"] != "a#b" {
 			t.Errorf("%q, %v", got, err)
 		}
 		must(0, os.WriteFile(path, []byte(encode("# key\r\n"+must(age.GenerateX25519Identity()).String()+" \r\n")), 0o600))

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,14 +71,25 @@ func readProfile(file, profile string) (map[string]string, error) {
 	text, err := readText(f)
 	values, inside := map[string]string{}, false
 	for line := range strings.Lines(string(text)) {
-		line = strings.TrimSpace(line)
+		words := strings.Fields(line)
+		if comment := slices.IndexFunc(words, func(w string) bool { return w == "#" || w == ";" }); comment >= 0 {
+			words = words[:comment] // only as a word: a secret may have these signs
+		}
+		line = strings.Join(words, " ")
 		if strings.HasPrefix(line, "[") {
 			inside = line == "["+profile+"]"
 		} else if key, value, ok := strings.Cut(line, "="); ok && inside {
-			values[strings.ToLower(strings.TrimSpace(key))] = strings.TrimSpace(value)
+			values[strings.ToLower(strings.TrimSpace(key))] = unquoted(strings.TrimSpace(value))
 		}
 	}
 	return values, err
+}
+
+func unquoted(s string) string {
+	if len(s) > 1 && s[0] == s[len(s)-1] && (s[0] == '"' || s[0] == '\'') {
+		return s[1 : len(s)-1]
+	}
+	return s
 }
 
 // readText reads a file of credentials or keys as UTF-8.
