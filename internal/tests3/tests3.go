@@ -22,6 +22,9 @@ const (
 	Secret = "test-secret-key"
 )
 
+// consolePort is refused by MinIO for its API, even with the console off.
+const consolePort = 13333
+
 // Start returns the URL of a new server. Without MinIO on PATH the test is skipped, or fails where real clients are required.
 func Start(t *testing.T) string {
 	t.Helper()
@@ -43,8 +46,11 @@ func Start(t *testing.T) string {
 	g, err := procs.NewGroup()
 	check(err)
 	t.Cleanup(g.Close)
-	ports, err := procs.FreePorts(1)
+	ports, err := procs.FreePorts(2)
 	check(err)
+	if ports[0] == consolePort {
+		ports = ports[1:]
+	}
 	address := fmt.Sprintf("127.0.0.1:%d", ports[0])
 	p, err := g.Start("minio", "env", "HOME="+g.Dir, "MINIO_ROOT_USER="+Key, "MINIO_ROOT_PASSWORD="+Secret,
 		"MINIO_BROWSER=off", "MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off", "minio", "server", "--quiet", "--address", address, g.Dir+"/data")
