@@ -151,7 +151,11 @@ func (p progress) status(s *pb.BackupSchedule) *pb.ScheduleStatus {
 
 // overdue finds storage that hangs: a call on a dead NFS mount neither fails nor ends with its context.
 func (p progress) overdue(last time.Time, every time.Duration) bool {
-	return every > 0 && !p.began.IsZero() && time.Since(p.began) > grace && time.Since(last) > every*3/2+grace
+	late := grace
+	if !p.chained {
+		late = archive.UploadLimit // changes wait for the full backup that begins a chain
+	}
+	return every > 0 && !p.began.IsZero() && time.Since(p.began) > late && time.Since(last) > every*3/2+late
 }
 
 func (r *Runner) measure() error {
