@@ -66,6 +66,9 @@ func (m *Members) Remove(ctx context.Context, actor, node string) error {
 // FinishUpgrade raises the feature level to what all members but some dead ones can do, and gives it.
 func (m *Members) FinishUpgrade(ctx context.Context, without []string) (uint32, error) {
 	answer, err := m.request(ctx, change{Finish: &finishRequest{without}})
+	if err == nil {
+		_, err = m.r.Linearize(ctx) // the caller's next write is checked against this node's level
+	}
 	return answer.Level, err
 }
 

@@ -124,3 +124,12 @@ func TestLeavesAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestPromote_WaitsWhileOneOfTwoLeaves(t *testing.T) {
+	r, g := founders(2)
+	says(t, r.Remove("n2", up(1, 2)), "")
+	_, err := r.Admit(Offer{Node: "n3"}, "a:1", "claim", nil)
+	says(t, err, "")
+	works(t, r, g, up(2, 3), "add 3")
+	works(t, r, g, up(1, 2, 3), "remove 2", "promote 3")
+}

@@ -95,6 +95,8 @@ func (r *Roster) stepOf(m *Member, g Group, reports Reports) Step {
 			old.Leaving = true
 			return Step{Record, *old}
 		}
+	case len(r.Voters()) == 2 && slices.ContainsFunc(r.Voters(), func(v Member) bool { return v.Leaving }):
+		// The one that stays relies on being needed for every election: see LeavesAlone.
 	case missing(append(r.Voters(), *m), reports) == 0:
 		return Step{Promote, *m}
 	}
