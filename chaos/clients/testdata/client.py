@@ -4,9 +4,8 @@ import time
 
 import grpc
 
-identity = lambda b: b
 channel = grpc.insecure_channel("xds:///web")
-call = channel.unary_unary("/demo.Echo/Who", request_serializer=identity, response_deserializer=identity)
+call = channel.unary_unary("/demo.Echo/Who")
 deadline = time.time() + 30
 seen, streak = set(), 0
 while time.time() < deadline:

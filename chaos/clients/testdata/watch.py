@@ -4,8 +4,7 @@ import time
 
 import grpc
 
-identity = lambda b: b
-call = grpc.insecure_channel("xds:///web").unary_unary("/demo.Echo/Who", request_serializer=identity, response_deserializer=identity)
+call = grpc.insecure_channel("xds:///web").unary_unary("/demo.Echo/Who")
 last = ""
 while True:
     try:
