@@ -36,8 +36,9 @@ func (b Bundle) Add(name string, data []byte, err error) {
 func (b Bundle) Write(w io.Writer, now time.Time) error {
 	credentials := []*regexp.Regexp{ // what the first group matches stays
 		regexp.MustCompile(`(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)`),
-		regexp.MustCompile(`(://)[^\s"]+@`),
+		regexp.MustCompile(`(://)[^/\s"]+@`),
 		regexp.MustCompile(`(://[^\s"?]+\?)[^\s"\\]+`),
+		regexp.MustCompile(`(://)[^\s"]+@`), // a password with a slash; after queries, which may have an @
 		regexp.MustCompile(`(?i)(bearer |authorization: basic |AGE-SECRET-KEY-|\bscj1_|\bsck_)[\w.+/=~-]+`),
 		regexp.MustCompile(`(?i)((?:password|token|secret|secret_access_key)\\?"? ?[:=] ?\\?"?)[^\s"\\]+`),
 	}
