@@ -64,6 +64,9 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 	cli.AddBackup(root, restoreCommand())
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
+	if err == nil {
+		err = app.OutputError() // of --help, which runs no hooks
+	}
 	var stuck *lifecycle.StuckError
 	if errors.As(err, &stuck) {
 		// What hangs is worth more than a quiet exit.

@@ -27,6 +27,10 @@ type App struct {
 	flags flags
 	// terminal: Out is a terminal; colour: and may get that.
 	terminal, colour bool
+	// stdout wraps the Out that New was given.
+	stdout *checkedWriter
+	// stdinRead is set once the standard input was read to its end.
+	stdinRead bool
 }
 
 // flags are the values of the flags that every client verb takes.
@@ -46,6 +50,8 @@ type flags struct {
 func New(a *App) *cobra.Command {
 	a.terminal = isTerminal(a.Out)
 	a.colour = a.terminal && a.Getenv("NO_COLOR") == "" && a.Getenv("TERM") != "dumb"
+	a.stdout = &checkedWriter{Writer: a.Out}
+	a.Out = a.stdout
 	root := &cobra.Command{
 		Use:   "supercluster",
 		Short: "A service registry and mesh control plane for many datacenters",
@@ -62,6 +68,8 @@ servers, separated by commas, are tried in turn.
 		Args: unknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+	root.PersistentPreRunE = a.checkFlags
+	root.PersistentPostRunE = func(*cobra.Command, []string) error { return a.OutputError() }
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
@@ -106,7 +114,10 @@ func AddRun(root *cobra.Command, commands ...*cobra.Command) { add(root, groupRu
 func AddBackup(root *cobra.Command, commands ...*cobra.Command) {
 	for _, c := range root.Commands() {
 		if c.Name() == "backup" {
-			c.AddCommand(commands...)
+			for _, added := range commands {
+				strictFlags(added)
+				c.AddCommand(added)
+			}
 		}
 	}
 }
@@ -230,6 +241,9 @@ func (a *App) connect(fn func(c *client) error) error {
 }
 
 func isTerminal(w io.Writer) bool {
+	if checked, ok := w.(*checkedWriter); ok {
+		w = checked.Writer
+	}
 	f, ok := w.(*os.File)
 	if !ok {
 		return false

@@ -3,6 +3,7 @@ package cli
 import (
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -42,6 +43,11 @@ func parseChecks(address string, specs []string, o checkOptions) ([]*pb.Check, e
 		}
 		checks = append(checks, c)
 	}
+	probes := func(c *pb.Check) bool { return c.GetType() != pb.CheckType_CHECK_TYPE_TTL }
+	if o != (checkOptions{}) && !slices.ContainsFunc(checks, probes) {
+		return nil, fault.Field("--check", "--check-interval, -timeout, -rise and -fall are for checks that probe, and there is none").
+			WithHint("%s", checkHelp)
+	}
 	return checks, nil
 }
 
@@ -70,6 +76,10 @@ func parseCheck(address, spec string) (*pb.Check, error) {
 		}
 		return c, nil
 	case "grpc":
+		if _, err := strconv.ParseUint(rest, 10, 16); err == nil {
+			return nil, fault.Field("--check", "%q: what follows grpc: is the name of a gRPC service, not a port", spec).
+				WithHint("for another port, `apply` an instance with checks: [{type: grpc, port: %s}]", rest)
+		}
 		return &pb.Check{Type: pb.CheckType_CHECK_TYPE_GRPC, Path: rest}, nil
 	case "ttl":
 		ttl, err := time.ParseDuration(rest)
@@ -98,10 +108,13 @@ func parseHTTPCheck(address, spec, rest string, kind pb.CheckType) (*pb.Check, e
 	if own, other := net.ParseIP(address), net.ParseIP(u.Hostname()); own == nil || !own.Equal(other) {
 		return nil, badCheck(spec, "checks go to the instance's own address, %s", address)
 	}
+	if u.User != nil {
+		return nil, fault.Field("--check", "the URL has a user name or password, which checks do not send").WithHint("leave it out")
+	}
 	c.Path = first(u.RequestURI(), "/")
 	if u.Port() != "" {
 		port, err := strconv.ParseUint(u.Port(), 10, 16)
-		if err != nil {
+		if err != nil || port == 0 {
 			return nil, badCheck(spec, "the port %q is not between 1 and 65535", u.Port())
 		}
 		c.Port = uint32(port)

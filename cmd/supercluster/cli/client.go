@@ -89,9 +89,9 @@ func (a *App) dial() (*client, error) {
 	}
 	p := &pool{stay: a.flags.noForward, say: a.remark, secure: !s.tls.Empty(), certificate: s.tls.Cert != ""}
 	for _, server := range s.servers {
-		if _, _, err := net.SplitHostPort(server); err != nil {
+		if err := checkServer(server); err != nil {
 			p.close()
-			return nil, fault.New(fault.Invalid, "server %q is not host:port", server)
+			return nil, err
 		}
 		conn, err := grpc.NewClient("passthrough:///"+server, grpc.WithTransportCredentials(creds), grpc.WithDisableServiceConfig(),
 			grpc.WithUserAgent("supercluster-cli/"+a.Version), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
@@ -114,6 +114,18 @@ func (a *App) dial() (*client, error) {
 	c.watches, c.cluster, c.proxies = pb.NewWatchServiceClient(p), pb.NewClusterServiceClient(p), pb.NewProxyServiceClient(p)
 	c.federation, c.firewall = pb.NewFederationServiceClient(p), pb.NewFirewallServiceClient(p)
 	return c, nil
+}
+
+// checkServer checks the address of one server.
+func checkServer(server string) error {
+	if urlScheme.MatchString(server) {
+		return fault.New(fault.Invalid, "server %q is not host:port", server).
+			WithHint("give the gRPC address without a scheme, such as %s; --ca turns on TLS", defaultServer)
+	}
+	if _, _, err := net.SplitHostPort(server); err != nil {
+		return fault.New(fault.Invalid, "server %q is not host:port", server)
+	}
+	return nil
 }
 
 // readOptions is what the flags say about reads; nil: nothing.

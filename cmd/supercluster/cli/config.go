@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
-	"os"
 	"path"
 	"strconv"
 	"strings"
@@ -16,9 +14,6 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
-
-// maxInput bounds what is read from a file or the standard input: a megabyte of value and room for syntax.
-const maxInput = 16 << 20
 
 func (a *App) configCommand() *cobra.Command {
 	watch := a.watchCommand("watch [PREFIX]", "Print the changes of config entries as they happen",
@@ -86,32 +81,11 @@ func (a *App) givenValue(args []string, file string) ([]byte, error) {
 	case file != "" && len(args) > 0:
 		return nil, fault.New(fault.Invalid, "a value and --file: only one of them")
 	case file == "" && len(args) == 0:
-		return nil, fault.New(fault.Invalid, "there is no value").WithHint("give VALUE, - for the standard input, or --file")
+		return nil, fault.New(fault.Invalid, "there is no value").WithHint("give VALUE, - for the standard input, or --file; put -- before a value that begins with a dash")
 	case file == "" && args[0] != "-":
 		return []byte(args[0]), nil
 	}
 	return a.read(first(file, "-"))
-}
-
-// read takes a file, or - for the standard input.
-func (a *App) read(file string) ([]byte, error) {
-	in := a.In
-	if file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return nil, fault.Wrap(fault.Invalid, err, "cannot read %s", file)
-		}
-		defer f.Close()
-		in = f
-	}
-	data, err := io.ReadAll(io.LimitReader(in, maxInput+1))
-	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "cannot read %s", file)
-	}
-	if len(data) > maxInput {
-		return nil, fault.New(fault.TooLarge, "%s has more than %s", file, fault.Size(maxInput))
-	}
-	return data, nil
 }
 
 // formatOf finds a format in the ending of a name; empty when it tells none.

@@ -168,6 +168,13 @@ func (a *App) contextAddCommand() *cobra.Command {
 			if a.flags.server == "" {
 				return fault.New(fault.Invalid, "a context needs a server").WithHint("--server HOST:PORT")
 			}
+			for server := range strings.SplitSeq(a.flags.server, ",") {
+				if server = strings.TrimSpace(server); server != "" {
+					if err := checkServer(server); err != nil {
+						return err
+					}
+				}
+			}
 			file, err := a.readContexts()
 			if err != nil {
 				return err

@@ -34,6 +34,9 @@ func (a *App) explainRouteCommand() *cobra.Command {
 		case asks && len(args) > 0:
 			return fault.New(fault.Invalid, "a service and a request cannot be explained together").WithHint("leave out %q or the flags of the request", args[0])
 		case asks:
+			if err := rejectFlags(cmd, "applies to a service, not to a request", "port-name", "tag", "zone"); err != nil {
+				return err
+			}
 			return a.explainRequest(cmd, request)
 		case len(args) == 0:
 			return fault.New(fault.Invalid, "name a service, or a request").WithHint("supercluster explain route --host shop.example --path /")

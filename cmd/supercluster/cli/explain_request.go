@@ -43,7 +43,11 @@ func (a *App) explainRequest(cmd *cobra.Command, q *requestQuery) error {
 		if !ok || strings.TrimSpace(name) == "" {
 			return fault.Field("header", "%q is no header", h).WithHint("--header 'x-beta: 1'")
 		}
-		headers[strings.TrimSpace(name)] = strings.TrimSpace(value)
+		name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
+		if before, repeated := headers[name]; repeated {
+			value = before + "," + value // as Envoy matches a repeated header
+		}
+		headers[name] = value
 	}
 	return a.call(cmd, func(ctx context.Context, c *client) error {
 		r, err := c.registry.ExplainRoute(ctx, &pb.ExplainRouteRequest{

@@ -3,6 +3,8 @@ package cli
 import (
 	"errors"
 	"math"
+	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -20,7 +22,25 @@ func flagError(cmd *cobra.Command, err error) error {
 			return e.WithHint("did you mean --%s?", near)
 		}
 	}
+	var syntax *pflag.InvalidSyntaxError
+	if number := unknown != nil && negativeNumber.MatchString(unknown.GetSpecifiedShortnames()); number ||
+		inGroup(cmd, "config put") && (unknown != nil || errors.As(err, &syntax)) {
+		return e.WithHint(dashHint)
+	}
 	return e.WithHint("see `%s --help`", cmd.CommandPath())
+}
+
+const dashHint = "put -- before an argument that begins with a dash, and all flags before that: supercluster config put NAME -- -1"
+
+// negativeNumber matches what follows the dash of a negative number.
+var negativeNumber = regexp.MustCompile(`^\.?[0-9]`)
+
+// firstLine shortens an argument that was taken for a flag: it may be a whole PEM file.
+func firstLine(text string) string {
+	if line, _, more := strings.Cut(text, "\n"); more {
+		return line + "..."
+	}
+	return text
 }
 
 func flagFault(err error) *fault.Error {
@@ -38,7 +58,7 @@ func flagFault(err error) *fault.Error {
 	case errors.As(err, &lacking):
 		return fault.Field("--"+lacking.GetFlag().Name, "is given without a value")
 	case errors.As(err, &syntax):
-		return fault.New(fault.Invalid, "%q is no flag", syntax.GetSpecifiedFlag())
+		return fault.New(fault.Invalid, "%q is no flag", firstLine(syntax.GetSpecifiedFlag()))
 	case errors.As(err, &wrong) && fault.Is(err, fault.Invalid):
 		return fault.Field("--"+wrong.GetFlag().Name, "%s", errorText(wrong.Unwrap()))
 	case errors.As(err, &wrong):

@@ -41,6 +41,23 @@ func (f onceFlag) Set(text string) error {
 	return f.Value.Set(text)
 }
 
+// singleFlag is a flag that holds one value. Without it a second value would replace the first.
+type singleFlag struct {
+	pflag.Value
+	flag *pflag.Flag
+}
+
+func (f singleFlag) Set(text string) error {
+	before := f.String()
+	if err := f.Value.Set(text); err != nil {
+		return err
+	}
+	if f.flag.Changed && f.String() != before {
+		return fault.New(fault.Invalid, "is given twice with different values, but takes only one")
+	}
+	return nil
+}
+
 func twice(name string) error { return fault.New(fault.Invalid, "names %q twice", name) }
 
 // pairsFlag is a flag for KEY=VALUE, given once for each key. What stands behind the first = stays as it was typed.
@@ -88,6 +105,7 @@ func (f pathFlag) Set(text string) error {
 var pathFlags = []string{"file", "out", "from", "proxy-cert", "proxy-key", "proxy-ca"}
 
 // strictFlags makes the numbers of a command and of those below it decimal, names unique and paths whole.
+// A flag of a client command that holds one value takes no second one.
 func strictFlags(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		switch f.Value.Type() {
@@ -99,6 +117,9 @@ func strictFlags(cmd *cobra.Command) {
 			f.Value = decimalFlag{f.Value}
 		case "stringToInt":
 			f.Value, f.DefValue = onceFlag{f.Value, map[string]bool{}}, ""
+		}
+		if cmd.PreRunE == nil && slices.Contains([]string{"string", "duration", "int", "int32", "uint32", "uint64"}, f.Value.Type()) {
+			f.Value = singleFlag{f.Value, f}
 		}
 	})
 	for _, c := range cmd.Commands() {

@@ -22,9 +22,7 @@ func (a *App) lookupCommand() *cobra.Command {
 	f.StringVar(&q.Region, "region", "", "only the endpoints of this region")
 	f.BoolVar(&q.AllRegions, "all-regions", false, "the endpoints of all regions, nearest first")
 	why := f.Bool("explain", false, "show what led to it: the order of regions, shares, and the records of each endpoint")
-	cmd.MarkFlagsMutuallyExclusive("region", "all-regions")
 	watch := watchFlag(cmd)
-	cmd.MarkFlagsMutuallyExclusive("explain", "watch")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *why {
 			return a.explain(cmd, &pb.ExplainRequest{

@@ -16,6 +16,9 @@ func manualCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "manual FOLDER", Short: "Write a man page for every command", Example: "  supercluster manual ~/.local/share/man/man1", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, given []string) error {
+			if err := localPath("FOLDER", given[0]); err != nil {
+				return err
+			}
 			err := os.MkdirAll(given[0], 0o755)
 			if err == nil {
 				err = writeManual(cmd.Root(), given[0])

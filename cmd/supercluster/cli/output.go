@@ -166,13 +166,6 @@ func (a *App) printLine(m proto.Message) error {
 	return writeError(err)
 }
 
-func writeError(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fault.Wrap(fault.Canceled, err, "the output was closed")
-}
-
 // table is rows of text in columns.
 type table struct {
 	header []string

@@ -29,11 +29,11 @@ over a channel that keeps it secret. --out writes it to a new file that only its
 What to do with it is said on the error output.`,
 		Example: "  supercluster region peer invite --out dc1.invitation\n  supercluster region peer invite --lifetime 1h -o yaml | ssh dc2 supercluster region peer accept -", Args: args(0, 0),
 	}
-	out := cmd.Flags().String("out", "", "new file for the invitation, readable by its owner alone (default the standard output)")
+	out := cmd.Flags().String("out", "", "new file for the invitation, readable by its owner alone, or - for the standard output (the default)")
 	lifetime := cmd.Flags().Duration("lifetime", 0, "how long it may be used, at most 24h (default 10m)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		print := a.printJSON
-		if *out != "" {
+		if *out != "" && *out != "-" {
 			file, err := newSecret(*out)
 			if err != nil {
 				return err

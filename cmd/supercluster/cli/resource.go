@@ -70,9 +70,15 @@ func (a *App) resourceGetCommand() *cobra.Command {
 			return fault.Field("KIND", "is missing").WithHint("one of %s", strings.Join(registry.ResourceKinds(), ", "))
 		}
 		if len(args) == 1 {
+			if err := rejectFlags(cmd, "needs a NAME: lists show the newest revision", "revision"); err != nil {
+				return err
+			}
 			return a.show(cmd, *watch, watchedKind(args[0]), *prefix, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
 				return a.listResources(ctx, c, args[0], *prefix)
 			})
+		}
+		if err := rejectFlags(cmd, "selects from a list, and cannot be used with a NAME", "prefix"); err != nil {
+			return err
 		}
 		return a.show(cmd, *watch, watchedKind(args[0]), args[1], func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
 			return a.getResource(ctx, c, args[0], args[1], *revision)

@@ -68,7 +68,7 @@ func (a *App) tenantListCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
 			all, err := pages(func(token string) ([]*pb.Tenant, string, error) {
-				r, err := c.tenants.ListTenants(ctx, &pb.ListTenantsRequest{PageSize: pageSize, PageToken: token})
+				r, err := c.tenants.ListTenants(ctx, &pb.ListTenantsRequest{Read: c.read, PageSize: pageSize, PageToken: token})
 				return r.GetTenants(), r.GetNextPageToken(), err
 			})
 			if err != nil {
@@ -142,7 +142,7 @@ func (a *App) namespaceListCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
 			all, err := pages(func(token string) ([]*pb.Namespace, string, error) {
-				r, err := c.tenants.ListNamespaces(ctx, &pb.ListNamespacesRequest{Tenant: first(c.tenant, "default"), PageSize: pageSize, PageToken: token})
+				r, err := c.tenants.ListNamespaces(ctx, &pb.ListNamespacesRequest{Read: c.read, Tenant: first(c.tenant, "default"), PageSize: pageSize, PageToken: token})
 				return r.GetNamespaces(), r.GetNextPageToken(), err
 			})
 			if err != nil {

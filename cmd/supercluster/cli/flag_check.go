@@ -1,0 +1,160 @@
+package cli
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"supercluster/internal/config"
+	"supercluster/internal/fault"
+)
+
+// checkFlags runs before every command. It rejects flags that the command would ignore, and values
+// that it would take for "not given" or for something else.
+func (a *App) checkFlags(cmd *cobra.Command, _ []string) error {
+	var err error
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if err == nil {
+			err = checkValue(cmd, f)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if err := checkExclusive(cmd); err != nil {
+		return err
+	}
+	if inGroup(cmd, "dev") && !flagSet(cmd, "regions") {
+		if err := rejectFlags(cmd, "applies between regions, so it needs --regions 2 or more", "delay"); err != nil {
+			return err
+		}
+	}
+	if cmd.PreRunE != nil { // commands that run a node reject client flags themselves
+		return nil
+	}
+	if err := checkOutput(a.flags.output); err != nil {
+		return err
+	}
+	return a.checkScope(cmd)
+}
+
+// zeroHints lists the flags for which 0 would mean "not given", each with what to write instead.
+var zeroHints = map[string]string{
+	"if-revision":      "revisions begin at 1; to write only what does not exist yet, use --create of `config put` or `put`",
+	"weight":           "give 1 to 65535; to send an instance no traffic, use `service deregister --drain`",
+	"every":            "give an interval such as 5s, or leave it out to run once",
+	"max-age":          "for the newest data use --level home or --level linearizable",
+	"deregister-after": "give at least 10s, or leave it out to keep the instance",
+	"check-interval":   leaveOut,
+	"check-timeout":    leaveOut,
+	"check-rise":       leaveOut,
+	"check-fall":       leaveOut,
+	"lifetime":         leaveOut,
+	"at-once":          leaveOut,
+	"limit":            leaveOut,
+	"rule":             leaveOut,
+	"revision":         leaveOut,
+}
+
+const leaveOut = "leave the flag out for its default"
+
+// mayBeEmpty lists the flags for which the empty string is a value like any other.
+var mayBeEmpty = []string{"message", "description", "output-text", "prefix", "zone", "plan", "metrics", "check-send", "check-expect"}
+
+// checkValue checks the value of a flag that was given. A flag also takes 0 or the empty string if
+// its help says what that means ("0 is ...", "empty ...").
+func checkValue(cmd *cobra.Command, f *pflag.Flag) error {
+	name, text := "--"+f.Name, f.Value.String()
+	switch f.Value.Type() {
+	case "int", "int32", "int64", "uint32", "uint64", "duration":
+		if f.Name == "timeout" || f.Name == "port-offset" || inGroup(cmd, "tls") {
+			return nil // checked where they are used
+		}
+		if strings.HasPrefix(text, "-") {
+			return fault.Field(name, "must not be negative, but is %s", text)
+		}
+		if hint := zeroHints[f.Name]; hint != "" && (text == "0" || text == "0s") && !strings.Contains(f.Usage, "0 is ") {
+			return fault.Field(name, "must be more than 0").WithHint("%s", hint)
+		}
+	case "string":
+		if text == "" && !slices.Contains(mayBeEmpty, f.Name) && !strings.Contains(f.Usage, "empty") && !isConfigKey(cmd, f) {
+			return fault.Field(name, "is empty").WithHint("give a value, or leave the flag out")
+		}
+		return checkPathFlag(cmd, f)
+	case "stringSlice":
+		if text == "[]" {
+			return fault.Field(name, "is empty").WithHint("give a value, or leave the flag out")
+		}
+	}
+	return nil
+}
+
+// isConfigKey reports whether a flag sets a key of the server configuration, which has its own rules.
+func isConfigKey(cmd *cobra.Command, f *pflag.Flag) bool {
+	return cmd.PreRunE != nil && slices.ContainsFunc(config.Fields(), func(key config.Field) bool { return key.Flag == f.Name })
+}
+
+// checkPathFlag checks the flags that name a file or directory to create. --out takes - or a URL
+// only if its help mentions it.
+func checkPathFlag(cmd *cobra.Command, f *pflag.Flag) error {
+	path := f.Value.String()
+	switch f.Name {
+	case "out":
+		if inGroup(cmd, "backup") || path == "-" && strings.Contains(f.Usage, " - ") {
+			return nil
+		}
+	case "data-dir":
+		if _, err := os.Stat(path); err == nil { // it may hold the data of a server
+			return nil
+		}
+	case "proxy-cert", "proxy-key", "proxy-ca", "tls-certificate", "tls-key", "tls-cert", "ca", "cert", "key":
+	default:
+		return nil
+	}
+	return localPath("--"+f.Name, path)
+}
+
+var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*://`)
+
+// localPath rejects - and URLs where only a path on this machine works.
+func localPath(field, path string) error {
+	if path == "-" {
+		return fault.Field(field, "takes a path, not - for the standard input or output").WithHint("write ./- for a file of that name")
+	}
+	if scheme := urlScheme.FindString(path); scheme != "" { // the rest may hold a password
+		return fault.Field(field, "takes a local path, not a URL (%s...)", scheme).WithHint("name a file or directory on this machine")
+	}
+	return nil
+}
+
+// exclusiveFlags are pairs of flags of which a command can honour only one.
+var exclusiveFlags = [][2]string{{"watch", "wait"}, {"watch", "revision"}, {"watch", "explain"}, {"region", "all-regions"}}
+
+func checkExclusive(cmd *cobra.Command) error {
+	for _, pair := range exclusiveFlags {
+		if flagSet(cmd, pair[0]) && flagSet(cmd, pair[1]) {
+			return fault.New(fault.Invalid, "--%s and --%s cannot be used together", pair[0], pair[1]).WithHint("leave one of them out")
+		}
+	}
+	return nil
+}
+
+// flagSet reports whether a flag was given with a value other than its default.
+func flagSet(cmd *cobra.Command, name string) bool {
+	f := cmd.Flags().Lookup(name)
+	return f != nil && f.Changed && f.Value.String() != f.DefValue
+}
+
+// rejectFlags fails if one of the flags was given. why completes the sentence "--flag: ...".
+func rejectFlags(cmd *cobra.Command, why string, names ...string) error {
+	for _, name := range names {
+		if flagSet(cmd, name) {
+			return fault.Field("--"+name, "%s", why).WithHint("leave it out")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// Every command inherits the flags of the root, but not every command uses them. These tables say
+// which do. A name stands for a command and all below it.
+var (
+	// readCommands use --level, --max-age and --session.
+	readCommands = []string{
+		"get", "history", "diff", "apply", "lookup", "explain", "schema check", "backup create",
+		"config get", "config ls", "config history", "config diff", "service get", "service ls", "route ls", "tenant ls", "namespace ls",
+	}
+	// localCommands ask no server.
+	localCommands = []string{"tls", "region init", "manual", "version", "context ls", "context use", "backup ls", "backup verify"}
+	// regionCommands are about the region as a whole.
+	regionCommands = []string{
+		"status", "members", "upgrade", "backup", "doctor", "support-bundle", "region", "tenant", "proxy ls", "proxy status",
+		"federation status", "federation links", "federation lag", "federation channels", "federation channel", "federation verify",
+		"federation import", "federation quarantine",
+	}
+	// tenantCommands are about a tenant as a whole.
+	tenantCommands = []string{"namespace", "placement ls", "auth"}
+)
+
+// inGroup reports whether a command is one of those named, or below one.
+func inGroup(cmd *cobra.Command, names ...string) bool {
+	_, path, _ := strings.Cut(cmd.CommandPath(), " ")
+	return slices.ContainsFunc(names, func(name string) bool { return path == name || strings.HasPrefix(path, name+" ") })
+}
+
+// checkScope handles inherited flags that a command does not use. Those that say where to work get
+// a warning and not an error, because wrapper scripts pass them to every command.
+func (a *App) checkScope(cmd *cobra.Command) error {
+	if !inGroup(cmd, readCommands...) {
+		if err := rejectFlags(cmd, "has no effect on `"+cmd.CommandPath()+"`", "level", "max-age", "session"); err != nil {
+			return err
+		}
+	}
+	if inGroup(cmd, "tls") {
+		why := "is for connecting to a server; `supercluster tls` finds its CA in the directory of --from or --out"
+		if err := rejectFlags(cmd, why, "ca", "cert", "key"); err != nil {
+			return err
+		}
+	}
+	var unused []string
+	switch {
+	case inGroup(cmd, localCommands...):
+		unused = []string{"server", "context", "tenant", "namespace"}
+	case inGroup(cmd, "context add"):
+		unused = []string{"context"}
+	case inGroup(cmd, regionCommands...):
+		unused = []string{"tenant", "namespace"}
+	case inGroup(cmd, tenantCommands...):
+		unused = []string{"namespace"}
+	}
+	for _, name := range unused {
+		if flagSet(cmd, name) {
+			a.remark("warning: --%s has no effect on `%s`", name, cmd.CommandPath())
+		}
+	}
+	return nil
+}

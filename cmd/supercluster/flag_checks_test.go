@@ -1,0 +1,123 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// nowhere is an address without a server: a command line that passes the checks fails with exit code 6.
+const nowhere = "127.0.0.1:1"
+
+func TestFlags_HonouredOrRejected(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("SUPERCLUSTER_SERVER", nowhere)
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	const register = "service register web --address 127.0.0.1 --port 1 "
+	for _, c := range []struct{ args, want string }{
+		{"config put a b --if-revision 0", "--if-revision: must be more than 0 (revisions begin at 1; to write only what does not exist yet, use --create"},
+		{"delete route a --if-revision 00", "--if-revision: must be more than 0"},
+		{register + "--weight 0", "--weight: must be more than 0"},
+		{register + "--check tcp --check-fall 0", "--check-fall: must be more than 0"},
+		{register + "--check tcp --check-interval 0", "--check-interval: must be more than 0"},
+		{register + "--check tcp --deregister-after 0s", "--deregister-after: must be more than 0"},
+		{register + "--check ttl:5s --check-fall 2", "are for checks that probe"},
+		{register + "--check grpc:9090", "not a port"},
+		{register + "--check http://127.0.0.1:0/", "not between 1 and 65535"},
+		{register + "--check http://me:secret@127.0.0.1:1/", "user name or password"},
+		{register + "--port 2", "--port: is given twice"},
+		{"service heartbeat web a --every 0", "--every: must be more than 0"},
+		{"service heartbeat web a --every -1s", "--every: must not be negative"},
+		{"traffic top --once --limit 0", "--limit: must be more than 0"},
+		{"region peer invite --lifetime 0", "--lifetime: must be more than 0"},
+		{"config get a --max-age 0", "--max-age: must be more than 0"},
+		{"rollout status --wait -1s", "--wait: must not be negative"},
+		{"lookup web --tag a --tag b", "--tag: is given twice"},
+		{"lookup web --tag=", "--tag: is empty"},
+		{"config delete a --namespace=", "--namespace: is empty"},
+		{"config put a b --request-id=", "--request-id: is empty"},
+		{"federation channel put a --class config --audience=", "--audience: is empty"},
+		{"config put a -1", "put -- before"},
+		{"config put a -.5", "put -- before"},
+		{"config put a -Xmx1g", "put -- before"},
+		{"config put a --verbose-output", "put -- before"},
+		{"config put a ---", "put -- before"},
+		{"region cost set dc2 -5ms", "put -- before"},
+		{"config put a b --level local", "--level: has no effect on `supercluster config put`"},
+		{"status --max-age 1s", "--max-age: has no effect"},
+		{"tls issue n1 --ca ca.pem", "--ca: is for connecting to a server"},
+		{"config get a --watch --revision 3", "cannot be used together"},
+		{"rollout status --watch --wait 1s", "cannot be used together"},
+		{"lookup web --region a --all-regions", "cannot be used together"},
+		{"get route --revision 3", "--revision: needs a NAME"},
+		{"get route a --prefix b", "--prefix: selects from a list"},
+		{"explain route --host a --zone b", "--zone: applies to a service"},
+		{"dev --delay 5ms --port-offset 70000", "--delay: applies between regions"},
+		{"tls ca --out -", "--out: takes a path, not -"},
+		{"tls ca --out s3://bucket/tls", "--out: takes a local path, not a URL"},
+		{"region init --out -", "--out: takes a path, not -"},
+		{"region peer invite --out s3://bucket/a", "--out: takes a local path, not a URL"},
+		{"manual -", "FOLDER: takes a path, not -"},
+		{"server --data-dir s3://bucket/data", "--data-dir: takes a local path, not a URL"},
+		{"config put a --file https://example.invalid/a", "cannot read a URL"},
+		{"status --server http://localhost", "without a scheme"},
+		{"context add a --server localhost", "is not host:port"},
+		{"context add a --server localhost:1 -o xml", "--output: "},
+	} {
+		if text, code := fails(t, strings.Fields(c.args)...); code != 2 || !strings.Contains(text, c.want) {
+			t.Errorf("%s: exit %d, %q, want %q", c.args, code, text, c.want)
+		}
+	}
+	if made, _ := os.ReadDir("."); len(made) > 0 {
+		t.Errorf("rejected commands left files: %v", made)
+	}
+	for _, args := range []string{"config history a --limit 0", "config get a --revision 0 --watch", "lookup a --tag b --tag b --port-name=", "config put a -m= -- -1"} {
+		if text, code := fails(t, append([]string{"--timeout", "10ms"}, strings.Fields(args)...)...); code != 6 {
+			t.Errorf("%s: exit %d, %q", args, code, text)
+		}
+	}
+	if text, _ := fails(t, "version", "-n", "shop"); text != "warning: --namespace has no effect on `supercluster version`\n" {
+		t.Errorf("an unused namespace: %q", text)
+	}
+}
+
+// No duration or count of any command may be negative.
+func TestFlags_Negative(t *testing.T) {
+	walk(tree(), func(c *cobra.Command) {
+		c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+			value := map[string]string{"duration": "-1s", "int": "-1", "int32": "-1"}[f.Value.Type()]
+			if value == "" || f.Name == "port-offset" || c.Parent().Name() == "tls" {
+				return
+			}
+			if err := c.Flags().Set(f.Name, value); err != nil {
+				t.Fatal(err)
+			}
+			if err := c.Root().PersistentPreRunE(c, nil); err == nil || !strings.Contains(err.Error(), "--"+f.Name) {
+				t.Errorf("%s --%s %s: %v", c.CommandPath(), f.Name, value, err)
+			}
+			if f.Changed = false; f.Value.Set(value[1:]) != nil {
+				t.Fatalf("--%s cannot be reset", f.Name)
+			}
+		})
+	})
+}
+
+type fullDisk struct{}
+
+func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
+
+func TestOutput_FullDisk(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	for _, args := range []string{"version", "version -o json", "context add a --server " + nowhere, "config --help", "config"} {
+		var errOut bytes.Buffer
+		code := run(t.Context(), strings.Fields(args), nil, fullDisk{}, &errOut)
+		if code != 10 || !strings.Contains(errOut.String(), "error: cannot write the output: no space left on device") {
+			t.Errorf("%s: exit %d, %q", args, code, errOut.String())
+		}
+	}
+}
