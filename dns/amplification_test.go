@@ -67,8 +67,7 @@ func TestAmplification(t *testing.T) {
 // dig gets all records over TCP, since the response is too large for UDP.
 func TestDig_FromAnotherMachine(t *testing.T) {
 	reg := bigService(t, 20)
-	s := New(Config{View: func() *registry.View { return reg.view }, RatePerSource: -1, Addr: "127.0.0.1:0"})
-	s.isLocal = func(netip.Addr) bool { return false }
+	s := New(Config{View: func() *registry.View { return reg.view }, RatePerSource: -1, Addr: "127.0.0.1:0", Trusted: []netip.Prefix{}})
 	runServer(t, s)
 	if out := dig(t, s, "big.service.sc.internal", "+ignore"); !strings.Contains(out, "flags: qr aa tc rd") {
 		t.Errorf("over UDP:\n%s", out)

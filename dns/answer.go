@@ -30,7 +30,7 @@ const staleAfter = 5 * time.Second
 
 // scratch is the reusable memory of one worker. It is not safe for concurrent use.
 type scratch struct {
-	// remote is true if the source address of a UDP query belongs to another machine. Such an address may be forged.
+	// remote is true if the source address of a UDP query is not trusted. Such an address may be forged.
 	remote bool
 	query  query
 	reply  reply
@@ -58,7 +58,7 @@ func newScratch() *scratch {
 	}
 }
 
-// maxAmplification limits a UDP response to another machine to this multiple of the query's size. An attacker can send
+// maxAmplification limits a UDP response to an untrusted source to this multiple of the query's size. An attacker can send
 // queries with the source address of a victim, who then receives the responses. A larger response needs TCP, which
 // validates the address.
 const maxAmplification = 3

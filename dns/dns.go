@@ -51,6 +51,9 @@ type Config struct {
 	// RatePerSource limits the UDP queries per second that are answered for one source, an IPv4 address or IPv6 /64
 	// network. 0 means 5,000; a negative value means no limit.
 	RatePerSource int
+	// Trusted lists the networks of resolvers. Their queries are exempt from the limits per source,
+	// and their UDP responses from the amplification limit. nil means loopback.
+	Trusted []netip.Prefix
 	// Ages returns a function for the age of a region's imported data: the data is at most that old; false means that the
 	// age is unknown. Ages is called for each response, before View, from several goroutines. If Ages is nil, no data
 	// counts as old.
@@ -68,6 +71,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.RatePerSource == 0 {
 		c.RatePerSource = defaultRate
+	}
+	if c.Trusted == nil {
+		c.Trusted = loopback()
 	}
 	c.TTL = min(max(c.TTL, 0), maxTTL)
 	if c.Reach == nil {
@@ -89,8 +95,9 @@ type Server struct {
 	metrics *metrics
 	limiter *limiter
 	epoch   time.Time
-	// isLocal reports whether a source address belongs to this machine, so that no other machine can forge it.
-	isLocal func(netip.Addr) bool
+	trusted networks
+
+	rateLog, connectionLog *limitLog
 
 	mu       sync.Mutex
 	respond  *responder // nil before Listen
@@ -103,7 +110,9 @@ func New(cfg Config) *Server {
 	cfg = cfg.withDefaults()
 	return &Server{
 		cfg: cfg, log: cfg.Log, metrics: newMetrics(cfg.Meter),
-		limiter: newLimiter(cfg.RatePerSource), epoch: time.Now(), isLocal: func(a netip.Addr) bool { return a.Unmap().IsLoopback() },
+		limiter: newLimiter(cfg.RatePerSource), epoch: time.Now(), trusted: cfg.Trusted,
+		rateLog:       &limitLog{log: cfg.Log, message: "DNS queries exceed dns.rate and are dropped or truncated"},
+		connectionLog: &limitLog{log: cfg.Log, message: "DNS connections exceed a limit and are closed"},
 	}
 }
 

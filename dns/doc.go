@@ -13,6 +13,8 @@
 //	<8 or 32 hex digits>.addr                                    A or AAAA: the address in hexadecimal
 //	ns                                                           A, AAAA: this server, as named by NS and SOA
 //
+// `_udp` works like `_tcp`. In the first form a tag may contain dots.
+//
 // A name without a region returns the endpoints of the plan: A and AAAA its first tier, SRV all tiers with their
 // priorities. A name with a region (its name, an alias or its id) returns only the endpoints in that region. The region
 // `global` returns all healthy endpoints, those in the nearest region first. An unknown region is NXDOMAIN.
@@ -40,7 +42,7 @@
 //	I4 the response is SERVFAIL before the first view, and only then
 //	I5 a cached record set is used only while the service, the order of regions and the region in the name are unchanged
 //	I6 an unreachable region never makes a response an error or empty
-//	I7 a UDP response to another machine is at most three times as large as the query
+//	I7 a UDP response to a source outside Config.Trusted is at most three times as large as the query
 //
 // All functions are safe for concurrent use. Run may be called once.
 package dns

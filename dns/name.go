@@ -71,6 +71,8 @@ type subject struct {
 	region string
 	// group is true for `_tcp.<service>`, which has only names below it. It exists if the service does.
 	group bool
+	// protocol is true for `_<service>._udp`, where udp is a tag only if an instance has that tag.
+	protocol bool
 }
 
 // wordGlobal is the region label that stands for all regions.
@@ -137,17 +139,20 @@ func parseService(q *query, depth int, namespace string, short bool) subject {
 	case depth == 2 && rfc:
 		s.service = label(0)[1:]
 		if tag := label(1)[1:]; tag != "tcp" {
-			s.tag = tag
+			s.tag, s.protocol = tag, tag == "udp"
 		}
-	case depth == 2 && !short:
-		s.service = label(1)
-		if s.tag = label(0); s.tag == "_tcp" {
-			s.tag, s.group = "", true
-		}
-	case depth == 3 && rfc && !short && label(1) == "_tcp":
+	case short:
+		return subject{}
+	case depth == 2 && label(0) == "_tcp":
+		s.service, s.group = label(1), true
+	case depth == 3 && rfc && (label(1) == "_tcp" || label(1) == "_udp"):
 		s.service, s.port = label(2), label(0)[1:]
 	default:
-		return subject{}
+		labels := make([]string, depth-1)
+		for i := range labels {
+			labels[i] = label(i)
+		}
+		s.service, s.tag = label(depth-1), strings.Join(labels, ".")
 	}
 	if s.service == "" {
 		return subject{}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -57,13 +56,14 @@ type builder struct {
 // build makes the record set for a name of a service. zone is the domain in the query; SRV targets are below it.
 func (b builder) build(v *registry.View, reach *plan.Reach, sv *registry.ServiceView, s subject, kind uint16, zone string) *rrset {
 	set := &rrset{key: sv.Key, service: sv, reach: reach}
-	q := plan.Query{Service: sv.Key, Port: s.port, AllRegions: s.region == wordGlobal}
-	known, found := true, false
+	s, found := s.withTag(sv)
+	q := plan.Query{Service: sv.Key, Port: s.port, Tag: s.tag, TagInAnyCase: true, AllRegions: s.region == wordGlobal}
+	known := true
 	if s.region != "" && !q.AllRegions {
 		q.Region, set.label = s.region, s.region
 		set.region, known = v.RegionNamed(s.region)
 	}
-	if q.Tag, found = findTag(sv, s.tag); !found || !known {
+	if !found || !known {
 		set.missing = true
 		return set
 	}
@@ -145,19 +145,6 @@ func remoteRegions(v *registry.View, set *rrset, p plan.Plan, used int) [][16]by
 		add(v.RegionAt(tier.Localities[0].Endpoints[0].Scope))
 	}
 	return out
-}
-
-// findTag returns a tag as the instances spell it, since DNS names ignore case.
-func findTag(sv *registry.ServiceView, tag string) (string, bool) {
-	if tag == "" {
-		return "", true
-	}
-	for _, t := range sv.Tags() {
-		if strings.EqualFold(t, tag) {
-			return t, true
-		}
-	}
-	return "", false
 }
 
 // addAddresses adds one record for each distinct address in the tiers.

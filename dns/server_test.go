@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"slices"
@@ -54,7 +55,7 @@ func runServer(t testing.TB, s *Server) {
 
 func exampleConfig(t testing.TB) Config {
 	s := example(t)
-	return Config{View: func() *registry.View { return s.view }, Region: "dc1", Aliases: []string{"consul"}, RatePerSource: -1}
+	return Config{View: func() *registry.View { return s.view }, Region: "dc1", Aliases: []string{"consul"}, RatePerSource: -1, Trusted: []netip.Prefix{}}
 }
 
 func TestServer_UDPAndTCP(t *testing.T) {

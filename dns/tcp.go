@@ -44,8 +44,10 @@ func (t *tcpServer) serve(ctx context.Context) error {
 			pause(ctx, 10*time.Millisecond)
 			continue
 		}
-		source := sourceOf(conn)
-		if !t.admit(conn, source) {
+		from, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
+		source := sourcePrefix(from.Addr())
+		if !t.admit(conn, source, t.trusted.contain(from.Addr())) {
+			t.connectionLog.note(from.Addr(), time.Since(t.epoch))
 			t.metrics.refusedConns.Add(1)
 			_ = conn.Close()
 			continue
@@ -87,10 +89,10 @@ func (t *tcpServer) serveConn(conn net.Conn) {
 }
 
 // admit counts a connection; it returns false if a limit is reached.
-func (t *tcpServer) admit(conn net.Conn, source [8]byte) bool {
+func (t *tcpServer) admit(conn net.Conn, source [8]byte, trusted bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed || len(t.open) >= maxConns || t.sources[source] >= maxPerSource {
+	if t.closed || len(t.open) >= maxConns || !trusted && t.sources[source] >= maxPerSource {
 		return false
 	}
 	t.open[conn] = struct{}{}
@@ -116,9 +118,4 @@ func (t *tcpServer) closeAll() {
 	for conn := range t.open {
 		_ = conn.Close()
 	}
-}
-
-func sourceOf(conn net.Conn) [8]byte {
-	at, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
-	return sourcePrefix(at.Addr())
 }

@@ -34,13 +34,15 @@ func (s *Server) serveUDP(ctx context.Context, conn *net.UDPConn) error {
 			continue
 		}
 		var out []byte
-		if s.limiter.allow(from.Addr(), int64(time.Since(s.epoch))) {
-			work.remote = !s.isLocal(from.Addr())
+		work.remote = !s.trusted.contain(from.Addr())
+		if !work.remote || s.limiter.allow(from.Addr(), int64(time.Since(s.epoch))) {
 			out = s.respond.answer(work, in[:n], viaUDP)
-		} else if s.metrics.limited.Add(1); refused%slip == 0 {
-			refused++
-			out = s.respond.retryOverTCP(work, in[:n])
 		} else {
+			s.rateLog.note(from.Addr(), time.Since(s.epoch))
+			s.metrics.limited.Add(1)
+			if refused%slip == 0 {
+				out = s.respond.retryOverTCP(work, in[:n])
+			}
 			refused++
 		}
 		if out != nil {

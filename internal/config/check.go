@@ -228,6 +228,12 @@ func (c *checker) rest() {
 	if s.DNS.TTL < 0 || s.DNS.TTL > time.Hour {
 		c.problem("dns.ttl", "%v is not between 0s and 1h", s.DNS.TTL)
 	}
+	if _, err := s.DNS.TrustedNetworks(); err != nil {
+		c.problem("dns.trusted", "%v", err)
+	}
+	if share, err := strconv.ParseFloat(s.OTLP.Sample, 64); s.OTLP.Sample != "" && (err != nil || !(share >= 0 && share <= 1)) {
+		c.problem("otlp.sample", "%q is not a number from 0 to 1", s.OTLP.Sample)
+	}
 	for _, host := range s.HTTP.Hosts {
 		if host == "" || strings.ContainsAny(host, "/* ") {
 			c.problem("http.hosts", "%q is not a host name such as registry.example.org", host)

@@ -81,6 +81,8 @@ type DNS struct {
 	Aliases []string
 	TTL     time.Duration
 	Rate    int
+	// Trusted lists the addresses and networks of resolvers.
+	Trusted []string
 }
 
 // Health says what checks may do.
@@ -99,7 +101,7 @@ type Limits struct {
 type Log struct{ Level, Format string }
 
 // OTLP says where traces go.
-type OTLP struct{ Endpoint string }
+type OTLP struct{ Endpoint, Sample string }
 
 // Default gives the configuration that nobody changed.
 func Default() Server {
@@ -112,7 +114,7 @@ func Default() Server {
 			HTTP: "127.0.0.1:8500", GRPC: "127.0.0.1:8502", DNS: "127.0.0.1:8600", Federation: "127.0.0.1:8302",
 			Probe: "127.0.0.1:8303", Admin: "127.0.0.1:8505",
 		},
-		DNS:        DNS{Domain: "sc.internal", Rate: 5000},
+		DNS:        DNS{Domain: "sc.internal", Rate: 5000, Trusted: []string{"127.0.0.0/8", "::1"}},
 		Federation: Federation{Copies: true},
 		Limits:     Limits{ReadRate: 500_000, WriteRate: 200_000, OpenRate: 5_000, Watches: 4096},
 		Log:        Log{Level: "info", Format: "text"},

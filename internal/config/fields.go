@@ -124,6 +124,7 @@ func serviceFields() []Field {
 		list("dns.aliases", "dns-alias", "Further domains with the same names.", func(s *Server) *[]string { return &s.DNS.Aliases }),
 		duration("dns.ttl", "dns-ttl", "Time to live of answers, at most 1h; 0s makes clients ask each time.", func(s *Server) *time.Duration { return &s.DNS.TTL }),
 		number("dns.rate", "dns-rate", "UDP answers a second for one source; -1 is no limit.", func(s *Server) *int { return &s.DNS.Rate }),
+		list("dns.trusted", "dns-trusted", "Addresses and networks of resolvers that are exempt from dns.rate and from the truncation of large UDP responses.", func(s *Server) *[]string { return &s.DNS.Trusted }),
 		boolean("health.allow-link-local", "health-allow-link-local", "Let checks connect to link-local and metadata addresses.", func(s *Server) *bool { return &s.Health.AllowLinkLocal }),
 		boolean("federation.copies", "federation-copies", "Send each change to regions 20 ms round trip and further a second time, so that a lost packet costs no round trip.", func(s *Server) *bool { return &s.Federation.Copies }),
 		number("limits.read-rate", "limits-read-rate", "Reads a second of one principal.", func(s *Server) *int { return &s.Limits.ReadRate }),
@@ -133,6 +134,7 @@ func serviceFields() []Field {
 		text("log.level", "log-level", "debug, info, warn or error.", func(s *Server) *string { return &s.Log.Level }),
 		text("log.format", "log-format", "text or json.", func(s *Server) *string { return &s.Log.Format }),
 		text("otlp.endpoint", "otlp-endpoint", "URL of an OTLP/gRPC collector for traces (http:// or https://); empty: none.", func(s *Server) *string { return &s.OTLP.Endpoint }),
+		text("otlp.sample", "otlp-sample", "Share of new traces to sample, from 0 to 1; a caller's own decision is kept. Empty: as OTEL_TRACES_SAMPLER says, by default all.", func(s *Server) *string { return &s.OTLP.Sample }),
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"sort"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -24,6 +25,15 @@ type Query struct {
 	// With neither, the plan is to fail over.
 	Region     string
 	AllRegions bool
+	// TagInAnyCase compares Tag without regard to case, as DNS names are compared.
+	TagInAnyCase bool
+}
+
+func (q *Query) matchesTag(i *registry.InstanceView) bool {
+	if !q.TagInAnyCase {
+		return i.HasTag(q.Tag)
+	}
+	return slices.ContainsFunc(i.Instance.GetTags(), func(tag string) bool { return strings.EqualFold(tag, q.Tag) })
 }
 
 // Endpoint is one address of an instance. Its port is 0 where the instance has no such port: such an endpoint
@@ -326,7 +336,7 @@ func (b *builder) endpoint(i *registry.InstanceView, r *share) Excluded {
 	switch {
 	case b.only != nil && b.only.Alias != r.scope:
 		x.Reason = fmt.Sprintf("it is in region %q, not in %q", r.region, b.only.Name)
-	case q.Tag != "" && !i.HasTag(q.Tag):
+	case q.Tag != "" && !q.matchesTag(i):
 		x.Reason = fmt.Sprintf("it does not have the tag %q", q.Tag)
 	case !hasPort:
 		x.Reason = fmt.Sprintf("it has no port %q", q.Port)

@@ -49,6 +49,7 @@ dns:
   aliases: [consul]
   ttl: 1m30s
   rate: -1
+  trusted: [127.0.0.0/8, '::1']
 health:
   allow-link-local: true
 federation:
@@ -63,3 +64,4 @@ log:
   format: json
 otlp:
   endpoint: http://127.0.0.1:4317
+  sample: ""

@@ -1,0 +1,79 @@
+package dns
+
+import (
+	"bytes"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	mdns "github.com/miekg/dns"
+
+	"supercluster/registry"
+)
+
+type lockedLog struct {
+	mu  sync.Mutex
+	buf bytes.Buffer
+}
+
+func (l *lockedLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.buf.Write(p)
+}
+
+func (l *lockedLog) lines(with string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.buf.String(), with)
+}
+
+// A resolver in a trusted network gets complete responses at any rate. Loopback is trusted by default.
+func TestTrusted_IsNeitherLimitedNorTruncated(t *testing.T) {
+	reg := bigService(t, 20)
+	for _, trusted := range [][]netip.Prefix{nil, {netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("127.0.0.1/32")}} {
+		s := serve(t, Config{View: func() *registry.View { return reg.view }, RatePerSource: 1, Trusted: trusted})
+		for i := range 20 {
+			got, _, err := (&mdns.Client{Timeout: 10 * time.Second}).Exchange(question("big.service.sc.internal.", mdns.TypeA), s.Addr())
+			if err != nil || got.Truncated || len(got.Answer) != 20 {
+				t.Fatalf("trusted %v, query %d: %v, %v", trusted, i, got, err)
+			}
+		}
+	}
+}
+
+func TestTrusted_OthersAreLimitedCountedAndLogged(t *testing.T) {
+	reg, log := bigService(t, 20), &lockedLog{}
+	s := serve(t, Config{
+		View: func() *registry.View { return reg.view }, RatePerSource: 1, Log: slog.New(slog.NewTextHandler(log, nil)),
+		Trusted: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
+	})
+	conn, err := mdns.Dial("udp", s.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for deadline := time.Now().Add(10 * time.Second); s.metrics.limited.Load() < 20; time.Sleep(time.Millisecond) {
+		if err := conn.WriteMsg(question("big.service.sc.internal.", mdns.TypeA)); err != nil || time.Now().After(deadline) {
+			t.Fatalf("%d queries were limited: %v", s.metrics.limited.Load(), err)
+		}
+	}
+	if got, err := conn.ReadMsg(); err != nil || !got.Truncated {
+		t.Errorf("the response is not truncated: %v, %v", got, err)
+	}
+	if log.lines("source=127.0.0.1") != 1 || log.lines("dns.trusted") != 1 {
+		t.Errorf("want one log line with the source and the remedy, got %d", log.lines("\n"))
+	}
+}
+
+func TestNetworks_MatchMappedAndZonedAddresses(t *testing.T) {
+	n := networks{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("fe80::/10")}
+	for source, want := range map[string]bool{"::ffff:192.0.2.1": true, "fe80::1%eth0": true, "192.0.3.1": false, "::1": false} {
+		if got := n.contain(netip.MustParseAddr(source)); got != want {
+			t.Errorf("%s: trusted is %v", source, got)
+		}
+	}
+}

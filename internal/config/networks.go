@@ -1,0 +1,29 @@
+package config
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+)
+
+// TrustedNetworks parses Trusted. The result is never nil: an empty list trusts no source.
+func (d DNS) TrustedNetworks() ([]netip.Prefix, error) {
+	all := []netip.Prefix{}
+	for _, text := range d.Trusted {
+		if text = strings.TrimSpace(text); text == "" {
+			continue
+		}
+		network, err := netip.ParsePrefix(text)
+		if addr, addrErr := netip.ParseAddr(text); addrErr == nil {
+			network, err = netip.PrefixFrom(addr, addr.BitLen()), nil
+		}
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("%q is not an IP address or a network such as 10.0.0.0/8", text)
+		case network.Addr().Is4In6():
+			return nil, fmt.Errorf("%q is an IPv4 address in IPv6 notation; write it as IPv4", text)
+		}
+		all = append(all, network.Masked())
+	}
+	return all, nil
+}
