@@ -155,7 +155,7 @@ func assemble(s start) (p *process, err error) {
 	c := s.config
 	p = &process{start: s, assembled: make(chan struct{}), serving: make(chan struct{})}
 	p.telemetry, err = telemetry.New(telemetry.Config{
-		Level: c.Log.Level, Format: c.Log.Format, Output: s.logs, Endpoint: c.OTLP.Endpoint,
+		Level: c.Log.Level, Format: c.Log.Format, Output: s.logs, Endpoint: c.OTLP.Endpoint, Sample: c.OTLP.Sample,
 		Version: s.version, Region: c.Region, Node: c.Node, Further: dragonboat.WriteHealthMetrics,
 	})
 	if err != nil {
@@ -220,9 +220,10 @@ func (p *process) makeParts() error {
 	}
 	p.region.Handle(limits.Method, p.limits.Handle)
 	p.makeRollouts()
+	trusted, _ := c.DNS.TrustedNetworks() // Check has rejected an invalid list
 	p.dns = dns.New(dns.Config{
 		View: p.live.View, Reach: p.reaches().Reach, Region: c.Region, Domain: c.DNS.Domain, Aliases: c.DNS.Aliases, Addr: c.Listen.DNS,
-		TTL: c.DNS.TTL, RatePerSource: c.DNS.Rate, Ages: p.ages, Log: t.Log().With("part", "dns"), Meter: t.Meter("dns"),
+		TTL: c.DNS.TTL, RatePerSource: c.DNS.Rate, Trusted: trusted, Ages: p.ages, Log: t.Log().With("part", "dns"), Meter: t.Meter("dns"),
 	})
 	if err := p.dns.Listen(); fault.Is(err, fault.Invalid) {
 		return err // of the domains, not of the port

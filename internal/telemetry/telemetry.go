@@ -39,6 +39,8 @@ type Config struct {
 	Output io.Writer
 	// Endpoint is the URL of an OTLP/gRPC collector for traces; empty: none.
 	Endpoint string
+	// Sample is the share of new traces to sample, from 0 to 1; empty: OTEL_TRACES_SAMPLER decides.
+	Sample string
 	// Version, Region and Node name the process in traces.
 	Version, Region, Node string
 	// Further writes more metrics in Prometheus text; nil: none.
@@ -74,22 +76,26 @@ func New(cfg Config) (*Telemetry, error) {
 	if err != nil {
 		return nil, err
 	}
+	captureLibraryLogs(log)
 	t := &Telemetry{cfg: cfg, log: log, level: level, registry: prometheus.NewRegistry(), instruments: map[string]Instrument{}}
 	t.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	exporter, err := otelprometheus.New(otelprometheus.WithRegisterer(t.registry), otelprometheus.WithoutScopeInfo(), otelprometheus.WithoutTargetInfo())
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "the metrics exporter cannot be made")
 	}
-	t.meters = sdkmetric.NewMeterProvider(sdkmetric.WithReader(exporter), sdkmetric.WithView(t.note),
+	t.meters = sdkmetric.NewMeterProvider(append(seriesLimit(), sdkmetric.WithReader(exporter), sdkmetric.WithView(t.note),
 		// Prometheus text has no exemplars, and looking for a span costs every measurement.
-		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter))
+		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter))...)
 	if cfg.Endpoint != "" {
-		t.tracers = sdktrace.NewTracerProvider(
-			sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.AlwaysSample())),
+		options, err := sampler(cfg.Sample)
+		if err != nil {
+			return nil, err
+		}
+		t.tracers = sdktrace.NewTracerProvider(append(options,
 			sdktrace.WithResource(resource.NewSchemaless(
 				attribute.String("service.name", "supercluster"), attribute.String("service.version", cfg.Version),
 				attribute.String("supercluster.region", cfg.Region), attribute.String("supercluster.node", cfg.Node))),
-		)
+		)...)
 	}
 	return t, nil
 }
