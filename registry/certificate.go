@@ -2,7 +2,6 @@ package registry
 
 import (
 	"bytes"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"slices"
@@ -78,8 +77,14 @@ func withoutKey(m *pb.TLSCertificate) *pb.TLSCertificate {
 
 // normalCertificate checks a chain, and the key if there is one.
 func normalCertificate(m *pb.TLSCertificate) error {
+	if err := repairCertificate(m); err != nil {
+		return err
+	}
 	chain, err := chainOf(m.GetChain())
 	if err != nil {
+		return err
+	}
+	if err := servable(chain[0]); err != nil {
 		return err
 	}
 	m.Names, m.Expires = certificateNames(chain[0]), timestamppb.New(chain[0].NotAfter)
@@ -87,6 +92,14 @@ func normalCertificate(m *pb.TLSCertificate) error {
 		return nil
 	}
 	return fitsKey(m.GetChain(), m.GetKey())
+}
+
+func repairCertificate(m *pb.TLSCertificate) (err error) {
+	if m.Chain, err = repairPEM("certificate.chain", m.GetChain()); err != nil {
+		return err
+	}
+	m.Key, err = repairPEM("certificate.key", m.GetKey())
+	return err
 }
 
 // chainOf reads the certificates of a chain. There is at least one.
@@ -122,26 +135,6 @@ func certificateNames(c *x509.Certificate) []string {
 	return names
 }
 
-// fitsKey refuses a key that is not that of the first certificate. No error shows any of it.
-func fitsKey(chain, key string) error {
-	const field = "certificate.key"
-	for rest := []byte(key); ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
-		if block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
-			return fault.Field(field, "is encrypted with a passphrase, which no proxy knows").
-				WithHint("`openssl pkey -in KEY -out PLAIN` takes it away; the region encrypts keys itself")
-		}
-	}
-	if _, err := tls.X509KeyPair([]byte(chain), []byte(key)); err != nil {
-		return fault.Field(field, "does not fit the first certificate of `chain`, or is no private key in PEM").
-			WithHint("`openssl pkey -in KEY -pubout` and `openssl x509 -in CHAIN -noout -pubkey` print the same for a pair")
-	}
-	return nil
-}
-
 // sealKey encrypts the key of a certificate that is to be written, or takes the one that is there.
 func sealKey(v *View, m *pb.TLSCertificate, w Write) error {
 	if w.Secrets == nil {
@@ -150,6 +143,9 @@ func sealKey(v *View, m *pb.TLSCertificate, w Write) error {
 	}
 	at, _, err := v.resolve("certificate", m.GetTenant(), m.GetNamespace())
 	if err != nil {
+		return err
+	}
+	if err := repairCertificate(m); err != nil {
 		return err
 	}
 	chain, err := chainOf(m.GetChain())
@@ -231,6 +227,9 @@ const expiresSoon = 30 * 24 * time.Hour
 
 // CertificateWarnings says that a certificate ends soon.
 func CertificateWarnings(m *pb.TLSCertificate, now time.Time) []string {
+	if chain, err := chainOf(m.GetChain()); err == nil && now.Before(chain[0].NotBefore) {
+		return []string{"it is not valid before " + chain[0].NotBefore.UTC().Format(time.DateTime) + " UTC: clients reject it until then"}
+	}
 	if left := m.GetExpires().AsTime().Sub(now); left < expiresSoon {
 		return []string{"it ends on " + m.GetExpires().AsTime().Format(time.DateTime) + ": renew it"}
 	}

@@ -195,7 +195,7 @@ func normalCertificates(field string, l *pb.GatewayListener) error {
 	case ca == "" || ca == SystemCA:
 		return fault.Field(field+".clients.ca", "is missing").WithHint("write the certificates of the authorities in PEM whose clients may connect")
 	default:
-		return validCA(field+".clients.ca", ca)
+		return normalCA(field+".clients.ca", &l.Clients.Ca)
 	}
 }
 

@@ -52,7 +52,7 @@ func normalTLS(field string, t *pb.BackendTLS) error {
 				WithHint("leave it out to verify certificates")
 		}
 	}
-	if err := validCA(field+".ca", t.GetCa()); err != nil {
+	if err := normalCA(field+".ca", &t.Ca); err != nil {
 		return err
 	}
 	name, err := tlsName(field+".name", t.GetName())
@@ -68,6 +68,16 @@ func normalTLS(field string, t *pb.BackendTLS) error {
 	}
 	t.Name, t.Sni = name, sni
 	return proxyFiles(field, t.GetCertificate(), t.GetKey())
+}
+
+// normalCA repairs and checks the certificates of authorities.
+func normalCA(field string, text *string) (err error) {
+	if len(*text) <= maxCA {
+		if *text, err = repairPEM(field, *text); err != nil {
+			return err
+		}
+	}
+	return validCA(field, *text)
 }
 
 // validCA checks the certificates of authorities.

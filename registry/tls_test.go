@@ -32,7 +32,7 @@ func TestPutServiceOp_TLS(t *testing.T) {
 		{"any certificate of a CA", &pb.BackendTLS{InsecureSkipVerify: true, Ca: good}, ".insecure_skip_verify", "leave it out to verify"},
 		{"a path as CA", &pb.BackendTLS{Ca: "/etc/ca.pem"}, ".ca", "contains no certificate"},
 		{"a key", &pb.BackendTLS{Ca: good + secret}, ".ca", "contains a private key"},
-		{"half a certificate", &pb.BackendTLS{Ca: good + good[:100]}, ".ca", "a block that is not PEM"},
+		{"half a certificate", &pb.BackendTLS{Ca: good + good[:100]}, ".ca", "block 2 has no matching END line"},
 		{"no certificate inside", &pb.BackendTLS{Ca: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE"}))}, ".ca", "does not parse"},
 		{"a pattern", &pb.BackendTLS{Name: "*.example"}, ".name", "neither a host name nor an IP address"},
 		{"an address to send", &pb.BackendTLS{Sni: "10.0.0.1"}, ".sni", "TLS sends only names"},

@@ -174,7 +174,7 @@ func NamesOf(certPath, owner string) ([]string, error) {
 	if err := addName(&asked, owner); err != nil {
 		return nil, err
 	}
-	data, err := os.ReadFile(certPath)
+	data, err := readPEM(certPath)
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "cannot read certificate %s", certPath)
 	}

@@ -6,10 +6,12 @@ import (
 	"crypto/x509"
 	"encoding/binary"
 	"encoding/pem"
+	"fmt"
 	"os"
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/pemtext"
 )
 
 // material is what a set of files gives when they fit together.
@@ -33,11 +35,24 @@ type file struct {
 func read(f Files) content {
 	one := func(path string) (x file) {
 		if path != "" {
-			x.data, x.err = os.ReadFile(path)
+			x.data, x.err = readPEM(path)
 		}
 		return x
 	}
 	return content{files: f, cert: one(f.Cert), key: one(f.Key), ca: one(f.CA)}
+}
+
+// readPEM reads a PEM file as editors save it.
+func readPEM(path string) ([]byte, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	text, err := pemtext.Repair(string(data))
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	return []byte(text), nil
 }
 
 type digest [sha256.Size]byte

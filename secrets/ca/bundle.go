@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/pemtext"
 )
 
 // maxRoots is how many roots a region has at most: the one in use, and others while it is changed.
@@ -43,8 +44,12 @@ func ParseBundle(bundle []byte, region [16]byte, now time.Time) ([]*x509.Certifi
 
 // decodeBundle reads certificates in PEM form; anything else between them is refused.
 func decodeBundle(what string, data []byte) ([]*x509.Certificate, error) {
+	text, err := pemtext.Repair(string(data))
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%s %v", what, err)
+	}
 	var roots []*x509.Certificate
-	for {
+	for data = []byte(text); ; {
 		block, rest := pem.Decode(data)
 		if block == nil {
 			break

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/pemtext"
 )
 
 // Types of PEM blocks.
@@ -73,7 +74,11 @@ func (k FeedKey) MarshalText() ([]byte, error) { return []byte(k.String()), nil 
 
 // parseKey reads a private key in PEM form. Errors of parsers stay out of the text: they could quote what they read.
 func parseKey(what, path string, data []byte) (crypto.Signer, error) {
-	block, rest := pem.Decode(data)
+	text, err := pemtext.Repair(string(data))
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%s %s %v", what, path, err)
+	}
+	block, rest := pem.Decode([]byte(text))
 	switch {
 	case block == nil:
 		return nil, fault.New(fault.Invalid, "%s %s holds no PEM block", what, path)
