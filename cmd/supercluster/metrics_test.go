@@ -90,7 +90,8 @@ const metricsPage = `# Metrics
 no value yet is left out. This page is made from what a server registers (` + "`go test ./cmd/supercluster -run TestMetrics -update`" + `).
 
 [alerts.yaml](alerts.yaml) has rules, [runbook.md](runbook.md) what to do when they fire. They want one job for each region with all its nodes as targets, and
-no target labels named ` + "`region` or `node`" + `, which would rename those of the metrics:
+no target labels named ` + "`region` or `node`" + `, which would rename those of the metrics. The instance label must
+stay the same when a node restarts; on Kubernetes, relabel it to the name of the pod, as the chart does:
 
 ` + "```yaml" + `
 rule_files: [alerts.yaml]

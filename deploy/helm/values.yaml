@@ -37,6 +37,10 @@ resources:
   requests: {cpu: "1", memory: 2Gi}
   limits: {memory: 2Gi}
 
+# leader: a pod is ready while it can reach a leader, so the disruption budget keeps a majority.
+# local: a pod is also ready without a leader. A drain may then evict a second pod while one is cut off.
+readiness: leader
+
 storage:
   size: 20Gi
   className: "" # empty: the cluster's default

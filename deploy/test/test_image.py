@@ -56,13 +56,19 @@ class Image(unittest.TestCase):
         everything = ",replicas=5,keySecret=k,backupSecret=b,federation.identitySecret=i,storage.className=s,networkPolicy.peers[0].ipBlock.cidr=10.2.0.0/16"
         for values in "", everything:
             sh(f"helm lint --strict {chart}{values}; helm template sc {chart}{values} > sc.yaml", at)
-            self.assertEqual(6, sh("kubernetes-validate --strict sc.yaml", at).count("passed for resource"))
+            self.assertEqual(7, sh("kubernetes-validate --strict sc.yaml", at).count("passed for resource"))
             config = next(d for d in yaml.safe_load_all((at / "sc.yaml").read_text()) if d["kind"] == "ConfigMap")
             (at / "server.yaml").write_text(config["data"]["server.yaml"])
             sh("supercluster server config --config server.yaml", at)
         monitor = yaml.safe_load(sh(f"helm template sc {chart},serviceMonitor.enabled=true,serviceMonitor.tlsSecret=p -s templates/servicemonitor.yaml", at))
         self.assertIn(f"name: {monitor['spec']['endpoints'][0]['port']}, port: 8500", (at / "sc.yaml").read_text())
-        for key, value in ("replicas", 2), ("replica", 3), ("tlsSecret", ""), ("image", ""):
+        self.assertIn({"sourceLabels": ["__meta_kubernetes_pod_name"], "targetLabel": "instance"}, monitor["spec"]["endpoints"][0]["relabelings"])
+        # The budget must not count a pod that is cut off, and DNS must outlast the loss of the leader.
+        self.assertIn('path: "/readyz",', sh(f"helm template sc {chart}", at))
+        self.assertIn('path: "/readyz?local",', sh(f"helm template sc {chart},readiness=local", at))
+        dns = next(d for d in yaml.safe_load_all((at / "sc.yaml").read_text()) if d["metadata"]["name"] == "sc-dns")
+        self.assertTrue(dns["spec"]["publishNotReadyAddresses"])
+        for key, value in ("readiness", "always"), ("replicas", 2), ("replica", 3), ("tlsSecret", ""), ("image", ""):
             self.assertIn(key, sh(f"! helm template sc {chart},{key}={value}", at))
 
     def test_chart_runs(self):

@@ -29,6 +29,11 @@ class Packages(unittest.TestCase):
         self.assertIn("may not enter the working folder", said)
         self.assertIn(sh("supercluster version"), machine.sh(page("install.md", "try")))
         self.assertEqual("supercluster", machine.sh(f"stat -c %U /proc/$({unit('MainPID')})"))
+        # The boot does not wait for a node that finds no majority, and a shutdown still stops it.
+        target = "systemctl daemon-reload; systemctl show multi-user.target --value -p"
+        self.assertIn("supercluster.service", machine.sh(f"{target} Wants"))
+        self.assertNotIn("supercluster.service", machine.sh(f"{target} After"))
+        self.assertIn("shutdown.target", machine.sh(unit("Conflicts")))
         machine.sh("echo '# mine' >> /etc/supercluster/server.yaml")
 
     def removes(self, machine, command):

@@ -18,6 +18,8 @@ spec:
       honorLabels: true
       relabelings:
         - {targetLabel: job, replacement: {{ quote .Values.region }}}
+        # The alert rules recognize a node by `instance`. The default, the pod's address, changes when the pod is recreated.
+        - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
       tlsConfig:
         serverName: {{ .Release.Name }}.{{ .Release.Namespace }}.svc
         ca: {secret: {name: {{ $secret }}, key: ca.crt}}

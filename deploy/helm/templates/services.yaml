@@ -27,3 +27,17 @@ spec:
     - {name: grpc, port: 8502, appProtocol: tls}
     - {name: dns, port: 53, targetPort: dns, protocol: UDP}
     - {name: dns-tcp, port: 53, targetPort: dns-tcp}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-dns
+  namespace: {{ .Release.Namespace }}
+  labels: {{ include "supercluster.labels" . }}
+spec:
+  # Nodes answer DNS queries also while the region has no leader, when no pod is ready.
+  publishNotReadyAddresses: true
+  selector: {{ include "supercluster.labels" . }}
+  ports:
+    - {name: dns, port: 53, targetPort: dns, protocol: UDP}
+    - {name: dns-tcp, port: 53, targetPort: dns-tcp}

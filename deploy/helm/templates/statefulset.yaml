@@ -80,9 +80,9 @@ spec:
             - {name: raft, containerPort: 8300}
             - {name: federation, containerPort: 8302, protocol: UDP}
             - {name: probe, containerPort: 8303}
-          # local: DNS and xDS stay in the service while the region has no leader.
+          # The disruption budget counts ready pods, so by default a pod that cannot reach a leader is not ready.
           readinessProbe:
-            httpGet: {path: "/readyz?local", port: https, scheme: HTTPS}
+            httpGet: {path: "/readyz{{ if eq (.Values.readiness | default "leader") "local" }}?local{{ end }}", port: https, scheme: HTTPS}
             periodSeconds: 5
             timeoutSeconds: 3
           # HTTP opens when the node has caught up. A restart does not help one that waits for a majority, so it gets a day.
