@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# Builds the released version, from which tests upgrade, into the file that is named: tools/released.sh bin/supercluster-released.
+# Builds a released version, from which tests upgrade: tools/released.sh FILE [COMMIT]. The default is the first release.
 # A clone without its history has no such commit: then there is no file, and the tests say that they did not run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-commit=770a1c6 # the last one with feature level 4: docs/formats.md
+commit=${2:-770a1c6} # docs/formats.md lists the releases with their feature levels
 out="$PWD/$1"
 rm -f "$out"
 if ! git rev-parse --quiet --verify "$commit^{commit}" >/dev/null 2>&1; then
 	echo "SKIP: $1: this clone does not have commit $commit, so nothing is upgraded from it: git fetch --unshallow" >&2
 	exit 0
 fi
-# Always the same folder, and the flags of `make build`: so all but the program's own packages is compiled already.
-dir=.tools/released
+# Always the same directory, and the flags of `make build`: so all but the program's own packages is compiled already.
+dir=.tools/released/$commit
 rm -rf "$dir"
 mkdir -p "$dir"
 git archive "$commit" | tar -x -C "$dir"

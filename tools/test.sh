@@ -12,7 +12,7 @@ export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 raced='^supercluster/(chaos/(check|clients|disk|drive|federation|fleet|full|lan|power|wan)|dns|federation/link(/[a-z]+)?|health|internal/(bubble|lifecycle|procs|telemetry|tlsfiles)|region/wire|registry/live)$'
 
 # These start no goroutines, most by the rules of internal/lint/floors.txt, or only read the source: the race detector finds nothing in them.
-pure='^supercluster/(federation/(feed|liveness)|health/check|internal/(chunks|fault|lint|syntax|testlines)|region/(record|state)|limits/rule|waf/engine|region/roster|registry(/access|/plan)?|xds/(ir|resources))$'
+pure='^supercluster/(federation/(feed|liveness)|health/check|internal/(chunks|fault|lint|pemtext|syntax|testlines)|region/(record|state)|limits/rule|waf/engine|region/roster|registry(/access|/plan)?|xds/(ir|resources))$'
 
 # A package that passes shows nobody why one of its tests did not run; testlines does.
 go build -o .tools/testlines ./internal/testlines
@@ -32,11 +32,12 @@ fi
 overlay=$(tools/overlay.sh next_release .generate/next_release)
 go build -overlay "$overlay" -o bin/supercluster-next ./cmd/supercluster
 export NEXT_SUPERCLUSTER="$PWD/bin/supercluster-next"
-# Regions of the released version are upgraded, and exchange with this one.
-tools/released.sh bin/supercluster-released
-export RELEASED_SUPERCLUSTER="$PWD/bin/supercluster-released"
+# Regions of each released version are upgraded, and exchange with this one.
+tools/released.sh bin/supercluster-released 770a1c6
+tools/released.sh bin/supercluster-level5 810831a
+export RELEASED_SUPERCLUSTER="$PWD/bin/supercluster-released" LEVEL5_SUPERCLUSTER="$PWD/bin/supercluster-level5"
 at_once=2 run -race $(go list ./... | grep -vE "$raced|$pure")
 # Without the race detector, with which a start of the program and a seed take ten times as long.
-run -run 'TestScripts/(next|released|members_federated)$' ./cmd/supercluster
+run -run 'TestScripts/(next|released|released_[a-z0-9_]+|members_federated)$' ./cmd/supercluster
 FEED_SEEDS=3000 run -run Property ./federation/feed
 MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region

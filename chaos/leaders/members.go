@@ -140,8 +140,9 @@ func (r *runner) command(ctx context.Context, args ...string) (string, error) {
 
 // upgradeAndBack upgrades all nodes with the feature level held, takes all back, and upgrades them for good.
 func (l *lifetime) upgradeAndBack(ctx context.Context) error {
-	old, err := pb.NewClusterServiceClient(l.writers.servers.Conns[0]).GetStatus(ctx, &pb.GetStatusRequest{})
-	if err != nil {
+	var old *pb.GetStatusResponse
+	// A new region reaches the level of its version shortly after it starts. The first release reports neither.
+	if err := l.awaitNode(ctx, 0, func(s *pb.GetStatusResponse) bool { old = s; return s.GetFeatureLevel() == s.GetVersionLevel() }); err != nil {
 		return err
 	}
 	for _, round := range []struct {
@@ -149,7 +150,7 @@ func (l *lifetime) upgradeAndBack(ctx context.Context) error {
 		level                 uint32
 		environment           []string
 	}{
-		{"upgrade with a manual finish", l.binary, "", record.BaseLevel, []string{"SUPERCLUSTER_UPGRADE_FINISH=manual"}},
+		{"upgrade with a manual finish", l.binary, "", max(record.BaseLevel, old.GetFeatureLevel()), []string{"SUPERCLUSTER_UPGRADE_FINISH=manual"}},
 		{"go back", l.released, old.GetVersion(), old.GetFeatureLevel(), nil},
 		{"upgrade", l.binary, "", record.FeatureLevel, nil},
 	} {

@@ -18,10 +18,23 @@ import (
 	"supercluster/region/record"
 )
 
-// binaries gives the servers of the released version and of this one.
-func binaries(t *testing.T) (released, current string) {
+// fromEachRelease runs a test once for each released version, with its feature level.
+func fromEachRelease(t *testing.T, test func(t *testing.T, released, current string, level uint32)) {
+	for _, release := range []struct {
+		commit, variable string
+		level            uint32
+	}{{"770a1c6", "RELEASED_SUPERCLUSTER", 4}, {"810831a", "LEVEL5_SUPERCLUSTER", 5}} {
+		t.Run(release.commit, func(t *testing.T) {
+			released, current := binaries(t, release.variable)
+			test(t, released, current, release.level)
+		})
+	}
+}
+
+// binaries returns the server that a variable names, and that of this version.
+func binaries(t *testing.T, variable string) (released, current string) {
 	t.Helper()
-	current, released = os.Getenv("SUPERCLUSTER_BINARY"), os.Getenv("RELEASED_SUPERCLUSTER")
+	current, released = os.Getenv("SUPERCLUSTER_BINARY"), os.Getenv(variable)
 	if current == "" {
 		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
 			t.Fatal("SUPERCLUSTER_BINARY names no server: run `make test`")
@@ -29,7 +42,7 @@ func binaries(t *testing.T) (released, current string) {
 		t.Skip("SKIP: SUPERCLUSTER_BINARY names no server: run `make test`")
 	}
 	if _, err := os.Stat(released); err != nil {
-		t.Skip("SKIP: RELEASED_SUPERCLUSTER names no server of the released version: run `make test-all` in a clone with its whole history")
+		t.Skipf("SKIP: %s names no server of a released version: run `make test-all` in a clone with its whole history", variable)
 	}
 	current, err := filepath.Abs(current)
 	if err != nil {
@@ -40,12 +53,13 @@ func binaries(t *testing.T) (released, current string) {
 
 // Three nodes of the released version are upgraded one by one while clients write: the feature level rises with the last one, and no write
 // is lost. From then on the released version is refused, and says what to do.
-func TestUpgrade(t *testing.T) {
-	released, binary := binaries(t)
+func TestUpgrade(t *testing.T) { fromEachRelease(t, testUpgrade) }
+
+func testUpgrade(t *testing.T, released, binary string, level uint32) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	r := &runner{}
-	if err := r.upgrade(ctx, released, binary); err != nil {
+	if err := r.upgrade(ctx, released, binary, level); err != nil {
 		t.Fatal(err)
 	}
 	if r.Failed() > 0 || r.Passed() == 0 {
@@ -53,7 +67,7 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-func (r *runner) upgrade(ctx context.Context, from, to string) (err error) {
+func (r *runner) upgrade(ctx context.Context, from, to string, level uint32) (err error) {
 	if r.group, err = procs.NewGroup(); err != nil {
 		return err
 	}
@@ -69,7 +83,7 @@ func (r *runner) upgrade(ctx context.Context, from, to string) (err error) {
 	defer stop()
 	done := make(chan struct{})
 	go func() { r.writers.run(writing, 4); close(done) }()
-	err = r.upgradeEach(ctx, to)
+	err = r.upgradeEach(ctx, to, level)
 	if err == nil {
 		err = r.putBack(ctx, from, to)
 	}
@@ -83,7 +97,7 @@ func (r *runner) upgrade(ctx context.Context, from, to string) (err error) {
 }
 
 // upgradeEach restarts the nodes, the leader last.
-func (r *runner) upgradeEach(ctx context.Context, to string) error {
+func (r *runner) upgradeEach(ctx context.Context, to string, level uint32) error {
 	leader, err := r.writers.servers.Leader(ctx)
 	if err != nil {
 		return err
@@ -105,7 +119,7 @@ func (r *runner) upgradeEach(ctx context.Context, to string) error {
 			behind = append(behind, r.region.Nodes[old])
 		}
 		slices.Sort(behind)
-		want := record.BaseLevel
+		want := level
 		if len(behind) == 0 {
 			want = record.FeatureLevel
 		}
@@ -162,8 +176,9 @@ func (r *runner) putBack(ctx context.Context, from, to string) error {
 }
 
 // What the released version wrote is there after the upgrade, to the byte.
-func TestUpgrade_DataFolder(t *testing.T) {
-	released, current := binaries(t)
+func TestUpgrade_DataFolder(t *testing.T) { fromEachRelease(t, testUpgradeDataFolder) }
+
+func testUpgradeDataFolder(t *testing.T, released, current string, _ uint32) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	group, err := procs.NewGroup()

@@ -101,6 +101,7 @@ func withOthers(t *testing.T, scripts []string) []string {
 	for _, other := range []struct{ script, variable, missing string }{
 		{"next.txtar", "NEXT_SUPERCLUSTER", "no build of the next release: run `make test-all`"},
 		{"released.txtar", "RELEASED_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
+		{"released_level5.txtar", "LEVEL5_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
 	} {
 		at := slices.Index(scripts, "testdata/script/"+other.script)
 		if _, err := os.Stat(os.Getenv(other.variable)); at < 0 || err == nil {
@@ -145,7 +146,7 @@ func setup(env *testscript.Env) error {
 	env.Values[stateKey{}] = s
 	env.Setenv("XDG_CONFIG_HOME", filepath.Join(env.WorkDir, "xdg"))
 	env.Setenv("TMPDIR", env.WorkDir)
-	for _, other := range []string{"NEXT_SUPERCLUSTER", "RELEASED_SUPERCLUSTER"} {
+	for _, other := range []string{"NEXT_SUPERCLUSTER", "RELEASED_SUPERCLUSTER", "LEVEL5_SUPERCLUSTER"} {
 		env.Setenv(other, os.Getenv(other))
 	}
 	env.Defer(func() {
