@@ -58,6 +58,11 @@ func takePolicy(s *step, r *record.Record, decode func(*record.Record, Namespace
 	return true
 }
 
+// TargetOf returns the key of what a traffic policy is for.
+func TargetOf(m TrafficPolicy) TargetKey {
+	return NamespaceOf(m.GetTenant(), m.GetNamespace()).targetOf(m.GetTarget())
+}
+
 // targeted is a policy that is for one thing of its namespace.
 type targeted interface{ target() TargetKey }
 
@@ -76,6 +81,12 @@ func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 	}
 	if k.Kind == record.KindRoute {
 		s.changes.route(p.key.Route(k.Name))
+		for _, at := range destinationsOf(old) {
+			p.targets.Delete(at)
+		}
+		for _, at := range destinationsOf(now) {
+			p.targets.Set(at, struct{}{})
+		}
 	}
 	if k.Kind == record.KindGateway {
 		s.changes.gateway(GatewayKey{p.key, k.Name})

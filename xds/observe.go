@@ -14,6 +14,7 @@ func observedIn(v *registry.View, in registry.NamespaceKey, gateway, listener st
 	o := resources.Observed{Telemetry: ir.TelemetryOf(v, in, gateway, listener), Tenant: in.Tenant, Source: gateway}
 	if g, ok := v.Gateway(registry.GatewayKey{NamespaceKey: in, Name: gateway}); ok {
 		o.Shared, o.Served = len(g.Message.GetServes()) > 0, ir.ServedLogs(g)
+		o.Forwarding = ir.ForwardingOf(v, g.Message, listener)
 	}
 	return o
 }
@@ -53,4 +54,19 @@ func isObserved(c registry.Changes, in registry.NamespaceKey, gateway string) bo
 		}
 	}
 	return false
+}
+
+// listenersTouched reports whether policies changed that may be for the listeners of a gateway, or
+// for a service that they forward to.
+func listenersTouched(v *registry.View, c registry.Changes, key registry.GatewayKey) bool {
+	if g, ok := v.Gateway(key); ok && len(c.Targets) > 0 {
+		for _, l := range g.Message.GetListeners() {
+			for _, f := range l.GetForward() {
+				if _, changed := c.Targets[key.Target(pb.TargetKind_TARGET_KIND_SERVICE, f.GetService())]; changed {
+					return true
+				}
+			}
+		}
+	}
+	return isObserved(c, key.NamespaceKey, key.Name)
 }

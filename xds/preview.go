@@ -263,7 +263,7 @@ func (q *preview) visitListeners(s *session, visit func(kind, name string)) {
 		return
 	}
 	key := s.gateway.key
-	if _, changed := q.changed.Gateways[key]; !changed && !isObserved(q.changed, in, key.Name) {
+	if _, changed := q.changed.Gateways[key]; !changed && !listenersTouched(q.view, q.changed, key) {
 		return
 	}
 	left := map[string]bool{}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -74,25 +73,30 @@ func PathForms(path string) []string { return escapedForms(strings.TrimSuffix(pa
 // AmbiguousPath matches paths that many services read as other ones: they merge slashes, decode %2F and %5C, or drop what follows a semicolon.
 const AmbiguousPath = `.*(//|;|%2[fF]|%5[cC]).*`
 
-var ambiguousPath = regexp.MustCompile("^(?:" + AmbiguousPath + ")$")
-
 // PathWarnings says if proxies refuse a request for its path, before they try the routes of a namespace.
 func PathWarnings(v *registry.View, in registry.NamespaceKey, q Request, all iter.Seq[*pb.Route]) []string {
-	if path, _, _ := strings.Cut(normalized(q.Path), "?"); !ambiguousPath.MatchString(path) {
-		return nil
-	}
+	q.Path, q.Headers = normalized(q.Path), lowered(q.Headers)
 	var h Host
+	at := &Mesh{}
 	_, byHost := routesFor(q.Host, all)
 	for n := 0; n < len(byHost) && !coverAll(h.Routes); n++ {
-		for _, r := range byHost[n] {
-			r.Policies.Access = access(v, []registry.TargetKey{in.Target(pb.TargetKind_TARGET_KIND_ROUTE, r.Name)})
+		for _, r := range ordered(byHost[n]) {
+			r.Policies = at.routed(v, TargetsOf(in, r.Rule))
 			h.Routes = append(h.Routes, r)
 		}
 	}
-	if !h.PathDecidesAccess() {
-		return nil
+	for _, s := range h.Spellings() {
+		switch {
+		case !s.matches(&q):
+		case len(s.Of) > 0:
+			return []string{fmt.Sprintf("proxies answer 400 instead: a service may read this path as that of route %q, which has a policy of its own", s.Of[0].Name)}
+		case h.PathDecidesAccess():
+			return []string{"proxies answer 400 instead: a service may read this path as that of a route with an access policy; `literal_paths: true` there allows it"}
+		default:
+			return []string{"proxies answer 400 instead: a service may read this path as that of a route with a waf or limit policy of its own"}
+		}
 	}
-	return []string{"proxies answer 400 instead: a service may read this path as that of a route with an access policy; `literal_paths: true` there allows it"}
+	return nil
 }
 
 // PathDecidesAccess reports whether a request could avoid an access policy by matching another route to the same service. A path that the service

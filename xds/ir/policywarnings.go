@@ -49,7 +49,8 @@ func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind rec
 	return append(all, IgnoredByGRPC(p)...)
 }
 
-// IgnoredByGRPC lists what gRPC clients without a proxy ignore of a traffic policy. They know no routes and come by no gateway.
+// IgnoredByGRPC lists what gRPC clients without a proxy ignore of a traffic policy. They come by no
+// gateway; for the routes that they use see callGaps.
 func IgnoredByGRPC(p registry.TrafficPolicy) []string {
 	switch p.GetTarget().GetKind() {
 	case pb.TargetKind_TARGET_KIND_ROUTE, pb.TargetKind_TARGET_KIND_GATEWAY, pb.TargetKind_TARGET_KIND_LISTENER:

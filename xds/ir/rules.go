@@ -86,15 +86,8 @@ func (s *step) touchedRoutes(c registry.Changes) map[registry.RouteKey]struct{} 
 		}
 	}
 	for t := range c.Targets {
-		for name, ns := range m.namespaces {
-			if t.Tenant != m.tenant || name != t.Namespace && t.Kind != pb.TargetKind_TARGET_KIND_TENANT {
-				continue
-			}
-			for route, r := range ns.rules {
-				if r.isFor(t) {
-					touched[registry.RouteKey{Tenant: m.tenant, Namespace: name, Name: route}] = struct{}{}
-				}
-			}
+		if t.Tenant == m.tenant {
+			s.touchTarget(t, touched)
 		}
 	}
 	if !c.All {
@@ -113,17 +106,25 @@ func (s *step) touchedRoutes(c registry.Changes) map[registry.RouteKey]struct{} 
 	return touched
 }
 
-// isFor reports whether the policies for a target apply to a route of its namespace.
-func (r *rule) isFor(t registry.TargetKey) bool {
+// touchTarget adds the routes that the policies for a target apply to. For gateways see HostBy.
+func (s *step) touchTarget(t registry.TargetKey, touched map[registry.RouteKey]struct{}) {
+	var routes []*registry.RouteView
 	switch t.Kind {
 	case pb.TargetKind_TARGET_KIND_ROUTE:
-		return r.view.Route.GetName() == t.Name
+		if rv, ok := s.view.Route(t.Tenant, t.Namespace, t.Name); ok {
+			routes = append(routes, rv)
+		}
 	case pb.TargetKind_TARGET_KIND_SERVICE:
-		return r.view.Route.GetService() == t.Name || slices.ContainsFunc(r.view.Route.GetBackends(), func(b *pb.Backend) bool { return b.GetService() == t.Name })
-	case pb.TargetKind_TARGET_KIND_GATEWAY, pb.TargetKind_TARGET_KIND_LISTENER:
-		return false // see HostBy
-	default:
-		return true
+		routes = s.view.RoutesTo(t.NamespaceKey, t.Name)
+	case pb.TargetKind_TARGET_KIND_NAMESPACE:
+		routes = slices.AppendSeq(s.view.RoutesTo(t.NamespaceKey, ""), s.view.Routes(t.Tenant, t.Namespace))
+	case pb.TargetKind_TARGET_KIND_TENANT:
+		for ns := range s.view.Namespaces(t.Tenant) {
+			routes = slices.AppendSeq(routes, s.view.Routes(t.Tenant, ns.GetName()))
+		}
+	}
+	for _, rv := range routes {
+		touched[rv.Key] = struct{}{}
 	}
 }
 
@@ -256,17 +257,14 @@ func (m *Mesh) routesOf(v *registry.View, rv *registry.RouteView, namespace stri
 		route.Backends = append(route.Backends, to)
 		route.Tiered = route.Tiered || to.Tiered
 	}
-	if to := r.GetMirror(); to != nil {
-		route.Mirror = m.backend(to.GetService(), to.GetNamespace(), to.GetPort(), "", namespace)
-	}
 	m.treat(v, registry.NamespaceOf(m.tenant, namespace), &route)
 	return inForms(r, route)
 }
 
-// treat sets the policies of a route and its backends, for requests that come by a gateway also those for that.
+// treat sets the mirror of a route and the policies of the route and its backends, for requests that come by a gateway also those for that.
 func (m *Mesh) treat(v *registry.View, in registry.NamespaceKey, route *Route, gateway ...registry.TargetKey) {
 	r := route.Rule
-	route.Policies, route.Filters = m.policies(v, TargetsOf(in, r, gateway...)...), nil
+	route.Policies, route.Filters = m.routed(v, TargetsOf(in, r, gateway...)), nil
 	if len(route.Backends) > 0 {
 		tries := route.Policies.Resilience
 		route.Policies = m.policies(v, targetsOf(in, "", "", r, gateway)...) // each backend has what changes or fails its requests
@@ -274,8 +272,14 @@ func (m *Mesh) treat(v *registry.View, in registry.NamespaceKey, route *Route, g
 	}
 	m.addFilter(route, route.Policies)
 	for n, b := range r.GetBackends() {
-		route.Backends[n].Policies = m.policies(v, targetsOf(in, b.GetNamespace(), b.GetService(), r, gateway)...)
+		route.Backends[n].Policies = m.routed(v, targetsOf(in, b.GetNamespace(), b.GetService(), r, gateway))
 		m.addFilter(route, route.Backends[n].Policies)
+	}
+	if to := r.GetMirror(); to != nil {
+		route.Mirror = m.backend(to.GetService(), to.GetNamespace(), to.GetPort(), "", in.Namespace)
+		if len(m.mirrorBlockers(v, in, r, gateway)) > 0 {
+			route.Mirror.Cluster = ""
+		}
 	}
 }
 

@@ -53,9 +53,12 @@ func Settings(v *registry.View, now time.Time, targets []registry.TargetKey) []S
 	var all []Setting
 	for _, kind := range registry.TrafficKinds() {
 		if kind == record.KindLimit || kind == record.KindAccess {
-			all = append(all, levelSettings(v, kind, targets)...)
-		} else {
-			all = append(all, at.settings(v, kind, targets)...)
+			all = append(all, levelSettings(v, kind, guardTargets(targets))...)
+			continue
+		}
+		all = append(all, at.settings(v, kind, targets)...)
+		if kind == record.KindWAF && ownersFirewall(v, targets) { // both hold
+			all = append(all, without(at.settings(v, kind, ownersTargets(targets)), all, func(a, b Setting) bool { return a == b })...)
 		}
 	}
 	return all

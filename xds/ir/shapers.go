@@ -98,6 +98,15 @@ func (s *Shapers) rule(r *pb.Route, visit func(registry.Ref), gateway []registry
 		}
 		s.policies(t, nil, visit)
 	}
+	reached := destinations(in, r, nil)
+	if to := r.GetMirror(); to.GetService() != "" {
+		reached = append(reached, targetsOf(in, to.GetNamespace(), to.GetService(), r, nil))
+	}
+	for _, targets := range reached {
+		for _, t := range guardTargets(targets) {
+			s.policies(t, guardKinds, visit)
+		}
+	}
 }
 
 // service visits the definition of a service and the policies for it, of some kinds or all.

@@ -9,7 +9,6 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	rbacconfigv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -17,17 +16,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/ir"
 )
-
-// pathGuard returns a route that refuses ambiguous paths, if the routes of a host need one before them.
-func pathGuard(host ir.Host) []*routev3.Route {
-	if !host.PathDecidesAccess() {
-		return nil
-	}
-	return []*routev3.Route{{
-		Match:  &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_SafeRegex{SafeRegex: &matcherv3.RegexMatcher{Regex: ir.AmbiguousPath}}},
-		Action: answering(400, "the path has a double slash, a semicolon or an escaped slash\n"),
-	}}
-}
 
 // allowing returns the filter with the rules of a policy.
 func allowing(p *pb.Access, id identity) *rbacv3.RBAC {

@@ -1,15 +1,32 @@
 package resources
 
 import (
+	"cmp"
+	"time"
+
 	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
+	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	udpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/udp/udp_proxy/v3"
+	networkv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/matching/common_inputs/network/v3"
+	ipv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/matching/input_matchers/ip/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/ir"
+)
+
+const (
+	// connectRetries is the default for connections. Unlike the HTTP router, tcp_proxy may choose the
+	// same endpoint again, and always does with a hash. These retries outlast the failuresInRow after
+	// which that endpoint is ejected.
+	connectRetries = failuresInRow + 2
+	connectBackoff = 25 * time.Millisecond
 )
 
 // forwards returns a chain for each service that connections go to.
@@ -20,43 +37,111 @@ func (w gatewayListener) forwards() ([]*listenerv3.FilterChain, error) {
 	}
 	var chains []*listenerv3.FilterChain
 	for _, f := range w.listener.GetForward() {
-		filter, err := networkFilter("envoy.filters.network.tcp_proxy", &tcpv3.TcpProxy{
-			StatPrefix: w.name, ClusterSpecifier: &tcpv3.TcpProxy_Cluster{Cluster: w.cluster(f)}, AccessLog: loggers,
-		})
+		chain, err := w.forward(f, loggers)
 		if err != nil {
 			return nil, err
-		}
-		chain := &listenerv3.FilterChain{Filters: []*listenerv3.Filter{filter}}
-		if len(f.GetHosts()) > 0 {
-			chain.FilterChainMatch = &listenerv3.FilterChainMatch{ServerNames: f.GetHosts()}
-		}
-		if w.listener.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_TLS {
-			if chain.TransportSocket, err = w.serverTLS(); err != nil {
-				return nil, err
-			}
 		}
 		chains = append(chains, chain)
 	}
 	return chains, nil
 }
 
+// forward returns the chain for one service. Envoy closes a connection that matches no chain, or
+// one without filters. The network RBAC filter would not do: it decides when the client has sent
+// something, and until then passes on what the service sends.
+func (w gatewayListener) forward(f *pb.Forward, loggers []*accesslogv3.AccessLog) (chain *listenerv3.FilterChain, err error) {
+	policies := w.observed.Forwarding[f.GetService()]
+	chain = &listenerv3.FilterChain{}
+	if len(f.GetHosts())+len(policies.Clients) > 0 {
+		chain.FilterChainMatch = &listenerv3.FilterChainMatch{ServerNames: f.GetHosts(), SourcePrefixRanges: clientRanges(policies)}
+	}
+	if policies.Restricted && len(policies.Clients) == 0 {
+		return chain, nil
+	}
+	proxy := &tcpv3.TcpProxy{StatPrefix: w.name, ClusterSpecifier: &tcpv3.TcpProxy_Cluster{Cluster: w.cluster(f)}, AccessLog: loggers}
+	endureConnections(proxy, policies.Resilience)
+	filter, err := networkFilter("envoy.filters.network.tcp_proxy", proxy)
+	chain.Filters = []*listenerv3.Filter{filter}
+	if err == nil && w.listener.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_TLS {
+		chain.TransportSocket, err = w.serverTLS()
+	}
+	return chain, err
+}
+
+func clientRanges(f ir.Forwarding) (all []*corev3.CidrRange) {
+	for _, p := range f.Clients {
+		all = append(all, &corev3.CidrRange{AddressPrefix: p.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(p.Bits()))})
+	}
+	return all
+}
+
+// endureConnections applies the parts of a resilience policy that are not in the cluster.
+func endureConnections(m *tcpv3.TcpProxy, p *pb.Resilience) {
+	retries := uint32(connectRetries)
+	if r := p.GetRetry(); r != nil && r.Attempts != nil {
+		retries = r.GetAttempts()
+	}
+	m.MaxConnectAttempts = wrapperspb.UInt32(1 + retries)
+	m.BackoffOptions = &corev3.BackoffStrategy{BaseInterval: cmp.Or(p.GetRetry().GetBackoff(), durationpb.New(connectBackoff))}
+	m.IdleTimeout = p.GetTimeouts().GetIdle()
+	if hashesSource(p) {
+		m.HashPolicy = []*typev3.HashPolicy{{PolicySpecifier: &typev3.HashPolicy_SourceIp_{SourceIp: &typev3.HashPolicy_SourceIp{}}}}
+	}
+}
+
+// hashesSource reports whether a policy has a hash by the client's address. Balancers that do not
+// hash ignore it.
+func hashesSource(p *pb.Resilience) bool { return p.GetBalance().GetHash().GetSource() }
+
 func (w gatewayListener) cluster(f *pb.Forward) string {
 	return EnvoyName(ir.Name(f.GetService(), w.gateway.GetNamespace(), f.GetPort()))
 }
 
 func (w gatewayListener) udp(m *listenerv3.Listener) error {
-	to, err := pack(&udpv3.Route{Cluster: w.cluster(w.listener.GetForward()[0])})
+	f := w.listener.GetForward()[0]
+	policies := w.observed.Forwarding[f.GetService()]
+	matcher, err := packetRoutes(w.cluster(f), policies)
 	if err != nil {
 		return err
 	}
-	filter, err := pack(&udpv3.UdpProxyConfig{StatPrefix: w.name, RouteSpecifier: &udpv3.UdpProxyConfig_Matcher{Matcher: &xdsmatcherv3.Matcher{
-		OnNoMatch: &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
-			Action: &xdscorev3.TypedExtensionConfig{Name: "route", TypedConfig: to},
-		}},
-	}}})
+	proxy := &udpv3.UdpProxyConfig{StatPrefix: w.name, RouteSpecifier: &udpv3.UdpProxyConfig_Matcher{Matcher: matcher}}
+	if idle := policies.Resilience.GetTimeouts().GetIdle(); idle.AsDuration() > 0 { // nothing else ends a session
+		proxy.IdleTimeout = idle
+	}
+	if hashesSource(policies.Resilience) {
+		proxy.HashPolicies = []*udpv3.UdpProxyConfig_HashPolicy{{PolicySpecifier: &udpv3.UdpProxyConfig_HashPolicy_SourceIp{SourceIp: true}}}
+	}
+	filter, err := pack(proxy)
 	m.Address.GetSocketAddress().Protocol = corev3.SocketAddress_UDP
 	m.ListenerFilters = []*listenerv3.ListenerFilter{{
 		Name: "envoy.filters.udp_listener.udp_proxy", ConfigType: &listenerv3.ListenerFilter_TypedConfig{TypedConfig: filter},
 	}}
 	return err
+}
+
+// packetRoutes sends the packets of admitted clients to a cluster. Envoy drops the others.
+func packetRoutes(cluster string, f ir.Forwarding) (*xdsmatcherv3.Matcher, error) {
+	to, err := pack(&udpv3.Route{Cluster: cluster})
+	route := &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
+		Action: &xdscorev3.TypedExtensionConfig{Name: "route", TypedConfig: to},
+	}}
+	switch {
+	case err != nil || !f.Restricted:
+		return &xdsmatcherv3.Matcher{OnNoMatch: route}, err
+	case len(f.Clients) == 0:
+		return &xdsmatcherv3.Matcher{}, nil
+	}
+	source, err := extension("source", &networkv3.SourceIPInput{})
+	if err != nil {
+		return nil, err
+	}
+	clients, err := extension("clients", &ipv3.Ip{CidrRanges: clientRanges(f), StatPrefix: "clients"})
+	admitted := &xdsmatcherv3.Matcher_MatcherList_Predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
+		SinglePredicate: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
+			Input: source, Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_CustomMatch{CustomMatch: clients},
+		},
+	}}
+	return &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: &xdsmatcherv3.Matcher_MatcherList{
+		Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{Predicate: admitted, OnMatch: route}},
+	}}}, err
 }

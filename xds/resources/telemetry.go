@@ -35,13 +35,14 @@ const (
 	owner         = "xds.route_metadata.filter_metadata['" + ownerMetadata + "']"
 )
 
-// Observed is what a listener logs and traces.
+// Observed is what policies say about a listener: what it logs and traces, and how it forwards.
 type Observed struct {
 	*pb.Telemetry        // nil: nothing
 	Tenant        string // of its namespace
 	Source        string // what collectors call the proxy
 	Shared        bool   // it has routes of other namespaces
 	Served        []ir.ServedLog
+	Forwarding    map[string]ir.Forwarding // by service
 }
 
 // withPlain builds a listener, and the form of it for proxies that cannot open a file of its log, for instance.
@@ -50,7 +51,7 @@ func (o Observed) withPlain(build func(Observed) (*Resource, error)) (*Resource,
 	if err != nil || o.Telemetry == nil && len(o.Served) == 0 {
 		return r, err
 	}
-	plain, err := build(Observed{})
+	plain, err := build(Observed{Forwarding: o.Forwarding})
 	if err == nil && plain.Version != r.Version {
 		r.Plain = plain
 	}

@@ -10,13 +10,19 @@ filter_chains:
   - name: envoy.filters.network.tcp_proxy
     typed_config:
       '@type': type.googleapis.com/envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+      backoff_options:
+        base_interval: 0.025s
       cluster: web
+      max_connect_attempts: 8
       stat_prefix: gateway.default.edge.passthrough
 - filters:
   - name: envoy.filters.network.tcp_proxy
     typed_config:
       '@type': type.googleapis.com/envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+      backoff_options:
+        base_interval: 0.025s
       cluster: api.default.tls
+      max_connect_attempts: 8
       stat_prefix: gateway.default.edge.passthrough
 listener_filters:
 - name: envoy.filters.listener.tls_inspector

@@ -7,7 +7,10 @@ filter_chains:
   - name: envoy.filters.network.tcp_proxy
     typed_config:
       '@type': type.googleapis.com/envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+      backoff_options:
+        base_interval: 0.025s
       cluster: db
+      max_connect_attempts: 8
       stat_prefix: gateway.default.edge.tcp
 name: gateway.default.edge.tcp
 per_connection_buffer_limit_bytes: 1048576

@@ -1,0 +1,70 @@
+package registry
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"supercluster/region/record"
+)
+
+// destinationIndex is the key under which a namespace finds its routes by a service that they
+// name. An empty namespace is that of the route.
+func destinationIndex(namespace, service, route string) string {
+	return policyIndex(record.KindRoute, namespace+"\x00"+service+"\x00"+route)
+}
+
+// destinationsOf returns the index keys of a route: one for each backend, and one for its mirror.
+func destinationsOf(p policyView) (keys []string) {
+	rv, ok := p.(*RouteView)
+	if !ok {
+		return nil
+	}
+	add := func(namespace, service string) {
+		if service != "" {
+			keys = append(keys, destinationIndex(namespace, service, rv.Key.Name))
+		}
+	}
+	add("", rv.Route.GetService())
+	add(rv.Route.GetMirror().GetNamespace(), rv.Route.GetMirror().GetService())
+	for _, b := range rv.Route.GetBackends() {
+		add(b.GetNamespace(), b.GetService())
+	}
+	return keys
+}
+
+// RoutesTo lists the routes of all namespaces of a tenant that send requests or copies to a
+// service, by namespace and name. An empty service stands for all services of the namespace.
+func (v *View) RoutesTo(in NamespaceKey, service string) (all []*RouteView) {
+	for ns := range v.Namespaces(in.Tenant) {
+		c, ok := v.contents(in.Tenant, ns.GetName())
+		if !ok {
+			continue
+		}
+		names := map[string]struct{}{}
+		c.routesTo(in.Namespace, service, names)
+		if ns.GetName() == in.Namespace {
+			c.routesTo("", service, names)
+		}
+		for _, name := range slices.Sorted(maps.Keys(names)) {
+			if rv, ok := v.Route(in.Tenant, ns.GetName(), name); ok {
+				all = append(all, rv)
+			}
+		}
+	}
+	return all
+}
+
+func (c *contents) routesTo(namespace, service string, names map[string]struct{}) {
+	prefix := destinationIndex(namespace, service, "")
+	if service == "" {
+		prefix = prefix[:len(prefix)-1]
+	}
+	c.targets.Ascend(prefix, func(at string, _ struct{}) bool {
+		if !strings.HasPrefix(at, prefix) {
+			return false
+		}
+		names[at[strings.LastIndexByte(at, 0)+1:]] = struct{}{}
+		return true
+	})
+}

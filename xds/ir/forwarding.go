@@ -1,0 +1,137 @@
+package ir
+
+import (
+	"net/netip"
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// Forwarding is what policies say about the connections or packets that a gateway forwards to a
+// service. The zero value admits everybody.
+type Forwarding struct {
+	// Restricted means that only Clients are admitted, which may be nobody.
+	Restricted bool
+	// Clients are networks that do not overlap, sorted.
+	Clients    []netip.Prefix
+	Resilience *pb.Resilience
+}
+
+// ForwardingOf returns the Forwarding of each service that a listener forwards to, by its name.
+func ForwardingOf(v *registry.View, g *pb.Gateway, listener string) map[string]Forwarding {
+	var all map[string]Forwarding
+	for _, l := range g.GetListeners() {
+		if l.GetName() != listener || len(l.GetForward()) == 0 {
+			continue
+		}
+		all = map[string]Forwarding{}
+		for _, f := range l.GetForward() {
+			all[f.GetService()] = forwarding(v, forwardTargets(g, f.GetService()))
+		}
+	}
+	return all
+}
+
+// forwardTargets returns the targets for what a gateway forwards to a service, the most general
+// first.
+func forwardTargets(g *pb.Gateway, service string) []registry.TargetKey {
+	in := registry.NamespaceOf(g.GetTenant(), g.GetNamespace())
+	return append(general(in), in.Target(pb.TargetKind_TARGET_KIND_GATEWAY, g.GetName()), in.Target(pb.TargetKind_TARGET_KIND_SERVICE, service))
+}
+
+// forwarding enforces what can be checked without HTTP. If a policy for the service itself asks for
+// more, nobody can meet that and is admitted. More general policies are written for the HTTP
+// services beside it, so only their client addresses apply; listenerGaps warns about the rest.
+func forwarding(v *registry.View, targets []registry.TargetKey) Forwarding {
+	at := &Mesh{}
+	f := Forwarding{Resilience: merged[*pb.Resilience](at, v, record.KindResilience, targets)}
+	for _, level := range access(v, targets).GetLevels() {
+		if clients, everybody := admitted(level); !everybody {
+			f.restrict(clients)
+		}
+	}
+	if _, own := v.TrafficPolicyFor(record.KindWAF, targets[len(targets)-1]); own && blocks(at.firewall(v, targets)) {
+		f.restrict(nil)
+	}
+	return f
+}
+
+func forService(p registry.TrafficPolicy) bool {
+	return p.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_SERVICE
+}
+
+// admitted returns the clients whose connections a policy admits.
+func admitted(p *pb.Access) (clients []netip.Prefix, everybody bool) {
+	if forService(p) && checksRequests(p) {
+		return nil, false
+	}
+	for _, r := range p.GetAllow() {
+		if forService(p) && ruleNeedsHTTP(r) {
+			continue
+		}
+		if len(r.GetClients()) == 0 {
+			return nil, true
+		}
+		for _, client := range r.GetClients() {
+			clients = append(clients, network(client))
+		}
+	}
+	return clients, len(p.GetAllow()) == 0
+}
+
+// checksRequests reports whether a policy asks for credentials or an external authorization.
+func checksRequests(p *pb.Access) bool {
+	return registry.TakesClaims(p) || registry.TakesConsumers(p) || p.GetExternal() != nil
+}
+
+func ruleNeedsHTTP(r *pb.AccessRule) bool {
+	return len(r.GetMethods())+len(r.GetPaths())+len(r.GetClaims())+len(r.GetConsumers())+len(r.GetPlans()) > 0
+}
+
+// network parses an address or a network. The result is invalid if the text is neither.
+func network(client string) netip.Prefix {
+	if address, err := netip.ParseAddr(client); err == nil {
+		return netip.PrefixFrom(address, address.BitLen())
+	}
+	p, _ := netip.ParsePrefix(client)
+	return p.Masked()
+}
+
+// restrict keeps only the clients that are in one of some networks.
+func (f *Forwarding) restrict(to []netip.Prefix) {
+	to = disjoint(to)
+	if !f.Restricted {
+		f.Restricted, f.Clients = true, to
+		return
+	}
+	var both []netip.Prefix
+	for a, b := f.Clients, to; len(a) > 0 && len(b) > 0; {
+		overlap := a[0].Overlaps(b[0]) // then one contains the other
+		if overlap && a[0].Bits() < b[0].Bits() || !overlap && b[0].Addr().Less(a[0].Addr()) {
+			a, b = b, a
+		}
+		if overlap {
+			both = append(both, a[0])
+		}
+		a = a[1:]
+	}
+	f.Clients = both
+}
+
+// disjoint sorts networks and removes those that are invalid or within another one.
+func disjoint(all []netip.Prefix) (kept []netip.Prefix) {
+	slices.SortFunc(all, func(a, b netip.Prefix) int {
+		if c := a.Addr().Compare(b.Addr()); c != 0 {
+			return c
+		}
+		return a.Bits() - b.Bits()
+	})
+	for _, p := range all {
+		if p.IsValid() && (len(kept) == 0 || !kept[len(kept)-1].Overlaps(p)) {
+			kept = append(kept, p)
+		}
+	}
+	return kept
+}

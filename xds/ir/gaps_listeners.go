@@ -1,0 +1,110 @@
+package ir
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// forwardedKinds are the kinds of policies that may not work on listeners without HTTP.
+var forwardedKinds = append([]record.Kind{record.KindResilience, record.KindTransform, record.KindFault}, guardKinds...)
+
+// listenerGaps returns the gaps of the listeners that forward connections or packets; with a target
+// only those of the policies for it.
+func listenerGaps(v *registry.View, g *pb.Gateway, from registry.NamespaceKey, only *registry.TargetKey) (all []gap) {
+	in := registry.NamespaceOf(g.GetTenant(), g.GetNamespace())
+	for _, l := range g.GetListeners() {
+		for _, f := range l.GetForward() {
+			targets := forwardTargets(g, f.GetService())
+			for _, t := range targets {
+				if only != nil && *only != t {
+					continue
+				}
+				for _, kind := range forwardedKinds {
+					for p := range v.PoliciesInForce(kind, t) {
+						if effect := withoutHTTP(v, p, Described(p, from), l, targets); effect != "" {
+							all = append(all, gap{p, fmt.Sprintf("listener %q of gateway %q%s forwards to service %q without reading HTTP, so %s",
+								l.GetName(), g.GetName(), inOther(in, from), f.GetService(), effect)})
+						}
+					}
+				}
+			}
+		}
+	}
+	return all
+}
+
+// withoutHTTP says what becomes of a policy on a listener that forwards; empty if it works in full.
+// It agrees with forwarding.
+func withoutHTTP(v *registry.View, p *registry.PolicyView, name string, l *pb.GatewayListener, targets []registry.TargetKey) string {
+	const closed = "it admits nobody: %s needs HTTP; %s"
+	switch m := p.Policy.(type) {
+	case *pb.Access:
+		clients, everybody := admitted(m)
+		switch {
+		case !checksRequests(m) && !slices.ContainsFunc(m.GetAllow(), ruleNeedsHTTP):
+			return ""
+		case forService(m) && everybody:
+			return ""
+		case forService(m) && len(clients) == 0:
+			return fmt.Sprintf(closed, name, "use a route, or only rules with `clients`")
+		case forService(m):
+			return fmt.Sprintf("only those rules of %s admit a client that have nothing but `clients`", name)
+		case everybody:
+			return fmt.Sprintf("%s does not protect it: restrict it with `allow: [{clients: [...]}]` in a policy for the service", name)
+		default:
+			return fmt.Sprintf("of %s only the `clients` are checked", name)
+		}
+	case *pb.Waf:
+		if forService(m) && blocks((&Mesh{}).firewall(v, targets)) {
+			return fmt.Sprintf(closed, name, "use a route, or write the policy for the routes of the service")
+		}
+	case *pb.Limit:
+		if !restricts(m) || !isForTenant(m, targets[0].Tenant) {
+			return ""
+		}
+	case *pb.Resilience:
+		if fields := forRequestsOnly(m, l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UDP); len(fields) > 0 {
+			return fmt.Sprintf("it ignores %s of %s", strings.Join(fields, ", "), name)
+		}
+		return ""
+	default:
+		if !forService(m) { // a more general transform or fault is meant for the HTTP services
+			return ""
+		}
+	}
+	return name + " does not apply there"
+}
+
+// forRequestsOnly lists the fields of a policy that mean nothing to connections, or to packets.
+func forRequestsOnly(p *pb.Resilience, udp bool) (fields []string) {
+	retry := p.GetRetry()
+	for _, part := range []struct {
+		there bool
+		field string
+	}{
+		{p.GetBalance().GetHash().GetHeader() != "", "balance.hash.header"},
+		{p.GetBalance().GetHash().GetCookie() != "", "balance.hash.cookie"},
+		{udp && retry.GetAttempts() > 0, "retry.attempts"},
+		{udp && retry.GetBackoff() != nil, "retry.backoff"},
+		{len(retry.GetOn()) > 0, "retry.on"},
+		{retry.GetBudget() != 0, "retry.budget"},
+		{retry.GetHedge(), "retry.hedge"},
+		{p.GetTimeouts().GetTotal().AsDuration() > 0, "timeouts.total"},
+		{p.GetTimeouts().GetTry().AsDuration() > 0, "timeouts.try"},
+		{udp && p.GetBreaker().GetFailures()+p.GetBreaker().GetRatio() > 0, "breaker"},
+		{p.GetBreaker().GetProbe() != 0, "breaker.probe"},
+		{udp && p.GetOutliers().GetFailures()+p.GetOutliers().GetRatio() > 0, "outliers"},
+		{udp && p.GetBounds().GetPending() != 0, "bounds.pending"},
+		{p.GetBounds().GetRequests() != 0, "bounds.requests"},
+	} {
+		if part.there {
+			fields = append(fields, part.field)
+		}
+	}
+	return fields
+}

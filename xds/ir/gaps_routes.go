@@ -1,0 +1,138 @@
+package ir
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// routeGaps returns the gaps of a route. from is the namespace of the record that is written.
+func routeGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all []gap) {
+	in := registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
+	at, route := &Mesh{}, fmt.Sprintf("route %q%s", r.GetName(), inOther(in, from))
+	for _, p := range at.mirrorBlockers(v, in, r, nil) {
+		all = append(all, gap{p, fmt.Sprintf("%s sends no copies to its mirror %q, because they would not pass %s: mirror to a service without that policy",
+			route, r.GetMirror().GetService(), Described(p, from))})
+	}
+	to := r.GetRewrite()
+	rewrites := to.GetPrefix()+to.GetPath()+to.GetRegex() != ""
+	for _, targets := range destinations(in, r, nil) {
+		if !rewrites {
+			break
+		}
+		for _, p := range serviceGuards(v, targets) {
+			if hasPathRules(p.Policy) {
+				all = append(all, gap{p, fmt.Sprintf("%s rewrites the path, and the `paths` of %s match the path that the client sent, not the one that the service gets",
+					route, Described(p, from))})
+			}
+		}
+	}
+	return slices.Concat(all, weakenedGaps(v, r, from), callGaps(v, r, from))
+}
+
+// weakenedGaps returns the waf policies of services that a route of another namespace overrides.
+func weakenedGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all []gap) {
+	at, in := &Mesh{}, registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
+	for _, targets := range destinations(in, r, nil) {
+		service := foreignService(targets)
+		if service < 0 {
+			continue
+		}
+		p, ok := v.TrafficPolicyFor(record.KindWAF, targets[service])
+		if ok && !atLeastAsStrict(at.routed(v, targets).WAF, at.firewall(v, ownersTargets(targets))) {
+			all = append(all, gap{p, fmt.Sprintf("the waf policies that apply to route %q%s weaken %s: to prevent that, give namespace %q a waf policy",
+				r.GetName(), inOther(in, from), Described(p, from), p.Target.Namespace)})
+		}
+	}
+	return all
+}
+
+func hasPathRules(p registry.TrafficPolicy) bool {
+	a, _ := p.(*pb.Access)
+	return slices.ContainsFunc(a.GetAllow(), func(r *pb.AccessRule) bool { return len(r.GetPaths()) > 0 })
+}
+
+// overriddenGaps returns the warnings for a waf policy of a route or namespace that weakens the
+// policy of a service in another namespace.
+func overriddenGaps(v *registry.View, p *registry.PolicyView) (all []gap) {
+	in := p.Target.NamespaceKey
+	note := func(r *pb.Route) {
+		for _, g := range weakenedGaps(v, r, in) {
+			all = append(all, gap{p, g.text})
+		}
+	}
+	if rv, ok := v.Route(in.Tenant, in.Namespace, p.Target.Name); ok && p.Target.Kind == pb.TargetKind_TARGET_KIND_ROUTE {
+		note(rv.Route)
+	} else if p.Target.Kind == pb.TargetKind_TARGET_KIND_NAMESPACE {
+		for rv := range v.Routes(in.Tenant, in.Namespace) {
+			note(rv.Route)
+		}
+	}
+	return all
+}
+
+// callGaps returns the guards of a route that gRPC clients use without a proxy. They use the routes
+// whose host is the name that they call.
+func callGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all []gap) {
+	in := registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
+	at := slices.IndexFunc(r.GetHosts(), func(host string) bool {
+		service, namespace, port, ok := ParseName(strings.ToLower(host))
+		if !ok || namespace != in.Namespace {
+			return false
+		}
+		sv, ok := v.Service(in.Service(service))
+		return ok && (port != "" || mayBeGRPC(sv.Definition.GetProtocol()))
+	})
+	if at < 0 || !ForGRPC(r) {
+		return nil
+	}
+	for _, p := range Guards(v, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, r.GetName())) {
+		all = append(all, gap{p, fmt.Sprintf("gRPC clients that call xds:///%s use route %q%s without a proxy, and ignore %s",
+			r.GetHosts()[at], r.GetName(), inOther(in, from), Described(p, from))})
+	}
+	return all
+}
+
+func mayBeGRPC(p pb.Protocol) bool {
+	return p != pb.Protocol_PROTOCOL_HTTP && p != pb.Protocol_PROTOCOL_TCP
+}
+
+// serviceGaps returns the guards of a service that is defined to speak gRPC on some port.
+func serviceGaps(v *registry.View, s *pb.Service) (all []gap) {
+	isGRPC := func(p pb.Protocol) bool { return p != pb.Protocol_PROTOCOL_UNSPECIFIED && mayBeGRPC(p) }
+	speaks := isGRPC(s.GetProtocol()) || slices.ContainsFunc(s.GetPorts(), func(p *pb.Port) bool { return isGRPC(p.GetProtocol()) })
+	if !speaks || s.GetTls() != nil { // gRPC clients get no instances that need TLS
+		return nil
+	}
+	in := registry.NamespaceOf(s.GetTenant(), s.GetNamespace())
+	for _, p := range Guards(v, append(general(in), in.Target(pb.TargetKind_TARGET_KIND_SERVICE, s.GetName()))...) {
+		all = append(all, gap{p, fmt.Sprintf("gRPC clients that call service %q without a proxy ignore %s", s.GetName(), Described(p, in))})
+	}
+	for _, rv := range v.RoutesTo(in, s.GetName()) {
+		all = append(all, callGaps(v, rv.Route, in)...)
+	}
+	return all
+}
+
+// Unguarded names the guards of the routes whose requests a route takes over, unless it has a
+// policy of the same kind.
+func (v Overlaps) Unguarded(view *registry.View, r *pb.Route) (all []string) {
+	in := registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
+	for _, host := range r.GetHosts() {
+		same := v.others(host, wantedRoutes(r)[0])
+		if len(same) < 2 || same[0].Name != r.GetName() {
+			continue
+		}
+		for _, p := range Guards(view, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, same[1].Name)) {
+			text := fmt.Sprintf("%s is for route %q and does not apply to the requests that this route takes from it", Described(p, in), same[1].Name)
+			if _, has := view.TrafficPolicyFor(p.Kind, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, r.GetName())); !has && !slices.Contains(all, text) {
+				all = append(all, text)
+			}
+		}
+	}
+	return all
+}

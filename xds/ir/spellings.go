@@ -1,0 +1,184 @@
+package ir
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+// A service may read a path differently than the proxy does: as /admin although it is //admin,
+// /admin;x or /%2Fadmin, or as /@me although it is /%40me. If another route of the host takes such
+// a request to the same service, it avoids the policies of the route that it is meant for.
+
+// Parts of expressions for paths. Envoy escapes all other bytes before it matches a path, and
+// ranges of ASCII compile to far smaller programs than `.` does.
+const (
+	anyText   = `[\x00-\x7f]*`
+	parameter = `;[\x00-.0-\x7f]*`
+	anySlash  = `(?:/|%(?:2[fF]|5[cC]))`
+	separator = `(?:(?:` + parameter + `)?` + anySlash + `)+`
+	endOfName = `(?:(?:;|` + anySlash + `)` + anyText + `)?`
+	// hiddenDots matches the dot segments that Envoy has not resolved, as in /public/..%2Fadmin.
+	hiddenDots = anyText + anySlash + `\.\.?` + endOfName
+)
+
+// Spelling describes requests that a host rejects because they could avoid the policy of a route.
+type Spelling struct {
+	// Pattern is an expression for the whole path.
+	Pattern string
+	// Of is the route that they are meant for, in all its forms; empty if that may be any route.
+	// The requests meet its other conditions, and their paths match none of the forms.
+	Of []Route
+}
+
+// Spellings returns the requests that a host rejects before it tries its routes.
+func (h Host) Spellings() (all []Spelling) {
+	if !slices.ContainsFunc(h.Routes, func(r Route) bool { return r.hasOwnAccess() || r.hasOwnFirewall() || r.hasOwnLimit() }) {
+		return nil
+	}
+	peers := peersOf(h.Routes)
+	ambiguous, dots, seen := h.PathDecidesAccess(), false, map[string]bool{}
+	var guarded []Route
+	for _, r := range h.Routes {
+		if seen[r.Name] {
+			continue
+		}
+		seen[r.Name] = true
+		shares, regex := peers.of(r)
+		filtered := shares && (r.hasOwnLimit() || r.hasOwnFirewall() && blocks(r.Policies.WAF))
+		ambiguous = ambiguous || filtered && regex // what an expression matches has no other form to look for
+		dots = dots || filtered || shares && r.hasOwnFirewall() && peers.blocking
+		if r.Compare != CompareRegex && (filtered || peers.several && r.hasOwnAccess()) {
+			guarded = append(guarded, r)
+		}
+	}
+	switch {
+	case ambiguous:
+		all = append(all, Spelling{Pattern: AmbiguousPath})
+	case dots:
+		all = append(all, Spelling{Pattern: hiddenDots})
+	}
+	for _, r := range guarded {
+		if pattern := loosely(r, !ambiguous && (r.hasOwnLimit() || r.hasOwnFirewall())); pattern != "" {
+			all = append(all, Spelling{Pattern: pattern, Of: inForms(r.Rule, Route{Rule: r.Rule})})
+		}
+	}
+	return all
+}
+
+// matches reports whether a request with a normalized path is one of them.
+func (s Spelling) matches(q *Request) bool {
+	path, query, _ := strings.Cut(q.Path, "?")
+	return wholly(s.Pattern, path) && (len(s.Of) == 0 ||
+		matchesValues(s.Of[0].Rule.GetMatch(), q, query) && !slices.ContainsFunc(s.Of, func(r Route) bool { return r.matchesPath(path) }))
+}
+
+func forRoute[P interface{ GetTarget() *pb.Target }](p P) bool {
+	return p.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_ROUTE
+}
+
+func (r Route) hasOwnAccess() bool {
+	return slices.ContainsFunc(r.Policies.Access.GetLevels(), forRoute)
+}
+
+func (r Route) hasOwnLimit() bool { return slices.ContainsFunc(r.Policies.Limit.GetLevels(), forRoute) }
+
+func (r Route) hasOwnFirewall() bool { return forRoute(r.Policies.WAF) }
+
+// peers tells which routes of a host lead to the same service.
+type peers struct {
+	shared, regex map[string]bool // by service: several routes lead to it; one has an expression
+	several       bool            // the host has several routes
+	blocking      bool            // a firewall rejects attacks on some route
+}
+
+func peersOf(routes []Route) peers {
+	p, first := peers{shared: map[string]bool{}, regex: map[string]bool{}}, map[string]string{}
+	for _, r := range routes {
+		p.several = p.several || r.Name != routes[0].Name
+		p.blocking = p.blocking || blocks(r.Policies.WAF) || slices.ContainsFunc(r.Backends, func(b Backend) bool { return blocks(b.Policies.WAF) })
+		for _, service := range r.services() {
+			if name, ok := first[service]; !ok {
+				first[service] = r.Name
+			} else if name != r.Name {
+				p.shared[service] = true
+			}
+			p.regex[service] = p.regex[service] || r.Compare == CompareRegex
+		}
+	}
+	return p
+}
+
+// of reports whether another route leads to a service of a route, and whether one of the routes
+// to such a service has an expression.
+func (p peers) of(r Route) (shares, regex bool) {
+	for _, service := range r.services() {
+		shares, regex = shares || p.shared[service], regex || p.shared[service] && p.regex[service]
+	}
+	return shares, regex
+}
+
+// services returns the names of the services that get requests or copies, without namespaces.
+func (r Route) services() []string {
+	if r.Rule == nil {
+		service, _, _ := strings.Cut(r.Target, ".")
+		return []string{service}
+	}
+	all := []string{r.Rule.GetService(), r.Rule.GetMirror().GetService()}
+	for _, b := range r.Rule.GetBackends() {
+		all = append(all, b.GetService())
+	}
+	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
+}
+
+// loosely returns an expression for the paths of a route with any characters escaped, and with
+// slashes also for all spellings of these. It is empty if the route matches all of them itself.
+func loosely(r Route, slashes bool) string {
+	path := cmp.Or(r.Rule.GetMatch().GetPath(), prefixOf(r.Rule))
+	var b strings.Builder
+	varies := slashes && (path != "/" || r.Compare == CompareExact)
+	for i := 0; i < len(path); i++ {
+		c, wasEscaped := unescape(path[i:])
+		if wasEscaped {
+			i += 2
+		} else {
+			c = path[i]
+		}
+		switch {
+		case c == '/' && slashes:
+			b.WriteString(separator)
+		case c == '/' && !wasEscaped || unreserved(c):
+			b.WriteString(regexp.QuoteMeta(string(rune(c))))
+		case c == '/' || c >= 0x7f || c <= ' ':
+			varies = true
+			fmt.Fprintf(&b, "(?i:%%%02x)", c)
+		default:
+			varies = true
+			fmt.Fprintf(&b, "(?:%s|(?i:%%%02x))", regexp.QuoteMeta(string(rune(c))), c)
+		}
+	}
+	if !varies {
+		return ""
+	}
+	return b.String() + looseEnd(r, slashes)
+}
+
+// looseEnd returns an expression for what may follow the path of a route.
+func looseEnd(r Route, slashes bool) string {
+	switch {
+	case r.Compare == CompareExact && slashes:
+		return `(?:` + parameter + `)?`
+	case r.Compare == CompareExact:
+		return ""
+	case !r.segments():
+		return anyText
+	case slashes:
+		return endOfName
+	default:
+		return `(?:/` + anyText + `)?`
+	}
+}
