@@ -2,10 +2,12 @@ package xds
 
 import (
 	"bufio"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/internal/testca"
 	"supercluster/registry"
 	"supercluster/waf"
 	"supercluster/xds/resources"
@@ -106,6 +109,14 @@ func TestEnvoy_GuardsHoldOnEveryRoute(t *testing.T) {
 			}
 		}
 	})
+	t.Run("a route that answers itself", func(t *testing.T) {
+		r.resource(t, `access {name: "answer" target {kind: ROUTE name: "answer"} api_key {}}`)
+		r.resource(t, `route {name: "answer" hosts: "answer.example" answer {status: 200}}`)
+		r.resource(t, `route {name: "open" hosts: "answer.example" prefix: "/open" service: "web"}`)
+		answers(t, 401, "answer.example", "/")
+		answers(t, 200, "answer.example", "/open")
+		answers(t, 400, "answer.example", "/open/..%3B/")
+	})
 	t.Run("a mirror", func(t *testing.T) { mirrorsAreGuarded(t, r, e) })
 	t.Run("spellings", func(t *testing.T) { spellingsAreGuarded(t, r, e) })
 	requireNoNacks(t, s)
@@ -145,7 +156,7 @@ func spellingsAreGuarded(t *testing.T, r *registryOf, e *envoy) {
 	escapes := []string{"/%40caf%C3%A9", "/@caf%c3%A9/x"}
 	slashes := []string{
 		"//admin", "/admin;x/y", "/admin%2fy", "/%2Fadmin", "/;x/admin?q=1", "/x/..%2Fadmin", "/admin/public/%2e%2e%5cy", "/.%2Fadmin",
-		"/user//login", "/user/login;x", "//admin/\xc3\xa9",
+		"/admin%3Bx/y", "/x/..%3b/admin", "/user//login", "/user/login;x", "//admin/\xc3\xa9",
 	}
 	harmless := []string{"/queues/%2F/a", "/resize/https://a.example/admin", "//administrator", "/x;y", "/x?next=//admin"}
 	guarded := []string{"/admin/a%2Fb", "/admin?next=//x", "/@caf%C3%A9", "/user/login?a=;"}
@@ -209,6 +220,10 @@ func greeting(from byte, port int) string {
 	if err != nil {
 		return ""
 	}
+	return firstLine(conn)
+}
+
+func firstLine(conn net.Conn) string {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
 	line, _ := bufio.NewReader(conn).ReadString('\n')
@@ -250,7 +265,19 @@ func TestEnvoy_PoliciesOfForwardingListeners(t *testing.T) {
 	r.register(t, "sticky", speaksFirst(t, "second"))
 	r.resource(t, `resilience {name: "sticky" target {kind: SERVICE name: "sticky"} balance {hash {source: true}}}`)
 	r.resource(t, `resilience {name: "idle" target {kind: SERVICE name: "idle"} timeouts {idle {nanos: 200000000}}}`)
-	r.resource(t, `gateway {name: "edge" %s}`, listeners)
+	ca, files := testca.New(), filepath.Join(t.TempDir(), "db")
+	testca.Write(files, ca.Issue(testca.Names("db.example", "other.example", "keyed.example")))
+	port["tls"] = freePort(t)
+	r.resource(t, `gateway {name: "edge" %s listeners {name: "tls" address: "127.0.0.1" port: %d protocol: LISTENER_PROTOCOL_TLS
+		certificates {certificate: "%s.pem" key: "%[3]s.key"}
+		forward {hosts: "db.example" service: "db"} forward {hosts: "keyed.example" service: "walled"} forward {service: "idle"}}}`, listeners, port["tls"], files)
+	overTLS := func(from byte, host string) string {
+		conn, err := dialFrom("tcp", from, port["tls"])
+		if err != nil {
+			return ""
+		}
+		return firstLine(tls.Client(conn, &tls.Config{RootCAs: ca.Pool(), ServerName: host}))
+	}
 	s := start(t, r)
 	runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})
 	admits := func(t *testing.T, from byte, name string, want bool) {
@@ -312,6 +339,11 @@ func TestEnvoy_PoliciesOfForwardingListeners(t *testing.T) {
 		admits(t, 1, "walled", false)
 		r.forget(t, "access", registry.DefaultTenant, "keyed")
 		admits(t, 1, "keyed", true)
+	})
+	t.Run("TLS", func(t *testing.T) { // a client that is not admitted does not get the service for other hosts either
+		eventually(t, "each host has the policies of its service", func() bool {
+			return overTLS(2, "db.example") == "db" && overTLS(1, "other.example") == "idle" && overTLS(1, "db.example")+overTLS(1, "keyed.example") == ""
+		})
 	})
 	t.Run("packets", func(t *testing.T) {
 		r.resource(t, `access {name: "packets" target {kind: SERVICE name: "packets"} allow {clients: "127.0.0.2"}}`)

@@ -45,7 +45,7 @@ func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTraffic
 	}
 	resp := &pb.ListTrafficStatusResponse{}
 	resp.Statuses, resp.NextPageToken = collect(page, 0, slices.Values(all), statusOrder, func(r registry.ProxyRecord) *pb.TrafficStatus {
-		return statusOf(v, r, req.GetName() != "")
+		return p.statusOf(v, r, req.GetName() != "")
 	})
 	resp.SilentNodes = p.countApplied(ctx, resp.GetStatuses())
 	return resp, nil
@@ -94,7 +94,7 @@ func statusKinds(name string) ([]record.Kind, error) {
 func statusOrder(r registry.ProxyRecord) string { return r.Kind.Name() + "\x00" + r.Name }
 
 // statusOf says what the view alone tells. To compare a route with all others takes too long for a list.
-func statusOf(v *registry.View, r registry.ProxyRecord, alone bool) *pb.TrafficStatus {
+func (p proxyService) statusOf(v *registry.View, r registry.ProxyRecord, alone bool) *pb.TrafficStatus {
 	out := &pb.TrafficStatus{Kind: r.Kind.Name(), Tenant: r.Tenant, Namespace: r.Namespace, Name: r.Name}
 	if r.Policy != nil {
 		out.State, out.Conflicts = ir.PolicyState(v, time.Now(), r.Policy)
@@ -106,7 +106,7 @@ func statusOf(v *registry.View, r registry.ProxyRecord, alone bool) *pb.TrafficS
 		}
 	}
 	if alone || r.Kind != record.KindRoute {
-		out.Warnings = warningsOf(v, registry.ResourceOf(r.Kind, r.Message))
+		out.Warnings = p.s.warningsOf(v, registry.ResourceOf(r.Kind, r.Message))
 	}
 	return out
 }

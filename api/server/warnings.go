@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -11,14 +12,37 @@ import (
 	"supercluster/xds/resources"
 )
 
-// warningsOf says of a record that was written what is probably not meant, or not honoured by all clients.
+// warningsOf says of a record that was written what is probably not meant, or not honoured by all
+// clients or on all paths.
+func (s *Server) warningsOf(v *registry.View, answer *pb.Resource) []string {
+	if m := answer.GetRoute(); m != nil {
+		return s.routeWarnings(v, m, ir.OverlapsOf([]*pb.Route{m}, routesOf(v, registry.NamespaceOf(m.GetTenant(), m.GetNamespace()))))
+	}
+	return slices.Concat(ownWarnings(v, answer), ir.GapWarnings(v, registry.ResourceRecord(answer)), s.regionWarnings(v, answer))
+}
+
+// routeWarnings is warningsOf for a route whose overlaps are known.
+func (s *Server) routeWarnings(v *registry.View, m *pb.Route, overlaps ir.Overlaps) []string {
+	ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
+	return slices.Concat(overlaps.Warnings(m, targetsIn(v, ns)), v.NotServed(ns, m.GetHosts()),
+		overlaps.Unguarded(v, m), ir.GapWarnings(v, m), s.regionWarnings(v, registry.ResourceOf(record.KindRoute, m)))
+}
+
+// warningsOf returns the warnings that the view alone gives.
 func warningsOf(v *registry.View, answer *pb.Resource) []string {
+	return new(Server).warningsOf(v, answer)
+}
+
+// leftBehind names the policies whose target has been deleted.
+func (s *Server) leftBehind(deleted registry.Ref) []string {
+	return ir.LeftBehind(s.cfg.Views.View(), deleted)
+}
+
+// ownWarnings returns the warnings that depend on the kind of a record.
+func ownWarnings(v *registry.View, answer *pb.Resource) []string {
 	switch m := registry.ResourceRecord(answer).(type) {
 	case *pb.Service:
 		return resources.Warnings(m)
-	case *pb.Route:
-		ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
-		return append(ir.OverlapsOf([]*pb.Route{m}, routesOf(v, ns)).Warnings(m, targetsIn(v, ns)), v.NotServed(ns, m.GetHosts())...)
 	case registry.TrafficPolicy:
 		ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
 		return ir.PolicyWarnings(m, targetsIn(v, ns), func(kind record.Kind, name string) bool {

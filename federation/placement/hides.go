@@ -156,27 +156,8 @@ type homeSaid struct {
 
 // homesElsewhere returns the placements of a namespace that each peer has, as far as this region knows.
 func (tb *Table) homesElsewhere(r state.Reader, tenant uint32, namespace string) (all [][]homeSaid, err error) {
-	known, _ := tb.peers.List()
-	for _, p := range known {
-		links, err := state.Links(r, p.Alias)
-		if err != nil {
-			return nil, err
-		}
-		for _, l := range links {
-			if l.Tenant != tenant {
-				continue
-			}
-			prefix := hex.EncodeToString(l.Remote[:]) + "/" + namespace + "/"
-			theirs, err := state.ReadRange(r, record.Range{
-				Shard: record.ShardSystem, Kind: record.KindPlacement, Scope: p.Alias, From: prefix, To: record.PrefixEnd(prefix),
-			}, 0)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, saidOf(theirs.Records))
-		}
-	}
-	return all, nil
+	err = tb.eachPeersPlacements(r, tenant, namespace, func(_ [16]byte, theirs []record.Record) { all = append(all, saidOf(theirs)) })
+	return all, err
 }
 
 func saidOf(records []record.Record) (all []homeSaid) {

@@ -90,10 +90,10 @@ func PathWarnings(v *registry.View, in registry.NamespaceKey, q Request, all ite
 		case !s.matches(&q):
 		case len(s.Of) > 0:
 			return []string{fmt.Sprintf("proxies answer 400 instead: a service may read this path as that of route %q, which has a policy of its own", s.Of[0].Name)}
-		case h.PathDecidesAccess():
+		case s.Pattern == AmbiguousPath && h.PathDecidesAccess():
 			return []string{"proxies answer 400 instead: a service may read this path as that of a route with an access policy; `literal_paths: true` there allows it"}
 		default:
-			return []string{"proxies answer 400 instead: a service may read this path as that of a route with a waf or limit policy of its own"}
+			return []string{"proxies answer 400 instead: a service may read this path as that of a route with a policy of its own"}
 		}
 	}
 	return nil
@@ -102,14 +102,14 @@ func PathWarnings(v *registry.View, in registry.NamespaceKey, q Request, all ite
 // PathDecidesAccess reports whether a request could avoid an access policy by matching another route to the same service. A path that the service
 // reads otherwise than the proxy, such as //admin, would do that. Only policies for routes differ between such routes.
 func (h Host) PathDecidesAccess() bool {
-	guarded := func(level *pb.Access) bool {
-		return level.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_ROUTE && !level.GetLiteralPaths()
-	}
-	if !slices.ContainsFunc(h.Routes, func(r Route) bool { return slices.ContainsFunc(r.Policies.Access.GetLevels(), guarded) }) {
+	if !slices.ContainsFunc(h.Routes, func(r Route) bool { return slices.ContainsFunc(r.Policies.Access.GetLevels(), guardsPaths) }) {
 		return false
 	}
 	return slices.ContainsFunc(h.Routes, func(r Route) bool { return r.Name != h.Routes[0].Name })
 }
+
+// guardsPaths reports whether a policy is for a route, and services may read paths in several ways.
+func guardsPaths(level *pb.Access) bool { return forRoute(level) && !level.GetLiteralPaths() }
 
 func accessWarnings(p *pb.Access, targets Targets) (all []string) {
 	if registry.NeedsAuthService(p) && targets(registry.DefaultNamespace, registry.AuthService).Instances == 0 {

@@ -18,10 +18,11 @@ import (
 // ranges of ASCII compile to far smaller programs than `.` does.
 const (
 	anyText   = `[\x00-\x7f]*`
-	parameter = `;[\x00-.0-\x7f]*`
+	semicolon = `(?:;|%3[bB])`
+	parameter = semicolon + `[\x00-.0-\x7f]*`
 	anySlash  = `(?:/|%(?:2[fF]|5[cC]))`
 	separator = `(?:(?:` + parameter + `)?` + anySlash + `)+`
-	endOfName = `(?:(?:;|` + anySlash + `)` + anyText + `)?`
+	endOfName = `(?:(?:` + semicolon + `|` + anySlash + `)` + anyText + `)?`
 	// hiddenDots matches the dot segments that Envoy has not resolved, as in /public/..%2Fadmin.
 	hiddenDots = anyText + anySlash + `\.\.?` + endOfName
 )
@@ -30,6 +31,8 @@ const (
 type Spelling struct {
 	// Pattern is an expression for the whole path.
 	Pattern string
+	// Word is a text that all these paths contain, or empty. Looking for it costs far less.
+	Word string
 	// Of is the route that they are meant for, in all its forms; empty if that may be any route.
 	// The requests meet its other conditions, and their paths match none of the forms.
 	Of []Route
@@ -42,7 +45,6 @@ func (h Host) Spellings() (all []Spelling) {
 	}
 	peers := peersOf(h.Routes)
 	ambiguous, dots, seen := h.PathDecidesAccess(), false, map[string]bool{}
-	var guarded []Route
 	for _, r := range h.Routes {
 		if seen[r.Name] {
 			continue
@@ -50,24 +52,30 @@ func (h Host) Spellings() (all []Spelling) {
 		seen[r.Name] = true
 		shares, regex := peers.of(r)
 		filtered := shares && (r.hasOwnLimit() || r.hasOwnFirewall() && blocks(r.Policies.WAF))
+		slashes := filtered || peers.several && slices.ContainsFunc(r.Policies.Access.GetLevels(), guardsPaths)
 		ambiguous = ambiguous || filtered && regex // what an expression matches has no other form to look for
-		dots = dots || filtered || shares && r.hasOwnFirewall() && peers.blocking
-		if r.Compare != CompareRegex && (filtered || peers.several && r.hasOwnAccess()) {
-			guarded = append(guarded, r)
+		dots = dots || slashes || shares && r.hasOwnFirewall() && peers.blocking
+		if r.Compare == CompareRegex || !slashes && !(peers.several && r.hasOwnAccess()) {
+			continue
+		}
+		if pattern := loosely(r, slashes); pattern != "" {
+			all = append(all, Spelling{Pattern: pattern, Word: longestWord(r.Prefix), Of: inForms(r.Rule, Route{Rule: r.Rule})})
 		}
 	}
-	switch {
-	case ambiguous:
-		all = append(all, Spelling{Pattern: AmbiguousPath})
-	case dots:
-		all = append(all, Spelling{Pattern: hiddenDots})
+	if dots {
+		all = slices.Insert(all, 0, Spelling{Pattern: hiddenDots, Word: "."})
 	}
-	for _, r := range guarded {
-		if pattern := loosely(r, !ambiguous && (r.hasOwnLimit() || r.hasOwnFirewall())); pattern != "" {
-			all = append(all, Spelling{Pattern: pattern, Of: inForms(r.Rule, Route{Rule: r.Rule})})
-		}
+	if ambiguous {
+		all = slices.Insert(all, 0, Spelling{Pattern: AmbiguousPath})
 	}
 	return all
+}
+
+var notAWord = regexp.MustCompile(`%[0-9a-fA-F]{2}|[^a-zA-Z0-9._~-]`)
+
+// longestWord returns the longest part of a normalized path that has only one spelling.
+func longestWord(path string) string {
+	return slices.MaxFunc(notAWord.Split(path, -1), func(a, b string) int { return len(a) - len(b) })
 }
 
 // matches reports whether a request with a normalized path is one of them.

@@ -1,6 +1,8 @@
 package resources
 
 import (
+	"slices"
+
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
@@ -16,6 +18,10 @@ func pathGuard(host ir.Host) (all []*routev3.Route) {
 			m, body = match(s.Of[0]), "the path has a double slash, a semicolon or an unusual escape\n"
 		}
 		m.PathSpecifier = &routev3.RouteMatch_SafeRegex{SafeRegex: &matcherv3.RegexMatcher{Regex: s.Pattern}}
+		if s.Word != "" { // Envoy compares headers before the path
+			contains := &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: s.Word}}
+			m.Headers = slices.Insert(m.Headers, 0, header(":path", contains))
+		}
 		for _, r := range s.Of {
 			m.Headers = append(m.Headers, otherPaths(r)...)
 		}
