@@ -13,7 +13,6 @@
 package envelope
 
 import (
-	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
@@ -59,9 +58,10 @@ func NewKey(random Random) []byte {
 
 // Parse reads the text of a key.
 func Parse(text []byte) (*Key, error) {
-	key, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text)))
-	if err != nil || len(key) != keySize {
-		return nil, fault.New(fault.Invalid, "it does not hold %d bytes in base64", keySize).WithHint("make one with `openssl rand -base64 %d`", keySize)
+	key, flaw := decodeKey(text)
+	if flaw != "" {
+		return nil, fault.New(fault.Invalid, "it does not hold %d bytes in base64: %s", keySize, flaw).
+			WithHint("copy the file from another node; for a new region, make one with `openssl rand -base64 %d`", keySize)
 	}
 	shared, err := aead(key)
 	if err != nil {
