@@ -107,13 +107,28 @@ func validRecipients(all []string) error {
 	for i, key := range all {
 		field := fmt.Sprintf("backup_schedule.recipients[%d]", i)
 		if _, err := age.ParseRecipients(strings.NewReader(key)); err != nil || strings.Contains(key, "\n") {
-			return fault.Field(field, "is no public key of age").WithHint("it begins with age1; `supercluster backup keygen` and `age-keygen` make one")
+			return fault.Field(field, "is no public key of age").WithHint("%s", recipientHint(key))
 		}
 		if strings.HasPrefix(key, postQuantum) != strings.HasPrefix(all[0], postQuantum) {
 			return fault.Field(field, "mixes post-quantum keys with others, which age refuses")
 		}
 	}
 	return nil
+}
+
+// recipientHint names the flaw of a text that is not a public key.
+func recipientHint(key string) string {
+	foreign := strings.IndexFunc(key, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' })
+	switch {
+	case strings.Contains(strings.ToUpper(key), "AGE-SECRET-KEY-"):
+		return "this is the private key; write the public one, which begins with age1"
+	case strings.Contains(key, "age1") && foreign >= 0:
+		return fmt.Sprintf("it contains %#U; each element of the list is one key and nothing else", []rune(key[foreign:])[0])
+	case strings.HasPrefix(key, "age1"):
+		return "it is cut off or mistyped, or needs a plugin"
+	default:
+		return "it begins with age1; `supercluster backup keygen` and `age-keygen` make one"
+	}
 }
 
 func putBackupSchedule(_ *View, m proto.Message, c Condition, w Write) (record.Op, proto.Message, error) {

@@ -4533,6 +4533,10 @@ components:
                 manual_finish:
                     type: boolean
                     description: 'This node has upgrade.finish: manual, so the feature level waits for FinishUpgrade.'
+                secrets:
+                    allOf:
+                        - $ref: '#/components/schemas/SecretsStatus'
+                    description: Absent on versions that do not report it.
         Hash:
             type: object
             properties:
@@ -6417,6 +6421,11 @@ components:
                 system_revision:
                     type: string
                     description: The newest revision of the system shard that the leader knows to be stored.
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Conditions that need attention but do not stop the backups.
             description: ScheduleStatus says what a schedule has stored and verified.
         Schema:
             type: object
@@ -6455,6 +6464,18 @@ components:
                     description: The private key, encrypted with the data key.
                     format: bytes
             description: SealedKey is an encrypted private key.
+        SecretsStatus:
+            type: object
+            properties:
+                key_id:
+                    type: string
+                    description: Identifies the key in the node's `secrets.key` without revealing it; empty if the node has none.
+                problems:
+                    type: array
+                    items:
+                        type: string
+                    description: The secrets that the node cannot decrypt, with one entry for each cause.
+            description: SecretsStatus says whether a node can decrypt the secrets that its region stores.
         ServedCertificate:
             type: object
             properties:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"io"
 	"time"
 
 	"google.golang.org/grpc"
@@ -21,9 +22,13 @@ const backupChunk = 64 << 10
 
 // Backup streams a backup. It pins the state while it runs, which costs the disk what is written meanwhile: so one at a time, a
 // client that does not read is left, and so is one that reads for too long.
-func (k clusterService) Backup(_ *pb.BackupRequest, stream grpc.ServerStreamingServer[pb.BackupResponse]) error {
+func (k clusterService) Backup(req *pb.BackupRequest, stream grpc.ServerStreamingServer[pb.BackupResponse]) error {
 	c := callFrom(stream.Context())
 	if err := c.Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster, Name: "backup"}); err != nil {
+		return err
+	}
+	write, err := k.backupWriter(req)
+	if err != nil {
 		return err
 	}
 	done, err := k.readWhole()
@@ -32,7 +37,7 @@ func (k clusterService) Backup(_ *pb.BackupRequest, stream grpc.ServerStreamingS
 	}
 	defer done()
 	began := time.Now()
-	trailer, size, err := k.sendBackup(stream)
+	trailer, size, err := k.sendBackup(stream, write)
 	took := time.Since(began)
 	k.s.backups.note(stream.Context(), err, began, size, took)
 	if err != nil {
@@ -42,8 +47,26 @@ func (k clusterService) Backup(_ *pb.BackupRequest, stream grpc.ServerStreamingS
 	return nil
 }
 
+// backupFunc writes a backup of the region.
+type backupFunc = func(ctx context.Context, w io.Writer, version string, at time.Time) (backup.Trailer, error)
+
+// localBackups is implemented by a Region that can back up one node without a majority.
+type localBackups interface {
+	BackupLocal(ctx context.Context, w io.Writer, version string, at time.Time) (backup.Trailer, error)
+}
+
+func (k clusterService) backupWriter(req *pb.BackupRequest) (backupFunc, error) {
+	if !req.GetLocal() {
+		return k.s.cfg.Region.Backup, nil
+	}
+	if r, ok := k.s.cfg.Region.(localBackups); ok {
+		return r.BackupLocal, nil
+	}
+	return nil, fault.New(fault.Unsupported, "this server cannot make a backup at level local")
+}
+
 // sendBackup sends a backup and gives its end and the bytes that were sent.
-func (k clusterService) sendBackup(stream grpc.ServerStreamingServer[pb.BackupResponse]) (t backup.Trailer, size uint64, err error) {
+func (k clusterService) sendBackup(stream grpc.ServerStreamingServer[pb.BackupResponse], write backupFunc) (t backup.Trailer, size uint64, err error) {
 	limit := k.s.cfg.Limits.BackupTimeout
 	ctx, cancel := context.WithTimeoutCause(stream.Context(), limit, fault.New(fault.SlowConsumer,
 		"the client did not take the whole backup within %s: it was given up, so that the disk of this node gets its space back", limit).
@@ -54,7 +77,7 @@ func (k clusterService) sendBackup(stream grpc.ServerStreamingServer[pb.BackupRe
 	chunks := newChunkSender(ctx, stream, k.s.cfg.Limits.SendTimeout)
 	defer chunks.close()
 	out := bufio.NewWriterSize(chunks, backupChunk)
-	t, err = k.s.cfg.Region.Backup(ctx, out, k.s.cfg.Version, time.Now())
+	t, err = write(ctx, out, k.s.cfg.Version, time.Now())
 	if err == nil {
 		err = out.Flush()
 	}

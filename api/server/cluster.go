@@ -35,6 +35,7 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 		Proxies: uint32(len(proxyService{s: k.s}.ownProxies())), FeatureLevel: st.FeatureLevel, Backup: k.s.backups.status(),
 		Certificates: k.certificates(), VersionLevel: st.VersionLevel, NodesBehind: st.Behind, ManualFinish: st.ManualFinish,
 	}
+	resp.Secrets = k.secretsStatus(ctx)
 	if st.Leaderless > 0 {
 		resp.Leaderless = durationpb.New(st.Leaderless)
 	}

@@ -58,6 +58,9 @@ type Header struct {
 	Version string    `json:"version"`
 	// After is set in a file of changes: the applied index of the state that they follow.
 	After uint64 `json:"after_index,omitempty"`
+	// Local is set if the backup holds one node's state, which no majority confirmed. It may lack
+	// the newest writes.
+	Local bool `json:"local,omitempty"`
 }
 
 // Trailer is what is known only at the end.

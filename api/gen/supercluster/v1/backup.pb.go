@@ -267,8 +267,10 @@ type ScheduleStatus struct {
 	Problems []string `protobuf:"bytes,8,rep,name=problems,proto3" json:"problems,omitempty"`
 	// The newest revision of the system shard that the leader knows to be stored.
 	SystemRevision uint64 `protobuf:"varint,9,opt,name=system_revision,json=systemRevision,proto3" json:"system_revision,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Conditions that need attention but do not stop the backups.
+	Warnings      []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScheduleStatus) Reset() {
@@ -364,6 +366,13 @@ func (x *ScheduleStatus) GetSystemRevision() uint64 {
 	return 0
 }
 
+func (x *ScheduleStatus) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 var File_supercluster_v1_backup_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_backup_proto_rawDesc = "" +
@@ -386,7 +395,7 @@ const file_supercluster_v1_backup_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12=\n" +
 	"\tschedules\x18\x02 \x03(\v2\x1f.supercluster.v1.ScheduleStatusR\tschedules\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12'\n" +
-	"\x0fsystem_revision\x18\x04 \x01(\x04R\x0esystemRevision\"\xb9\x02\n" +
+	"\x0fsystem_revision\x18\x04 \x01(\x04R\x0esystemRevision\"\xd5\x02\n" +
 	"\x0eScheduleStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
@@ -396,7 +405,9 @@ const file_supercluster_v1_backup_proto_rawDesc = "" +
 	"\rcovered_until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\fcoveredUntil\x12\x1a\n" +
 	"\brevision\x18\a \x01(\x04R\brevision\x12\x1a\n" +
 	"\bproblems\x18\b \x03(\tR\bproblems\x12'\n" +
-	"\x0fsystem_revision\x18\t \x01(\x04R\x0esystemRevision2\x9e\x01\n" +
+	"\x0fsystem_revision\x18\t \x01(\x04R\x0esystemRevision\x12\x1a\n" +
+	"\bwarnings\x18\n" +
+	" \x03(\tR\bwarnings2\x9e\x01\n" +
 	"\rBackupService\x12\x8c\x01\n" +
 	"\x12ListScheduleStatus\x12*.supercluster.v1.ListScheduleStatusRequest\x1a+.supercluster.v1.ListScheduleStatusResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/backup-statusB\xb4\x01\n" +
 	"\x13com.supercluster.v1B\vBackupProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"

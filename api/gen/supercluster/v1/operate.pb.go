@@ -126,7 +126,9 @@ func (x *GetStatusRequest) GetStateHash() bool {
 }
 
 type BackupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Back up the state that this node has, without asking a majority. The backup may lack the newest writes.
+	Local         bool `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -159,6 +161,13 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
 	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *BackupRequest) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
 }
 
 type BackupResponse struct {
@@ -248,7 +257,9 @@ type GetStatusResponse struct {
 	// The nodes that keep the region below it, by name: of an earlier version, or not started yet.
 	NodesBehind []string `protobuf:"bytes,26,rep,name=nodes_behind,json=nodesBehind,proto3" json:"nodes_behind,omitempty"`
 	// This node has upgrade.finish: manual, so the feature level waits for FinishUpgrade.
-	ManualFinish  bool `protobuf:"varint,40,opt,name=manual_finish,json=manualFinish,proto3" json:"manual_finish,omitempty"`
+	ManualFinish bool `protobuf:"varint,40,opt,name=manual_finish,json=manualFinish,proto3" json:"manual_finish,omitempty"`
+	// Absent on versions that do not report it.
+	Secrets       *SecretsStatus `protobuf:"bytes,45,opt,name=secrets,proto3" json:"secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -472,6 +483,68 @@ func (x *GetStatusResponse) GetManualFinish() bool {
 	return false
 }
 
+func (x *GetStatusResponse) GetSecrets() *SecretsStatus {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+// SecretsStatus says whether a node can decrypt the secrets that its region stores.
+type SecretsStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies the key in the node's `secrets.key` without revealing it; empty if the node has none.
+	KeyId string `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	// The secrets that the node cannot decrypt, with one entry for each cause.
+	Problems      []string `protobuf:"bytes,2,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecretsStatus) Reset() {
+	*x = SecretsStatus{}
+	mi := &file_supercluster_v1_operate_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretsStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretsStatus) ProtoMessage() {}
+
+func (x *SecretsStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_operate_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretsStatus.ProtoReflect.Descriptor instead.
+func (*SecretsStatus) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SecretsStatus) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *SecretsStatus) GetProblems() []string {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
 // Certificate tells when one ends.
 type Certificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -488,7 +561,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[4]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -500,7 +573,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[4]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -513,7 +586,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Certificate) GetUse() string {
@@ -561,7 +634,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[5]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -573,7 +646,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[5]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -586,7 +659,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BackupStatus) GetLast() *timestamppb.Timestamp {
@@ -639,7 +712,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[6]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +724,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[6]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +737,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{7}
 }
 
 type Member struct {
@@ -688,7 +761,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[7]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +773,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[7]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +786,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Member) GetNode() *Node {
@@ -788,7 +861,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[8]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +873,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[8]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +886,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -832,7 +905,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[9]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +917,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[9]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +930,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CompactRequest) GetRevision() uint64 {
@@ -876,7 +949,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[10]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +961,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[10]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +974,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CompactResponse) GetCompactedRevision() uint64 {
@@ -925,7 +998,7 @@ type ListTrafficRequest struct {
 
 func (x *ListTrafficRequest) Reset() {
 	*x = ListTrafficRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[11]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1010,7 @@ func (x *ListTrafficRequest) String() string {
 func (*ListTrafficRequest) ProtoMessage() {}
 
 func (x *ListTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[11]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1023,7 @@ func (x *ListTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrafficRequest.ProtoReflect.Descriptor instead.
 func (*ListTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListTrafficRequest) GetBy() TrafficBy {
@@ -1015,7 +1088,7 @@ type Traffic struct {
 
 func (x *Traffic) Reset() {
 	*x = Traffic{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[12]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +1100,7 @@ func (x *Traffic) String() string {
 func (*Traffic) ProtoMessage() {}
 
 func (x *Traffic) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[12]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +1113,7 @@ func (x *Traffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Traffic.ProtoReflect.Descriptor instead.
 func (*Traffic) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Traffic) GetTenant() string {
@@ -1157,7 +1230,7 @@ type ListTrafficResponse struct {
 
 func (x *ListTrafficResponse) Reset() {
 	*x = ListTrafficResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[13]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1169,7 +1242,7 @@ func (x *ListTrafficResponse) String() string {
 func (*ListTrafficResponse) ProtoMessage() {}
 
 func (x *ListTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[13]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1182,7 +1255,7 @@ func (x *ListTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrafficResponse.ProtoReflect.Descriptor instead.
 func (*ListTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{13}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListTrafficResponse) GetTraffic() []*Traffic {
@@ -1202,7 +1275,7 @@ type ListProxiesRequest struct {
 
 func (x *ListProxiesRequest) Reset() {
 	*x = ListProxiesRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[14]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1214,7 +1287,7 @@ func (x *ListProxiesRequest) String() string {
 func (*ListProxiesRequest) ProtoMessage() {}
 
 func (x *ListProxiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[14]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1227,7 +1300,7 @@ func (x *ListProxiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProxiesRequest.ProtoReflect.Descriptor instead.
 func (*ListProxiesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{14}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListProxiesRequest) GetPageSize() uint32 {
@@ -1268,7 +1341,7 @@ type ProxyType struct {
 
 func (x *ProxyType) Reset() {
 	*x = ProxyType{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[15]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1353,7 @@ func (x *ProxyType) String() string {
 func (*ProxyType) ProtoMessage() {}
 
 func (x *ProxyType) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[15]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1366,7 @@ func (x *ProxyType) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProxyType.ProtoReflect.Descriptor instead.
 func (*ProxyType) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{15}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ProxyType) GetType() string {
@@ -1398,7 +1471,7 @@ type Proxy struct {
 
 func (x *Proxy) Reset() {
 	*x = Proxy{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[16]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1410,7 +1483,7 @@ func (x *Proxy) String() string {
 func (*Proxy) ProtoMessage() {}
 
 func (x *Proxy) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[16]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1423,7 +1496,7 @@ func (x *Proxy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proxy.ProtoReflect.Descriptor instead.
 func (*Proxy) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{16}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Proxy) GetId() string {
@@ -1520,7 +1593,7 @@ type ListProxiesResponse struct {
 
 func (x *ListProxiesResponse) Reset() {
 	*x = ListProxiesResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[17]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1605,7 @@ func (x *ListProxiesResponse) String() string {
 func (*ListProxiesResponse) ProtoMessage() {}
 
 func (x *ListProxiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[17]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1618,7 @@ func (x *ListProxiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProxiesResponse.ProtoReflect.Descriptor instead.
 func (*ListProxiesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{17}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListProxiesResponse) GetProxies() []*Proxy {
@@ -1571,7 +1644,7 @@ type GetProxyRequest struct {
 
 func (x *GetProxyRequest) Reset() {
 	*x = GetProxyRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[18]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1656,7 @@ func (x *GetProxyRequest) String() string {
 func (*GetProxyRequest) ProtoMessage() {}
 
 func (x *GetProxyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[18]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1669,7 @@ func (x *GetProxyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProxyRequest.ProtoReflect.Descriptor instead.
 func (*GetProxyRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{18}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetProxyRequest) GetId() string {
@@ -1615,7 +1688,7 @@ type GetProxyResponse struct {
 
 func (x *GetProxyResponse) Reset() {
 	*x = GetProxyResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[19]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1627,7 +1700,7 @@ func (x *GetProxyResponse) String() string {
 func (*GetProxyResponse) ProtoMessage() {}
 
 func (x *GetProxyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[19]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1640,7 +1713,7 @@ func (x *GetProxyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProxyResponse.ProtoReflect.Descriptor instead.
 func (*GetProxyResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{19}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetProxyResponse) GetProxies() []*Proxy {
@@ -1658,7 +1731,7 @@ type MakeBootstrapRequest struct {
 
 func (x *MakeBootstrapRequest) Reset() {
 	*x = MakeBootstrapRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1670,7 +1743,7 @@ func (x *MakeBootstrapRequest) String() string {
 func (*MakeBootstrapRequest) ProtoMessage() {}
 
 func (x *MakeBootstrapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1683,7 +1756,7 @@ func (x *MakeBootstrapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeBootstrapRequest.ProtoReflect.Descriptor instead.
 func (*MakeBootstrapRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{20}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{21}
 }
 
 type MakeBootstrapResponse struct {
@@ -1701,7 +1774,7 @@ type MakeBootstrapResponse struct {
 
 func (x *MakeBootstrapResponse) Reset() {
 	*x = MakeBootstrapResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1786,7 @@ func (x *MakeBootstrapResponse) String() string {
 func (*MakeBootstrapResponse) ProtoMessage() {}
 
 func (x *MakeBootstrapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1799,7 @@ func (x *MakeBootstrapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeBootstrapResponse.ProtoReflect.Descriptor instead.
 func (*MakeBootstrapResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MakeBootstrapResponse) GetRegion() string {
@@ -1764,10 +1837,11 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\x1dsupercluster/v1/operate.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/trafficstatus.proto\"1\n" +
 	"\x10GetStatusRequest\x12\x1d\n" +
 	"\n" +
-	"state_hash\x18\x01 \x01(\bR\tstateHash\"\x0f\n" +
-	"\rBackupRequest\"$\n" +
+	"state_hash\x18\x01 \x01(\bR\tstateHash\"%\n" +
+	"\rBackupRequest\x12\x14\n" +
+	"\x05local\x18\x01 \x01(\bR\x05local\"$\n" +
 	"\x0eBackupResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\xb3\a\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\xed\a\n" +
 	"\x11GetStatusResponse\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\tR\bregionId\x12\x12\n" +
@@ -1800,7 +1874,11 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\fcertificates\x18\x18 \x03(\v2\x1c.supercluster.v1.CertificateR\fcertificates\x12#\n" +
 	"\rversion_level\x18\x19 \x01(\rR\fversionLevel\x12!\n" +
 	"\fnodes_behind\x18\x1a \x03(\tR\vnodesBehind\x12#\n" +
-	"\rmanual_finish\x18( \x01(\bR\fmanualFinish\"\x8f\x01\n" +
+	"\rmanual_finish\x18( \x01(\bR\fmanualFinish\x128\n" +
+	"\asecrets\x18- \x01(\v2\x1e.supercluster.v1.SecretsStatusR\asecrets\"B\n" +
+	"\rSecretsStatus\x12\x15\n" +
+	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x1a\n" +
+	"\bproblems\x18\x02 \x03(\tR\bproblems\"\x8f\x01\n" +
 	"\vCertificate\x12\x10\n" +
 	"\x03use\x18\x01 \x01(\tR\x03use\x127\n" +
 	"\tnot_after\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\x12\x1b\n" +
@@ -1939,90 +2017,92 @@ func file_supercluster_v1_operate_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_operate_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_operate_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_supercluster_v1_operate_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_supercluster_v1_operate_proto_goTypes = []any{
 	(TrafficBy)(0),                    // 0: supercluster.v1.TrafficBy
 	(*GetStatusRequest)(nil),          // 1: supercluster.v1.GetStatusRequest
 	(*BackupRequest)(nil),             // 2: supercluster.v1.BackupRequest
 	(*BackupResponse)(nil),            // 3: supercluster.v1.BackupResponse
 	(*GetStatusResponse)(nil),         // 4: supercluster.v1.GetStatusResponse
-	(*Certificate)(nil),               // 5: supercluster.v1.Certificate
-	(*BackupStatus)(nil),              // 6: supercluster.v1.BackupStatus
-	(*ListMembersRequest)(nil),        // 7: supercluster.v1.ListMembersRequest
-	(*Member)(nil),                    // 8: supercluster.v1.Member
-	(*ListMembersResponse)(nil),       // 9: supercluster.v1.ListMembersResponse
-	(*CompactRequest)(nil),            // 10: supercluster.v1.CompactRequest
-	(*CompactResponse)(nil),           // 11: supercluster.v1.CompactResponse
-	(*ListTrafficRequest)(nil),        // 12: supercluster.v1.ListTrafficRequest
-	(*Traffic)(nil),                   // 13: supercluster.v1.Traffic
-	(*ListTrafficResponse)(nil),       // 14: supercluster.v1.ListTrafficResponse
-	(*ListProxiesRequest)(nil),        // 15: supercluster.v1.ListProxiesRequest
-	(*ProxyType)(nil),                 // 16: supercluster.v1.ProxyType
-	(*Proxy)(nil),                     // 17: supercluster.v1.Proxy
-	(*ListProxiesResponse)(nil),       // 18: supercluster.v1.ListProxiesResponse
-	(*GetProxyRequest)(nil),           // 19: supercluster.v1.GetProxyRequest
-	(*GetProxyResponse)(nil),          // 20: supercluster.v1.GetProxyResponse
-	(*MakeBootstrapRequest)(nil),      // 21: supercluster.v1.MakeBootstrapRequest
-	(*MakeBootstrapResponse)(nil),     // 22: supercluster.v1.MakeBootstrapResponse
-	(*durationpb.Duration)(nil),       // 23: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 24: google.protobuf.Timestamp
-	(*Node)(nil),                      // 25: supercluster.v1.Node
-	(*TrafficRejection)(nil),          // 26: supercluster.v1.TrafficRejection
-	(*ListTrafficStatusRequest)(nil),  // 27: supercluster.v1.ListTrafficStatusRequest
-	(*PreviewTrafficRequest)(nil),     // 28: supercluster.v1.PreviewTrafficRequest
-	(*ListTrafficStatusResponse)(nil), // 29: supercluster.v1.ListTrafficStatusResponse
-	(*PreviewTrafficResponse)(nil),    // 30: supercluster.v1.PreviewTrafficResponse
+	(*SecretsStatus)(nil),             // 5: supercluster.v1.SecretsStatus
+	(*Certificate)(nil),               // 6: supercluster.v1.Certificate
+	(*BackupStatus)(nil),              // 7: supercluster.v1.BackupStatus
+	(*ListMembersRequest)(nil),        // 8: supercluster.v1.ListMembersRequest
+	(*Member)(nil),                    // 9: supercluster.v1.Member
+	(*ListMembersResponse)(nil),       // 10: supercluster.v1.ListMembersResponse
+	(*CompactRequest)(nil),            // 11: supercluster.v1.CompactRequest
+	(*CompactResponse)(nil),           // 12: supercluster.v1.CompactResponse
+	(*ListTrafficRequest)(nil),        // 13: supercluster.v1.ListTrafficRequest
+	(*Traffic)(nil),                   // 14: supercluster.v1.Traffic
+	(*ListTrafficResponse)(nil),       // 15: supercluster.v1.ListTrafficResponse
+	(*ListProxiesRequest)(nil),        // 16: supercluster.v1.ListProxiesRequest
+	(*ProxyType)(nil),                 // 17: supercluster.v1.ProxyType
+	(*Proxy)(nil),                     // 18: supercluster.v1.Proxy
+	(*ListProxiesResponse)(nil),       // 19: supercluster.v1.ListProxiesResponse
+	(*GetProxyRequest)(nil),           // 20: supercluster.v1.GetProxyRequest
+	(*GetProxyResponse)(nil),          // 21: supercluster.v1.GetProxyResponse
+	(*MakeBootstrapRequest)(nil),      // 22: supercluster.v1.MakeBootstrapRequest
+	(*MakeBootstrapResponse)(nil),     // 23: supercluster.v1.MakeBootstrapResponse
+	(*durationpb.Duration)(nil),       // 24: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 25: google.protobuf.Timestamp
+	(*Node)(nil),                      // 26: supercluster.v1.Node
+	(*TrafficRejection)(nil),          // 27: supercluster.v1.TrafficRejection
+	(*ListTrafficStatusRequest)(nil),  // 28: supercluster.v1.ListTrafficStatusRequest
+	(*PreviewTrafficRequest)(nil),     // 29: supercluster.v1.PreviewTrafficRequest
+	(*ListTrafficStatusResponse)(nil), // 30: supercluster.v1.ListTrafficStatusResponse
+	(*PreviewTrafficResponse)(nil),    // 31: supercluster.v1.PreviewTrafficResponse
 }
 var file_supercluster_v1_operate_proto_depIdxs = []int32{
-	23, // 0: supercluster.v1.GetStatusResponse.age:type_name -> google.protobuf.Duration
-	24, // 1: supercluster.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
-	6,  // 2: supercluster.v1.GetStatusResponse.backup:type_name -> supercluster.v1.BackupStatus
-	23, // 3: supercluster.v1.GetStatusResponse.leaderless:type_name -> google.protobuf.Duration
-	5,  // 4: supercluster.v1.GetStatusResponse.certificates:type_name -> supercluster.v1.Certificate
-	24, // 5: supercluster.v1.Certificate.not_after:type_name -> google.protobuf.Timestamp
-	24, // 6: supercluster.v1.BackupStatus.last:type_name -> google.protobuf.Timestamp
-	23, // 7: supercluster.v1.BackupStatus.took:type_name -> google.protobuf.Duration
-	24, // 8: supercluster.v1.BackupStatus.failed:type_name -> google.protobuf.Timestamp
-	25, // 9: supercluster.v1.Member.node:type_name -> supercluster.v1.Node
-	23, // 10: supercluster.v1.Member.last_heard:type_name -> google.protobuf.Duration
-	5,  // 11: supercluster.v1.Member.certificate:type_name -> supercluster.v1.Certificate
-	8,  // 12: supercluster.v1.ListMembersResponse.members:type_name -> supercluster.v1.Member
-	0,  // 13: supercluster.v1.ListTrafficRequest.by:type_name -> supercluster.v1.TrafficBy
-	23, // 14: supercluster.v1.Traffic.p50:type_name -> google.protobuf.Duration
-	23, // 15: supercluster.v1.Traffic.p99:type_name -> google.protobuf.Duration
-	13, // 16: supercluster.v1.ListTrafficResponse.traffic:type_name -> supercluster.v1.Traffic
-	23, // 17: supercluster.v1.ProxyType.acked_age:type_name -> google.protobuf.Duration
-	24, // 18: supercluster.v1.ProxyType.nack_time:type_name -> google.protobuf.Timestamp
-	26, // 19: supercluster.v1.ProxyType.held_back:type_name -> supercluster.v1.TrafficRejection
-	24, // 20: supercluster.v1.Proxy.connected:type_name -> google.protobuf.Timestamp
-	16, // 21: supercluster.v1.Proxy.types:type_name -> supercluster.v1.ProxyType
-	17, // 22: supercluster.v1.ListProxiesResponse.proxies:type_name -> supercluster.v1.Proxy
-	17, // 23: supercluster.v1.GetProxyResponse.proxies:type_name -> supercluster.v1.Proxy
-	1,  // 24: supercluster.v1.ClusterService.GetStatus:input_type -> supercluster.v1.GetStatusRequest
-	7,  // 25: supercluster.v1.ClusterService.ListMembers:input_type -> supercluster.v1.ListMembersRequest
-	10, // 26: supercluster.v1.ClusterService.Compact:input_type -> supercluster.v1.CompactRequest
-	2,  // 27: supercluster.v1.ClusterService.Backup:input_type -> supercluster.v1.BackupRequest
-	15, // 28: supercluster.v1.ProxyService.ListProxies:input_type -> supercluster.v1.ListProxiesRequest
-	19, // 29: supercluster.v1.ProxyService.GetProxy:input_type -> supercluster.v1.GetProxyRequest
-	21, // 30: supercluster.v1.ProxyService.MakeBootstrap:input_type -> supercluster.v1.MakeBootstrapRequest
-	12, // 31: supercluster.v1.ProxyService.ListTraffic:input_type -> supercluster.v1.ListTrafficRequest
-	27, // 32: supercluster.v1.ProxyService.ListTrafficStatus:input_type -> supercluster.v1.ListTrafficStatusRequest
-	28, // 33: supercluster.v1.ProxyService.PreviewTraffic:input_type -> supercluster.v1.PreviewTrafficRequest
-	4,  // 34: supercluster.v1.ClusterService.GetStatus:output_type -> supercluster.v1.GetStatusResponse
-	9,  // 35: supercluster.v1.ClusterService.ListMembers:output_type -> supercluster.v1.ListMembersResponse
-	11, // 36: supercluster.v1.ClusterService.Compact:output_type -> supercluster.v1.CompactResponse
-	3,  // 37: supercluster.v1.ClusterService.Backup:output_type -> supercluster.v1.BackupResponse
-	18, // 38: supercluster.v1.ProxyService.ListProxies:output_type -> supercluster.v1.ListProxiesResponse
-	20, // 39: supercluster.v1.ProxyService.GetProxy:output_type -> supercluster.v1.GetProxyResponse
-	22, // 40: supercluster.v1.ProxyService.MakeBootstrap:output_type -> supercluster.v1.MakeBootstrapResponse
-	14, // 41: supercluster.v1.ProxyService.ListTraffic:output_type -> supercluster.v1.ListTrafficResponse
-	29, // 42: supercluster.v1.ProxyService.ListTrafficStatus:output_type -> supercluster.v1.ListTrafficStatusResponse
-	30, // 43: supercluster.v1.ProxyService.PreviewTraffic:output_type -> supercluster.v1.PreviewTrafficResponse
-	34, // [34:44] is the sub-list for method output_type
-	24, // [24:34] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	24, // 0: supercluster.v1.GetStatusResponse.age:type_name -> google.protobuf.Duration
+	25, // 1: supercluster.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	7,  // 2: supercluster.v1.GetStatusResponse.backup:type_name -> supercluster.v1.BackupStatus
+	24, // 3: supercluster.v1.GetStatusResponse.leaderless:type_name -> google.protobuf.Duration
+	6,  // 4: supercluster.v1.GetStatusResponse.certificates:type_name -> supercluster.v1.Certificate
+	5,  // 5: supercluster.v1.GetStatusResponse.secrets:type_name -> supercluster.v1.SecretsStatus
+	25, // 6: supercluster.v1.Certificate.not_after:type_name -> google.protobuf.Timestamp
+	25, // 7: supercluster.v1.BackupStatus.last:type_name -> google.protobuf.Timestamp
+	24, // 8: supercluster.v1.BackupStatus.took:type_name -> google.protobuf.Duration
+	25, // 9: supercluster.v1.BackupStatus.failed:type_name -> google.protobuf.Timestamp
+	26, // 10: supercluster.v1.Member.node:type_name -> supercluster.v1.Node
+	24, // 11: supercluster.v1.Member.last_heard:type_name -> google.protobuf.Duration
+	6,  // 12: supercluster.v1.Member.certificate:type_name -> supercluster.v1.Certificate
+	9,  // 13: supercluster.v1.ListMembersResponse.members:type_name -> supercluster.v1.Member
+	0,  // 14: supercluster.v1.ListTrafficRequest.by:type_name -> supercluster.v1.TrafficBy
+	24, // 15: supercluster.v1.Traffic.p50:type_name -> google.protobuf.Duration
+	24, // 16: supercluster.v1.Traffic.p99:type_name -> google.protobuf.Duration
+	14, // 17: supercluster.v1.ListTrafficResponse.traffic:type_name -> supercluster.v1.Traffic
+	24, // 18: supercluster.v1.ProxyType.acked_age:type_name -> google.protobuf.Duration
+	25, // 19: supercluster.v1.ProxyType.nack_time:type_name -> google.protobuf.Timestamp
+	27, // 20: supercluster.v1.ProxyType.held_back:type_name -> supercluster.v1.TrafficRejection
+	25, // 21: supercluster.v1.Proxy.connected:type_name -> google.protobuf.Timestamp
+	17, // 22: supercluster.v1.Proxy.types:type_name -> supercluster.v1.ProxyType
+	18, // 23: supercluster.v1.ListProxiesResponse.proxies:type_name -> supercluster.v1.Proxy
+	18, // 24: supercluster.v1.GetProxyResponse.proxies:type_name -> supercluster.v1.Proxy
+	1,  // 25: supercluster.v1.ClusterService.GetStatus:input_type -> supercluster.v1.GetStatusRequest
+	8,  // 26: supercluster.v1.ClusterService.ListMembers:input_type -> supercluster.v1.ListMembersRequest
+	11, // 27: supercluster.v1.ClusterService.Compact:input_type -> supercluster.v1.CompactRequest
+	2,  // 28: supercluster.v1.ClusterService.Backup:input_type -> supercluster.v1.BackupRequest
+	16, // 29: supercluster.v1.ProxyService.ListProxies:input_type -> supercluster.v1.ListProxiesRequest
+	20, // 30: supercluster.v1.ProxyService.GetProxy:input_type -> supercluster.v1.GetProxyRequest
+	22, // 31: supercluster.v1.ProxyService.MakeBootstrap:input_type -> supercluster.v1.MakeBootstrapRequest
+	13, // 32: supercluster.v1.ProxyService.ListTraffic:input_type -> supercluster.v1.ListTrafficRequest
+	28, // 33: supercluster.v1.ProxyService.ListTrafficStatus:input_type -> supercluster.v1.ListTrafficStatusRequest
+	29, // 34: supercluster.v1.ProxyService.PreviewTraffic:input_type -> supercluster.v1.PreviewTrafficRequest
+	4,  // 35: supercluster.v1.ClusterService.GetStatus:output_type -> supercluster.v1.GetStatusResponse
+	10, // 36: supercluster.v1.ClusterService.ListMembers:output_type -> supercluster.v1.ListMembersResponse
+	12, // 37: supercluster.v1.ClusterService.Compact:output_type -> supercluster.v1.CompactResponse
+	3,  // 38: supercluster.v1.ClusterService.Backup:output_type -> supercluster.v1.BackupResponse
+	19, // 39: supercluster.v1.ProxyService.ListProxies:output_type -> supercluster.v1.ListProxiesResponse
+	21, // 40: supercluster.v1.ProxyService.GetProxy:output_type -> supercluster.v1.GetProxyResponse
+	23, // 41: supercluster.v1.ProxyService.MakeBootstrap:output_type -> supercluster.v1.MakeBootstrapResponse
+	15, // 42: supercluster.v1.ProxyService.ListTraffic:output_type -> supercluster.v1.ListTrafficResponse
+	30, // 43: supercluster.v1.ProxyService.ListTrafficStatus:output_type -> supercluster.v1.ListTrafficStatusResponse
+	31, // 44: supercluster.v1.ProxyService.PreviewTraffic:output_type -> supercluster.v1.PreviewTrafficResponse
+	35, // [35:45] is the sub-list for method output_type
+	25, // [25:35] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_operate_proto_init() }
@@ -2032,14 +2112,14 @@ func file_supercluster_v1_operate_proto_init() {
 	}
 	file_supercluster_v1_resource_proto_init()
 	file_supercluster_v1_trafficstatus_proto_init()
-	file_supercluster_v1_operate_proto_msgTypes[12].OneofWrappers = []any{}
+	file_supercluster_v1_operate_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_operate_proto_rawDesc), len(file_supercluster_v1_operate_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
