@@ -29,6 +29,7 @@ const (
 type storage interface {
 	put(ctx context.Context, name string, r io.Reader) error
 	get(ctx context.Context, name string) (io.ReadCloser, error)
+	readAt(ctx context.Context, name string, p []byte, offset int64) (int, error)
 	rename(ctx context.Context, from, to string) error
 	remove(ctx context.Context, name string) error
 	list(ctx context.Context, fn func(name string, size int64) error) error
@@ -46,6 +47,9 @@ func IsBucket(target string) bool { return strings.HasPrefix(target, "s3://") }
 
 // Open prepares access to a folder or to s3://BUCKET/PREFIX. It reads the credentials and makes no connection.
 func Open(target string, access Access) (*Archive, error) {
+	if err := CheckTarget(target); err != nil {
+		return nil, err
+	}
 	if !IsBucket(target) {
 		return &Archive{target, folder(target)}, nil
 	}
@@ -59,20 +63,38 @@ func Open(target string, access Access) (*Archive, error) {
 // Close ends idle connections.
 func (a *Archive) Close() { a.storage.close() }
 
+// Warning returns a condition that the operator should know of although the calls so far
+// succeeded; empty if there is none.
+func (a *Archive) Warning() string {
+	if b, ok := a.storage.(*bucket); ok && b.retains.Load() {
+		return "bucket " + b.name + " keeps deleted files as old versions, so `keep` frees no space: " +
+			"add a lifecycle rule that expires noncurrent versions, or allow s3:DeleteObjectVersion"
+	}
+	return ""
+}
+
 // List returns the files of all schedules, oldest first.
 func (a *Archive) List(ctx context.Context) (all []File, err error) {
+	all, _, err = a.Contents(ctx)
+	return all, err
+}
+
+// Contents returns the files of all schedules, oldest first, and all other files by name.
+func (a *Archive) Contents(ctx context.Context) (scheduled []File, other []Entry, err error) {
 	err = a.storage.list(ctx, func(name string, size int64) error {
 		if f, ok := ParseName(name); ok {
 			f.Size = size
-			all = append(all, f)
+			scheduled = append(scheduled, f)
+		} else if name != "" && !strings.HasSuffix(name, "/") && len(other) < maxListed {
+			other = append(other, Entry{name, size})
 		}
-		if len(all) > maxListed {
+		if len(scheduled) > maxListed {
 			return fault.New(fault.TooLarge, "%s has more than %d backup files", a.target, maxListed).WithHint("give each schedule a place of its own")
 		}
 		return nil
 	})
-	slices.SortFunc(all, func(x, y File) int { return cmp.Or(x.Time.Compare(y.Time), cmp.Compare(x.Last.Index, y.Last.Index)) })
-	return all, err
+	slices.SortFunc(scheduled, func(x, y File) int { return cmp.Or(x.Time.Compare(y.Time), cmp.Compare(x.Last.Index, y.Last.Index)) })
+	return scheduled, other, err
 }
 
 // Get opens a file as it is stored.
@@ -97,6 +119,20 @@ func (a *Archive) Sweep(ctx context.Context, now time.Time) error {
 
 // Put stores what write writes, encrypted if there are recipients. It reads the file back, compares it, and then names it as write describes it.
 func (a *Archive) Put(ctx context.Context, recipients []age.Recipient, write func(io.Writer) (File, error)) (f File, err error) {
+	stored, err := a.PutEntry(ctx, func(w io.Writer) (string, error) {
+		err := encrypt(w, recipients, func(w io.Writer) (err error) {
+			f, err = write(w)
+			return err
+		})
+		f.Encrypted, f.Time = len(recipients) > 0, f.Time.UTC().Truncate(time.Millisecond)
+		return f.Name(), err
+	})
+	f.Size = stored.Size
+	return f, err
+}
+
+// PutEntry stores what write writes, reads it back, and then gives it the name that write returns.
+func (a *Archive) PutEntry(ctx context.Context, write func(io.Writer) (name string, err error)) (e Entry, err error) {
 	ctx, cancel := context.WithTimeout(ctx, UploadLimit)
 	defer cancel()
 	partial := "upload_" + time.Now().UTC().Format(timeLayout) + "_" + rand.Text() + partialSuffix
@@ -108,20 +144,17 @@ func (a *Archive) Put(ctx context.Context, recipients []age.Recipient, write fun
 		}
 	}()
 	sent := sha256.New()
-	err = Pipe(func(w io.Writer) error {
-		return encrypt(io.MultiWriter(w, sent), recipients, func(w io.Writer) (err error) {
-			f, err = write(w)
-			return err
-		})
+	err = Pipe(func(w io.Writer) (err error) {
+		e.Name, err = write(io.MultiWriter(w, sent))
+		return err
 	}, func(r io.Reader) error { return a.storage.put(ctx, partial, r) })
 	if err != nil {
-		return f, err
+		return e, err
 	}
-	f.Encrypted, f.Time = len(recipients) > 0, f.Time.UTC().Truncate(time.Millisecond)
-	if f.Size, err = a.readBack(ctx, partial, sent.Sum(nil)); err != nil {
-		return f, err
+	if e.Size, err = a.readBack(ctx, partial, sent.Sum(nil)); err != nil {
+		return e, err
 	}
-	return f, a.storage.rename(ctx, partial, f.Name())
+	return e, a.storage.rename(ctx, partial, e.Name)
 }
 
 func (a *Archive) readBack(ctx context.Context, name string, want []byte) (size int64, err error) {

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,7 +9,9 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -21,18 +22,25 @@ import (
 )
 
 const (
-	// partSize is the size of the parts of an upload, two of which are in memory. A smaller file goes in one request.
+	// partSize is the size of the parts of an upload, one of which is in memory. A smaller file goes in one request.
 	partSize     = 8 << 20
 	defaultStall = 30 * time.Second
 	attempts     = 3 // of each request
 )
 
+// virtualHostCodes are the error codes with which Huawei OBS, Alibaba OSS and Tencent COS reject
+// path-style requests.
+var virtualHostCodes = []string{"VirtualHostDomainRequired", "SecondLevelDomainForbidden", "PathStyleDomainForbidden"}
+
 // bucket is storage below a prefix of an S3 bucket.
 type bucket struct {
 	client       *minio.Client
 	transport    *http.Transport
+	endpoint     *endpointTransport
 	name, prefix string
 	stall        time.Duration
+	// retains is set once a removed object stayed in the bucket as an old version.
+	retains atomic.Bool
 }
 
 func openBucket(target string, access Access) (*bucket, error) {
@@ -49,13 +57,15 @@ func openBucket(target string, access Access) (*bucket, error) {
 	}
 	b := &bucket{name: name, prefix: prefix, stall: cmp.Or(access.Stall, defaultStall)}
 	b.transport = &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: b.dial, DisableCompression: true}
+	b.endpoint = &endpointTransport{next: b.transport, account: c, bucket: name}
 	b.client, err = minio.New(c.endpoint.Host, &minio.Options{
 		Creds:  credentials.NewStaticV4(c.key, c.secret, c.token),
-		Secure: c.endpoint.Scheme == "https", Region: c.region, Transport: b.transport, MaxRetries: attempts,
+		Secure: c.endpoint.Scheme == "https", Region: c.region, Transport: b.endpoint, MaxRetries: attempts, BucketLookup: c.addressing,
 	})
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "the S3 endpoint cannot be used: %v", err)
 	}
+	b.client.SetS3EnableDualstack(strings.Contains(c.endpoint.Host, "dualstack"))
 	return b, nil
 }
 
@@ -85,25 +95,26 @@ func (c stallConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-func (b *bucket) put(ctx context.Context, name string, r io.Reader) error {
-	front, err := io.ReadAll(io.LimitReader(r, partSize))
-	if err != nil {
-		return err
-	}
-	body, size := io.Reader(bytes.NewReader(front)), int64(len(front))
-	if size == partSize {
-		body, size = io.MultiReader(body, r), -1
-	}
-	_, err = b.client.PutObject(ctx, b.name, b.prefix+name, body, size, minio.PutObjectOptions{PartSize: partSize, SendContentMd5: true})
-	return b.fault("writing", err)
-}
-
 func (b *bucket) get(ctx context.Context, name string) (io.ReadCloser, error) {
 	r, _, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
 	if err != nil {
 		return nil, b.fault("reading", err)
 	}
 	return faultReader{r, r, func(err error) error { return b.fault("reading", err) }}, nil
+}
+
+func (b *bucket) readAt(ctx context.Context, name string, p []byte, offset int64) (int, error) {
+	var options minio.GetObjectOptions
+	if err := options.SetRange(offset, offset+int64(len(p))-1); err != nil {
+		return 0, b.fault("reading", err)
+	}
+	r, _, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+name, options)
+	if err != nil {
+		return 0, b.fault("reading", err)
+	}
+	defer r.Close()
+	n, err := io.ReadFull(r, p)
+	return n, b.fault("reading", err)
 }
 
 // rename copies within the bucket, which S3 allows up to 5 GiB.
@@ -116,8 +127,28 @@ func (b *bucket) rename(ctx context.Context, from, to string) error {
 	return nil
 }
 
+// remove deletes an object. In a bucket with versioning a plain delete only hides it, so its
+// versions are deleted by id where Object Lock and the permissions allow that.
 func (b *bucket) remove(ctx context.Context, name string) error {
-	return b.fault("deleting", b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+	key, versioned := b.prefix+name, false
+	for range attempts + 1 { // each attempt to write it may have made a version
+		info, err := b.client.StatObject(ctx, b.name, key, minio.StatObjectOptions{})
+		if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+			return nil
+		}
+		if versioned = err == nil && info.VersionID != ""; !versioned ||
+			b.client.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{VersionID: info.VersionID}) != nil {
+			break
+		}
+	}
+	err := b.client.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{})
+	if err == nil && versioned {
+		b.retains.Store(true)
+	}
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey { // Google's response where Amazon reports success
+		return nil
+	}
+	return b.fault("deleting", err)
 }
 
 func (b *bucket) list(ctx context.Context, fn func(name string, size int64) error) error {
@@ -142,8 +173,14 @@ func (b *bucket) fault(doing string, err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
-	where := "bucket " + b.name + " at " + b.client.EndpointURL().Host
+	where := "bucket " + b.name + " at " + b.endpoint.lastHost()
 	switch answer := minio.ToErrorResponse(err); {
+	case slices.Contains(virtualHostCodes, answer.Code):
+		return fault.New(fault.Invalid, "%s requires the bucket's name in the host name: %s", where, answer.Code).
+			WithHint("set addressing_style = virtual in the credentials file, or AWS_S3_ADDRESSING_STYLE=virtual")
+	case answer.Code == minio.AuthorizationHeaderMalformed || answer.StatusCode == http.StatusMovedPermanently:
+		return fault.New(fault.Invalid, "%s rejects the region of the request: %v", where, err).
+			WithHint("set endpoint_url and region to those of the bucket")
 	case answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized:
 		return fault.New(fault.Denied, "%s denies %s: %s", where, doing, answer.Code).
 			WithHint("check the credentials and the clock; a schedule must be allowed to list, get, put and delete objects")

@@ -2,15 +2,15 @@ package archive
 
 import (
 	"cmp"
-	"io"
+	"net/netip"
 	"net/url"
-	"os"
-	"slices"
 	"strings"
 	"time"
+	"unicode"
+
+	"github.com/minio/minio-go/v7"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
 )
 
 // Access says where the endpoint and the credentials of buckets come from: a file if one is named, else the environment. The two are never mixed, so a
@@ -26,77 +26,76 @@ type Access struct {
 type account struct {
 	endpoint                   *url.URL
 	region, key, secret, token string
+	addressing                 minio.BucketLookupType
 }
 
-const maxCredentials = 1 << 20
+// setting is a key of the credentials file and the environment variable with the same meaning.
+type setting struct {
+	key, variable string
+	required      bool
+}
+
+var settings = []setting{
+	{"endpoint_url", "AWS_ENDPOINT_URL", true},
+	{"aws_access_key_id", "AWS_ACCESS_KEY_ID", true},
+	{"aws_secret_access_key", "AWS_SECRET_ACCESS_KEY", true},
+	{"aws_session_token", "AWS_SESSION_TOKEN", false},
+	{"region", "AWS_REGION", false},
+	{"addressing_style", "AWS_S3_ADDRESSING_STYLE", false},
+}
 
 func (a Access) account() (account, error) {
-	get := func(_, variable string) string { return a.Getenv(variable) }
-	missing := fault.New(fault.Invalid, "there is no S3 endpoint with credentials").
-		WithHint("set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file by backup.credentials or AWS_SHARED_CREDENTIALS_FILE")
-	if file := cmp.Or(a.File, a.Getenv("AWS_SHARED_CREDENTIALS_FILE")); file != "" {
-		profile := cmp.Or(a.Profile, "default")
-		values, err := readProfile(file, profile)
-		if err != nil {
-			return account{}, fault.New(fault.Invalid, "the credentials file cannot be read: %v", err)
+	values, err := a.values()
+	if err != nil {
+		return account{}, err
+	}
+	for _, s := range settings {
+		// The rest of the value is not shown: it may be a secret.
+		if at := strings.IndexFunc(values[s.key], func(r rune) bool { return r < ' ' || r > unicode.MaxASCII && !unicode.IsLetter(r) }); at >= 0 {
+			return account{}, fault.New(fault.Invalid, "the value of %s (%s) contains %#U", s.key, s.variable, []rune(values[s.key][at:])[0]).
+				WithHint("remove it: word processors and web pages add such characters")
 		}
-		get = func(key, _ string) string { return values[key] }
-		missing = fault.New(fault.Invalid, "%s has no section [%s] with endpoint_url, aws_access_key_id and aws_secret_access_key", file, profile)
-	} else if a.Profile != "" {
-		return account{}, fault.New(fault.Invalid, "profile %q needs a credentials file", a.Profile).WithHint("name one by backup.credentials or AWS_SHARED_CREDENTIALS_FILE")
 	}
-	c := account{
-		region: get("region", "AWS_REGION"), key: get("aws_access_key_id", "AWS_ACCESS_KEY_ID"),
-		secret: get("aws_secret_access_key", "AWS_SECRET_ACCESS_KEY"), token: get("aws_session_token", "AWS_SESSION_TOKEN"),
-	}
-	endpoint := get("endpoint_url", "AWS_ENDPOINT_URL")
-	if endpoint == "" || c.key == "" || c.secret == "" {
-		return account{}, missing
-	}
-	u, err := url.Parse(endpoint)
+	u, err := url.Parse(values["endpoint_url"])
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
 		return account{}, fault.New(fault.Invalid, "the S3 endpoint is no URL of the form https://HOST[:PORT]")
 	}
-	c.endpoint = u
-	return c, nil
+	c := account{endpoint: u, region: values["region"], key: values["aws_access_key_id"], secret: values["aws_secret_access_key"], token: values["aws_session_token"]}
+	c.addressing, err = addressingStyle(values["addressing_style"], u)
+	return c, err
 }
 
-// readProfile returns the keys of a section. minio-go's reader is not used, since it runs the program that credential_process names.
-func readProfile(file, profile string) (map[string]string, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, err
+// values returns the settings by their keys. The required ones are present.
+func (a Access) values() (map[string]string, error) {
+	if file := cmp.Or(a.File, a.Getenv("AWS_SHARED_CREDENTIALS_FILE")); file != "" {
+		return profileValues(file, cmp.Or(a.Profile, "default"))
 	}
-	defer f.Close()
-	text, err := readText(f)
-	values, inside := map[string]string{}, false
-	for line := range strings.Lines(string(text)) {
-		words := strings.Fields(line)
-		if comment := slices.IndexFunc(words, func(w string) bool { return w == "#" || w == ";" }); comment >= 0 {
-			words = words[:comment] // only as a word: a secret may have these signs
-		}
-		line = strings.Join(words, " ")
-		if strings.HasPrefix(line, "[") {
-			inside = line == "["+profile+"]"
-		} else if key, value, ok := strings.Cut(line, "="); ok && inside {
-			values[strings.ToLower(strings.TrimSpace(key))] = unquoted(strings.TrimSpace(value))
+	if a.Profile != "" {
+		return nil, fault.New(fault.Invalid, "profile %q needs a credentials file", a.Profile).WithHint("name one by backup.credentials or AWS_SHARED_CREDENTIALS_FILE")
+	}
+	values := map[string]string{}
+	for _, s := range settings {
+		values[s.key] = strings.TrimSpace(a.Getenv(s.variable)) // an environment file with CRLF leaves a CR
+		if s.required && values[s.key] == "" {
+			return nil, fault.New(fault.Invalid, "there is no S3 endpoint with credentials: %s is not set", s.variable).
+				WithHint("set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file by backup.credentials or AWS_SHARED_CREDENTIALS_FILE")
 		}
 	}
-	return values, err
+	return values, nil
 }
 
-func unquoted(s string) string {
-	if len(s) > 1 && s[0] == s[len(s)-1] && (s[0] == '"' || s[0] == '\'') {
-		return s[1 : len(s)-1]
+func addressingStyle(style string, endpoint *url.URL) (minio.BucketLookupType, error) {
+	switch strings.ToLower(style) {
+	case "", "auto":
+		return minio.BucketLookupAuto, nil
+	case "path":
+		return minio.BucketLookupPath, nil
+	case "virtual":
+		if _, err := netip.ParseAddr(endpoint.Hostname()); err == nil {
+			return 0, fault.New(fault.Invalid, "addressing_style virtual needs an endpoint with a host name, not an IP address")
+		}
+		return minio.BucketLookupDNS, nil
+	default:
+		return 0, fault.New(fault.Invalid, "addressing_style (AWS_S3_ADDRESSING_STYLE) must be auto, path or virtual")
 	}
-	return s
-}
-
-// readText reads a file of credentials or keys as UTF-8.
-func readText(r io.Reader) ([]byte, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxCredentials))
-	if err != nil {
-		return nil, err
-	}
-	return syntax.Text(text)
 }

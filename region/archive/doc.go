@@ -1,4 +1,4 @@
-// Package archive keeps scheduled backups in a folder or an S3 bucket: names, encryption, verified uploads, and which files a restore needs.
+// Package archive keeps backups in a folder or an S3 bucket: names, encryption, verified uploads, and which files a restore needs.
 //
 // It never interprets the content of a file, and connects only to the S3 endpoint that the environment or a credentials file names: there is no
 // default endpoint, and no metadata service is asked. There is no index: names say everything, so a listing needs no key, and a lost file loses

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"strings"
 
 	"filippo.io/age"
@@ -23,31 +22,6 @@ func Recipients(keys []string) ([]age.Recipient, error) {
 	all, err := age.ParseRecipients(strings.NewReader(strings.Join(keys, "\n")))
 	if err != nil {
 		return nil, fault.Field("recipients", "are not all public keys of age")
-	}
-	return all, nil
-}
-
-// Identities reads a file with private keys of age; none for an empty path.
-func Identities(path string) ([]age.Identity, error) {
-	if path == "" {
-		return nil, nil
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, errors.Unwrap(err), "the file of --age-key cannot be read") // not the path: it may be the key itself
-	}
-	defer f.Close()
-	text, err := readText(f)
-	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "the file of --age-key cannot be read")
-	}
-	var trimmed strings.Builder
-	for line := range strings.Lines(string(text)) {
-		trimmed.WriteString(strings.TrimSpace(line) + "\n")
-	}
-	all, err := age.ParseIdentities(strings.NewReader(trimmed.String()))
-	if err != nil {
-		return nil, fault.New(fault.Invalid, "%s is no file of private keys of age", path).WithHint("name the file that `supercluster backup keygen` or `age-keygen` wrote")
 	}
 	return all, nil
 }

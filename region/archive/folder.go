@@ -37,6 +37,16 @@ func (d folder) get(_ context.Context, name string) (io.ReadCloser, error) {
 	return faultReader{f, f, d.fault}, nil
 }
 
+func (d folder) readAt(_ context.Context, name string, p []byte, offset int64) (int, error) {
+	f, err := os.Open(d.path(name))
+	if err != nil {
+		return 0, d.fault(err)
+	}
+	defer f.Close()
+	n, err := f.ReadAt(p, offset)
+	return n, d.fault(err)
+}
+
 func (d folder) rename(_ context.Context, from, to string) error {
 	if err := os.Rename(d.path(from), d.path(to)); err != nil {
 		return d.fault(err)
@@ -61,12 +71,14 @@ func (d folder) list(_ context.Context, fn func(name string, size int64) error) 
 		return d.fault(err)
 	}
 	for _, e := range entries {
-		info, err := e.Info()
+		info, err := os.Stat(d.path(e.Name()))
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // removed meanwhile
 			continue
-		case err != nil:
+		case err != nil && e.Type()&fs.ModeSymlink == 0:
 			return d.fault(err)
+		case err != nil || !info.Mode().IsRegular():
+			continue
 		}
 		if err := fn(e.Name(), info.Size()); err != nil {
 			return err

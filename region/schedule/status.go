@@ -130,6 +130,9 @@ func (p progress) status(s *pb.BackupSchedule) *pb.ScheduleStatus {
 	if !p.full.Time.IsZero() {
 		out.LastFull, out.CoveredUntil = timestamppb.New(p.full.Time), timestamppb.New(p.covered)
 	}
+	if p.warning != "" {
+		out.Warnings = []string{p.warning}
+	}
 	for _, problem := range p.problems {
 		if problem != "" && !slices.Contains(out.Problems, problem) {
 			out.Problems = append(out.Problems, problem)

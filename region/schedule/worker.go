@@ -56,6 +56,8 @@ type progress struct {
 	// audited is the newest full backup at the time of the last audit.
 	audited  archive.File
 	problems [tasks]string
+	// warning is the last one of the archive.
+	warning string
 }
 
 func (w *worker) now() progress {
@@ -132,7 +134,12 @@ func (w *worker) try(ctx context.Context, do step) error {
 		return err
 	}
 	defer a.Close()
-	return do(ctx, a)
+	err = do(ctx, a)
+	if warning := a.Warning(); warning != "" && warning != w.now().warning {
+		w.log.Warn("the storage of a backup schedule needs attention", "warning", warning)
+		w.update(func(p *progress) { p.warning = warning })
+	}
+	return err
 }
 
 // flush stores the last changes of a node that stops.
