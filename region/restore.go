@@ -135,6 +135,9 @@ type RestoreConfig struct {
 	ID [16]byte
 	// Progress is told, in words, what is done now; nil: nobody.
 	Progress func(step string)
+	// Observe, if set, is called once with each row of the backup before anything is restored. The
+	// slices are valid only during the call.
+	Observe func(key, value []byte) error
 }
 
 func (cfg *RestoreConfig) say(step string) {
@@ -219,7 +222,11 @@ func restoreBase(h *backup.Header, t *backup.Trailer, members []string) uint64 {
 
 // readThrough reads a backup as a whole before anything is made of it.
 func (cfg *RestoreConfig) readThrough() (c BackupContent, err error) {
-	err = cfg.rows(&c, func(_, _ []byte) error { return nil })
+	observe := cfg.Observe
+	if observe == nil {
+		observe = func(_, _ []byte) error { return nil }
+	}
+	err = cfg.rows(&c, observe)
 	return c, err
 }
 

@@ -1,16 +1,19 @@
 package main
 
 import (
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/region"
@@ -22,8 +25,10 @@ func restoreCommand() *cobra.Command {
 		Long: `Begin a region again from a backup. Run it on each member with that member's configuration and the same file, before any of them
 starts; it needs no server. Then start all of them as usual, without --bootstrap.
 
-From the folder or bucket of a backup schedule it restores the newest state, or the one that --at or --revision names. After an
-interruption run the same command again.
+From a folder or bucket it restores the newest state, or the one that --at or --revision selects among scheduled backups. - reads a
+backup from the standard input. After an interruption run the same command again.
+
+Compare the state hash of the begin, which covers the list of members: nodes that print different ones do not form one region.
 
 The data folder must be unused: a folder with data is never overwritten. The members are those of the configuration; they may be
 others, and more or fewer, than before. All must be restored: two of three are a majority and would run, but a member that is
@@ -45,32 +50,62 @@ could not.`,
 		if form != "table" && form != "json" {
 			return fault.Field("--output", "%q is not one of table, json", form)
 		}
+		if err := cli.CheckConfigPath(*file); err != nil {
+			return err
+		}
 		c, err := loadConfig(cmd, *file)
 		if err != nil {
 			return err
 		}
-		identity, err := loadIdentity(c, time.Now())
-		if err != nil {
-			return err
-		}
-		cfg := region.RestoreConfig{
-			DataDir: c.DataDir, Region: c.Region, Node: c.Node, Members: slices.Collect(maps.Keys(c.Members)),
-			Progress: func(step string) { fmt.Fprintln(cmd.ErrOrStderr(), step) },
-		}
-		if identity != nil {
-			cfg.ID = identity.RegionID
-		}
-		restored, err := choice.restore(cmd, args[0], c.Backup.Credentials, cfg)
+		restored, warnings, err := restoreMember(cmd, choice, args[0], c)
 		if err != nil {
 			return err
 		}
 		if form == "json" {
-			return printRestored(cmd.OutOrStdout(), c, &restored)
+			err = printRestored(cmd.OutOrStdout(), c, &restored, warnings)
+		} else {
+			sayRestored(cmd.OutOrStdout(), c, *file, &restored)
 		}
-		sayRestored(cmd.OutOrStdout(), c, *file, &restored)
-		return nil
+		warn(cmd, warnings)
+		return err
 	}
 	return refuseFlags(cmd, "output")
+}
+
+// restoreMember restores the member that c configures, and returns what will not work on it.
+func restoreMember(cmd *cobra.Command, choice *restoreChoice, from string, c config.Server) (r region.Restored, warnings []string, err error) {
+	identity, err := loadIdentity(c, time.Now())
+	if err != nil {
+		return r, nil, err
+	}
+	inspected := newInspectedRows()
+	cfg := region.RestoreConfig{
+		DataDir: c.DataDir, Region: c.Region, Node: c.Node, Members: slices.Collect(maps.Keys(c.Members)), Observe: inspected.add,
+		Progress: func(step string) { fmt.Fprintln(cmd.ErrOrStderr(), fault.Visible(step)) },
+	}
+	if identity != nil {
+		cfg.ID = identity.RegionID
+	}
+	if r, err = choice.restore(cmd, from, c.Backup.Credentials, cfg); err != nil {
+		return r, nil, err
+	}
+	warnings, err = inspected.warnings(c, &r.Content.Header)
+	return r, warnings, err
+}
+
+// memberList returns the members as NAME=ADDRESS, sorted.
+func memberList(c config.Server) (all []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.Members)) {
+		all = append(all, name+"="+strings.ToLower(c.Members[name]))
+	}
+	return all
+}
+
+// beginHash is the hash that operators compare. It covers everything that the members must agree
+// on to form one region: the backup, the restored state, the region's name and the members.
+func beginHash(c config.Server, r *region.Restored) []byte {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x %x %q %q", r.Content.Trailer.Hash, r.Hash, c.Region, memberList(c)))
+	return sum[:]
 }
 
 func oneFile(cmd *cobra.Command, args []string) error {
@@ -80,14 +115,14 @@ func oneFile(cmd *cobra.Command, args []string) error {
 	return fault.New(fault.Invalid, "%s needs one argument", cmd.CommandPath()).WithHint("usage: %s", cmd.UseLine())
 }
 
-func printRestored(out io.Writer, c config.Server, r *region.Restored) error {
+func printRestored(out io.Writer, c config.Server, r *region.Restored, warnings []string) error {
 	h := &r.Content.Header
 	e := json.NewEncoder(out)
 	e.SetIndent("", "  ")
 	return e.Encode(map[string]any{
 		"region": h.Region, "region_id": h.RegionID, "node": c.Node, "replica": r.Replica, "data_dir": c.DataDir, "revision": h.Revision,
-		"backup_state_hash": hex.EncodeToString(r.Content.Trailer.Hash[:]), "state_hash": hex.EncodeToString(r.Hash[:]),
-		"content_hash": hex.EncodeToString(r.Content.ContentHash[:]),
+		"backup_state_hash": hex.EncodeToString(r.Content.Trailer.Hash[:]), "state_hash": hex.EncodeToString(beginHash(c, r)),
+		"content_hash": hex.EncodeToString(r.Content.ContentHash[:]), "members": c.Members, "warnings": append([]string{}, warnings...),
 	})
 }
 
@@ -95,8 +130,9 @@ func printRestored(out io.Writer, c config.Server, r *region.Restored) error {
 func sayRestored(out io.Writer, c config.Server, file string, r *region.Restored) {
 	h := &r.Content.Header
 	fmt.Fprintf(out, "restored region %s (%s) at revision %d into %s, as node %s, replica %d\n", h.Region, h.RegionID, h.Revision, c.DataDir, c.Node, r.Replica)
+	fmt.Fprintf(out, "members %s\n", strings.Join(memberList(c), ", "))
 	fmt.Fprintf(out, "content hash of the backup and of the begin %x\n", r.Content.ContentHash)
-	fmt.Fprintf(out, "state hash of the backup %x\nstate hash of the begin  %x: the same on every member\n\nNext:\n", r.Content.Trailer.Hash, r.Hash)
+	fmt.Fprintf(out, "state hash of the backup %x\nstate hash of the begin  %x: the same on every member\n\nNext:\n", r.Content.Trailer.Hash, beginHash(c, r))
 	step := 1
 	if len(c.Members) > 1 {
 		fmt.Fprintf(out, "  %d. restore the other members from the same file, each with its configuration, before any starts\n", step)

@@ -3,9 +3,9 @@ package main
 import (
 	"cmp"
 	"encoding/hex"
-	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,40 +51,52 @@ func (c *restoreChoice) moment(cmd *cobra.Command) (m backup.Moment, err error) 
 	return m, nil
 }
 
-// restore restores from one file, or from what schedules wrote to a folder or bucket.
+// restore restores from one file, or from the backups in a folder or bucket.
 func (c *restoreChoice) restore(cmd *cobra.Command, from, credentials string, cfg region.RestoreConfig) (restored region.Restored, err error) {
 	ctx := cmd.Context()
 	moment, err := c.moment(cmd)
-	if err != nil {
+	if err = cmp.Or(err, c.source.Prepare(cmd, from)); err != nil {
 		return restored, err
 	}
 	c.source.Access.File = cmp.Or(c.source.Access.File, credentials)
-	scheduled, err := c.source.Scheduled(ctx, from, func(a *archive.Archive, files []archive.File) error {
-		span, err := c.plan(files, &cfg, moment)
-		if err == nil {
-			restored, err = region.RestoreReplay(ctx, cfg, region.Replay{Files: c.source.Files(ctx, a, span), Moment: moment, Progress: cfg.Progress})
-		}
-		return err
-	})
-	switch {
-	case scheduled:
+	at, err := c.source.Locate(ctx, from)
+	if err != nil {
 		return restored, err
-	case !moment.Newest() || c.chain != "":
+	}
+	defer at.Close()
+	if err := at.CheckHasBackups(); err != nil {
+		return restored, err
+	}
+	if moment.Newest() && c.chain == "" {
+		switch single, err := newestSingle(at, &cfg); {
+		case err != nil:
+			return restored, err
+		case single != nil:
+			return restoreSingle(ctx, single, cfg)
+		}
+	} else if len(at.Scheduled) == 0 {
 		return restored, fault.New(fault.Invalid, "%s is no folder with scheduled backups, which --at, --revision and --chain need", from).
 			WithHint("name what `to` of the schedule says")
 	}
-	cfg.Open = func() (io.ReadCloser, error) { return c.source.Open(from) }
-	return region.RestoreBackup(ctx, cfg)
+	span, err := c.plan(at.Scheduled, &cfg, moment)
+	if err != nil {
+		return restored, err
+	}
+	return region.RestoreReplay(ctx, cfg, region.Replay{Files: c.source.Files(ctx, at.Archive, span), Moment: moment, Progress: cfg.Progress})
+}
+
+// ofRegion reports whether a backup is of the configured region. id has at least 8 hex digits.
+func ofRegion(cfg *region.RestoreConfig, name, id string) bool {
+	if cfg.ID != [16]byte{} {
+		return strings.HasPrefix(hex.EncodeToString(cfg.ID[:]), id)
+	}
+	return name == cfg.Region
 }
 
 // plan chooses among the files of the configured region: by its id if it has an identity, else by its name.
 func (c *restoreChoice) plan(files []archive.File, cfg *region.RestoreConfig, m backup.Moment) (archive.Span, error) {
 	files = slices.DeleteFunc(files, func(f archive.File) bool {
-		other := f.Region != cfg.Region
-		if cfg.ID != [16]byte{} {
-			other = f.RegionID != hex.EncodeToString(cfg.ID[:4])
-		}
-		return other || c.chain != "" && f.Chain != c.chain
+		return !ofRegion(cfg, f.Region, f.RegionID) || c.chain != "" && f.Chain != c.chain
 	})
 	switch {
 	case len(files) == 0:

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/registry"
 	"supercluster/secrets/envelope"
 )
 
@@ -33,6 +35,15 @@ func loadSecretsKey(path string) (*envelope.Key, error) {
 		return nil, fault.New(fault.Invalid, "secrets.key %s is no key: %s", path, why.Message).WithHint("%s", why.Hint)
 	}
 	return key, err
+}
+
+// checkSecrets logs, once at the start, the stored secrets that this node cannot decrypt.
+func (p *process) checkSecrets(ctx context.Context) error {
+	for _, problem := range registry.SecretProblems(p.live.View(), p.secrets) {
+		p.telemetry.Log().Error("this node cannot decrypt stored secrets", "problem", problem)
+	}
+	<-ctx.Done()
+	return nil
 }
 
 // devSecretsKey names the key beside dev's identity, and makes it at the first start.

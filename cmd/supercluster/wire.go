@@ -118,6 +118,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "join progress", Run: p.showProgress},
 		{Name: "region", Run: p.region.Run, Ready: p.region.Ready(), StopWithin: 15 * time.Second},
 		{Name: "live view", Run: p.live.Run, Ready: p.live.Ready()},
+		{Name: "secrets check", Run: p.checkSecrets},
 		{Name: "backup schedules", Run: p.runSchedules},
 		{Name: "health", Run: p.health.Run},
 		{Name: "dns", Run: p.dns.Run},

@@ -9,72 +9,11 @@ import (
 	"os"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"supercluster/internal/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 )
-
-// BackupSource has the flags of commands that read what schedules wrote.
-type BackupSource struct {
-	Access archive.Access
-	key    string
-}
-
-// BackupSourceFlags adds the flags for a bucket to a command, and with decrypts the one for a key.
-func BackupSourceFlags(cmd *cobra.Command, getenv func(string) string, decrypts bool) *BackupSource {
-	s := &BackupSource{Access: archive.Access{Getenv: getenv}}
-	cmd.Flags().StringVar(&s.Access.File, "credentials", "", "file with the S3 endpoint and credentials, in place of the AWS_* variables")
-	cmd.Flags().StringVar(&s.Access.Profile, "profile", "", "section of that file, if not [default]")
-	if decrypts {
-		cmd.Flags().StringVar(&s.key, "age-key", "", "file with the private key for encrypted backups")
-	}
-	return s
-}
-
-// Scheduled calls use with the files that schedules wrote to a bucket or folder. It returns false for a path that has none.
-func (s *BackupSource) Scheduled(ctx context.Context, target string, use func(*archive.Archive, []archive.File) error) (bool, error) {
-	a, err := archive.Open(target, s.Access)
-	if err != nil {
-		return true, err
-	}
-	defer a.Close()
-	switch files, err := a.List(ctx); {
-	case len(files) == 0 && !archive.IsBucket(target) && !fault.Is(err, fault.Denied):
-		return false, nil
-	case err != nil:
-		return true, err
-	default:
-		return true, use(a, files)
-	}
-}
-
-// Open opens one backup in the file system.
-func (s *BackupSource) Open(path string) (io.ReadCloser, error) {
-	return s.decrypt(region.OpenBackup(path))
-}
-
-func (s *BackupSource) decrypt(file io.ReadCloser, err error) (io.ReadCloser, error) {
-	if err != nil {
-		return nil, err
-	}
-	keys, err := archive.Identities(s.key)
-	if err != nil {
-		file.Close()
-		return nil, err
-	}
-	return archive.Decrypt(file, keys)
-}
-
-// Files returns the files of a span for a replay.
-func (s *BackupSource) Files(ctx context.Context, a *archive.Archive, span archive.Span) (all []region.BackupFile) {
-	for _, f := range span.Files {
-		all = append(all, region.BackupFile{Name: f.Name(), Open: func() (io.ReadCloser, error) { return s.decrypt(a.Get(ctx, f)) }})
-	}
-	return all
-}
 
 // spanText is what is printed of a scheduled full backup with its changes.
 type spanText struct {

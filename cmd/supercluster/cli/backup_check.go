@@ -1,14 +1,16 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -22,100 +24,104 @@ import (
 
 func (a *App) backupListCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ls FOLDER|s3://BUCKET/PREFIX", Short: "List backups and the moments that they restore, without checking what is in them",
+		Use: "ls FILE|FOLDER|s3://BUCKET/PREFIX", Short: "List backups and the moments that they restore, without checking what is in them",
 		Example: "  supercluster backup ls /backups\n  supercluster backup ls s3://backups/dc1 -o json", Args: args(1, 1),
 	}
 	source := BackupSourceFlags(cmd, a.Getenv, false)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var scheduled, single []backupText
-		_, err := source.Scheduled(cmd.Context(), args[0], func(_ *archive.Archive, files []archive.File) error {
-			for _, s := range archive.Spans(files) {
-				scheduled = append(scheduled, describeSpan(s, files))
-			}
-			return nil
-		})
-		if err == nil && !archive.IsBucket(args[0]) {
-			single, err = listBackups(args[0])
+		if err := source.Prepare(cmd, args...); err != nil {
+			return err
 		}
+		at, err := source.Locate(cmd.Context(), args[0])
 		if err != nil {
 			return err
 		}
-		t := table{header: []string{"FILE", "REGION", "INCARNATION", "REVISION", "TIME", "SIZE", "STATE"}}
-		for _, b := range single {
-			h := b.Backup
-			if h == nil {
-				t.add(filepath.Base(b.File), "-", "-", "-", "-", sizeText(uint64(b.Size)), b.State)
-				continue
-			}
-			t.add(filepath.Base(b.File), h.Region, fmt.Sprint(h.Incarnation), fmt.Sprint(h.Revision),
-				h.Time.Format("2006-01-02T15:04:05Z"), sizeText(uint64(b.Size)), b.State)
+		defer at.Close()
+		var scheduled, single []backupText
+		for _, s := range archive.Spans(at.Scheduled) {
+			scheduled = append(scheduled, describeSpan(s, at.Scheduled))
 		}
-		return a.printBackups(scheduled, single, &t)
+		for _, f := range at.Singles {
+			b, err := lookAt(f)
+			if err != nil && at.IsFile && b.Backup == nil {
+				return notListable(f, err)
+			}
+			single = append(single, b)
+		}
+		return a.printBackups(scheduled, single, singleTable(single))
 	}
 	return cmd
 }
 
-// isScheduled reports whether a schedule wrote a file.
-func isScheduled(path string) bool {
-	_, ok := archive.ParseName(filepath.Base(path))
-	return ok
+// notListable is the error for an argument of `backup ls` that is neither a directory nor a backup.
+func notListable(f SingleBackup, cause error) error {
+	if f.Stream {
+		return cause
+	}
+	if _, err := os.Stat(f.Path); err != nil && !archive.IsBucket(f.Path) {
+		return backupFault(f.Path, err)
+	}
+	return fmt.Errorf("%s: %w", f.Path, cause)
 }
 
-// listBackups looks at every file of a folder that no schedule wrote, in the order of their names.
-func listBackups(dir string) ([]backupText, error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, backupFault(dir, err)
-	}
-	all := []backupText{}
-	for _, e := range entries {
-		if e.Type().IsRegular() && !isScheduled(e.Name()) {
-			all = append(all, lookAt(filepath.Join(dir, e.Name())))
+func singleTable(all []backupText) *table {
+	t := &table{header: []string{"FILE", "REGION", "INCARNATION", "REVISION", "TIME", "SIZE", "STATE"}}
+	for _, b := range all {
+		h, name := b.Backup, filepath.Base(b.File)
+		if h == nil {
+			t.add(name, "-", "-", "-", "-", sizeText(uint64(b.Size)), b.State)
+			continue
+		}
+		t.add(name, h.Region, fmt.Sprint(h.Incarnation), fmt.Sprint(h.Revision), h.Time.Format("2006-01-02T15:04:05Z"), sizeText(uint64(b.Size)), b.State)
+		if h.Local {
+			t.note("%s was made at level local and may lack the newest writes", name)
 		}
 	}
-	return all, nil
+	return t
 }
 
 // lookAt reads the two ends of a file.
-func lookAt(path string) backupText {
-	b := backupText{File: path, State: "damaged"}
-	err := func() error {
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		info, err := f.Stat()
-		if err != nil {
-			return err
-		}
-		b.Size = info.Size()
-		h, err := backup.ReadHeader(f)
-		if err != nil {
-			return err
-		}
-		b.Backup = &h
-		t, err := backup.ReadTrailer(f, b.Size)
-		if err != nil {
-			return err
-		}
-		b.finish(&t)
-		return nil
-	}()
+func lookAt(f SingleBackup) (b backupText, err error) {
+	b.File = f.Path
+	err = b.readEnds(f.section)
 	switch {
-	case strings.HasSuffix(path, unfinished):
+	case strings.HasSuffix(f.Path, unfinished):
 		b.State = "unfinished"
 	case err == nil:
 		b.State = "whole"
+	case fault.Is(err, fault.Invalid) && strings.HasSuffix(f.Path, archive.EncryptedSuffix):
+		b.State = "encrypted"
+		return b, nil
 	case fault.Is(err, fault.Invalid):
 		b.State = "no backup"
 	case fault.Is(err, fault.Unsupported):
 		b.State = "of a newer version"
+	case fault.Is(err, fault.Corrupt):
+		b.State = "damaged"
+	default:
+		b.State = "not readable"
 	}
 	if err != nil {
 		b.Error = errorText(err)
 	}
-	return b
+	return b, err
+}
+
+func (b *backupText) readEnds(file *io.SectionReader) error {
+	if file == nil {
+		return fault.New(fault.Invalid, "only a regular file, a directory or a bucket can be listed").WithHint("`supercluster backup verify -` reads a pipe")
+	}
+	b.Size = file.Size()
+	h, err := backup.ReadHeader(io.NewSectionReader(file, 0, b.Size))
+	if err != nil {
+		return err
+	}
+	b.Backup = &h
+	t, err := backup.ReadTrailer(file, b.Size)
+	if err == nil {
+		b.finish(&t)
+	}
+	return err
 }
 
 func (a *App) backupVerifyCommand() *cobra.Command {
@@ -124,84 +130,82 @@ func (a *App) backupVerifyCommand() *cobra.Command {
 		Long: `Check backups: every block against its checksum and the whole against its digest, then restore into a store that is thrown
 away, and compare the hash of the state there. It needs room for the state in the folder for temporary files (TMPDIR).
 
-Of a folder every file is checked that ends in ` + backup.Suffix + `. Scheduled backups are replayed with their changes. It fails when
-a file is damaged or missing, and when there is none.`,
+Of a folder or bucket every file is checked that ends in ` + backup.Suffix + `. Scheduled backups are replayed with their changes. It fails
+when a file is damaged or missing, and when there is none. - reads one backup from the standard input.`,
 		Example: "  supercluster backup verify /backups\n  supercluster backup verify /backups/dc1-20261128T020000.000Z-r1200" + backup.Suffix, Args: args(1, -1),
 	}
 	source := BackupSourceFlags(cmd, a.Getenv, true)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error { return a.verifyBackups(cmd.Context(), source, args) }
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := cmp.Or(checkOutput(a.flags.output), source.Prepare(cmd, args...)); err != nil {
+			return err
+		}
+		return a.verifyBackups(cmd.Context(), source, args)
+	}
 	return cmd
 }
 
 func (a *App) verifyBackups(ctx context.Context, source *BackupSource, targets []string) (wrong error) {
 	var scheduled, single []backupText
-	var files []string
+	var files []SingleBackup
 	for _, target := range targets {
-		found, err := source.Scheduled(ctx, target, func(from *archive.Archive, files []archive.File) error {
-			some, err := a.verifySpans(ctx, source, from, files)
-			scheduled = append(scheduled, some...)
-			return err
-		})
-		wrong = errors.Join(wrong, err)
-		some, err := backupFiles([]string{target})
-		if found {
-			some = slices.DeleteFunc(some, isScheduled)
-		} else if err != nil {
+		at, err := source.Locate(ctx, target)
+		if err != nil {
+			wrong = errors.Join(wrong, err)
+			continue
+		}
+		defer at.Close()
+		if err := checkNotEmpty(at); err != nil {
 			return err
 		}
-		files = append(files, some...)
+		if len(at.Scheduled) > 0 {
+			some, err := a.verifySpans(ctx, source, at.Archive, at.Scheduled)
+			scheduled, wrong = append(scheduled, some...), errors.Join(wrong, err)
+		}
+		files = append(files, at.Backups()...)
 	}
 	var t table
-	for i, path := range files {
-		fmt.Fprintf(a.Err, "checking %s (%d of %d)\n", path, i+1, len(files))
-		b, err := verifyBackup(ctx, source, path)
+	for i, f := range files {
+		a.remark("checking %s (%d of %d)", f.Path, i+1, len(files))
+		b, err := verifyBackup(ctx, f)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		single = append(single, b)
 		backupTable(&t, b)
 		if err != nil {
-			wrong = errors.Join(wrong, fmt.Errorf("%s: %w", path, err))
+			wrong = errors.Join(wrong, fmt.Errorf("%s: %w", f.Path, err))
 		}
 	}
 	return errors.Join(a.printBackups(scheduled, single, &t), wrong)
 }
 
-// backupFiles lists the files that arguments name.
-func backupFiles(paths []string) (files []string, err error) {
-	for _, path := range paths {
-		info, err := os.Stat(path)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			return nil, fault.New(fault.NotFound, "there is no %s", path).
-				WithHint("name a backup, or a folder with backups; `supercluster backup ls FOLDER` lists those of a folder")
-		case err != nil:
-			return nil, backupFault(path, err)
-		case !info.IsDir():
-			files = append(files, path)
-			continue
-		}
-		in, err := filepath.Glob(filepath.Join(path, "*"+backup.Suffix))
-		if err != nil {
-			return nil, backupFault(path, err)
-		}
-		if len(in) == 0 {
-			return nil, fault.New(fault.NotFound, "there is no backup in %s: no file there ends in %s", path, backup.Suffix).
-				WithHint("name the folder that was given to `supercluster backup create --out`")
-		}
-		files = append(files, in...)
+// checkNotEmpty fails if an argument of `backup verify` names no backup.
+func checkNotEmpty(at *BackupLocation) error {
+	if !at.IsFile || at.Singles[0].Stream || archive.IsBucket(at.Target) {
+		return at.CheckHasBackups()
 	}
-	return files, nil
+	_, err := os.Stat(at.Target)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return fault.New(fault.NotFound, "there is no %s", at.Target).
+			WithHint("name a backup, or a folder with backups; `supercluster backup ls FOLDER` lists those of a folder")
+	case err != nil:
+		return backupFault(at.Target, err)
+	}
+	return nil
 }
 
-func verifyBackup(ctx context.Context, source *BackupSource, path string) (b backupText, err error) {
-	b = lookAt(path)
+func verifyBackup(ctx context.Context, f SingleBackup) (b backupText, err error) {
+	b, _ = lookAt(f) // reading all of it finds the same flaws
 	defer func() {
-		if b.State, b.Error = "verified", ""; err != nil {
+		switch b.State, b.Error = "verified", ""; {
+		case fault.Is(err, fault.Corrupt):
 			b.State, b.Error = "damaged", errorText(err)
+		case err != nil:
+			b.State, b.Error = "not readable", errorText(err)
 		}
 	}()
-	file, err := source.Open(path)
+	file, err := f.Open()
 	if err != nil {
 		return b, err
 	}
@@ -210,7 +214,9 @@ func verifyBackup(ctx context.Context, source *BackupSource, path string) (b bac
 	if err != nil {
 		return b, backupFault(os.TempDir(), err)
 	}
-	content, err := region.VerifyBackup(ctx, file, dir)
+	counted := &io.LimitedReader{R: file, N: math.MaxInt64}
+	content, err := region.VerifyBackup(ctx, counted, dir)
+	b.Size = cmp.Or(b.Size, math.MaxInt64-counted.N) // a pipe has no size in advance
 	if removed := os.RemoveAll(dir); err == nil && removed != nil {
 		err = backupFault(dir, removed)
 	}

@@ -43,7 +43,11 @@ func (a *App) awaitSchedules(ctx context.Context, c *client, wait time.Duration)
 	defer cancel()
 	var present *pb.ListScheduleStatusResponse
 	for ; ; time.Sleep(100 * time.Millisecond) {
-		if r, err = pb.NewBackupServiceClient(c.pool).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{}); err != nil || wait == 0 {
+		r, err = pb.NewBackupServiceClient(c.pool).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
+		if fault.Is(err, fault.Unavailable) && ctx.Err() == nil && time.Now().Before(end) {
+			continue // a server restarts
+		}
+		if err != nil || wait == 0 {
 			return r, false, err
 		}
 		present = cmp.Or(present, r)
@@ -80,6 +84,9 @@ func scheduleTable(t *table, r *pb.ListScheduleStatusResponse) {
 	t.header = []string{"SCHEDULE", "STATE", "LAST FULL", "SIZE", "COVERED UNTIL", "REVISION", "NODE", "TO"}
 	for _, s := range r.GetSchedules() {
 		t.add(s.GetName(), s.GetState(), timeText(s.GetLastFull()), sizeText(s.GetSize()), timeText(s.GetCoveredUntil()), utoa(s.GetRevision()), r.GetNode(), s.GetTo())
+		for _, warning := range s.GetWarnings() {
+			t.note("warning: schedule %s: %s", s.GetName(), warning)
+		}
 	}
 }
 
@@ -89,6 +96,12 @@ func (a *App) backupKeygenCommand() *cobra.Command {
 		Long:    "Write a private key of age to a new file, and print the recipient for a schedule. Keep the file away from the servers: only a restore needs it, and\nnothing restores without it.",
 		Example: "  supercluster backup keygen backup.key", Args: args(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
+			if args[0] == standardStream {
+				return fault.Field("FILE", "takes a path, not -: the standard output carries the recipient").WithHint("write ./- for a file of that name")
+			}
+			if err := cmp.Or(checkOutput(a.flags.output), notURL("FILE", args[0])); err != nil {
+				return err
+			}
 			key, err := age.GenerateX25519Identity()
 			if err != nil {
 				return err
@@ -96,7 +109,9 @@ func (a *App) backupKeygenCommand() *cobra.Command {
 			f, err := os.OpenFile(args[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 			if err == nil {
 				_, err = fmt.Fprintf(f, "# public key: %s\n%s\n", key.Recipient(), key)
-				err = cmp.Or(err, f.Sync(), f.Close())
+				if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
+					_ = os.Remove(args[0]) // half a key would block the next attempt
+				}
 			}
 			if err != nil {
 				return fault.Wrap(fault.Invalid, err, "the key cannot be written").WithHint("name a file that does not exist yet")

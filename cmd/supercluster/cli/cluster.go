@@ -57,6 +57,9 @@ func statusTable(t *table, s *pb.GetStatusResponse) {
 			t.note("The certificate files changed and are not in use: %s", c.GetProblem())
 		}
 	}
+	for _, warning := range secretWarnings(s) {
+		t.note("warning: %s", warning)
+	}
 	t.add("proxies", utoa(s.GetProxies()))
 	t.add("started", timeText(s.GetStarted()))
 	t.add("version", fmt.Sprintf("%s, feature level %d", s.GetVersion(), s.GetFeatureLevel()))

@@ -31,6 +31,12 @@ func (a *App) examine(cmd *cobra.Command, e *examination) error {
 	if err := checkOutput(a.flags.output); err != nil {
 		return err
 	}
+	if err := CheckConfigPath(e.file); err != nil {
+		return err
+	}
+	if e.offline && a.flags.server != "" {
+		a.remark("warning: --server has no effect with --offline")
+	}
 	if e.offline && e.file == "" {
 		return fault.New(fault.Invalid, "--offline needs --config").WithHint("name the configuration file of the node on this machine")
 	}
@@ -58,8 +64,8 @@ func (a *App) examine(cmd *cobra.Command, e *examination) error {
 func (a *App) doctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Check a region and a node's machine, and say what to do",
-		Long: `Check members, ports, clocks, disk room, file limits, certificates, peers, backups and versions of a region. Every
-living node is asked at its advertised addresses. Nothing is changed.
+		Long: `Check members, ports, clocks, disk room, file limits, certificates, secrets, peers, backups and versions of a region.
+Every living node is asked at its advertised addresses. Nothing is changed.
 
 With --config this machine is checked too: the configuration, time synchronization, fsync time (200 KiB are written
 to a temporary file in the data folder) and ports. Run it as the server's user. Unless another server is named, that

@@ -24,7 +24,7 @@ type inviteFlags struct {
 }
 
 func (f *inviteFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.out, "out", "", "write the token to this file, which only its owner can read")
+	cmd.Flags().StringVar(&f.out, "out", "", "write the token to this file, which only its owner can read; - is standard output")
 	cmd.Flags().DurationVar(&f.wait, "wait", 0, "show the progress of the node until it has joined, for this long at most")
 }
 
@@ -71,7 +71,7 @@ the new one is promoted. Both commands may be run again after any interruption. 
 // inviteMember prints the token alone on standard output, so that scripts can take it.
 func (a *App) inviteMember(cmd *cobra.Command, req *pb.AddMemberRequest, flags inviteFlags) (err error) {
 	var file *secretFile
-	if flags.out != "" {
+	if flags.out != "" && flags.out != standardStream {
 		if file, err = newTokenFile(flags.out); err != nil {
 			return err
 		}
@@ -101,6 +101,9 @@ func (a *App) inviteMember(cmd *cobra.Command, req *pb.AddMemberRequest, flags i
 		a.remark("the new node %s has joined already and is alive, so no token is needed; `supercluster members` shows how it is", req.GetName())
 	} else {
 		a.remark("the token works once, until %s; on the new machine: supercluster join %s --config %s.yaml", timeText(resp.GetExpires()), how, req.GetName())
+	}
+	if req.GetReplaces() != "" && resp.GetExpires() != nil {
+		a.remark("a proxy whose bootstrap names only %s needs a new one, unless the new node has the same gRPC address", req.GetReplaces())
 	}
 	if err != nil || flags.wait <= 0 {
 		return err
@@ -134,33 +137,55 @@ func (a *App) memberRemoveCommand() *cobra.Command {
 		Use: "remove NODE", Short: "Take a node out of the region for good", Example: "  supercluster members remove n3", Args: args(1, 1),
 		Long: `Take a node out of the region for good, alive or dead. A leader hands leadership over first. The node ends by itself, and
 its data folder is of no use afterwards. Do not stop a living node before it is removed: the region may need its vote for that.
-What would cost the quorum is refused. For a node that has not joined yet this revokes its token.`,
+What would cost the quorum is refused. For a node that has not joined yet this revokes its token.
+
+It names the proxies that were connected to the node and do not move to another member: they need a new bootstrap.`,
 	}
 	wait := cmd.Flags().Duration("wait", time.Minute, "how long to wait until it is gone; the region goes on without this command")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var others []string // the server that is asked may be the one that ends
-		err := a.call(cmd, func(ctx context.Context, c *client) error {
-			list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
-			if err != nil {
-				return err
-			}
-			for _, m := range list.GetMembers() {
-				if n := m.GetNode(); n.GetName() != args[0] && n.GetGrpcAddress() != "" {
-					others = append(others, n.GetGrpcAddress())
-				}
-			}
-			resp, err := pb.NewMemberServiceClient(c.pool).RemoveMember(ctx, &pb.RemoveMemberRequest{Name: args[0]})
-			if err != nil {
-				return err
-			}
-			return a.print(resp, func(*table) {})
-		})
-		if err != nil || *wait <= 0 {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return a.removeMember(cmd, args[0], *wait) }
+	return cmd
+}
+
+func (a *App) removeMember(cmd *cobra.Command, name string, wait time.Duration) error {
+	var others []string // the server that is asked may be the one that ends
+	var proxies []*pb.Proxy
+	err := a.call(cmd, func(ctx context.Context, c *client) error {
+		list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+		if err != nil {
 			return err
 		}
-		return a.awaitMember(cmd, args[0], *wait, others, func(m *pb.Member) bool { return m == nil })
+		for _, m := range list.GetMembers() {
+			if n := m.GetNode(); n.GetName() != name && n.GetGrpcAddress() != "" {
+				others = append(others, n.GetGrpcAddress())
+			}
+		}
+		member := memberNamed(list.GetMembers(), name)
+		if member.GetProxies() > 0 {
+			if proxies, err = c.listProxies(ctx); err != nil {
+				return err
+			}
+		}
+		resp, err := pb.NewMemberServiceClient(c.pool).RemoveMember(ctx, &pb.RemoveMemberRequest{Name: name})
+		if err != nil {
+			return err
+		}
+		if member != nil && !member.GetAlive() && member.GetNode().GetGrpcAddress() != "" {
+			a.remark("%s is dead, so its proxies cannot be listed: a proxy whose bootstrap names only %s needs a new one", name, name)
+		}
+		return a.print(resp, func(*table) {})
+	})
+	if err != nil {
+		return err
 	}
-	return cmd
+	if wait > 0 {
+		err = a.awaitMember(cmd, name, wait, others, func(m *pb.Member) bool { return m == nil })
+	}
+	if wait > 0 && err == nil {
+		a.awaitProxies(cmd.Context(), name, others, proxies, min(wait, proxyMoveTime))
+	} else if left := proxiesLeftOn(name, proxies, proxies); len(left) > 0 {
+		a.remark("warning: connected to %s: %s. If its bootstrap names no other member, %s", name, proxyNames(left), strandedAdvice)
+	}
+	return err
 }
 
 // atServers is this run with other servers.

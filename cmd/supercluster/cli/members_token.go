@@ -11,6 +11,9 @@ import (
 // newTokenFile makes a file beside path that keepAs moves there. An earlier token may be overwritten, so that the command can be run
 // again; nothing else may.
 func newTokenFile(path string) (*secretFile, error) {
+	if err := notURL("--out", path); err != nil {
+		return nil, err
+	}
 	if info, err := os.Lstat(path); err == nil {
 		var text []byte
 		if info.Mode().IsRegular() && info.Size() <= roster.MaxTokenBytes {

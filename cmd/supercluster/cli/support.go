@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,9 +36,17 @@ they are recognized. It does hold addresses, and names of nodes, tenants and ser
 		Args: args(0, 0),
 	}
 	e := examinationFlags(cmd)
-	out := cmd.Flags().String("out", "", "file to write; must not exist (default supercluster-support-TIME.tar.gz)")
+	out := cmd.Flags().String("out", "", "file to write, which must not exist; - is standard output (default supercluster-support-TIME.tar.gz)")
 	log := cmd.Flags().String("log", "", "log file whose last 16 MiB are added; - is standard input")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *out == standardStream {
+			if err := a.checkBinaryOutput(); err != nil {
+				return err
+			}
+		}
+		if err := cmp.Or(notURL("--out", *out), notURL("--log", *log)); err != nil {
+			return err
+		}
 		b := doctor.Bundle{}
 		if err := a.bundleLog(b, *log); err != nil {
 			return fault.Wrap(fault.Invalid, err, "--log cannot be read")
@@ -62,7 +71,10 @@ func (a *App) bundleLog(b doctor.Bundle, path string) (err error) {
 	in := a.In
 	if path == "" {
 		return nil
-	} else if path != "-" {
+	} else if path != standardStream {
+		if path, err = config.Path(path); err != nil {
+			return err
+		}
 		f, err := os.Open(path)
 		if err != nil {
 			return err
@@ -122,7 +134,7 @@ func bundleRegion(b doctor.Bundle, s *doctor.Survey) {
 	}
 }
 
-func (a *App) writeBundle(b doctor.Bundle, path string) error {
+func saveBundle(b doctor.Bundle, path string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err == nil {
 		if err = errors.Join(b.Write(f, time.Now()), f.Close()); err != nil {
@@ -131,6 +143,18 @@ func (a *App) writeBundle(b doctor.Bundle, path string) error {
 	}
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "the bundle cannot be written").WithHint("name a new file with --out")
+	}
+	return nil
+}
+
+func (a *App) writeBundle(b doctor.Bundle, path string) (err error) {
+	if path == standardStream {
+		err, a = writeError(b.Write(a.Out, time.Now())), a.reportingOnStderr()
+	} else {
+		err = saveBundle(b, path)
+	}
+	if err != nil {
+		return err
 	}
 	t := table{}
 	for line := range strings.Lines(string(b[doctor.Missing])) {

@@ -57,6 +57,8 @@ type upgradeVerdict struct {
 	Next         string `json:"next"`
 	Verdict      string `json:"verdict"`
 	FeatureLevel uint32 `json:"feature_level"`
+	// Warnings do not change the verdict.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func (a *App) upgradeCheckCommand() *cobra.Command {
@@ -70,6 +72,9 @@ is 0 then. Each node is asked at its own gRPC address, and may be of the version
 	wait := cmd.Flags().Duration("wait", 0, "look again until the answer is yes, for this long at most")
 	to := cmd.Flags().String("to", "", "the version that the nodes are to have (default: that of this program)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 && args[0] == "" {
+			return fault.Field("NODE", "is empty").WithHint("name a node, or leave the argument out")
+		}
 		for until := time.Now().Add(*wait); ; {
 			v, err := a.checkUpgrade(cmd, strings.Join(args, ""), cmp.Or(*to, a.Version))
 			// A server that starts may reset a connection, which looks like a failed handshake.
@@ -94,6 +99,9 @@ func (a *App) printVerdict(v *upgradeVerdict) error {
 			role = "leader"
 		}
 		t.add(n.Name, role, orDash(n.Version), cmp.Or(n.Problem, "up to date"))
+	}
+	for _, w := range v.Warnings {
+		a.remark("warning: %s", w)
 	}
 	if v.OK {
 		t.note("%s", v.Verdict)
@@ -126,6 +134,7 @@ func (a *App) checkUpgrade(cmd *cobra.Command, node, version string) (v upgradeV
 	for i, s := range a.statuses(cmd.Context(), members) {
 		m := members[i]
 		v.Nodes = append(v.Nodes, upgradeNode{m.GetNode().GetName(), roleOf(m), m.GetLeader(), s.GetVersion(), problemOf(m, s, newest)})
+		v.Warnings = append(v.Warnings, secretWarnings(s)...)
 		v.FeatureLevel, possible, manual = max(v.FeatureLevel, s.GetFeatureLevel()), max(possible, s.GetVersionLevel()), manual || s.GetManualFinish()
 	}
 	v.judge(node, version)

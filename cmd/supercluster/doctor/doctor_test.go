@@ -20,7 +20,7 @@ func healthy() *Survey {
 		Schedules:  &pb.ListScheduleStatusResponse{Schedules: []*pb.ScheduleStatus{{State: "ok"}}},
 	}
 	for _, name := range []string{"n1", "n2", "n3"} {
-		s.Status = &pb.GetStatusResponse{Leader: "n1", Certificates: []*pb.Certificate{{NotAfter: timestamppb.New(s.Now.Add(time.Hour))}}}
+		s.Status = &pb.GetStatusResponse{Leader: "n1", Secrets: &pb.SecretsStatus{}, Certificates: []*pb.Certificate{{NotAfter: timestamppb.New(s.Now.Add(time.Hour))}}}
 		s.Nodes = append(s.Nodes, Node{
 			Member: &pb.Member{Node: &pb.Node{Name: name}, Alive: true}, Status: s.Status, Date: s.Now, Sent: s.Now, Received: s.Now,
 			Metrics: "process_max_fds 65535\nprocess_open_fds 9\nsupercluster_region_disk_free_bytes{a=\"b c\"} 1e+10\nsupercluster_region_disk_reserve_bytes 100\n",
@@ -54,6 +54,9 @@ func TestRegion_FindsEachFaultAndNothingElse(t *testing.T) {
 		{"certificates warning", func(s *Survey) { s.Status.Certificates[0].EndsSoon = true }},
 		{"certificates failed", func(s *Survey) { s.Status.Certificates[0].Problem = "wrong key" }},
 		{"certificates failed", func(s *Survey) { s.Now = s.Now.Add(2 * time.Hour) }},
+		{"secrets failed", func(s *Survey) { s.Status.Secrets.Problems = []string{"certificate shop"} }},
+		{"secrets warning", func(s *Survey) { s.Status.Secrets.KeyId = "other" }},
+		{"secrets skipped", func(s *Survey) { s.Status.Secrets = nil }},
 		{"peers warning", func(s *Survey) { s.Federation.Peers[0].Link = "connecting" }},
 		{"peers failed", func(s *Survey) { s.Federation.Peers[0].Age = nil }},
 		{"peers failed", func(s *Survey) { s.Federation.Fence = pb.Fence_FENCE_CLONE }},

@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"supercluster/region/archive"
+	"supercluster/region/backup"
+)
+
+// saveBackup stores a backup where --out says, and prints what it is of.
+func (a *App) saveBackup(ctx context.Context, from backupProducer, out string, access archive.Access) (err error) {
+	var made backupText
+	report := a
+	switch {
+	case out == standardStream:
+		if err := a.checkBinaryOutput(); err != nil {
+			return err
+		}
+		made, err = a.copyBackup(ctx, from, a.Out, writeError)
+		made.File, report = out, a.reportingOnStderr()
+	case archive.IsBucket(out):
+		made, err = a.backupToBucket(ctx, from, out, access)
+	default:
+		made, err = a.backupToFolder(ctx, from, out)
+	}
+	if err != nil {
+		return err
+	}
+	if made.Backup.Local {
+		a.remark("warning: this is the state of node %s alone, and it may lack the newest writes", made.Backup.Node)
+	}
+	var t table
+	backupTable(&t, made)
+	return report.printPlain(made, &t)
+}
+
+// copyBackup writes a backup to w and checks it on the way. explain converts the errors of w.
+func (a *App) copyBackup(ctx context.Context, from backupProducer, w io.Writer, explain func(error) error) (made backupText, err error) {
+	out := &countingWriter{w: w}
+	err = from(ctx, func(r io.Reader) error {
+		in, err := backup.NewReader(io.TeeReader(r, out))
+		if err != nil {
+			return err
+		}
+		defer in.Close()
+		content, err := a.checkRows(in)
+		made = backupText{Size: out.size, Backup: &in.Header, State: "whole", ContentHash: hex.EncodeToString(content[:])}
+		made.finish(&in.Trailer)
+		return cmp.Or(ctx.Err(), err)
+	})
+	if out.err != nil {
+		return made, explain(out.err)
+	}
+	return made, err
+}
+
+func backupName(h *backup.Header) string {
+	return fmt.Sprintf("%s-%s-r%d%s", h.Region, h.Time.UTC().Format("20060102T150405.000Z"), h.Revision, backup.Suffix)
+}
+
+// backupToFolder writes a backup under a name that says that it is not finished, and gives it its name at the end.
+func (a *App) backupToFolder(ctx context.Context, from backupProducer, dir string) (made backupText, err error) {
+	// The folder comes first: the server begins at once when it is asked, and pins its state.
+	_, missing := os.Stat(dir)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return made, outFault(dir, err)
+	}
+	file, err := os.CreateTemp(dir, "backup-*"+unfinished)
+	if err != nil {
+		return made, outFault(dir, err)
+	}
+	defer func() {
+		file.Close()
+		if err != nil {
+			_ = os.Remove(file.Name()) // the first error says more
+			if missing != nil {
+				_ = os.Remove(dir) // made here, and empty but for what others put into it
+			}
+		}
+	}()
+	if made, err = a.copyBackup(ctx, from, file, func(err error) error { return backupFault(dir, err) }); err != nil {
+		return made, err
+	}
+	made.File = filepath.Join(dir, backupName(made.Backup))
+	if err := renameDurably(file, made.File); err != nil {
+		return made, backupFault(dir, err)
+	}
+	return made, nil
+}
+
+// renameDurably syncs and closes a file, and gives it another name in its directory.
+func renameDurably(file *os.File, path string) error {
+	if err := errors.Join(file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(file.Name(), path); err != nil {
+		return err
+	}
+	folder, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	defer folder.Close()
+	return folder.Sync()
+}
+
+// backupToBucket goes through a temporary file, because the server drops a client that pauses for
+// as long as the upload of one part may take.
+func (a *App) backupToBucket(ctx context.Context, from backupProducer, target string, access archive.Access) (made backupText, err error) {
+	bucket, err := archive.Open(target, access)
+	if err != nil {
+		return made, err
+	}
+	defer bucket.Close()
+	explain := func(err error) error { return backupFault(os.TempDir(), err) }
+	file, err := os.CreateTemp("", "supercluster-backup-")
+	if err != nil {
+		return made, explain(err)
+	}
+	defer file.Close()
+	if err := os.Remove(file.Name()); err != nil { // so that nothing stays if the process is killed
+		return made, explain(err)
+	}
+	if made, err = a.copyBackup(ctx, from, file, explain); err != nil {
+		return made, err
+	}
+	stored, err := bucket.PutEntry(ctx, func(w io.Writer) (string, error) {
+		_, err := io.Copy(w, io.NewSectionReader(file, 0, made.Size))
+		return backupName(made.Backup), err
+	})
+	if warning := bucket.Warning(); warning != "" {
+		a.remark("warning: %s", warning)
+	}
+	made.File = strings.TrimRight(target, "/") + "/" + stored.Name
+	return made, err
+}
+
+// countingWriter counts bytes and keeps its error, which a reader of a tee would wrap.
+type countingWriter struct {
+	w    io.Writer
+	size int64
+	err  error
+}
+
+// Write implements io.Writer.
+func (c *countingWriter) Write(p []byte) (n int, err error) {
+	if c.err != nil {
+		return 0, c.err
+	}
+	n, c.err = c.w.Write(p)
+	c.size += int64(n)
+	return n, c.err
+}

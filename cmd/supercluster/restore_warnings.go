@@ -1,0 +1,70 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"supercluster/internal/config"
+	"supercluster/region/backup"
+	"supercluster/region/record"
+	"supercluster/region/roster"
+	rowstate "supercluster/region/state"
+	"supercluster/registry"
+)
+
+// inspectedKinds are the records of a backup that are compared with the node's configuration.
+var inspectedKinds = []record.Kind{record.KindTenant, record.KindNamespace, record.KindNode, record.KindCertificate}
+
+// inspectedRows keeps the newest version of each such record.
+type inspectedRows struct {
+	rows *rowstate.Memory
+	last record.Key
+}
+
+func newInspectedRows() *inspectedRows { return &inspectedRows{rows: rowstate.NewMemory()} }
+
+// add takes the rows of a backup in their order, in which the newest version of a record is first.
+func (r *inspectedRows) add(key, value []byte) error {
+	if len(key) == 0 || key[0] != record.SpaceVersions {
+		return nil
+	}
+	k, _, err := record.DecodeVersionKey(key)
+	if err != nil || k == r.last || !slices.Contains(inspectedKinds, k.Kind) {
+		return err
+	}
+	r.last = k
+	return r.rows.Set(key, value)
+}
+
+// warnings says what will not work as expected on the restored node.
+func (r *inspectedRows) warnings(c config.Server, h *backup.Header) (all []string, err error) {
+	b := registry.NewBuilder(h.Region)
+	if err := rowstate.Load(r.rows, inspectedKinds, func(rec record.Record) error {
+		b.Add(rec)
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	view := b.View(record.Positions{})
+	if h.Local {
+		all = append(all, fmt.Sprintf("the backup is the state of node %s alone, and it may lack the newest writes", h.Node))
+	}
+	var before []string
+	for _, n := range view.Nodes() {
+		before = append(before, n.GetName())
+	}
+	if now := slices.Sorted(maps.Keys(c.Members)); len(now) < len(before) {
+		all = append(all, fmt.Sprintf("the region had the nodes %s, and now has only %s: a node that is restored with other members forms a second region",
+			strings.Join(before, ", "), strings.Join(now, ", ")))
+	}
+	if roster.Role(c.Role) == roster.Standby {
+		all = append(all, "role: standby has no effect here: every restored member votes, and a standby joins afterwards by `supercluster members add`")
+	}
+	key, err := loadSecretsKey(c.Secrets.Key)
+	if err != nil {
+		all = append(all, "the server will not start: "+err.Error())
+	}
+	return append(all, registry.SecretProblems(view, key)...), nil
+}
