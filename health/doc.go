@@ -12,7 +12,8 @@
 //
 // Invariants:
 //
-//	I1 only transitions are written: a probe or heartbeat that changes nothing causes no write
+//	I1 only transitions are written, and at a limited rate new outputs of checks that stay warning or critical; a
+//	   probe or heartbeat that changes nothing causes no write
 //	I2 a transition is retried until it is written, a newer one replaces it, or its check is deleted or has another owner
 //	I3 a check that is deregistered or drains is not probed again once the view shows it
 //	I4 probes follow no redirect, use no proxy, and connect to no link-local or metadata address unless allowed; an

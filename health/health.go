@@ -114,6 +114,7 @@ func New(cfg Config) *Runner {
 	}
 	r.metrics = newMetrics(cfg.Meter, r)
 	r.writer = newWriter(cfg, r.metrics)
+	r.sessions.reason = r.writer.offerReason
 	return r
 }
 

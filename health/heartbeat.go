@@ -21,7 +21,7 @@ const maxTargets = 10000
 // or leaves.
 const maxHops = 2
 
-// Heartbeat handles heartbeats from clients and returns the indexes of targets that are not registered. If it returns
+// Heartbeat handles heartbeats from clients and returns the indexes of targets that have no TTL check. If it returns
 // no error, the owner of each check received its heartbeat.
 func (r *Runner) Heartbeat(ctx context.Context, targets []*pb.HeartbeatTarget) (unknown []uint32, err error) {
 	if err := valid(targets); err != nil {
@@ -156,9 +156,7 @@ func (r *Runner) retryAdopted(ctx context.Context, targets []*pb.HeartbeatTarget
 // instance that does not drain.
 func runsTTLCheck(v *registry.View, k registry.InstanceKey, id string) bool {
 	in, ok := v.Instance(k)
-	return ok && !in.Instance.GetDraining() && slices.ContainsFunc(in.Checks, func(d *pb.Check) bool {
-		return d.GetType() == pb.CheckType_CHECK_TYPE_TTL && (id == "" || d.GetId() == id)
-	})
+	return ok && !in.Instance.GetDraining() && registered(v, k, id)
 }
 
 // signal wakes all waiters at the next broadcast. Unlike a sync.Cond it can be waited for in a select.
@@ -216,14 +214,11 @@ func instanceOf(t *pb.HeartbeatTarget) registry.InstanceKey {
 	return registry.ServiceOf(t.GetTenant(), t.GetNamespace(), t.GetService()).Instance(t.GetInstance())
 }
 
-// registered reports whether the view has the target of a heartbeat. An instance without TTL checks counts as
-// registered, since registering it again would change nothing.
+// registered reports whether the view has the target of a heartbeat: a TTL check of this id, or any
+// TTL check if the id is empty.
 func registered(v *registry.View, k registry.InstanceKey, id string) bool {
 	in, ok := v.Instance(k)
-	if !ok {
-		return false
-	}
-	return id == "" || slices.ContainsFunc(in.Checks, func(d *pb.Check) bool {
-		return d.GetId() == id && d.GetType() == pb.CheckType_CHECK_TYPE_TTL
+	return ok && slices.ContainsFunc(in.Checks, func(d *pb.Check) bool {
+		return d.GetType() == pb.CheckType_CHECK_TYPE_TTL && (id == "" || d.GetId() == id)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/health/check"
 	"supercluster/registry"
 )
 
@@ -49,6 +50,7 @@ type loop struct {
 	// since the timer wheel last advanced.
 	last, paused, gap time.Duration
 	nodesRead         time.Duration // when the live nodes were last read
+	reasonsQueued     time.Duration // when changed outputs were last queued
 }
 
 func (r *Runner) newLoop(ctx context.Context) *loop {
@@ -120,6 +122,10 @@ func (l *loop) onTick(now time.Duration) {
 		l.log.Warn("health: TTL checks that expired together are held for one more TTL", "checks", held)
 	}
 	l.removeDue(now)
+	if now-l.reasonsQueued >= reasonsPeriod {
+		l.reasonsQueued = now
+		l.writer.queueReasons(now, l.view)
+	}
 	if now-l.nodesRead < nodesPeriod {
 		return
 	}
@@ -215,6 +221,10 @@ func (l *loop) finish(res result) {
 	}
 	l.metrics.probed(l.ctx, j.to.kind, out.health)
 	next, changed := j.state.ObserveHealth(time.Now(), out.health, out.output, j.to.policy)
+	if !changed && out.health == next.Health && out.health != pb.Health_HEALTH_PASSING {
+		next.Output = check.Clip(out.output)
+		l.writer.offerReason(j.key, next.Health, next.Output)
+	}
 	j.state = next
 	// If nodes disagreed about the owner for a moment, another one may have written its status last: write ours
 	// again.

@@ -99,7 +99,9 @@ func (m *metrics) probed(ctx context.Context, kind pb.CheckType, h pb.Health) {
 func (m *metrics) wrote(ctx context.Context, items []item) {
 	m.writes.Add(ctx, 1)
 	for _, it := range items {
-		m.transitions.Add(ctx, 1, transitionTo(it.state.Health))
+		if !it.sameHealth {
+			m.transitions.Add(ctx, 1, transitionTo(it.state.Health))
+		}
 	}
 }
 

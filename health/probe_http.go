@@ -132,8 +132,12 @@ func exchange(ctx context.Context, t target, l *httpConn, request []byte) (out o
 	if err != nil {
 		return fail(fmt.Errorf("not an HTTP answer: %w", err)), true
 	}
-	body, whole := readBody(res)
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxHTTPBody+1))
+	whole := err == nil && len(body) <= maxHTTPBody
 	out = outcomeOf(t, res, body)
+	if why := brokenBody(t, res, err); why != "" && l.limit.N > 0 && out.health != pb.Health_HEALTH_CRITICAL {
+		return failed("HTTP GET %s: %s, but %s", t.url(), res.Status, why), true
+	}
 	if whole && !res.Close && res.StatusCode != http.StatusRequestTimeout && stop() {
 		out.conn = l
 	}
@@ -152,10 +156,17 @@ func readResponse(r *bufio.Reader) (*http.Response, error) {
 	return nil, errors.New("only informational answers")
 }
 
-// readBody reads at most maxHTTPBody bytes of the body. whole reports whether that was all of it.
-func readBody(res *http.Response) (body []byte, whole bool) {
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxHTTPBody+1))
-	return body, err == nil && len(body) <= maxHTTPBody
+// brokenBody describes the error of reading a body; empty if the body is acceptable. A body without
+// a declared end may be ended by a reset of the connection.
+func brokenBody(t target, res *http.Response, err error) string {
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return fmt.Sprintf("its body timed out after %v", t.timeout)
+	case err != nil && (res.ContentLength >= 0 || len(res.TransferEncoding) > 0):
+		return "its body is incomplete: " + reason(context.Background(), t, err)
+	default:
+		return ""
+	}
 }
 
 // outcomeOf maps the status as Consul does: 2xx is passing, 429 is warning, all others, redirects included, are

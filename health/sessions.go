@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,12 +55,16 @@ const (
 type transition struct {
 	key   registry.CheckKey
 	state check.State
+	// sameHealth marks a write that changes only the output.
+	sameHealth bool
 }
 
 // sessions are the TTL checks that this node owns. A heartbeat takes only the read lock, unless it changes the
 // health.
 type sessions struct {
 	guard check.Guard
+	// reason receives the output of a result that changes no health.
+	reason func(k registry.CheckKey, health pb.Health, output string)
 
 	mu         sync.RWMutex
 	byInstance map[registry.InstanceKey]uint32
@@ -72,7 +77,7 @@ type sessions struct {
 }
 
 func newSessions(g check.Guard) *sessions {
-	return &sessions{guard: g, byInstance: map[registry.InstanceKey]uint32{}}
+	return &sessions{guard: g, reason: func(registry.CheckKey, pb.Health, string) {}, byInstance: map[registry.InstanceKey]uint32{}}
 }
 
 func (s *sessions) at(i uint32) *session { return &s.pages[i/pageSize][i%pageSize] }
@@ -168,7 +173,11 @@ func (s *sessions) heartbeat(now time.Duration, k registry.InstanceKey, t *pb.He
 		}
 		known = true
 		x.seen.Store(int64(now))
-		change = change || x.health != uint8(reported)
+		if x.health != uint8(reported) {
+			change = true
+		} else if reported != pb.Health_HEALTH_PASSING {
+			s.reason(k.Check(x.id()), reported, outputOf(t))
+		}
 	}
 	s.mu.RUnlock()
 	if !change {
@@ -185,17 +194,15 @@ func (s *sessions) setHealth(k registry.InstanceKey, t *pb.HeartbeatTarget, repo
 		if t.GetCheck() != "" && t.GetCheck() != x.id() {
 			continue
 		}
-		output := t.GetOutput()
-		if output == "" {
-			output = "heartbeat"
-		}
 		now := check.State{Health: pb.Health(x.health)}
-		if next, ok := now.ObserveHealth(time.Now(), reported, output, check.Policy{}); ok {
+		if next, ok := now.ObserveHealth(time.Now(), reported, outputOf(t), check.Policy{}); ok {
 			changed = append(changed, s.become(x, next))
 		}
 	}
 	return changed
 }
+
+func outputOf(t *pb.HeartbeatTarget) string { return cmp.Or(t.GetOutput(), "heartbeat") }
 
 func (s *sessions) become(x *session, next check.State) transition {
 	critical := uint8(pb.Health_HEALTH_CRITICAL)

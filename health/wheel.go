@@ -86,6 +86,8 @@ func (s *sessions) visit(now time.Duration, changed *[]transition) (expired []ui
 				continue
 			}
 			if deadline <= now {
+				silent, _ := check.State{}.Expire(time.Time{}, x.timeout())
+				s.reason(x.in.Key.Check(x.id()), silent.Health, silent.Output)
 				deadline = now + x.timeout()
 			}
 			s.link(i, deadline)

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"supercluster/health/check"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -40,7 +39,8 @@ type writer struct {
 	written chan []written
 
 	mu       sync.Mutex
-	pending  map[registry.CheckKey]check.State
+	pending  map[registry.CheckKey]transition
+	reasons  map[registry.CheckKey]latestReason
 	inFlight map[registry.CheckKey]struct{}
 }
 
@@ -48,7 +48,8 @@ func newWriter(cfg Config, m *metrics) *writer {
 	return &writer{
 		cfg: cfg, log: cfg.Log, metrics: m,
 		wake: make(chan struct{}, 1), written: make(chan []written),
-		pending: map[registry.CheckKey]check.State{}, inFlight: map[registry.CheckKey]struct{}{},
+		pending: map[registry.CheckKey]transition{}, inFlight: map[registry.CheckKey]struct{}{},
+		reasons: map[registry.CheckKey]latestReason{},
 	}
 }
 
@@ -59,7 +60,8 @@ func (w *writer) add(ts ...transition) {
 	}
 	w.mu.Lock()
 	for _, t := range ts {
-		w.pending[t.key] = t.state
+		w.pending[t.key] = t
+		delete(w.reasons, t.key)
 	}
 	w.mu.Unlock()
 	w.signal()
@@ -77,6 +79,7 @@ func (w *writer) forget(k registry.CheckKey) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.pending, k)
+	delete(w.reasons, k)
 	delete(w.inFlight, k)
 }
 
@@ -146,8 +149,8 @@ func (w *writer) takeAll() []transition {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	queued := make([]transition, 0, len(w.pending))
-	for k, s := range w.pending {
-		queued = append(queued, transition{key: k, state: s})
+	for k, t := range w.pending {
+		queued = append(queued, t)
 		w.inFlight[k] = struct{}{}
 	}
 	clear(w.pending)
@@ -238,6 +241,9 @@ func (w *writer) report(ctx context.Context, items []item, revision uint64) {
 
 func (w *writer) logWritten(items []item, revision uint64) {
 	for _, it := range items {
+		if it.sameHealth {
+			continue
+		}
 		w.log.Info("health: check changed", "service", it.key.Instance.Service.Name, "instance", it.key.Instance.ID,
 			"check", it.key.ID, "health", word(it.state.Health.String(), "HEALTH_"), "output", it.state.Output, "revision", revision)
 	}
@@ -276,7 +282,7 @@ func (w *writer) putBack(items []item) {
 		_, newer := w.pending[it.key]
 		delete(w.inFlight, it.key)
 		if inFlight && !newer {
-			w.pending[it.key] = it.state
+			w.pending[it.key] = it.transition
 		}
 	}
 }
