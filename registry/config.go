@@ -174,6 +174,14 @@ func configCompare(field string, ids namespaceIDs, c *pb.Compare) (record.Compar
 	if operator < 0 || operator >= len(compareOperators) {
 		return record.Compare{}, fault.Field(field+".operator", "%d is not an operator", operator)
 	}
+	switch byValue := c.GetTarget() == pb.Compare_TARGET_VALUE; {
+	case byValue && c.GetNumber() != 0:
+		return record.Compare{}, fault.Field(field+".number", "is not compared when the target is value").
+			WithHint("give the text in `value`, or choose the target modify_revision, create_revision or version")
+	case !byValue && len(c.GetValue()) > 0:
+		return record.Compare{}, fault.Field(field+".value", "is not compared when the target is a revision or the version").
+			WithHint("give it in `number`")
+	}
 	return record.Compare{
 		Key: ids.key(record.KindConfig, c.GetName()), Target: compareTargets[target],
 		Operator: compareOperators[operator], Number: c.GetNumber(), Value: c.GetValue(),

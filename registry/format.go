@@ -48,12 +48,13 @@ func Digest(format pb.Format, value []byte) (string, error) {
 // digestOf is Digest with errors about the fields of a message.
 func digestOf(message string, format pb.Format, value []byte) (string, error) {
 	at, structured := invalidUTF8(value), orText(format) != pb.Format_FORMAT_TEXT
-	if (at >= 0 || structured) && syntax.IsUTF16(value) {
+	if (at >= 0 || structured) && syntax.IsUTF16(value) && isUTF16Text(value) {
 		return "", fault.Field(dotted(message, "value"), "is UTF-16").WithHint("save it as UTF-8")
 	}
 	if at >= 0 {
 		line, column := position(value, at)
-		return "", fault.Field(dotted(message, "value"), "is not valid UTF-8: line %d, column %d", line, column)
+		return "", fault.Field(dotted(message, "value"), "is not valid UTF-8: line %d, column %d", line, column).
+			WithHint("values are text: save it as UTF-8, or encode binary data in base64")
 	}
 	var (
 		canonical []byte
@@ -92,6 +93,21 @@ func canonicalOf(parse func([]byte) (node, error), value []byte) (out []byte, er
 		return nil, err
 	}
 	return n.append(make([]byte, 0, len(value)+16)), nil
+}
+
+// isUTF16Text tells text in UTF-16 from binary data that begins like it: it has whole code units
+// and no control characters other than white space.
+func isUTF16Text(b []byte) bool {
+	high := 1
+	if b[0] == 0 || b[0] == 0xfe && b[1] == 0xff {
+		high = 0
+	}
+	for i := 0; i+1 < len(b); i += 2 {
+		if low := b[i+1-high]; b[i+high] == 0 && low < ' ' && (low < '\t' || low > '\r') {
+			return false
+		}
+	}
+	return len(b)%2 == 0
 }
 
 func invalidUTF8(b []byte) int {

@@ -29,6 +29,14 @@ type Watcher interface {
 	Send(msg *pb.WatchResponse) error
 }
 
+// PositionedWatcher is a Watcher that learns where its watch begins, so that it can resume without
+// a gap even before the first message.
+type PositionedWatcher interface {
+	Watcher
+	// StandsAfter is called instead of Stands, with the revision before the first one that is sent.
+	StandsAfter(revision, incarnation uint64) error
+}
+
 // Watches follow the region's one stream of events, each with a cursor of its own. A watch keeps nothing between two commits:
 // a client that is slow holds back its cursor and nobody else's.
 type Watches struct {
@@ -76,7 +84,7 @@ func (w *Watches) Watch(client context.Context, c *Caller, req *pb.WatchRequest,
 	if err != nil {
 		return err
 	}
-	if err := to.Stands(); err != nil {
+	if err := w.stands(to, first); err != nil {
 		return err
 	}
 	ctx, cancel := UntilStop(client, w.cfg.Stopping, ended)
@@ -90,6 +98,13 @@ func (w *Watches) Watch(client context.Context, c *Caller, req *pb.WatchRequest,
 		err = otherIncarnation(out.resume)
 	}
 	return w.end(client, out, err)
+}
+
+func (w *Watches) stands(to Watcher, first uint64) error {
+	if positioned, ok := to.(PositionedWatcher); ok {
+		return positioned.StandsAfter(first-1, w.reads.Incarnation())
+	}
+	return to.Stands()
 }
 
 // errIncarnationEnded is why a watch ends that began in an incarnation of the region which is over.
@@ -168,6 +183,9 @@ func progressOf(req *pb.WatchRequest) (time.Duration, error) {
 // deliver sends the commits that the watch selects, one message for each revision, or a progress mark when the
 // region was idle. Positions that bring nothing the watch selects move its cursor without a message.
 func (w *Watches) deliver(ctx context.Context, out *sender, f *eventFilter, first uint64, commits []record.Commit, at record.Positions) error {
+	if err := w.followNames(ctx, f, at); err != nil {
+		return err
+	}
 	w.look(f, at)
 	for i := range commits {
 		commit := &commits[i]

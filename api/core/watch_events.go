@@ -23,8 +23,12 @@ type eventFilter struct {
 	kind      record.Kind // 0: every kind that watches show
 	prefix    string
 	apart     *record.Range // of a kind of resources in shard 0
-	previous  bool
-	progress  time.Duration
+	// former are the tenant and namespace ids that ns had before it was deleted and created again.
+	former [2]uint32
+	// resolved is the revision of the system shard at which the ids were last looked up.
+	resolved uint64
+	previous bool
+	progress time.Duration
 
 	// reading has the ages of what the watch shows; taken says when.
 	reading *Reading
@@ -76,6 +80,28 @@ func (w *Watches) filter(ctx context.Context, ns registry.NamespaceKey, req *pb.
 	return f, nil
 }
 
+// followNames looks up the ids of the watched tenant and namespace again after a change in the
+// system shard: one that is deleted and created again has new ids.
+func (w *Watches) followNames(ctx context.Context, f *eventFilter, at record.Positions) error {
+	system := at.Of(record.ShardSystem)
+	if system == f.resolved || f.ns.Tenant == "" {
+		return nil
+	}
+	if err := w.cfg.Views.Wait(ctx, record.Positions{}.With(record.ShardSystem, system)); err != nil {
+		return err
+	}
+	f.resolved = system
+	v := w.cfg.Views.View()
+	if f.apart != nil {
+		if rng, err := registry.ResourceRange(v, registry.RefTo(f.kind, f.ns.Tenant, f.ns.Namespace, f.prefix)); err == nil {
+			f.apart = &rng
+		}
+	} else if tenant, namespace, ok := v.NamespaceIDs(f.ns.Tenant, f.ns.Namespace); ok && (tenant != f.tenant || namespace != f.namespace) {
+		f.former, f.tenant, f.namespace = [2]uint32{f.tenant, f.namespace}, tenant, namespace
+	}
+	return nil
+}
+
 func (f *eventFilter) selects(k *record.Key) bool {
 	if r := f.apart; r != nil {
 		return k.Kind == r.Kind && k.Tenant == r.Tenant && k.Scope == r.Scope && k.Name >= r.From && (r.To == "" || k.Name < r.To)
@@ -86,7 +112,8 @@ func (f *eventFilter) selects(k *record.Key) bool {
 	if f.shard == record.ShardSystem {
 		return true
 	}
-	return k.Tenant == f.tenant && k.Namespace == f.namespace && apiKind(k.Kind) != pb.Kind_KIND_UNSPECIFIED
+	ids := [2]uint32{k.Tenant, k.Namespace}
+	return (ids == [2]uint32{f.tenant, f.namespace} || ids == f.former && f.former != [2]uint32{}) && apiKind(k.Kind) != pb.Kind_KIND_UNSPECIFIED
 }
 
 // message makes the message of a commit, nil when the watch selects none of its events.

@@ -194,6 +194,16 @@ paths:
                   description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
+                - name: page_size
+                  in: query
+                  description: With a page size the answer is one page, which also ends at 3 MiB. Without one, an answer of more than 3 MiB is rejected.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
+                  schema:
+                    type: string
             responses:
                 "200":
                     description: OK
@@ -858,6 +868,10 @@ paths:
                 - name: prefix
                   in: query
                   description: Only names with this prefix.
+                  schema:
+                    type: string
+                - name: page_token
+                  in: query
                   schema:
                     type: string
             responses:
@@ -2033,6 +2047,16 @@ paths:
                 - name: read.session
                   in: query
                   description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  schema:
+                    type: string
+                - name: page_size
+                  in: query
+                  description: With a page size the answer is one page, which also ends at 3 MiB. Without one, an answer of more than 3 MiB is rejected.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
                   schema:
                     type: string
             responses:
@@ -3474,8 +3498,10 @@ components:
                     format: enum
                 number:
                     type: string
+                    description: What a revision or the version is compared with. Rejected with the target `value`.
                 value:
                     type: string
+                    description: What the value is compared with. Rejected with the other targets.
                     format: bytes
             description: Compare is one condition of a transaction on a config entry.
         Compress:
@@ -4445,6 +4471,9 @@ components:
                     description: |-
                         What the regions say that they have of the service which send summaries here. A region that sends its instances too has
                          them above as well.
+                next_page_token:
+                    type: string
+                    description: Continues `instances`.
         GetStatusResponse:
             type: object
             properties:
@@ -4618,7 +4647,7 @@ components:
                     items:
                         type: integer
                         format: uint32
-                    description: Indexes of targets that are not registered; the client should register them again.
+                    description: Indexes of targets that are not registered or have no such TTL check; the client should register them again, with one.
         HeartbeatTarget:
             type: object
             properties:
@@ -4922,6 +4951,8 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/ConfigVersion'
+                next_page_token:
+                    type: string
         ListConfigsResponse:
             type: object
             properties:
@@ -5090,11 +5121,13 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Superseded'
-                    description: 'At most 1,000, or about 1 MiB: a longer prefix shows others.'
+                    description: At most 1,000, or about 1 MiB.
                 total:
                     type: string
                 header:
                     $ref: '#/components/schemas/ReadHeader'
+                next_page_token:
+                    type: string
         ListTenantsResponse:
             type: object
             properties:
@@ -5554,6 +5587,11 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Config'
                     description: Without the value; of `meta` the modify revision and the region.
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: 'What may not be meant, for people: a put without a format turned a JSON, YAML or TOML entry into text.'
         PutImportRequest:
             type: object
             properties:
@@ -7127,6 +7165,11 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/TxnResult'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: As of PutConfigResponse.
         TxnResult:
             type: object
             properties:

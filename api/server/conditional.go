@@ -90,6 +90,16 @@ func conditions(req proto.Message, header http.Header) (*core.Condition, error) 
 	return m, nil
 }
 
+// unconditional rejects a condition on a write that cannot check one.
+func unconditional(req proto.Message, header http.Header) error {
+	for _, name := range []string{"If-Match", "If-None-Match"} {
+		if listed(header, name) != "" && core.ExpectRevision(req) == nil {
+			return fault.Field(name, "this write takes no condition").WithHint("leave the header out; a transaction has its conditions in `compare`")
+		}
+	}
+	return nil
+}
+
 // listed gives a header that is a list, which may come in several lines.
 func listed(header http.Header, name string) string { return strings.Join(header.Values(name), ",") }
 

@@ -23,8 +23,25 @@ type configService struct {
 func (s configService) PutConfig(ctx context.Context, req *pb.PutConfigRequest) (*pb.PutConfigResponse, error) {
 	in := req.GetConfig()
 	key := registry.NamespaceOf(in.GetTenant(), in.GetNamespace()).Config(in.GetName())
+	warnings := s.s.droppedFormat(ctx, key.Ref(), in.GetFormat())
 	header, answer, err := s.put(ctx, key.Ref(), in, registry.Condition{ExpectRevision: req.GetExpectRevision(), CreateOnly: req.GetCreateOnly()}, req.GetOptions())
-	return &pb.PutConfigResponse{Header: header, Config: answer}, err
+	if header.GetDuplicate() {
+		warnings = nil
+	}
+	return &pb.PutConfigResponse{Header: header, Config: answer, Warnings: warnings}, err
+}
+
+// droppedFormat returns a warning if a put without a format would turn a structured entry into text.
+// It reads the newest version, which the store usually has in memory.
+func (s *Server) droppedFormat(ctx context.Context, ref registry.Ref, given pb.Format) []string {
+	if given != pb.Format_FORMAT_UNSPECIFIED || ref.Kind != record.KindConfig {
+		return nil
+	}
+	was := s.core.Records.Format(ctx, ref)
+	if was == pb.Format_FORMAT_UNSPECIFIED || was == pb.Format_FORMAT_TEXT {
+		return nil
+	}
+	return []string{"the format changed from " + registry.FormatName(was) + " to text, so the value was not checked: give a format to keep one"}
 }
 
 // put writes an entry and gives it without its value.

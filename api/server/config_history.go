@@ -12,20 +12,24 @@ import (
 
 func (s configService) ListConfigHistory(ctx context.Context, req *pb.ListConfigHistoryRequest) (*pb.ListConfigHistoryResponse, error) {
 	ns := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
-	v, header, versions, err := s.s.core.Records.Versions(ctx, &callFrom(ctx).Caller, ns.Config(req.GetName()).Ref(), int(req.GetLimit()), req.GetRead())
+	h, err := s.s.history(ctx, ns.Config(req.GetName()).Ref(), req)
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.ListConfigHistoryResponse{Header: header}
+	resp := &pb.ListConfigHistoryResponse{Header: h.header}
 	left := maxAnswer
-	for i := range versions {
-		if left -= len(versions[i].Value); left < 0 && !req.GetKeysOnly() {
-			return nil, fault.New(fault.TooLarge, "the versions of %q have more than %s together", req.GetName(), fault.Size(maxAnswer)).
-				WithHint("ask for fewer with limit, or without their values with keys_only")
+	for i, version := range h.versions {
+		if !req.GetKeysOnly() {
+			left -= len(version.Value)
 		}
-		resp.Versions = append(resp.Versions, &pb.ConfigVersion{
-			Config: configEntry(v, ns, versions[i], req.GetKeysOnly()), Deleted: versions[i].Deleted,
-		})
+		if resp.NextPageToken = h.endsBefore(i, left); resp.GetNextPageToken() != "" {
+			break
+		}
+		if left < 0 {
+			return nil, fault.New(fault.TooLarge, "the versions of %q have more than %s together", req.GetName(), fault.Size(maxAnswer)).
+				WithHint("ask for pages with page_size, for fewer with limit, or without their values with keys_only")
+		}
+		resp.Versions = append(resp.Versions, &pb.ConfigVersion{Config: configEntry(h.reading, ns, version, req.GetKeysOnly()), Deleted: version.Deleted})
 	}
 	return resp, nil
 }
@@ -47,6 +51,7 @@ func (s configService) Txn(ctx context.Context, req *pb.TxnRequest) (*pb.TxnResp
 			return nil, err
 		}
 	}
+	dropped := [2][]string{s.droppedFormats(ctx, req, req.GetThen()), s.droppedFormats(ctx, req, req.GetElse())}
 	op, res, err := s.s.core.Writes.Txn(ctx, func(v *registry.View) (record.Op, error) {
 		return registry.ConfigTxnOp(v, req, s.s.core.Writes.Of(ctx, &c.Caller, req.GetOptions()))
 	})
@@ -55,7 +60,26 @@ func (s configService) Txn(ctx context.Context, req *pb.TxnRequest) (*pb.TxnResp
 	}
 	answer := registry.ConfigTxnAnswer(s.s.cfg.RegionName, req, res)
 	s.txnSources(ctx, answer, op, res)
+	if answer.Warnings = dropped[1]; answer.GetSucceeded() {
+		answer.Warnings = dropped[0]
+	}
+	if res.Duplicate {
+		answer.Warnings = nil
+	}
 	return answer, nil
+}
+
+// droppedFormats returns the warnings of the puts of a transaction, before it runs.
+func (s configService) droppedFormats(ctx context.Context, req *pb.TxnRequest, ops []*pb.TxnOp) (warnings []string) {
+	for _, op := range ops {
+		if put := op.GetPut(); put != nil {
+			ref := registry.RefTo(record.KindConfig, req.GetTenant(), req.GetNamespace(), put.GetName())
+			for _, w := range s.s.droppedFormat(ctx, ref, put.GetFormat()) {
+				warnings = append(warnings, "config "+put.GetName()+": "+w)
+			}
+		}
+	}
+	return warnings
 }
 
 // txnSources says of each entry that a transaction put or read where it was written, and of those put their version. What is read may

@@ -2,11 +2,13 @@ package server
 
 import (
 	"context"
+	"strconv"
 	"strings"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
+	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -66,11 +68,11 @@ func (a adoptionService) ListSuperseded(ctx context.Context, req *pb.ListSuperse
 	if err != nil {
 		return nil, err
 	}
-	all, total, err := a.s.cfg.Adopter.Superseded(space, req.GetPrefix())
+	all, resp, err := a.supersededPage(space, req)
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.ListSupersededResponse{Total: total, Header: header}
+	resp.Header = header
 	show := func(rec *record.Record) (*pb.Resource, error) {
 		ref := registry.RefTo(rec.Key.Kind, in.Tenant, in.Namespace, rec.Key.Name)
 		if err := callFrom(ctx).Decide(core.About(access.VerbGet, ref)); err != nil {
@@ -89,6 +91,28 @@ func (a adoptionService) ListSuperseded(ctx context.Context, req *pb.ListSuperse
 		resp.Records = append(resp.Records, one)
 	}
 	return resp, nil
+}
+
+// supersededPage reads one page. Its token holds the number of records before it, and their total,
+// by which a change of the list between two pages is noticed.
+func (a adoptionService) supersededPage(space adoption.Space, req *pb.ListSupersededRequest) ([]adoption.Superseded, *pb.ListSupersededResponse, error) {
+	p, err := pageOf(0, req.GetPageToken(), "superseded", req.GetTenant(), req.GetNamespace(), req.GetPrefix())
+	if err != nil {
+		return nil, nil, err
+	}
+	before := p.revision
+	all, total, err := a.s.cfg.Adopter.SupersededAfter(space, req.GetPrefix(), before)
+	if err != nil {
+		return nil, nil, err
+	}
+	resp, count := &pb.ListSupersededResponse{Total: total}, strconv.FormatUint(total, 10)
+	if before > 0 && p.last != count {
+		return nil, nil, fault.New(fault.Conflict, "the superseded records changed since the first page").WithHint("list them again")
+	}
+	if before += uint64(len(all)); before < total {
+		resp.NextPageToken = p.next(before, count)
+	}
+	return all, resp, nil
 }
 
 func (a adoptionService) DiscardSuperseded(ctx context.Context, req *pb.DiscardSupersededRequest) (*pb.DiscardSupersededResponse, error) {

@@ -41,6 +41,9 @@ func (p inProcess) Invoke(ctx context.Context, method string, args, reply any, _
 		return p.s.finish(ctx, newCall(u.row, h), nil, err)
 	}
 	match, err := conditions(in, h.header)
+	if err == nil && u.row.class == classWrite && h.forwarded == nil {
+		err = unconditional(in, h.header)
+	}
 	if err != nil {
 		return p.s.finish(ctx, newCall(u.row, h), nil, err)
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -120,6 +121,15 @@ func (r registryService) GetService(ctx context.Context, req *pb.GetServiceReque
 	}
 	resp := &pb.GetServiceResponse{
 		Header: header, Service: serviceAnswer(v, sv), Defined: sv.Definition != nil, Summaries: summariesOf(v, sv),
+	}
+	if req.GetPageSize() > 0 || req.GetPageToken() != "" {
+		p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "service", sv.Key.Tenant, sv.Key.Namespace, sv.Key.Name)
+		if err != nil {
+			return nil, err
+		}
+		resp.Instances, resp.NextPageToken = collect(p, header.GetRevision(), slices.Values(sv.Instances), instancePlace,
+			func(in *registry.InstanceView) *pb.Instance { return instanceAnswer(v, in) })
+		return resp, nil
 	}
 	left := maxAnswer - proto.Size(resp)
 	for _, in := range sv.Instances {

@@ -31,12 +31,13 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 		return nil, err
 	}
 	cond := registry.Condition{ExpectRevision: req.GetExpectRevision(), CreateOnly: req.GetCreateOnly(), AtOnce: req.GetAtOnce()}
+	dropped := r.s.droppedFormat(ctx, ref, req.GetResource().GetConfig().GetFormat())
 	header, answer, err := r.put(ctx, ref, req.GetResource(), cond, req.GetOptions(), req.GetForce())
 	if err != nil {
 		return nil, err
 	}
 	v := r.s.cfg.Views.View()
-	resp := &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: warningsOf(v, answer)}
+	resp := &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: append(dropped, warningsOf(v, answer)...)}
 	resp.Warnings = append(resp.Warnings, r.s.scheduleWarnings(ctx, answer.GetBackupSchedule())...)
 	resp.RollingOut = !cond.AtOnce && registry.WantsRollout(answer) && registry.ResourceRecord(answer).GetMeta() == nil // it is not stored yet
 	if resp.GetRollingOut() && v.WrittenAt(ref) == 0 {

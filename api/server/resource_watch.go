@@ -29,6 +29,10 @@ type resourceWatcher struct {
 
 func (w resourceWatcher) Stands() error { return w.SendHeader(nil) }
 
+func (w resourceWatcher) StandsAfter(revision, incarnation uint64) error {
+	return w.SendHeader(startHeader(revision, incarnation))
+}
+
 func (w resourceWatcher) Send(m *pb.WatchResponse) error {
 	return w.ServerStreamingServer.Send(&pb.WatchResourcesResponse{
 		Events: m.GetEvents(), Revision: m.GetRevision(), Progress: m.GetProgress(), Time: m.GetTime(),

@@ -1,7 +1,10 @@
 package server
 
 import (
+	"strconv"
+
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -18,6 +21,19 @@ type watcher struct {
 }
 
 func (w watcher) Stands() error { return w.SendHeader(nil) }
+
+func (w watcher) StandsAfter(revision, incarnation uint64) error {
+	return w.SendHeader(startHeader(revision, incarnation))
+}
+
+// startHeader says where a watch begins.
+func startHeader(revision, incarnation uint64) metadata.MD {
+	md := metadata.Pairs(headerRevision, strconv.FormatUint(revision, 10))
+	if incarnation != 0 {
+		md.Set(headerIncarnation, strconv.FormatUint(incarnation, 10))
+	}
+	return md
+}
 
 func (w watchService) Watch(req *pb.WatchRequest, stream grpc.ServerStreamingServer[pb.WatchResponse]) error {
 	ctx := stream.Context()

@@ -138,9 +138,14 @@ func (n *ndjson) RecvMsg(m any) error {
 func (n *ndjson) Context() context.Context { return n.ctx }
 
 // SendHeader sends the head of the answer, so that the client knows that the watch stands.
-func (n *ndjson) SendHeader(metadata.MD) error {
+func (n *ndjson) SendHeader(md metadata.MD) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	for _, name := range []string{headerRevision, headerIncarnation} {
+		for _, value := range md.Get(name) {
+			n.w.Header().Set(name, value)
+		}
+	}
 	n.start()
 	if err := n.control.Flush(); err != nil {
 		n.broken = true

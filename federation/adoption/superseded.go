@@ -56,6 +56,11 @@ type Superseded struct {
 
 // Superseded returns the first of the records with a prefix that this region and others have set aside, and the number of all.
 func (a *Adopter) Superseded(in Space, prefix string) (all []Superseded, total uint64, err error) {
+	return a.SupersededAfter(in, prefix, 0)
+}
+
+// SupersededAfter is Superseded without the first skip records.
+func (a *Adopter) SupersededAfter(in Space, prefix string, skip uint64) (all []Superseded, total uint64, err error) {
 	size := 0
 	err = a.read(in, func(r state.Reader, s *space) (err error) {
 		for alias := uint32(state.AliasSelf); err == nil && int(alias) <= len(s.regions); alias++ {
@@ -64,7 +69,7 @@ func (a *Adopter) Superseded(in Space, prefix string) (all []Superseded, total u
 				if err != nil || one == nil {
 					return err
 				}
-				if total++; len(all) < listRecords && size < listBytes {
+				if total++; total > skip && len(all) < listRecords && size < listBytes {
 					one.Region = a.name(s, alias)
 					if all, size = append(all, *one), size+len(one.Kept.Value); one.Current != nil {
 						size += len(one.Current.Value)

@@ -154,6 +154,7 @@ type ListSupersededRequest struct {
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// Only names with this prefix.
 	Prefix        string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -209,12 +210,20 @@ func (x *ListSupersededRequest) GetPrefix() string {
 	return ""
 }
 
+func (x *ListSupersededRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 type ListSupersededResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most 1,000, or about 1 MiB: a longer prefix shows others.
+	// At most 1,000, or about 1 MiB.
 	Records       []*Superseded `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	Total         uint64        `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	Header        *ReadHeader   `protobuf:"bytes,3,opt,name=header,proto3" json:"header,omitempty"`
+	NextPageToken string        `protobuf:"bytes,4,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -268,6 +277,13 @@ func (x *ListSupersededResponse) GetHeader() *ReadHeader {
 		return x.Header
 	}
 	return nil
+}
+
+func (x *ListSupersededResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // Superseded is a record of a former home beside the one that counts.
@@ -530,15 +546,18 @@ const file_supercluster_v1_adoption_proto_rawDesc = "" +
 	"\tplacement\x18\x01 \x01(\v2\x1a.supercluster.v1.PlacementR\tplacement\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x18\n" +
 	"\arecords\x18\x03 \x01(\x04R\arecords\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x81\x01\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xaa\x01\n" +
 	"\x15ListSupersededRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
-	"\x06prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\"\x9a\x01\n" +
+	"\x06prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\x12'\n" +
+	"\n" +
+	"page_token\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"\xc2\x01\n" +
 	"\x16ListSupersededResponse\x125\n" +
 	"\arecords\x18\x01 \x03(\v2\x1b.supercluster.v1.SupersededR\arecords\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x123\n" +
-	"\x06header\x18\x03 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\"\x88\x01\n" +
+	"\x06header\x18\x03 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12&\n" +
+	"\x0fnext_page_token\x18\x04 \x01(\tR\rnextPageToken\"\x88\x01\n" +
 	"\n" +
 	"Superseded\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12-\n" +

@@ -375,7 +375,9 @@ type PutConfigResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Without the value; of `meta` the modify revision and the region.
-	Config        *Config `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`
+	Config *Config `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`
+	// What may not be meant, for people: a put without a format turned a JSON, YAML or TOML entry into text.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -420,6 +422,13 @@ func (x *PutConfigResponse) GetHeader() *WriteHeader {
 func (x *PutConfigResponse) GetConfig() *Config {
 	if x != nil {
 		return x.Config
+	}
+	return nil
+}
+
+func (x *PutConfigResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -860,8 +869,11 @@ type ListConfigHistoryRequest struct {
 	// Leave the values out.
 	KeysOnly bool `protobuf:"varint,4,opt,name=keys_only,json=keysOnly,proto3" json:"keys_only,omitempty"`
 	// At most this many; 0 is all that are kept (32).
-	Limit         uint32       `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
-	Read          *ReadOptions `protobuf:"bytes,6,opt,name=read,proto3" json:"read,omitempty"`
+	Limit uint32       `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	Read  *ReadOptions `protobuf:"bytes,6,opt,name=read,proto3" json:"read,omitempty"`
+	// With a page size the answer is one page, which also ends at 3 MiB. Without one, an answer of more than 3 MiB is rejected.
+	PageSize      uint32 `protobuf:"varint,7,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	PageToken     string `protobuf:"bytes,8,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -938,6 +950,20 @@ func (x *ListConfigHistoryRequest) GetRead() *ReadOptions {
 	return nil
 }
 
+func (x *ListConfigHistoryRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListConfigHistoryRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ConfigVersion is one kept version of a config entry.
 type ConfigVersion struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -996,6 +1022,7 @@ type ListConfigHistoryResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Versions      []*ConfigVersion       `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
+	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1042,6 +1069,13 @@ func (x *ListConfigHistoryResponse) GetVersions() []*ConfigVersion {
 		return x.Versions
 	}
 	return nil
+}
+
+func (x *ListConfigHistoryResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 type RollbackConfigRequest struct {
@@ -1183,12 +1217,14 @@ func (x *RollbackConfigResponse) GetConfig() *Config {
 
 // Compare is one condition of a transaction on a config entry.
 type Compare struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Target        Compare_Target         `protobuf:"varint,2,opt,name=target,proto3,enum=supercluster.v1.Compare_Target" json:"target,omitempty"`
-	Operator      Compare_Operator       `protobuf:"varint,3,opt,name=operator,proto3,enum=supercluster.v1.Compare_Operator" json:"operator,omitempty"`
-	Number        uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
-	Value         []byte                 `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Target   Compare_Target         `protobuf:"varint,2,opt,name=target,proto3,enum=supercluster.v1.Compare_Target" json:"target,omitempty"`
+	Operator Compare_Operator       `protobuf:"varint,3,opt,name=operator,proto3,enum=supercluster.v1.Compare_Operator" json:"operator,omitempty"`
+	// What a revision or the version is compared with. Rejected with the target `value`.
+	Number uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
+	// What the value is compared with. Rejected with the other targets.
+	Value         []byte `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1502,8 +1538,10 @@ type TxnResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// True when the comparisons held and `then` ran.
-	Succeeded     bool         `protobuf:"varint,2,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
-	Results       []*TxnResult `protobuf:"bytes,3,rep,name=results,proto3" json:"results,omitempty"`
+	Succeeded bool         `protobuf:"varint,2,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	Results   []*TxnResult `protobuf:"bytes,3,rep,name=results,proto3" json:"results,omitempty"`
+	// As of PutConfigResponse.
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1555,6 +1593,13 @@ func (x *TxnResponse) GetSucceeded() bool {
 func (x *TxnResponse) GetResults() []*TxnResult {
 	if x != nil {
 		return x.Results
+	}
+	return nil
+}
+
+func (x *TxnResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -2402,10 +2447,11 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x0fexpect_revision\x18\x02 \x01(\x04R\x0eexpectRevision\x12\x1f\n" +
 	"\vcreate_only\x18\x03 \x01(\bR\n" +
 	"createOnly\x127\n" +
-	"\aoptions\x18\x04 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"z\n" +
+	"\aoptions\x18\x04 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"\x96\x01\n" +
 	"\x11PutConfigResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12/\n" +
-	"\x06config\x18\x02 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\"\xc8\x01\n" +
+	"\x06config\x18\x02 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xc8\x01\n" +
 	"\x10GetConfigRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -2441,7 +2487,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x0fexpect_revision\x18\x04 \x01(\x04R\x0eexpectRevision\x127\n" +
 	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"L\n" +
 	"\x14DeleteConfigResponse\x124\n" +
-	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\xf1\x01\n" +
+	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\xc1\x02\n" +
 	"\x18ListConfigHistoryRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -2449,13 +2495,17 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x04R\x04name\x12\x1b\n" +
 	"\tkeys_only\x18\x04 \x01(\bR\bkeysOnly\x12\x1e\n" +
 	"\x05limit\x18\x05 \x01(\rB\b\xbaH\x05*\x03\x18\xe8\aR\x05limit\x120\n" +
-	"\x04read\x18\x06 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\"Z\n" +
+	"\x04read\x18\x06 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
+	"\tpage_size\x18\a \x01(\rB\b\xbaH\x05*\x03\x18\x88'R\bpageSize\x12'\n" +
+	"\n" +
+	"page_token\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"Z\n" +
 	"\rConfigVersion\x12/\n" +
 	"\x06config\x18\x01 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\x12\x18\n" +
-	"\adeleted\x18\x02 \x01(\bR\adeleted\"\x8c\x01\n" +
+	"\adeleted\x18\x02 \x01(\bR\adeleted\"\xb4\x01\n" +
 	"\x19ListConfigHistoryResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12:\n" +
-	"\bversions\x18\x02 \x03(\v2\x1e.supercluster.v1.ConfigVersionR\bversions\"\x8b\x02\n" +
+	"\bversions\x18\x02 \x03(\v2\x1e.supercluster.v1.ConfigVersionR\bversions\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x8b\x02\n" +
 	"\x15RollbackConfigRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -2514,11 +2564,12 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"V\n" +
 	"\tTxnResult\x12/\n" +
 	"\x06config\x18\x01 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\x12\x18\n" +
-	"\adeleted\x18\x02 \x01(\x04R\adeleted\"\x97\x01\n" +
+	"\adeleted\x18\x02 \x01(\x04R\adeleted\"\xb3\x01\n" +
 	"\vTxnResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1c\n" +
 	"\tsucceeded\x18\x02 \x01(\bR\tsucceeded\x124\n" +
-	"\aresults\x18\x03 \x03(\v2\x1a.supercluster.v1.TxnResultR\aresults\"\xd0\x02\n" +
+	"\aresults\x18\x03 \x03(\v2\x1a.supercluster.v1.TxnResultR\aresults\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xd0\x02\n" +
 	"\fWatchRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x123\n" +

@@ -1114,7 +1114,7 @@ func (x *HeartbeatRequest) GetTargets() []*HeartbeatTarget {
 
 type HeartbeatResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Indexes of targets that are not registered; the client should register them again.
+	// Indexes of targets that are not registered or have no such TTL check; the client should register them again, with one.
 	Unknown       []uint32 `protobuf:"varint,1,rep,packed,name=unknown,proto3" json:"unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1280,11 +1280,14 @@ func (x *PutServiceResponse) GetWarnings() []string {
 }
 
 type GetServiceRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Namespace     string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	Read          *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Read      *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	// With a page size the answer is one page, which also ends at 3 MiB. Without one, an answer of more than 3 MiB is rejected.
+	PageSize      uint32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1347,6 +1350,20 @@ func (x *GetServiceRequest) GetRead() *ReadOptions {
 	return nil
 }
 
+func (x *GetServiceRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *GetServiceRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 type GetServiceResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1356,7 +1373,9 @@ type GetServiceResponse struct {
 	Instances []*Instance `protobuf:"bytes,4,rep,name=instances,proto3" json:"instances,omitempty"`
 	// What the regions say that they have of the service which send summaries here. A region that sends its instances too has
 	// them above as well.
-	Summaries     []*RegionSummary `protobuf:"bytes,5,rep,name=summaries,proto3" json:"summaries,omitempty"`
+	Summaries []*RegionSummary `protobuf:"bytes,5,rep,name=summaries,proto3" json:"summaries,omitempty"`
+	// Continues `instances`.
+	NextPageToken string `protobuf:"bytes,6,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1424,6 +1443,13 @@ func (x *GetServiceResponse) GetSummaries() []*RegionSummary {
 		return x.Summaries
 	}
 	return nil
+}
+
+func (x *GetServiceResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // RegionSummary is what another region says that it has of a service, in numbers.
@@ -4123,18 +4149,22 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x12PutServiceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x122\n" +
 	"\aservice\x18\x02 \x01(\v2\x18.supercluster.v1.ServiceR\aservice\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xac\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xfc\x01\n" +
 	"\x11GetServiceRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1d\n" +
 	"\x04name\x18\x03 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04name\x120\n" +
-	"\x04read\x18\x04 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\"\x8e\x02\n" +
+	"\x04read\x18\x04 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
+	"\tpage_size\x18\x05 \x01(\rB\b\xbaH\x05*\x03\x18\x88'R\bpageSize\x12'\n" +
+	"\n" +
+	"page_token\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"\xb6\x02\n" +
 	"\x12GetServiceResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x122\n" +
 	"\aservice\x18\x02 \x01(\v2\x18.supercluster.v1.ServiceR\aservice\x12\x18\n" +
 	"\adefined\x18\x03 \x01(\bR\adefined\x127\n" +
 	"\tinstances\x18\x04 \x03(\v2\x19.supercluster.v1.InstanceR\tinstances\x12<\n" +
-	"\tsummaries\x18\x05 \x03(\v2\x1e.supercluster.v1.RegionSummaryR\tsummaries\"u\n" +
+	"\tsummaries\x18\x05 \x03(\v2\x1e.supercluster.v1.RegionSummaryR\tsummaries\x12&\n" +
+	"\x0fnext_page_token\x18\x06 \x01(\tR\rnextPageToken\"u\n" +
 	"\rRegionSummary\x12/\n" +
 	"\x06source\x18\x01 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x123\n" +
 	"\x05zones\x18\x02 \x03(\v2\x1d.supercluster.v1.ZoneCapacityR\x05zones\"\xfa\x01\n" +
