@@ -55,7 +55,7 @@ func (a *App) supersededCommand() *cobra.Command {
 				}
 				return a.print(r, func(t *table) { t.note("discarded %d that this region had set aside", r.GetDiscarded()) })
 			}
-			r, err := service.ListSuperseded(ctx, &pb.ListSupersededRequest{Tenant: c.tenant, Namespace: c.namespace, Prefix: prefix})
+			r, err := c.listSuperseded(ctx, prefix)
 			switch {
 			case err != nil:
 				return err
@@ -66,6 +66,22 @@ func (a *App) supersededCommand() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// listSuperseded reads all pages as one answer.
+func (c *client) listSuperseded(ctx context.Context, prefix string) (*pb.ListSupersededResponse, error) {
+	var last *pb.ListSupersededResponse
+	all, err := pages(func(token string) (_ []*pb.Superseded, next string, err error) {
+		last, err = pb.NewAdoptionServiceClient(c.pool).ListSuperseded(ctx, &pb.ListSupersededRequest{
+			Tenant: c.tenant, Namespace: c.namespace, Prefix: prefix, PageToken: token,
+		})
+		return last.GetRecords(), last.GetNextPageToken(), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	last.Records = all
+	return last, nil
 }
 
 func (a *App) exportSuperseded(r *pb.ListSupersededResponse) error {

@@ -43,12 +43,16 @@ func parseChecks(address string, specs []string, o checkOptions) ([]*pb.Check, e
 		}
 		checks = append(checks, c)
 	}
-	probes := func(c *pb.Check) bool { return c.GetType() != pb.CheckType_CHECK_TYPE_TTL }
-	if o != (checkOptions{}) && !slices.ContainsFunc(checks, probes) {
-		return nil, fault.Field("--check", "--check-interval, -timeout, -rise and -fall are for checks that probe, and there is none").
-			WithHint("%s", checkHelp)
-	}
 	return checks, nil
+}
+
+// used fails if options were given and no check takes them.
+func (o checkOptions) used(checks []*pb.Check) error {
+	probes := func(c *pb.Check) bool { return c.GetType() != pb.CheckType_CHECK_TYPE_TTL }
+	if o == (checkOptions{}) || slices.ContainsFunc(checks, probes) {
+		return nil
+	}
+	return fault.Field("--check", "--check-interval, -timeout, -rise and -fall are for checks that probe, and there is none").WithHint("%s", checkHelp)
 }
 
 func durationOf(d time.Duration) *durationpb.Duration {

@@ -23,8 +23,8 @@ import (
 
 const (
 	defaultServer = "127.0.0.1:8502"
-	// maxMessage bounds an answer; pages keep lists far below it.
-	maxMessage = 16 << 20
+	// maxMessage bounds an answer. Pages keep lists far below it; a transaction may read 128 values.
+	maxMessage = 160 << 20
 	// unreachableRounds is how often all servers are tried when none can be connected to.
 	unreachableRounds = 3
 	// connectTime is how long a server has to answer a new connection, TLS included, before the next one is asked. With a short
@@ -162,6 +162,9 @@ type pool struct {
 	stay bool
 	say  func(format string, args ...any)
 }
+
+// next makes the following server the one that is asked.
+func (p *pool) next() { p.at = (p.at + 1) % len(p.conns) }
 
 func (p *pool) close() {
 	for _, c := range p.conns {

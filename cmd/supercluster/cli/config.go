@@ -1,13 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"path"
-	"strconv"
 	"strings"
 
-	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -28,12 +26,14 @@ func (a *App) configCommand() *cobra.Command {
 func (a *App) configPutCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put NAME [VALUE|-]", Short: "Write an entry: the value, - for the standard input, or --file",
+		Long: `Write an entry: the value, - for the standard input, or --file. A value is UTF-8 text of at most 1 MiB; encode
+binary data in base64. Put -- before a value that begins with a dash.`,
 		Example: `  supercluster config put shop/limits '{"limit": 10}' --format json
   supercluster config put shop/limits.yaml --file limits.yaml -m 'more room'`,
 		Args: args(1, 2),
 	}
 	file := cmd.Flags().String("file", "", "file with the value")
-	format := cmd.Flags().String("format", "", "json, yaml, toml or text (default by the ending of the name or file, else text)")
+	format := cmd.Flags().String("format", "", "json, yaml, toml or text (default by the ending of the name or file, else the format that the entry has, else text)")
 	create := cmd.Flags().Bool("create", false, "refuse if the entry exists")
 	expect, message := revisionFlag(cmd), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -42,8 +42,10 @@ func (a *App) configPutCommand() *cobra.Command {
 		if entry.Value, err = a.value(args[1:], *file); err != nil {
 			return err
 		}
-		if entry.Format, err = parseFormat(first(*format, formatOf(*file), formatOf(args[0]), "text")); err != nil {
-			return err
+		if named := first(*format, formatOf(*file), formatOf(args[0])); named != "" {
+			if entry.Format, err = parseFormat(named); err != nil {
+				return err
+			}
 		}
 		return a.call(cmd, func(ctx context.Context, c *client) error {
 			options, err := c.write(ctx, *message)
@@ -51,7 +53,7 @@ func (a *App) configPutCommand() *cobra.Command {
 				return err
 			}
 			entry.Tenant, entry.Namespace = c.tenant, c.namespace
-			r, err := c.configs.PutConfig(ctx, &pb.PutConfigRequest{Config: entry, ExpectRevision: *expect, CreateOnly: *create, Options: options})
+			r, err := a.putConfig(ctx, c, &pb.PutConfigRequest{Config: entry, ExpectRevision: *expect, CreateOnly: *create, Options: options}, *format != "")
 			if err != nil {
 				return err
 			}
@@ -62,6 +64,44 @@ func (a *App) configPutCommand() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// putConfig writes an entry. Without a format it keeps the one that it has. A change of format is
+// reported unless --format asked for it.
+func (a *App) putConfig(ctx context.Context, c *client, request *pb.PutConfigRequest, explicit bool) (*pb.PutConfigResponse, error) {
+	entry, was := request.GetConfig(), pb.Format_FORMAT_UNSPECIFIED
+	if !explicit {
+		was = c.storedFormat(ctx, entry.GetName())
+	}
+	kept := entry.GetFormat() == pb.Format_FORMAT_UNSPECIFIED && formatText(was) != "text"
+	entry.Format = cmp.Or(entry.GetFormat(), was)
+	r, err := c.configs.PutConfig(ctx, request)
+	if e, ok := fault.As(err); ok && kept && e.Kind == fault.Invalid && e.Field == "config.value" && e.Hint == "" {
+		return nil, e.WithHint("the entry has the format %s; --format changes it", formatText(was))
+	} else if err != nil {
+		return nil, err
+	}
+	warnings := r.GetWarnings()
+	if was != pb.Format_FORMAT_UNSPECIFIED && was != entry.GetFormat() {
+		warnings = append(warnings, "the format changed from "+formatText(was)+" to "+formatText(entry.GetFormat()))
+	}
+	for _, w := range warnings {
+		a.remark("warning: config %s: %s", entry.GetName(), w)
+	}
+	return r, nil
+}
+
+// storedFormat returns the format of an entry; unspecified if there is none or it cannot be read.
+// If a put then drops a format, the server warns of it.
+func (c *client) storedFormat(ctx context.Context, name string) pb.Format {
+	r, _ := c.configs.ListConfigs(ctx, &pb.ListConfigsRequest{
+		Tenant: c.tenant, Namespace: c.namespace, Prefix: name, KeysOnly: true, PageSize: 1,
+		Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
+	})
+	if all := r.GetConfigs(); len(all) > 0 && all[0].GetName() == name {
+		return all[0].GetFormat()
+	}
+	return pb.Format_FORMAT_UNSPECIFIED
 }
 
 // value reads a value from where the arguments say. One over the limit would not reach the server that refuses it.
@@ -136,7 +176,7 @@ func (c *client) getConfig(ctx context.Context, name string, revision uint64) (*
 func (a *App) configListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls [PREFIX]", Short: "List entries", Example: "  supercluster config ls shop/", Args: args(0, 1)}
 	revision := cmd.Flags().Uint64("revision", 0, "as of this revision; 0 is the newest")
-	values, watch := cmd.Flags().Bool("values", false, "with -o json or yaml: the values too"), watchFlag(cmd)
+	values, watch := cmd.Flags().Bool("values", false, "show the values too"), watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		prefix := strings.Join(args, "")
 		return a.show(cmd, *watch, pb.Kind_KIND_CONFIG, prefix, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
@@ -152,10 +192,16 @@ func (a *App) configListCommand() *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
+			if len(all) == 0 && prefix != "" {
+				a.remark("warning: no config entry begins with %q", prefix)
+			}
 			return at, printList(a, all, func(t *table) {
 				t.header = []string{"NAME", "FORMAT", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
+				if *values {
+					t.header = append(t.header, "VALUE")
+				}
 				for _, x := range all {
-					t.add(configRow(x)...)
+					t.add(append(configRow(x), string(x.GetValue()))[:len(t.header)]...)
 				}
 			})
 		})
@@ -186,155 +232,6 @@ func (a *App) configDeleteCommand() *cobra.Command {
 				return err
 			}
 			return a.print(r, func(t *table) { t.note("%s deleted, revision %s", args[0], writtenAt(r.GetHeader())) })
-		})
-	}
-	return cmd
-}
-
-func (c *client) history(ctx context.Context, name string, keysOnly bool, limit uint32) ([]*pb.ConfigVersion, error) {
-	r, err := c.configs.ListConfigHistory(ctx, &pb.ListConfigHistoryRequest{
-		Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Name: name, KeysOnly: keysOnly, Limit: limit,
-	})
-	return r.GetVersions(), err
-}
-
-func (a *App) configHistoryCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "history NAME", Short: "List the kept versions of an entry, newest first", Example: "  supercluster config history shop/limits", Args: args(1, 1)}
-	limit := cmd.Flags().Uint32("limit", 0, "at most this many; 0 is all that are kept")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
-			all, err := c.history(ctx, args[0], a.flags.output == outputTable, *limit)
-			if err != nil {
-				return err
-			}
-			return printList(a, all, func(t *table) {
-				t.header = []string{"REVISION", "VERSION", "CHANGE", "FORMAT", "TIME", "AUTHOR", "MESSAGE"}
-				for _, v := range all {
-					row := configRow(v.GetConfig())
-					change := "put"
-					if v.GetDeleted() {
-						change = "delete"
-					}
-					t.add(row[2], row[3], change, row[1], row[4], row[5], row[6])
-				}
-			})
-		})
-	}
-	return cmd
-}
-
-func (a *App) configDiffCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "diff NAME [FROM [TO]]", Short: "Show what changed between two revisions of an entry (default: by the last write)",
-		Example: "  supercluster config diff shop/limits\n  supercluster config diff shop/limits 12 15", Args: args(1, 3),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var revisions [2]uint64
-			for i, text := range args[1:] {
-				var err error
-				if revisions[i], err = parseRevision(text); err != nil {
-					return err
-				}
-			}
-			return a.call(cmd, func(ctx context.Context, c *client) error {
-				versions, err := c.history(ctx, args[0], false, 0)
-				if err != nil {
-					return err
-				}
-				return a.diff(args[0], versions, revisions[0], revisions[1])
-			})
-		},
-	}
-}
-
-func parseRevision(text string) (uint64, error) {
-	v, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || v == 0 {
-		return 0, fault.New(fault.Invalid, "%q is not a revision", text)
-	}
-	return v, nil
-}
-
-// diff prints what changed from one version to another; 0 stands for the one before the newest, and the newest.
-func (a *App) diff(name string, versions []*pb.ConfigVersion, from, to uint64) error {
-	after, err := versionAt(name, versions, to)
-	if err != nil {
-		return err
-	}
-	var before *pb.ConfigVersion
-	if from != 0 {
-		if before, err = versionAt(name, versions, from); err != nil {
-			return err
-		}
-	} else {
-		for i, v := range versions {
-			if v == after && i+1 < len(versions) {
-				before = versions[i+1]
-			}
-		}
-	}
-	label := func(v *pb.ConfigVersion) (string, []byte) {
-		switch {
-		case v == nil:
-			return "/dev/null", nil
-		case v.GetDeleted():
-			return fmt.Sprintf("%s@%d (deleted)", name, homeRevision(v.GetConfig())), nil
-		}
-		return fmt.Sprintf("%s@%d", name, homeRevision(v.GetConfig())), v.GetConfig().GetValue()
-	}
-	oldName, oldText := label(before)
-	newName, newText := label(after)
-	return a.printDiff(oldName, newName, diff.Diff(oldName, oldText, newName, newText))
-}
-
-// printDiff prints what changed between two texts.
-func (a *App) printDiff(oldName, newName string, text []byte) error {
-	if a.flags.output != outputTable {
-		return a.printPlain(map[string]string{"from": oldName, "to": newName, "diff": string(text)}, &table{})
-	}
-	if len(text) == 0 {
-		a.say("%s and %s have the same content", oldName, newName)
-		return nil
-	}
-	return a.printText(text)
-}
-
-// versionAt finds the version that was the newest at a revision.
-func versionAt(name string, versions []*pb.ConfigVersion, revision uint64) (*pb.ConfigVersion, error) {
-	for _, v := range versions {
-		if revision == 0 || homeRevision(v.GetConfig()) <= revision {
-			return v, nil
-		}
-	}
-	return nil, fault.New(fault.NotFound, "%s has no kept version at revision %d", name, revision).
-		WithHint("`supercluster config history %s` lists them", name)
-}
-
-func (a *App) configRollbackCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "rollback NAME REVISION", Short: "Write the content of an older revision as a new one",
-		Example: "  supercluster config rollback shop/limits 12 -m 'limits were too low'", Args: args(2, 2),
-	}
-	expect, message := revisionFlag(cmd), messageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		to, err := parseRevision(args[1])
-		if err != nil {
-			return err
-		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
-			options, err := c.write(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := c.configs.RollbackConfig(ctx, &pb.RollbackConfigRequest{
-				Tenant: c.tenant, Namespace: c.namespace, Name: args[0], ToRevision: to, ExpectRevision: *expect, Options: options,
-			})
-			if err != nil {
-				return err
-			}
-			return a.print(r, func(t *table) {
-				t.note("%s: the content of revision %d is revision %s now", args[0], to, writtenAt(r.GetHeader()))
-				t.version(args[0], r.GetConfig().GetMeta())
-			})
 		})
 	}
 	return cmd

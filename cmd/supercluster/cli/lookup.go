@@ -37,6 +37,9 @@ func (a *App) lookupCommand() *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
+			if q.GetTag() != "" && len(r.GetEndpoints()) == 0 {
+				a.remark("warning: no instance of %s that can get traffic has the tag %q", args[0], q.GetTag())
+			}
 			return r.GetHeader(), a.print(r, func(t *table) { lookupTable(t, r) })
 		})
 	}

@@ -122,6 +122,9 @@ func (a *App) listResources(ctx context.Context, c *client, kind, prefix string)
 	if err != nil {
 		return nil, err
 	}
+	if len(all) == 0 && prefix != "" {
+		a.remark("warning: no %s begins with %q", calledKind(kind), prefix)
+	}
 	return header, printList(a, all, func(t *table) {
 		t.header = []string{"NAME", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
 		for _, r := range all {
@@ -235,11 +238,15 @@ func (a *App) resourceDeleteCommand() *cobra.Command {
 	return cmd
 }
 
-func (c *client) resourceHistory(ctx context.Context, kind, name string, limit uint32) ([]*pb.ResourceVersion, error) {
-	r, err := c.resources.ListResourceHistory(ctx, &pb.ListResourceHistoryRequest{
-		Kind: kind, Tenant: c.tenant, Namespace: c.namespace, Name: name, Limit: limit, Read: c.read,
+func (c *client) resourceHistory(ctx context.Context, kind, name string, limit uint32) (all []*pb.ResourceVersion, h *pb.ReadHeader, err error) {
+	all, err = historyPages(limit, func(limit uint32, token string) ([]*pb.ResourceVersion, string, error) {
+		r, err := c.resources.ListResourceHistory(ctx, &pb.ListResourceHistoryRequest{
+			Kind: kind, Tenant: c.tenant, Namespace: c.namespace, Name: name, Limit: limit, Read: c.read,
+		})
+		h = r.GetHeader()
+		return r.GetVersions(), "", err
 	})
-	return r.GetVersions(), err
+	return all, h, err
 }
 
 func (a *App) resourceHistoryCommand() *cobra.Command {
@@ -251,7 +258,7 @@ func (a *App) resourceHistoryCommand() *cobra.Command {
 	limit := cmd.Flags().Uint32("limit", 0, "at most this many; 0 is all that are kept")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.call(cmd, func(ctx context.Context, c *client) error {
-			all, err := c.resourceHistory(ctx, args[0], args[1], *limit)
+			all, _, err := c.resourceHistory(ctx, args[0], args[1], *limit)
 			if err != nil {
 				return err
 			}
@@ -284,7 +291,12 @@ func (a *App) resourceDiffCommand() *cobra.Command {
 				}
 			}
 			return a.call(cmd, func(ctx context.Context, c *client) error {
-				versions, err := c.resourceHistory(ctx, args[0], args[1], 0)
+				versions, h, err := c.resourceHistory(ctx, args[0], args[1], diffLimit(revisions))
+				if err == nil && len(versions) > 0 {
+					if newest := registry.ResourceRecord(versions[0].GetResource()); newest != nil {
+						err = checkPast(h, newest.GetSource().GetRegion(), revisions)
+					}
+				}
 				if err != nil {
 					return err
 				}

@@ -66,11 +66,12 @@ With a name or --wait the home of the policies is asked; otherwise the list has 
 	wait := cmd.Flags().Duration("wait", 0, "wait so long until the new version is promoted; then the exit code is 0")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		args = append(slices.Clone(args), "", "")
+		waits := cmd.Flags().Changed("wait") && !*watch // with --wait 0 the exit code tells the present state
 		req := &pb.ListRolloutsRequest{Kind: args[0], Name: args[1]}
-		if req.GetName() != "" || *wait > 0 {
+		if req.GetName() != "" || waits {
 			req.Read = &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME}
 		}
-		if *wait > 0 {
+		if waits {
 			return a.connect(func(c *client) error { return a.waitPromoted(cmd.Context(), c, req, *wait) })
 		}
 		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
@@ -96,6 +97,7 @@ func (c *client) listRollouts(ctx context.Context, req *pb.ListRolloutsRequest) 
 // waitPromoted asks until no rollout runs, and prints the last answer. A rollout outlasts the restart of a server, and so does the wait.
 func (a *App) waitPromoted(ctx context.Context, c *client, req *pb.ListRolloutsRequest, limit time.Duration) error {
 	var running map[string]uint64
+	o := outage{app: a, pool: c.pool}
 	for end := time.Now().Add(limit); ; {
 		one, cancel := context.WithTimeout(ctx, a.flags.timeout)
 		all, err := c.listRollouts(one, req)
@@ -109,7 +111,7 @@ func (a *App) waitPromoted(ctx context.Context, c *client, req *pb.ListRolloutsR
 			if err != nil || len(running) == 0 {
 				return cmp.Or(a.printRollouts(all), err)
 			}
-		} else if late || running == nil || !fault.Is(err, fault.Unavailable) && !fault.Is(err, fault.Deadline) {
+		} else if running == nil || !o.outlasts(ctx, err, end) {
 			return err
 		}
 		if !sleep(ctx, min(waitEvery, time.Until(end))) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -58,7 +59,7 @@ func (a *App) routeListCommand() *cobra.Command {
 			var revision *pb.ReadHeader
 			all, err := pages(func(token string) ([]*pb.Route, string, error) {
 				r, err := c.registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.read, Tenant: c.tenant, Namespace: c.namespace, PageSize: pageSize, PageToken: token})
-				revision = r.GetHeader()
+				revision = cmp.Or(revision, r.GetHeader()) // later pages may be newer
 				return r.GetRoutes(), r.GetNextPageToken(), err
 			})
 			if err != nil {

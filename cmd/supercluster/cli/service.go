@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -71,8 +72,11 @@ func (a *App) register(cmd *cobra.Command, service string, r *registration) erro
 	if err != nil {
 		return err
 	}
-	if err := r.probes.apply(a, checks); err != nil {
+	if err := cmp.Or(r.options.used(checks), r.probes.apply(a, checks)); err != nil {
 		return err
+	}
+	if r.after != 0 && len(checks) == 0 {
+		a.remark("warning: --deregister-after has no effect: an instance without --check is never critical")
 	}
 	for name, port := range r.ports {
 		if port < 1 || port > 65535 {
@@ -132,55 +136,6 @@ func (a *App) deregisterCommand() *cobra.Command {
 		})
 	}
 	return cmd
-}
-
-func (a *App) heartbeatCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "heartbeat SERVICE ID [CHECK]", Short: "Tell that an instance with TTL checks is alive",
-		Example: `  supercluster service heartbeat web 127.0.0.1-9001
-  supercluster service heartbeat web 127.0.0.1-9001 --every 5s`,
-		Args: args(2, 3),
-	}
-	health := cmd.Flags().String("health", "passing", "passing, warning or critical")
-	output := cmd.Flags().String("output-text", "", "what to show beside the health")
-	every := cmd.Flags().Duration("every", 0, "repeat until interrupted")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		h, ok := pb.Health_value["HEALTH_"+strings.ToUpper(*health)]
-		if !ok || h == 0 {
-			return fault.Field("--health", "%q is not one of passing, warning, critical", *health)
-		}
-		target := &pb.HeartbeatTarget{Service: args[0], Instance: args[1], Health: pb.Health(h), Output: *output}
-		if len(args) == 3 {
-			target.Check = args[2]
-		}
-		for {
-			if err := a.heartbeat(cmd, target); err != nil {
-				return err
-			}
-			if *every == 0 {
-				return nil
-			}
-			if !sleep(cmd.Context(), *every) {
-				return cmd.Context().Err()
-			}
-		}
-	}
-	return cmd
-}
-
-func (a *App) heartbeat(cmd *cobra.Command, target *pb.HeartbeatTarget) error {
-	return a.call(cmd, func(ctx context.Context, c *client) error {
-		target.Tenant, target.Namespace = c.tenant, c.namespace
-		r, err := c.registry.Heartbeat(ctx, &pb.HeartbeatRequest{Targets: []*pb.HeartbeatTarget{target}})
-		if err != nil {
-			return err
-		}
-		if len(r.GetUnknown()) > 0 {
-			return fault.New(fault.NotFound, "%s/%s has no such TTL check", target.GetService(), target.GetInstance()).
-				WithHint("register it with --check ttl:15s")
-		}
-		return a.print(r, func(t *table) { t.note("heard") })
-	})
 }
 
 func (a *App) servicePutCommand() *cobra.Command {
@@ -298,11 +253,14 @@ func (a *App) serviceListCommand() *cobra.Command {
 				r, err := c.registry.ListServices(ctx, &pb.ListServicesRequest{
 					Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Tag: *tag, PageSize: pageSize, PageToken: token,
 				})
-				revision = r.GetHeader()
+				revision = cmp.Or(revision, r.GetHeader()) // later pages may be newer
 				return r.GetServices(), r.GetNextPageToken(), err
 			})
 			if err != nil {
 				return nil, err
+			}
+			if len(all) == 0 && *tag != "" {
+				a.remark("warning: no instance has the tag %q", *tag)
 			}
 			return revision, printList(a, all, func(t *table) {
 				t.header = []string{"SERVICE", "PROTOCOL", "INSTANCES", "PASSING", "WARNING", "CRITICAL", "DRAINING", "REGIONS", "ZONES", "TAGS"}
@@ -321,7 +279,7 @@ func (a *App) serviceGetCommand() *cobra.Command {
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
-			r, err := c.registry.GetService(ctx, &pb.GetServiceRequest{Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Name: args[0]})
+			r, err := c.getService(ctx, args[0])
 			if err != nil {
 				return nil, err
 			}
@@ -329,6 +287,24 @@ func (a *App) serviceGetCommand() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// getService reads a service with all pages of its instances. The header is that of the first page,
+// so that a watch from there misses nothing.
+func (c *client) getService(ctx context.Context, name string) (*pb.GetServiceResponse, error) {
+	var whole *pb.GetServiceResponse
+	instances, err := pages(func(token string) ([]*pb.Instance, string, error) {
+		r, err := c.registry.GetService(ctx, &pb.GetServiceRequest{
+			Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Name: name, PageSize: 5000, PageToken: token,
+		})
+		whole = cmp.Or(whole, r)
+		return r.GetInstances(), r.GetNextPageToken(), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	whole.Instances, whole.NextPageToken = instances, ""
+	return whole, nil
 }
 
 func serviceTable(t *table, r *pb.GetServiceResponse) {

@@ -76,13 +76,18 @@ func (c *client) trafficStatus(ctx context.Context, req *pb.ListTrafficStatusReq
 // waitApplied asks until nothing is pending, and prints the last answer.
 func (a *App) waitApplied(ctx context.Context, req *pb.ListTrafficStatusRequest, limit time.Duration) error {
 	return a.connect(func(c *client) error {
+		o, answered := outage{app: a, pool: c.pool}, false
 		for end := time.Now().Add(limit); ; {
 			one, cancel := context.WithTimeout(ctx, a.flags.timeout)
 			r, err := c.trafficStatus(one, req)
 			cancel()
 			if err != nil {
+				if answered && o.outlasts(ctx, err, end) {
+					continue
+				}
 				return err
 			}
+			answered = true
 			pending, err := waitingFor(r, req.GetName() != "")
 			if err == nil && pending != "" {
 				if time.Now().Before(end) {

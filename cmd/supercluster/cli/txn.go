@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,7 @@ input) is JSON or YAML:
   else:    [{get: {name: shop/limits}}]
 
 Targets are modify_revision, create_revision (0: it does not exist), version and value; operators =, !=, > and <.
+The target value is compared with "value", the others with "number".
 A transaction whose comparisons do not hold runs "else" and is no error.`,
 		Example: `  supercluster txn swap.json
   echo '{"compare": [{"name": "lock", "target": "version", "number": 0}], "then": [{"put": {"name": "lock", "value": "me"}}]}' | supercluster txn`,
@@ -52,7 +54,18 @@ A transaction whose comparisons do not hold runs "else" and is no error.`,
 }
 
 func (a *App) txn(cmd *cobra.Command, request *pb.TxnRequest, message string) error {
+	for _, both := range [][2]string{
+		{"tenant", request.GetTenant()}, {"namespace", request.GetNamespace()}, {requestFlag, request.GetOptions().GetRequestId()},
+	} {
+		if flag := cmd.Flag(both[0]); flag.Changed && both[1] != "" && flag.Value.String() != both[1] {
+			return fault.Field("--"+both[0], "is %q, but the file says %q", flag.Value.String(), both[1]).WithHint("leave one of them out")
+		}
+	}
 	return a.call(cmd, func(ctx context.Context, c *client) error {
+		if id := request.GetOptions().GetRequestId(); id != "" && !c.request.given {
+			c.request = writeID{id: id, given: true}
+		}
+		c.request.seen = cmp.Or(c.request.seen, request.GetOptions().GetSeenRevision())
 		options, err := c.write(ctx, first(message, request.GetOptions().GetMessage()))
 		if err != nil {
 			return err
@@ -62,6 +75,9 @@ func (a *App) txn(cmd *cobra.Command, request *pb.TxnRequest, message string) er
 		r, err := c.configs.Txn(ctx, request)
 		if err != nil {
 			return err
+		}
+		for _, w := range r.GetWarnings() {
+			a.remark("warning: %s", w)
 		}
 		return a.print(r, func(t *table) { txnTable(t, request, r) })
 	})

@@ -3,9 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,9 +11,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/status"
 	"supercluster/internal/fault"
 )
 
@@ -39,27 +37,36 @@ func (a *App) show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, 
 		})
 	}
 	return a.connect(func(c *client) error {
-		r := a.redrawAtChanges(v)
-		for {
-			at, err := r.draw(cmd.Context(), c)
-			if err != nil {
-				return err
-			}
+		ctx, r := cmd.Context(), a.redrawAtChanges(v)
+		return r.repeat(ctx, c, func(at *pb.ReadHeader, o *outage) error {
 			request := &pb.WatchRequest{
 				Tenant: c.tenant, Namespace: c.namespace, Kind: kind, Prefix: prefix,
 				FromRevision: at.GetRevision() + 1, FromIncarnation: at.GetIncarnation(),
 			}
-			err = follow(cmd.Context(), c, request, func(w *pb.WatchResponse) error {
-				if len(w.GetEvents()) == 0 {
-					return nil
-				}
-				return r.catchUp(cmd.Context(), c, w.GetRevision())
-			})
-			if fault.KindOf(err) != fault.Compacted || !sleep(cmd.Context(), pollEvery) {
-				return err
+			if a.readsAway() {
+				request.FromRevision, request.FromIncarnation = 0, 0 // the answer may have the revision of another region
 			}
-		}
+			return followOnce(ctx, c, request, func(metadata.MD) error {
+				if o.over(); request.GetFromRevision() == 0 {
+					return r.catchUp(ctx, c, 0)
+				}
+				return nil
+			}, func(w *pb.WatchResponse) error {
+				switch {
+				case len(w.GetEvents()) == 0:
+					return nil
+				case a.readsAway():
+					return r.catchUp(ctx, c, 0)
+				}
+				return r.catchUp(ctx, c, w.GetRevision())
+			})
+		})
 	})
+}
+
+// readsAway reports whether another region may answer the reads of this command.
+func (a *App) readsAway() bool {
+	return !a.flags.noForward && (strings.EqualFold(a.flags.level, "home") || a.flags.maxAge != 0)
 }
 
 // poll is show for what has no events.
@@ -69,15 +76,38 @@ func (a *App) poll(cmd *cobra.Command, watch bool, v view) error {
 	}
 	return a.connect(func(c *client) error {
 		r := &redraw{app: a, view: v}
-		for {
-			if _, err := r.draw(cmd.Context(), c); err != nil {
-				return err
-			}
-			if !sleep(cmd.Context(), pollEvery) {
-				return cmd.Context().Err()
-			}
-		}
+		return r.repeat(cmd.Context(), c, func(_ *pb.ReadHeader, o *outage) error {
+			o.over()
+			sleep(cmd.Context(), pollEvery)
+			return nil
+		})
 	})
+}
+
+// repeat draws the view and calls between, again and again until ctx ends. After the first success
+// it outlasts servers that are away, history that is gone and the deletion of what is shown.
+func (r *redraw) repeat(ctx context.Context, c *client, between func(*pb.ReadHeader, *outage) error) error {
+	o := &outage{app: r.app, pool: c.pool}
+	for ctx.Err() == nil {
+		at, err := r.draw(ctx, c)
+		if err == nil {
+			err = between(at, o)
+		}
+		switch kind := fault.KindOf(err); {
+		case err == nil || ctx.Err() != nil:
+			continue
+		case !r.drawn:
+			return err
+		case kind == fault.NotFound:
+			r.gone = true
+		case kind != fault.Compacted && kind != fault.FutureRevision && !temporary(err):
+			return err
+		}
+		if err := o.wait(ctx, err); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
 }
 
 // redraw prints a view again when it looks different.
@@ -87,7 +117,9 @@ type redraw struct {
 	// ageless: other ages alone do not look different. A view that is drawn at changes would be shown for changes of anything else.
 	ageless bool
 	drawn   bool
-	last    []byte
+	// gone: what is shown was deleted since it was drawn.
+	gone bool
+	last []byte
 }
 
 // redrawAtChanges makes the redraw of a view that is drawn when a record changed. A table may be a value as it is.
@@ -115,77 +147,39 @@ func (r *redraw) catchUp(ctx context.Context, c *client, want uint64) error {
 func (r *redraw) draw(ctx context.Context, c *client) (*pb.ReadHeader, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.app.flags.timeout)
 	defer cancel()
-	out := r.app.Out
-	var now bytes.Buffer
-	r.app.Out = &now
+	out, errOut := r.app.Out, r.app.Err
+	var now, remarks bytes.Buffer
+	r.app.Out, r.app.Err = &now, &remarks
 	at, err := r.view(ctx, c)
-	r.app.Out = out
+	r.app.Out, r.app.Err = out, errOut
 	look := now.Bytes()
 	if r.ageless {
 		look = agesShown.ReplaceAll(look, nil)
 	}
-	if err != nil || r.drawn && bytes.Equal(look, r.last) {
+	if err != nil || r.drawn && !r.gone && bytes.Equal(look, r.last) {
 		return at, err
 	}
-	if r.app.flags.output == outputTable && r.drawn {
-		if r.app.terminal {
-			fmt.Fprint(out, "\x1b[H\x1b[2J")
-		} else {
-			fmt.Fprintln(out)
-		}
+	text := now.Bytes()
+	if r.drawn {
+		text = append([]byte(r.separator()), text...)
 	}
-	r.drawn, r.last = true, bytes.Clone(look)
-	_, err = out.Write(now.Bytes())
+	r.drawn, r.gone, r.last = true, false, bytes.Clone(look)
+	_, err = out.Write(text)
+	_, _ = remarks.WriteTo(errOut)
 	return at, writeError(err)
 }
 
-// follow calls fn with every answer of a watch. When the stream ends because a server went away it goes on with
-// the next one, from where it stood.
-func follow(ctx context.Context, c *client, request *pb.WatchRequest, fn func(*pb.WatchResponse) error) error {
-	pause := firstPause
-	for tried := 1; ; tried++ {
-		err := followOnce(ctx, c, request, fn, func() { pause = firstPause })
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		switch fault.KindOf(err) {
-		case fault.Unavailable, fault.SlowConsumer, fault.Busy:
-		default:
-			return err
-		}
-		if request.FromRevision == 0 && tried >= len(c.pool.conns) || pause > 8*time.Second {
-			return err // no server has begun it, or nobody came back for a while
-		}
-		c.pool.at = (c.pool.at + 1) % len(c.pool.conns)
-		if !sleep(ctx, jitter(pause)) {
-			return ctx.Err()
-		}
-		pause *= 2
-	}
-}
-
-func followOnce(ctx context.Context, c *client, request *pb.WatchRequest, fn func(*pb.WatchResponse) error, alive func()) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := c.watches.Watch(ctx, request)
-	if err != nil {
-		return status.FromGRPC(err)
-	}
-	for {
-		w, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return fault.New(fault.Unavailable, "the server ended the stream")
-		}
-		if err != nil {
-			return c.pool.explain(err, false)
-		}
-		alive()
-		if err := fn(w); err != nil {
-			return err
-		}
-		if w.GetRevision() > 0 {
-			request.FromRevision, request.FromIncarnation = w.GetRevision()+1, w.GetIncarnation()
-		}
+// separator is what stands between two drawings.
+func (r *redraw) separator() string {
+	switch {
+	case r.app.flags.output == outputYAML:
+		return "---\n"
+	case r.app.flags.output == outputJSON:
+		return ""
+	case r.app.terminal:
+		return "\x1b[H\x1b[2J"
+	default:
+		return "\n"
 	}
 }
 
@@ -205,12 +199,28 @@ func (a *App) watchCommand(use, short, example string, kinds []pb.Kind, match fu
 			if len(kinds) == 1 {
 				request.Kind = kinds[0]
 			}
-			return follow(cmd.Context(), c, request, func(w *pb.WatchResponse) error {
+			check := func() {
+				if arg != "" && slices.Contains(kinds, pb.Kind_KIND_SERVICE) {
+					a.warnNoService(cmd.Context(), c, arg)
+				}
+			}
+			return a.follow(cmd.Context(), c, request, check, func(w *pb.WatchResponse) error {
 				return a.printEvents(w, wanted, *progress)
 			})
 		})
 	}
 	return cmd
+}
+
+// warnNoService warns of a watch for a service that does not exist. It may be registered later.
+func (a *App) warnNoService(ctx context.Context, c *client, name string) {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	service, _, _ := strings.Cut(name, "/")
+	_, err := c.registry.GetService(ctx, &pb.GetServiceRequest{Tenant: c.tenant, Namespace: c.namespace, Name: service, PageSize: 1})
+	if fault.Is(err, fault.NotFound) {
+		a.remark("warning: there is no service %q now; its changes are shown once it is registered", service)
+	}
 }
 
 func (a *App) printEvents(w *pb.WatchResponse, wanted func(*pb.Event) bool, progress bool) error {

@@ -1,0 +1,203 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/rogpeppe/go-internal/diff"
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+// historyPage is more than the versions that are kept: a page of a history ends by its size in bytes.
+const historyPage = 1000
+
+// historyPages reads the newest versions of a record, page by page; limit 0 is all.
+func historyPages[V any](limit uint32, fetch func(limit uint32, token string) ([]V, string, error)) ([]V, error) {
+	left := limit
+	return pages(func(token string) ([]V, string, error) {
+		versions, next, err := fetch(left, token)
+		if limit > 0 {
+			if left -= min(left, uint32(len(versions))); left == 0 {
+				next = ""
+			}
+		}
+		return versions, next, err
+	})
+}
+
+// diffLimit is how many versions a diff needs: without revisions the last two, else all.
+func diffLimit(revisions [2]uint64) uint32 {
+	if revisions == [2]uint64{} {
+		return 2
+	}
+	return 0
+}
+
+// checkPast rejects revisions that the home of a record has not reached, if the home answered.
+func checkPast(h *pb.ReadHeader, home string, revisions [2]uint64) error {
+	if newest := max(revisions[0], revisions[1]); home == h.GetRegion() && newest > h.GetRevision() {
+		return fault.New(fault.FutureRevision, "revision %d does not exist yet: the newest is %d", newest, h.GetRevision())
+	}
+	return nil
+}
+
+func (c *client) history(ctx context.Context, name string, keysOnly bool, limit uint32) (all []*pb.ConfigVersion, h *pb.ReadHeader, err error) {
+	all, err = historyPages(limit, func(limit uint32, token string) ([]*pb.ConfigVersion, string, error) {
+		r, err := c.configs.ListConfigHistory(ctx, &pb.ListConfigHistoryRequest{
+			Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Name: name, KeysOnly: keysOnly, Limit: limit,
+			PageSize: historyPage, PageToken: token,
+		})
+		h = r.GetHeader()
+		return r.GetVersions(), r.GetNextPageToken(), err
+	})
+	return all, h, err
+}
+
+func (a *App) configHistoryCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "history NAME", Short: "List the kept versions of an entry, newest first", Example: "  supercluster config history shop/limits", Args: args(1, 1)}
+	limit := cmd.Flags().Uint32("limit", 0, "at most this many; 0 is all that are kept")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return a.call(cmd, func(ctx context.Context, c *client) error {
+			all, _, err := c.history(ctx, args[0], a.flags.output == outputTable, *limit)
+			if err != nil {
+				return err
+			}
+			return printList(a, all, func(t *table) {
+				t.header = []string{"REVISION", "VERSION", "CHANGE", "FORMAT", "TIME", "AUTHOR", "MESSAGE"}
+				for _, v := range all {
+					row := configRow(v.GetConfig())
+					change := "put"
+					if v.GetDeleted() {
+						change = "delete"
+					}
+					t.add(row[2], row[3], change, row[1], row[4], row[5], row[6])
+				}
+			})
+		})
+	}
+	return cmd
+}
+
+func (a *App) configDiffCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "diff NAME [FROM [TO]]", Short: "Show what changed between two revisions of an entry (default: by the last write)",
+		Example: "  supercluster config diff shop/limits\n  supercluster config diff shop/limits 12 15", Args: args(1, 3),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var revisions [2]uint64
+			for i, text := range args[1:] {
+				var err error
+				if revisions[i], err = parseRevision(text); err != nil {
+					return err
+				}
+			}
+			return a.call(cmd, func(ctx context.Context, c *client) error {
+				versions, h, err := c.history(ctx, args[0], false, diffLimit(revisions))
+				if err == nil && len(versions) > 0 {
+					err = checkPast(h, versions[0].GetConfig().GetSource().GetRegion(), revisions)
+				}
+				if err != nil {
+					return err
+				}
+				return a.diff(args[0], versions, revisions[0], revisions[1])
+			})
+		},
+	}
+}
+
+func parseRevision(text string) (uint64, error) {
+	v, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || v == 0 {
+		return 0, fault.New(fault.Invalid, "%q is not a revision", text)
+	}
+	return v, nil
+}
+
+// diff prints what changed from one version to another; 0 stands for the one before the newest, and the newest.
+func (a *App) diff(name string, versions []*pb.ConfigVersion, from, to uint64) error {
+	after, err := versionAt(name, versions, to)
+	if err != nil {
+		return err
+	}
+	var before *pb.ConfigVersion
+	if from != 0 {
+		if before, err = versionAt(name, versions, from); err != nil {
+			return err
+		}
+	} else {
+		for i, v := range versions {
+			if v == after && i+1 < len(versions) {
+				before = versions[i+1]
+			}
+		}
+	}
+	label := func(v *pb.ConfigVersion) (string, []byte) {
+		switch {
+		case v == nil:
+			return "/dev/null", nil
+		case v.GetDeleted():
+			return fmt.Sprintf("%s@%d (deleted)", name, homeRevision(v.GetConfig())), nil
+		}
+		return fmt.Sprintf("%s@%d", name, homeRevision(v.GetConfig())), v.GetConfig().GetValue()
+	}
+	oldName, oldText := label(before)
+	newName, newText := label(after)
+	return a.printDiff(oldName, newName, diff.Diff(oldName, oldText, newName, newText))
+}
+
+// printDiff prints what changed between two texts.
+func (a *App) printDiff(oldName, newName string, text []byte) error {
+	if a.flags.output != outputTable {
+		return a.printPlain(map[string]string{"from": oldName, "to": newName, "diff": string(text)}, &table{})
+	}
+	if len(text) == 0 {
+		a.say("%s and %s have the same content", oldName, newName)
+		return nil
+	}
+	return a.printText(text)
+}
+
+// versionAt finds the version that was the newest at a revision.
+func versionAt(name string, versions []*pb.ConfigVersion, revision uint64) (*pb.ConfigVersion, error) {
+	for _, v := range versions {
+		if revision == 0 || homeRevision(v.GetConfig()) <= revision {
+			return v, nil
+		}
+	}
+	return nil, fault.New(fault.NotFound, "%s has no kept version at revision %d", name, revision).
+		WithHint("`supercluster config history %s` lists them", name)
+}
+
+func (a *App) configRollbackCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "rollback NAME REVISION", Short: "Write the content of an older revision as a new one",
+		Example: "  supercluster config rollback shop/limits 12 -m 'limits were too low'", Args: args(2, 2),
+	}
+	expect, message := revisionFlag(cmd), messageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		to, err := parseRevision(args[1])
+		if err != nil {
+			return err
+		}
+		return a.call(cmd, func(ctx context.Context, c *client) error {
+			options, err := c.write(ctx, *message)
+			if err != nil {
+				return err
+			}
+			r, err := c.configs.RollbackConfig(ctx, &pb.RollbackConfigRequest{
+				Tenant: c.tenant, Namespace: c.namespace, Name: args[0], ToRevision: to, ExpectRevision: *expect, Options: options,
+			})
+			if err != nil {
+				return err
+			}
+			return a.print(r, func(t *table) {
+				t.note("%s: the content of revision %d is revision %s now", args[0], to, writtenAt(r.GetHeader()))
+				t.version(args[0], r.GetConfig().GetMeta())
+			})
+		})
+	}
+	return cmd
+}

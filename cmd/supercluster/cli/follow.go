@@ -1,0 +1,144 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+// cutOffEvery is how often an idle watch that knows several servers checks that its server still
+// has a leader. One without a leader keeps the stream open and has nothing to send.
+const cutOffEvery = 2 * time.Second
+
+// follow calls fn with every message of a watch until ctx ends or events are lost. When the stream
+// breaks it resumes where it stood, on whichever server answers. started is called once, when the
+// watch is first accepted.
+func (a *App) follow(ctx context.Context, c *client, request *pb.WatchRequest, started func(), fn func(*pb.WatchResponse) error) error {
+	o, began, running := outage{app: a, pool: c.pool}, time.Now(), false
+	opened := func(header metadata.MD) error {
+		o.over()
+		resumed := running
+		if !resumed {
+			defer started()
+		}
+		if running = true; request.GetFromRevision() == 0 {
+			c.startOf(ctx, header, request)
+			return nil
+		}
+		return a.checkPosition(ctx, c, request.GetFromRevision()-1, resumed)
+	}
+	for tried := 1; ; tried++ {
+		err := followOnce(ctx, c, request, opened, fn)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case running && fault.Is(err, fault.NotFound):
+		case !temporary(err):
+			return err
+		case !running && tried >= len(c.pool.conns) &&
+			(request.GetFromRevision() == 0 || fault.Is(err, fault.Unauthenticated) || time.Since(began) > a.flags.timeout):
+			return err
+		}
+		if err := o.wait(ctx, err); err != nil {
+			return err
+		}
+	}
+}
+
+// followOnce reads one stream until it ends, and keeps the position of request up to date. opened
+// is called when the server has accepted the watch.
+func followOnce(
+	ctx context.Context, c *client, request *pb.WatchRequest, opened func(metadata.MD) error, fn func(*pb.WatchResponse) error,
+) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if len(c.pool.conns) > 1 {
+		request.Progress = durationpb.New(cutOffEvery)
+	}
+	stream, err := c.watches.Watch(ctx, request)
+	if err != nil {
+		return c.pool.explain(err, false)
+	}
+	at := c.pool.at
+	if header, _ := stream.Header(); header != nil { // without one, Recv has the error
+		if err := opened(header); err != nil {
+			return err
+		}
+	}
+	for {
+		w, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return fault.New(fault.Unavailable, "the server ended the stream")
+		}
+		if err != nil {
+			c.pool.at = at
+			return c.pool.explain(err, false)
+		}
+		c.pool.answered = true
+		if err := fn(w); err != nil {
+			return err
+		}
+		if w.GetRevision() > 0 {
+			request.FromRevision, request.FromIncarnation = w.GetRevision()+1, w.GetIncarnation()
+		}
+		if w.GetProgress() && len(c.pool.conns) > 1 && c.pool.cutOff(ctx, at) {
+			c.pool.at = at
+			return fault.New(fault.Unavailable, "%s has no leader", c.pool.servers[at])
+		}
+	}
+}
+
+// cutOff reports whether a server says that it has no leader.
+func (p *pool) cutOff(ctx context.Context, at int) bool {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	r, _ := grpc_health_v1.NewHealthClient(p.conns[at]).Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: pb.ConfigService_ServiceDesc.ServiceName})
+	return r.GetStatus() == grpc_health_v1.HealthCheckResponse_NOT_SERVING
+}
+
+// startOf records where a watch "after the newest" began, so that it can resume before its first
+// message. Servers of earlier versions do not say it, and are asked for their revision.
+func (c *client) startOf(ctx context.Context, header metadata.MD, request *pb.WatchRequest) {
+	number := func(key string) (uint64, error) { return strconv.ParseUint(strings.Join(header.Get(key), ""), 10, 64) }
+	if revision, err := number("x-supercluster-revision"); err == nil {
+		request.FromRevision = revision + 1
+		request.FromIncarnation, _ = number("x-supercluster-incarnation")
+	} else if h := c.position(ctx, pb.Consistency_CONSISTENCY_LOCAL); h != nil {
+		request.FromRevision, request.FromIncarnation = h.GetRevision()+1, h.GetIncarnation()
+	}
+}
+
+// position returns the revision of the region; nil if no server says it soon.
+func (c *client) position(ctx context.Context, level pb.Consistency) *pb.ReadHeader {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	r, _ := c.tenants.ListTenants(ctx, &pb.ListTenantsRequest{PageSize: 1, Read: &pb.ReadOptions{Consistency: level}})
+	return r.GetHeader()
+}
+
+// checkPosition checks that the region has reached the revision after which a watch goes on. If it
+// has not, the server would skip everything up to there.
+func (a *App) checkPosition(ctx context.Context, c *client, seen uint64, resumed bool) error {
+	var h *pb.ReadHeader
+	for _, level := range []pb.Consistency{pb.Consistency_CONSISTENCY_LOCAL, pb.Consistency_CONSISTENCY_LINEARIZABLE} {
+		if h = c.position(ctx, level); h == nil || h.GetRevision() >= seen {
+			return nil
+		}
+	}
+	if resumed {
+		return fault.New(fault.Compacted, "the region went back from revision %d to %d: it was restored, or started without its data", seen, h.GetRevision()).
+			WithHint("read the current state, then watch again")
+	}
+	a.remark("warning: the region is at revision %d; nothing is shown before it reaches %d", h.GetRevision(), seen+1)
+	return nil
+}

@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+func (a *App) heartbeatCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "heartbeat SERVICE ID [CHECK]", Short: "Tell that an instance with TTL checks is alive",
+		Example: `  supercluster service heartbeat web 127.0.0.1-9001
+  supercluster service heartbeat web 127.0.0.1-9001 --every 5s`,
+		Args: args(2, 3),
+	}
+	health := cmd.Flags().String("health", "passing", "passing, warning or critical")
+	output := cmd.Flags().String("output-text", "", "what to show beside the health")
+	every := cmd.Flags().Duration("every", 0, "repeat until interrupted, also while no server answers")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		h, ok := pb.Health_value["HEALTH_"+strings.ToUpper(*health)]
+		if !ok || h == 0 {
+			return fault.Field("--health", "%q is not one of passing, warning, critical", *health)
+		}
+		target := &pb.HeartbeatTarget{Service: args[0], Instance: args[1], Check: first(args[2:]...), Health: pb.Health(h), Output: *output}
+		if *every == 0 {
+			return a.call(cmd, func(ctx context.Context, c *client) error { return a.heartbeat(ctx, c, target) })
+		}
+		return a.connect(func(c *client) error { return a.heartbeats(cmd.Context(), c, target, *every) })
+	}
+	return cmd
+}
+
+// heartbeats sends heartbeats until ctx ends. Only a target that was never found, or an error that
+// waiting does not mend, ends it before.
+func (a *App) heartbeats(ctx context.Context, c *client, target *pb.HeartbeatTarget, every time.Duration) error {
+	o, heard := outage{app: a, pool: c.pool}, false
+	limit := a.flags.timeout
+	if len(c.pool.conns) > 1 { // a server that hangs must not use up the TTL
+		limit = min(limit, max(every/2, time.Second))
+	}
+	for {
+		one, cancel := context.WithTimeout(ctx, limit)
+		err := a.heartbeat(one, c, target)
+		cancel()
+		switch {
+		case err == nil:
+			heard = true
+			if o.over(); !sleep(ctx, every) {
+				return ctx.Err()
+			}
+		case heard && fault.Is(err, fault.NotFound), temporary(err) && (heard || !fault.Is(err, fault.Unauthenticated)):
+			if err := o.wait(ctx, err); err != nil {
+				return err
+			}
+		default:
+			return err
+		}
+	}
+}
+
+func (a *App) heartbeat(ctx context.Context, c *client, target *pb.HeartbeatTarget) error {
+	target.Tenant, target.Namespace = c.tenant, c.namespace
+	r, err := c.registry.Heartbeat(ctx, &pb.HeartbeatRequest{Targets: []*pb.HeartbeatTarget{target}})
+	if err != nil {
+		return err
+	}
+	if len(r.GetUnknown()) > 0 {
+		return fault.New(fault.NotFound, "%s/%s has no such TTL check", target.GetService(), target.GetInstance()).
+			WithHint("register it with --check ttl:15s")
+	}
+	return a.print(r, func(t *table) { t.note("heard") })
+}
