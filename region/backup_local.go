@@ -2,12 +2,10 @@ package region
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"time"
 
-	"supercluster/internal/fault"
 	"supercluster/region/backup"
 	"supercluster/region/node"
 	"supercluster/region/state"
@@ -28,23 +26,25 @@ func BackupStopped(ctx context.Context, dataDir string, w io.Writer, version str
 		return err
 	}
 	defer folder.Close()
+	var replica *node.Node
 	s, err := store.New(store.Config{
 		Dir: folder.StateDir(), Shard: 1, Replica: folder.Replica(), Restored: folder.Restored(), RingEvents: 1,
-		Fatal: func(error) {}, Log: slog.New(slog.DiscardHandler),
+		Fatal: func(err error) { replica.Fail(err) }, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return err
 	}
-	applied, err := s.Open(ctx.Done())
-	if err != nil {
+	if replica, err = node.NewOffline(folder, s); err != nil {
 		return err
 	}
-	if applied == 0 {
-		err = fault.New(fault.NotFound, "%s has no state yet", dataDir).WithHint("use the data directory of a node that has served")
-	} else {
-		_, err = writeLocalBackup(w, s.Pin, folder.Node(), version, at)
+	applied := func() uint64 {
+		now, _ := s.Published()
+		return now.Applied
 	}
-	return errors.Join(err, s.Close())
+	return replica.Replay(ctx, applied, func() error {
+		_, err := writeLocalBackup(w, s.Pin, folder.Node(), version, at)
+		return err
+	})
 }
 
 func writeLocalBackup(w io.Writer, pin func() (state.Reader, func(), error), name, version string, at time.Time) (backup.Trailer, error) {

@@ -50,6 +50,11 @@ func TestBucket_Stores(t *testing.T) {
 	local := must(url.Parse(tests3.Start(t)))
 	loopback := &http.Transport{}
 	defer loopback.CloseIdleConnections()
+	forward := func(r *http.Request) (*http.Response, error) {
+		r = r.Clone(r.Context())
+		r.Host, r.URL.Scheme, r.URL.Host = r.URL.Host, local.Scheme, local.Host
+		return loopback.RoundTrip(r)
+	}
 	for _, c := range []struct {
 		endpoint, style, host string
 		size                  int
@@ -71,9 +76,7 @@ func TestBucket_Stores(t *testing.T) {
 					t.Errorf("a request went to %s", r.URL.Host)
 					return errorResponse(http.StatusForbidden, "Blocked")
 				}
-				r = r.Clone(r.Context())
-				r.Host, r.URL.Scheme, r.URL.Host = r.URL.Host, local.Scheme, local.Host
-				return loopback.RoundTrip(r)
+				return forward(r)
 			})
 			content := make([]byte, c.size)
 			rand.Read(content)
@@ -87,6 +90,17 @@ func TestBucket_Stores(t *testing.T) {
 			must(0, a.Remove(t.Context(), f))
 		})
 	}
+	t.Run("key limited to a prefix", func(t *testing.T) {
+		a := openMocked(t, map[string]string{"AWS_ENDPOINT_URL": "https://store.example"}, func(r *http.Request) (*http.Response, error) {
+			if !strings.HasPrefix(r.URL.Path+r.URL.Query().Get("prefix"), "/backups/mocked/") {
+				return errorResponse(http.StatusForbidden, "AccessDenied")
+			}
+			return forward(r)
+		})
+		f := must(a.Put(t.Context(), nil, writing([]byte("one"))))
+		must(a.List(t.Context()))
+		must(0, a.Remove(t.Context(), f))
+	})
 	t.Run("versioning", func(t *testing.T) { testVersioning(t, local.String()) })
 }
 

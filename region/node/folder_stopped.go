@@ -26,7 +26,14 @@ func OpenStopped(dir string) (*Folder, error) {
 	if err != nil {
 		return nil, errors.Join(folderFault(dir, err), lock.Close())
 	}
-	if f.id, err = parseIdentity(dir, data); err != nil {
+	switch f.id, err = parseIdentity(dir, data); {
+	case err != nil:
+	case f.id.Removed:
+		err = f.removedFault()
+	case !f.id.Started:
+		err = fault.New(fault.NotFound, "%s has no state yet", dir).WithHint("use the data directory of a node that has served")
+	}
+	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	return f, nil
