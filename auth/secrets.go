@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 	"supercluster/registry"
 )
 
@@ -36,6 +37,9 @@ func ParseSecrets(text []byte) (*Secrets, error) {
 		} `json:"clients"`
 	}
 	if yaml.UnmarshalStrict(text, &file) != nil || len(file.SessionKeys) == 0 {
+		if flaw := syntax.Flaw(text); flaw != nil {
+			return nil, fault.Field("--secrets", "is no YAML with session_keys: %v", flaw)
+		}
 		return nil, fault.Field("--secrets", "is no YAML with session_keys").
 			WithHint(`write session_keys: ["KEY"] and clients: [{issuer: URL, client_id: "ID", secret: "SECRET"}]`)
 	}

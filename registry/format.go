@@ -144,6 +144,15 @@ func at(line, column int, format string, args ...any) error {
 	return fmt.Errorf("line %d, column %d: %s", line, column, fmt.Sprintf(format, args...))
 }
 
+// explained is at for the error of a parser, with the flaw that caused it where that is known.
+func explained(language syntax.Language, b []byte, line, column int, message string) error {
+	e := syntax.Explain(language, b, line, column, message)
+	if e.Line != line {
+		return e
+	}
+	return at(line, column, "%s", e.Advice())
+}
+
 // node is one value of a parsed text. Scalars and keys are kept in their canonical form.
 type node struct {
 	kind nodeKind

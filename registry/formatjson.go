@@ -20,7 +20,7 @@ func parseJSON(b []byte) (node, error) {
 		var wrong *json.SyntaxError
 		if errors.As(err, &wrong) {
 			line, column := position(b, max(int(wrong.Offset)-1, 0))
-			return node{}, at(line, column, "%s", wrong.Error())
+			return node{}, explained(syntax.LanguageJSON, b, line, column, wrong.Error())
 		}
 		return node{}, err
 	}

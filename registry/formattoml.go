@@ -9,6 +9,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
+
+	"supercluster/internal/syntax"
 )
 
 // parseTOML reads a TOML document.
@@ -36,13 +38,13 @@ func parseTOML(b []byte) (node, error) {
 			key := e.Key()
 			key.Next()
 			line, column := position(b, int(key.Node().Raw.Offset))
-			return node{}, at(line, column, "%s", err)
+			return node{}, explained(syntax.LanguageTOML, b, line, column, err.Error())
 		}
 	}
 	var where *unstable.ParserError
 	if err := p.Error(); errors.As(err, &where) {
 		line, column := position(b, int(p.Range(where.Highlight).Offset))
-		return node{}, at(line, column, "%s", where.Message)
+		return node{}, explained(syntax.LanguageTOML, b, line, column, where.Message)
 	} else if err != nil {
 		return node{}, err
 	}

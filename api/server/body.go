@@ -64,7 +64,9 @@ func notJSON(data []byte, err error) error {
 	}
 	before := data[:min(max(int(wrong.Offset)-1, 0), len(data))]
 	line, column := 1+bytes.Count(before, []byte("\n")), len([]rune(string(before[bytes.LastIndexByte(before, '\n')+1:])))+1
-	return told{fault.New(fault.Invalid, "the body of the request is not JSON: line %d, column %d: %v", line, column, wrong)}
+	flaw := syntax.Explain(syntax.LanguageJSON, data, line, column, wrong.Error())
+	e := fault.New(fault.Invalid, "the body of the request is not JSON: line %d, column %d: %s", line, column, flaw.Text)
+	return told{e.WithHint("%s", flaw.Hint)}
 }
 
 // told carries a fault through the gateway, which passes on only the text of what a decoder says.

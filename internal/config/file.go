@@ -30,7 +30,7 @@ func readFile(s *Server, path string, data []byte) error {
 
 // parse gives the top mapping of a file; nil for an empty one.
 func parse(path string, data []byte) (*yaml.Node, error) {
-	read := syntax.Documents
+	read := syntax.File
 	if filepath.Ext(path) == ".json" {
 		read = syntax.JSON
 	}
@@ -92,6 +92,10 @@ func (r *reader) value(name string, key, value *yaml.Node) {
 		r.mapping(name, value)
 		return
 	}
+	if odd := syntax.OddCharacter(name); odd != "" {
+		r.problem(key, "unknown key %q; %s", name, odd)
+		return
+	}
 	if near := Nearest(name, r.known()); near != "" {
 		r.problem(key, "unknown key %q; did you mean %q?", name, near)
 		return
@@ -136,6 +140,9 @@ func (r *reader) field(f Field, n *yaml.Node) {
 		return
 	}
 	if err := f.set(r.server, values); err != nil {
+		if odd := syntax.OddCharacter(strings.Join(values, "")); odd != "" {
+			err = fmt.Errorf("%w; %s", err, odd)
+		}
 		r.problem(n, "%s: %v", f.Key, err)
 	}
 }

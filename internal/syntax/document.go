@@ -3,6 +3,7 @@ package syntax
 import (
 	"bytes"
 	"errors"
+	"regexp"
 
 	"go.yaml.in/yaml/v4"
 
@@ -11,23 +12,27 @@ import (
 
 // Documents reads a file of JSON, one text or several in a row, or of YAML. Aliases and merge keys are replaced by what they stand for, a key
 // is text, and none stands twice in a map. Errors name the file.
-func Documents(file string, b []byte) ([]*yaml.Node, error) { return plainIn(file, b, anyOf) }
+func Documents(file string, b []byte) ([]*yaml.Node, error) {
+	return plainIn(file, b, anyOf, func(e *Error) string { return e.Text })
+}
 
 // JSON reads a file that must be JSON.
-func JSON(file string, b []byte) ([]*yaml.Node, error) { return plainIn(file, b, readJSON) }
+func JSON(file string, b []byte) ([]*yaml.Node, error) {
+	return plainIn(file, b, readJSON, (*Error).Advice)
+}
 
-func plainIn(file string, b []byte, read func([]byte) ([]*yaml.Node, error)) ([]*yaml.Node, error) {
-	text, err := Text(b)
+func plainIn(file string, b []byte, read func([]byte) ([]*yaml.Node, error), text func(*Error) string) ([]*yaml.Node, error) {
+	b, err := Text(b)
 	var all []*yaml.Node
 	if err == nil {
-		all, err = read(joined(text))
+		all, err = read(joined(b))
 	}
 	if err == nil {
 		err = plainAll(all)
 	}
 	var wrong *Error
 	if errors.As(err, &wrong) {
-		return nil, fault.New(fault.Invalid, "%s:%d: %s", file, wrong.Line, wrong.Text)
+		return nil, fault.New(fault.Invalid, "%s:%d: %s", file, wrong.Line, text(wrong))
 	}
 	return all, err
 }
@@ -43,11 +48,16 @@ func anyOf(b []byte) ([]*yaml.Node, error) {
 		return all, nil
 	}
 	all, err := YAML(b)
-	if next := bytes.TrimSpace(start[1:]); err != nil && len(next) > 0 && next[0] == '"' {
-		return nil, wrong // it was meant to be JSON
+	if err != nil && meantAsJSON(b) {
+		return nil, wrong
 	}
 	return all, err
 }
+
+// quotedStart matches brackets and then a quoted key or a comment, as YAML rarely begins.
+var quotedStart = regexp.MustCompile(`^\s*[\[{][\s\[{]*("|//|/\*)`)
+
+func meantAsJSON(b []byte) bool { return quotedStart.Match(b) && !bytes.Contains(b, []byte("\n---")) }
 
 func plainAll(documents []*yaml.Node) error {
 	p := plain{}
@@ -102,11 +112,13 @@ func merge(n *yaml.Node) error {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
 		switch {
+		case key.Kind == yaml.MappingNode && key.Style == yaml.FlowStyle && n.Style == yaml.FlowStyle:
+			return fail(key.Line, "a key must be text (render a template first, or put a value that begins with {{ in quotes)")
 		case key.Kind != yaml.ScalarNode:
 			return fail(key.Line, "a key must be text")
 		case key.ShortTag() != "!!merge":
 			if !add(key, value) {
-				return fail(key.Line, "%s stands there twice", key.Value)
+				return twice(key)
 			}
 		case value.Kind == yaml.SequenceNode:
 			merged = append(merged, value.Content...)
@@ -124,4 +136,11 @@ func merge(n *yaml.Node) error {
 	}
 	n.Content = own
 	return nil
+}
+
+func twice(key *yaml.Node) error {
+	if key.Value == "kind" && key.Column == 1 {
+		return fail(key.Line, "kind stands there twice (separate documents with a line of ---)")
+	}
+	return fail(key.Line, "%s stands there twice", key.Value)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"strconv"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -43,9 +44,11 @@ func readJSON(b []byte) ([]*yaml.Node, error) {
 func jsonError(b []byte, err error) error {
 	var syntax *json.SyntaxError
 	if errors.As(err, &syntax) {
-		return fail(lineOf(b, int(syntax.Offset)-1), "%s", syntax.Error())
+		at := min(max(int(syntax.Offset)-1, 0), len(b))
+		column := 1 + utf8.RuneCount(b[bytes.LastIndexByte(b[:at], '\n')+1:at])
+		return Explain(LanguageJSON, b, lineOf(b, at), column, syntax.Error())
 	}
-	return fail(lineOf(b, len(b)), "%s", err)
+	return Explain(LanguageJSON, b, lineOf(b, len(b)), len(b)+1, err.Error())
 }
 
 // jsonReader walks a text that was checked, and counts its lines.

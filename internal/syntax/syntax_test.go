@@ -121,7 +121,7 @@ func FuzzDocuments(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if _, err := Documents("f", text); err != nil && !fault.Is(err, fault.Invalid) {
+		if _, err := File("f", text); err != nil && !fault.Is(err, fault.Invalid) {
 			t.Errorf("%q: %v", text, err)
 		}
 	})

@@ -14,9 +14,19 @@ import (
 type Error struct {
 	Line int
 	Text string
+	// Hint says how to fix it, if Text is the message of a parser.
+	Hint string
 }
 
-func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Text) }
+func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Advice()) }
+
+// Advice returns the text and the hint.
+func (e *Error) Advice() string {
+	if e.Hint == "" {
+		return e.Text
+	}
+	return e.Text + " (" + e.Hint + ")"
+}
 
 func fail(line int, format string, args ...any) error {
 	return &Error{Line: max(line, 1), Text: fmt.Sprintf(format, args...)}
@@ -37,6 +47,10 @@ func marked16(b []byte) bool {
 // Text gives what a file holds as UTF-8 without a byte-order mark.
 func Text(b []byte) ([]byte, error) {
 	switch {
+	case bytes.HasPrefix(b, []byte("\x1f\x8b")), bytes.HasPrefix(b, []byte("PK\x03\x04")):
+		return nil, fail(1, "the file is compressed, or an office document: it must be plain text")
+	case bytes.HasPrefix(b, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(b, []byte("\x00\x00\xfe\xff")):
+		return nil, fail(1, "the text is UTF-32: save it as UTF-8")
 	case marked16(b) && len(b)%2 == 0:
 		b = utf8Of(b)
 	case IsUTF16(b):

@@ -67,20 +67,30 @@ func located(b []byte, err error) error {
 		return fail(1, "%s", strings.TrimPrefix(err.Error(), "yaml: "))
 	}
 	if wrong.Mark.Line == 0 { // of characters that no text may have
-		return fail(lineOf(b, wrong.Mark.Index), "%s", wrong.Message)
+		return Explain(LanguageYAML, b, yamlLineOf(b, wrong.Mark.Index), 0, wrong.Message)
 	}
-	last := lineOf(bytes.TrimRight(b, "\n"), len(b)) // what is missing at the end is missing on the last line
-	line, text := min(wrong.Mark.Line, last), wrong.Message
-	if began := wrong.ContextMark.Line; began > 0 && began < line {
+	// What is missing at the end is missing on the last line.
+	last := yamlLineOf(bytes.TrimRight(b, "\r\n"), len(b))
+	line, column, text := min(wrong.Mark.Line, last), wrong.Mark.Column, wrong.Message
+	if began := wrong.ContextMark.Line; began > 0 && began < wrong.Mark.Line {
 		// Something stays open: the end that is missing belongs near its beginning.
 		switch {
-		case strings.HasPrefix(text, "did not find expected ','"):
+		case strings.HasPrefix(text, "did not find expected ','") && began < line:
+			if e := newSource(LanguageYAML, b, line, column).flaw(); e != nil {
+				return e
+			}
 			return fail(began, "%s up to line %d", text, line)
-		case strings.HasPrefix(text, "found unexpected end"):
-			line = began
+		case strings.HasPrefix(text, "found unexpected end"), strings.HasPrefix(text, "could not find expected ':'"):
+			line, column = began, wrong.ContextMark.Column
 		}
 	}
-	return fail(line, "%s", text)
+	return Explain(LanguageYAML, b, line, column, text)
+}
+
+// yamlLineOf is lineOf for YAML, in which a lone CR ends a line too.
+func yamlLineOf(b []byte, offset int) int {
+	b = b[:min(offset, len(b))]
+	return lineOf(b, offset) + bytes.Count(b, []byte("\r")) - bytes.Count(b, []byte("\r\n"))
 }
 
 // repaired is a text without what people write and the library refuses: the version 1.2, emoji as JSON escapes them, and a dash alone in a

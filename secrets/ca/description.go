@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 )
 
 // description is what region.yaml holds. Keys may be added; those that a version does not know are left alone.
@@ -41,6 +42,9 @@ func parseDescription(path string, data []byte) (id *Identity, feed []byte, err 
 	}
 	var d description
 	if err := yaml.Unmarshal(data, &d); err != nil {
+		if flaw := syntax.Flaw(data); flaw != nil {
+			return nil, nil, broken("does not parse as YAML: %v", flaw)
+		}
 		return nil, nil, broken("does not parse as YAML")
 	}
 	id = &Identity{Name: d.Name, TrustDomain: d.TrustDomain}

@@ -14,6 +14,7 @@ import (
 
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 	"supercluster/internal/tlsfiles"
 )
 
@@ -123,7 +124,11 @@ func (a *App) readContexts() (contexts, error) {
 		return file, nil
 	}
 	if err == nil {
-		err = yaml.UnmarshalStrict(data, &file)
+		if flaw := syntax.Flaw(data); flaw != nil {
+			err = flaw
+		} else {
+			err = yaml.UnmarshalStrict(data, &file)
+		}
 	}
 	if err != nil {
 		return file, fault.Wrap(fault.Invalid, err, "cannot read the context file %s", path)
