@@ -113,18 +113,12 @@ func checkConsumerKey(field string, k *pb.ConsumerKey, before []*pb.ConsumerKey)
 // distinctConsumer refuses credentials that another consumer of the namespace has. Concurrent writes can pass it: `supercluster auth` then
 // takes the credentials for neither.
 func distinctConsumer(v *View, in NamespaceKey, m *pb.Consumer) error {
-	for c := range v.Consumers(in) {
-		other := c.Message
-		if other.GetName() == m.GetName() {
-			continue
-		}
-		if name := Username(m); name != "" && name == Username(other) {
-			return fault.Field("consumer.username", "%s is that of consumer %q", shown(name), other.GetName()).WithHint("choose another one")
-		}
-		for i, k := range m.GetKeys() {
-			if slices.ContainsFunc(other.GetKeys(), func(o *pb.ConsumerKey) bool { return o.GetHash() == k.GetHash() }) {
-				return fault.Field(indexed("consumer.keys", i), "is a key of consumer %q", other.GetName()).WithHint("give each consumer its own")
-			}
+	if other := otherHolder(v, in, usernameIndex(Username(m)), m); other != "" {
+		return fault.Field("consumer.username", "%s is that of consumer %q", shown(Username(m)), other).WithHint("choose another one")
+	}
+	for i, k := range m.GetKeys() {
+		if other := otherHolder(v, in, keyHashIndex(k.GetHash()), m); other != "" {
+			return fault.Field(indexed("consumer.keys", i), "is a key of consumer %q", other).WithHint("give each consumer its own")
 		}
 	}
 	return nil

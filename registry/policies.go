@@ -94,6 +94,7 @@ func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 	}
 	if k.Kind == record.KindConsumer {
 		addKey(&s.changes.Consumers, ConsumerKey{p.key, k.Name})
+		reindexConsumer(p, old, now)
 	}
 	if k.Kind == record.KindCertificate {
 		s.certificate(p, k.Name)

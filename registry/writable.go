@@ -53,16 +53,22 @@ func (d document[M]) check(m proto.Message) (bool, error) {
 	return true, d.valid(mine)
 }
 
-// CompareDocuments orders kinds as their records are to be written: what others are in comes first, then what judges them.
+// CompareDocuments orders kinds as their records are to be written: what others are in comes first, then what judges them,
+// then policies and consumers, so that no route, gateway or instance is served without them.
 func CompareDocuments(a, b record.Kind) int {
+	if a == b {
+		return 0
+	}
 	rank := func(k record.Kind) int {
 		switch d := KindOf(k).Document; {
 		case k < record.FirstDataKind:
 			return 0
 		case d != nil && d.judges():
 			return 1
-		default:
+		case isTraffic(k) || k == record.KindConsumer:
 			return 2
+		default:
+			return 3
 		}
 	}
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b))

@@ -84,7 +84,7 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	}
 	switch {
 	case c.Forwarded():
-		return nil, notHome(&p, home, "the placements of the two regions differ: `supercluster placement ls` in both, then say the same in both; what was forwarded is not forwarded again")
+		return nil, notHome(&p, home, placementsDiffer)
 	case p.write != nil && !p.staged && (!home.Known || c.stays(ctx)):
 		return nil, nil // the region refuses it, unless it is what stands in the way of the home's record
 	case !home.Known:
@@ -97,7 +97,13 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	return nil, &Away{home, p}
 }
 
+const placementsDiffer = "the placements of the two regions differ: `supercluster placement ls` in both, then say the same in both; " +
+	"what was forwarded is not forwarded again"
+
 func notHome(p *placed, home federation.Home, hint string) error {
+	if len(p.items) > 1 {
+		return fault.New(fault.NotHome, "the home of %q and %d more is region %q", p.name, len(p.items)-1, home.Name).WithHint("%s", hint)
+	}
 	if p.txn != nil {
 		return fault.New(fault.NotHome, "the home of what the transaction is about is region %q", home.Name).WithHint("%s", hint)
 	}
@@ -106,6 +112,9 @@ func notHome(p *placed, home federation.Home, hint string) error {
 
 // homeOf finds the one region that a request is for.
 func (f *Forwards) homeOf(p *placed) (federation.Home, error) {
+	if p.items != nil {
+		return f.homeOfItems(p.items)
+	}
 	here := federation.Home{Here: true, Known: true}
 	v := f.cfg.Views.View()
 	ns := registry.NamespaceOf(*p.tenant, *p.namespace)
@@ -155,7 +164,7 @@ func (f *Forwards) Redirect(ctx context.Context, c Call, tried *Away, err error)
 	}
 	p, ok := placedOf(c.Request)
 	switch {
-	case !ok:
+	case !ok || p.items != nil: // the homes of items were read from the store already
 		return nil, err
 	case p.write != nil && fault.Is(err, fault.NotHome) && !c.Forwarded():
 		// What this node knew of homes was older than what the region does.
@@ -211,8 +220,10 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 	request := proto.Clone(msg)
 	if there, _ := placedOf(request); there.write != nil {
 		f.exactlyOnce(there.write, home)
-	} else if err := linearizable(request); err != nil {
-		return nil, err
+	} else if p.items == nil { // a check of documents is always linearizable
+		if err := linearizable(request); err != nil {
+			return nil, err
+		}
 	}
 	guarded := guardRoutes(request)
 	body, err := proto.Marshal(request)
@@ -320,13 +331,16 @@ func answerOf(method string, body []byte) (proto.Message, error) {
 // TenantHere gives a request the name that the tenant has here. Only what belongs to one region is forwarded.
 func (f *Forwards) TenantHere(m proto.Message, c *federation.ForwardedCall) error {
 	p, ok := placedOf(m)
+	if check, is := m.(*pb.CheckResourcesRequest); is {
+		p, ok = placedDocuments(check.GetDocuments(), nil)
+	}
 	if !ok {
 		return fault.New(fault.Unsupported, "%s is not forwarded", c.Method)
 	}
 	for t := range f.cfg.Views.View().Tenants() {
 		if t.GetId() == c.Tenant {
 			*p.tenant = t.GetName()
-			return nil
+			return setItemsTenant(p.items, t.GetName())
 		}
 	}
 	return fault.New(fault.NotFound, "the tenant that region %q asks about is gone", c.OriginName)

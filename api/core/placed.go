@@ -3,6 +3,7 @@ package core
 import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry"
 	"supercluster/registry/access"
 )
 
@@ -13,7 +14,8 @@ type placed struct {
 	verb              access.Verb
 	name              string // or the prefix of names
 	prefix            bool
-	txn               *pb.TxnRequest // names more than one
+	txn               *pb.TxnRequest  // names more than one
+	items             []registry.Item // of a request with several documents; the fields above name the first
 	// regional: the records are of the region that the request names, not of a home.
 	regional bool
 	region   string
@@ -41,6 +43,8 @@ func placedOf(msg any) (placed, bool) {
 		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindConfig, verb: access.VerbPut, name: m.Name, write: &m.Options}, true
 	case *pb.TxnRequest:
 		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindConfig, txn: m, write: &m.Options}, true
+	case *pb.ApplyResourcesRequest:
+		return placedDocuments(m.Documents, &m.Options)
 	case *pb.PutRouteRequest:
 		if m.Route == nil {
 			return placed{}, false
@@ -113,6 +117,13 @@ func placedRead(msg any) (placed, bool) {
 func (p *placed) checks() []access.Request {
 	if p.txn != nil {
 		return TxnRequests(p.txn)
+	}
+	if p.items != nil {
+		all := make([]access.Request, len(p.items))
+		for i, x := range p.items {
+			all[i] = About(p.verb, x.Ref)
+		}
+		return all
 	}
 	return []access.Request{On(p.verb, p.kind, *p.tenant, *p.namespace, p.name)}
 }

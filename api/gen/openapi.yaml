@@ -1278,6 +1278,62 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/resource-apply:
+        post:
+            tags:
+                - ResourceService
+            description: |-
+                ApplyResources writes documents in one transaction: all of them or none. They must have one
+                 home, and one tenant if that home is another region. Tenants, namespaces, placements and backup
+                 schedules are written with PutResource. Warnings come from CheckResources.
+            operationId: ResourceService_ApplyResources
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/ApplyResourcesRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ApplyResourcesResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/resource-check:
+        post:
+            tags:
+                - ResourceService
+            description: |-
+                CheckResources validates documents against each other and against the stored records, as
+                 ApplyResources would, and divides them into transactions. It writes nothing. Documents whose
+                 home is another region are validated there.
+            operationId: ResourceService_CheckResources
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/CheckResourcesRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/CheckResourcesResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/resource-history/**:
         get:
             tags:
@@ -3073,6 +3129,50 @@ components:
                     type: string
                     description: Default `x-api-key`. In `authorization` the key follows `Bearer `.
             description: ApiKey says where requests have the key of a consumer.
+        ApplyResourcesRequest:
+            type: object
+            properties:
+                documents:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Document'
+                    description: No two may name the same record. CheckResources says how many fit.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+                at_once:
+                    type: boolean
+                    description: Write policies at once although they have `rollout`.
+        ApplyResourcesResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                rolling_out:
+                    type: array
+                    items:
+                        type: integer
+                        format: uint32
+                    description: The indexes of the documents that are new versions of policies with `rollout`.
+        ApplyStep:
+            type: object
+            properties:
+                documents:
+                    type: array
+                    items:
+                        type: integer
+                        format: uint32
+                    description: Indexes into the documents of the request.
+                transaction:
+                    type: boolean
+                    description: |-
+                        True: one call of ApplyResources. False: one document for the call of its kind, because no
+                         transaction can hold it or its home runs an earlier version.
+                await:
+                    type: boolean
+                    description: |-
+                        The step writes, in another region, policies that protect documents of later steps. Read with
+                         its session token before the next step, so that this region has them.
+            description: ApplyStep is one write.
         Backend:
             type: object
             properties:
@@ -3437,6 +3537,30 @@ components:
                         - $ref: '#/components/schemas/UDPProbe'
                     description: 'UDP checks: what is sent, and what must come back.'
             description: Check is the definition of one health check of an instance.
+        CheckResourcesRequest:
+            type: object
+            properties:
+                documents:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Document'
+                    description: No two may name the same record.
+                at_once:
+                    type: boolean
+                    description: As in ApplyResourcesRequest.
+        CheckResourcesResponse:
+            type: object
+            properties:
+                results:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/DocumentCheck'
+                    description: One result for each document, in the order of the request.
+                steps:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/ApplyStep'
+                    description: 'The writes in the order in which they are safe: policies come before what they protect.'
         CheckStatus:
             type: object
             properties:
@@ -3781,6 +3905,39 @@ components:
             properties:
                 discarded:
                     type: string
+        Document:
+            type: object
+            properties:
+                resource:
+                    $ref: '#/components/schemas/Resource'
+                instance:
+                    $ref: '#/components/schemas/Instance'
+            description: Document is one record of a file.
+        DocumentCheck:
+            type: object
+            properties:
+                error:
+                    allOf:
+                        - $ref: '#/components/schemas/DocumentError'
+                    description: Why its write would be rejected; absent if it would be accepted.
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: As in PutResourceResponse, for the state after all documents are written.
+            description: DocumentCheck is the result of validating one document.
+        DocumentError:
+            type: object
+            properties:
+                kind:
+                    type: string
+                field:
+                    type: string
+                message:
+                    type: string
+                hint:
+                    type: string
+            description: DocumentError has the fields of an error of the API.
         Endpoint:
             type: object
             properties:

@@ -77,6 +77,8 @@ var methodTable = []row{
 
 	// The kind is that of the request: the rows name the one that the fewest may read, and the handlers decide by the kind itself.
 	{v1 + "ResourceService/PutResource", access.VerbPut, access.KindConfig, classWrite, oneValue, slog.LevelDebug, false},
+	{v1 + "ResourceService/CheckResources", access.VerbGet, access.KindConfig, classRead, batch, slog.LevelDebug, false},
+	{v1 + "ResourceService/ApplyResources", access.VerbPut, access.KindConfig, classWrite, wholeTxn, slog.LevelInfo, false},
 	{v1 + "ResourceService/GetResource", access.VerbGet, access.KindConfig, classRead, small, slog.LevelDebug, false},
 	{v1 + "ResourceService/ListResources", access.VerbList, access.KindConfig, classRead, small, slog.LevelDebug, false},
 	{v1 + "ResourceService/DeleteResource", access.VerbDelete, access.KindConfig, classWrite, small, slog.LevelInfo, false},

@@ -41,7 +41,7 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 	resp.Warnings = append(resp.Warnings, r.s.scheduleWarnings(ctx, answer.GetBackupSchedule())...)
 	resp.RollingOut = !cond.AtOnce && registry.WantsRollout(answer) && registry.ResourceRecord(answer).GetMeta() == nil // it is not stored yet
 	if resp.GetRollingOut() && v.WrittenAt(ref) == 0 {
-		resp.Warnings = append(resp.Warnings, "this is its first version: until it is promoted, proxies other than the canaries go without the policy")
+		resp.Warnings = append(resp.Warnings, firstRolloutWarning)
 	}
 	return resp, nil
 }

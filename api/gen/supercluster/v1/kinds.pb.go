@@ -553,6 +553,502 @@ func (x *PutResourceResponse) GetRollingOut() bool {
 	return false
 }
 
+// Document is one record of a file.
+type Document struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Value:
+	//
+	//	*Document_Resource
+	//	*Document_Instance
+	Value         isDocument_Value `protobuf_oneof:"value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Document) Reset() {
+	*x = Document{}
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Document) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Document) ProtoMessage() {}
+
+func (x *Document) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Document.ProtoReflect.Descriptor instead.
+func (*Document) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Document) GetValue() isDocument_Value {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *Document) GetResource() *Resource {
+	if x != nil {
+		if x, ok := x.Value.(*Document_Resource); ok {
+			return x.Resource
+		}
+	}
+	return nil
+}
+
+func (x *Document) GetInstance() *Instance {
+	if x != nil {
+		if x, ok := x.Value.(*Document_Instance); ok {
+			return x.Instance
+		}
+	}
+	return nil
+}
+
+type isDocument_Value interface {
+	isDocument_Value()
+}
+
+type Document_Resource struct {
+	Resource *Resource `protobuf:"bytes,1,opt,name=resource,proto3,oneof"`
+}
+
+type Document_Instance struct {
+	Instance *Instance `protobuf:"bytes,2,opt,name=instance,proto3,oneof"`
+}
+
+func (*Document_Resource) isDocument_Value() {}
+
+func (*Document_Instance) isDocument_Value() {}
+
+type CheckResourcesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// No two may name the same record.
+	Documents []*Document `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
+	// As in ApplyResourcesRequest.
+	AtOnce        bool `protobuf:"varint,2,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckResourcesRequest) Reset() {
+	*x = CheckResourcesRequest{}
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckResourcesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckResourcesRequest) ProtoMessage() {}
+
+func (x *CheckResourcesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckResourcesRequest.ProtoReflect.Descriptor instead.
+func (*CheckResourcesRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CheckResourcesRequest) GetDocuments() []*Document {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
+func (x *CheckResourcesRequest) GetAtOnce() bool {
+	if x != nil {
+		return x.AtOnce
+	}
+	return false
+}
+
+type CheckResourcesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One result for each document, in the order of the request.
+	Results []*DocumentCheck `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	// The writes in the order in which they are safe: policies come before what they protect.
+	Steps         []*ApplyStep `protobuf:"bytes,2,rep,name=steps,proto3" json:"steps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckResourcesResponse) Reset() {
+	*x = CheckResourcesResponse{}
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckResourcesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckResourcesResponse) ProtoMessage() {}
+
+func (x *CheckResourcesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckResourcesResponse.ProtoReflect.Descriptor instead.
+func (*CheckResourcesResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CheckResourcesResponse) GetResults() []*DocumentCheck {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+func (x *CheckResourcesResponse) GetSteps() []*ApplyStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+// DocumentCheck is the result of validating one document.
+type DocumentCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why its write would be rejected; absent if it would be accepted.
+	Error *DocumentError `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	// As in PutResourceResponse, for the state after all documents are written.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DocumentCheck) Reset() {
+	*x = DocumentCheck{}
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DocumentCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DocumentCheck) ProtoMessage() {}
+
+func (x *DocumentCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DocumentCheck.ProtoReflect.Descriptor instead.
+func (*DocumentCheck) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DocumentCheck) GetError() *DocumentError {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *DocumentCheck) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// DocumentError has the fields of an error of the API.
+type DocumentError struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Field         string                 `protobuf:"bytes,2,opt,name=field,proto3" json:"field,omitempty"`
+	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	Hint          string                 `protobuf:"bytes,4,opt,name=hint,proto3" json:"hint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DocumentError) Reset() {
+	*x = DocumentError{}
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DocumentError) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DocumentError) ProtoMessage() {}
+
+func (x *DocumentError) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DocumentError.ProtoReflect.Descriptor instead.
+func (*DocumentError) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DocumentError) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *DocumentError) GetField() string {
+	if x != nil {
+		return x.Field
+	}
+	return ""
+}
+
+func (x *DocumentError) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *DocumentError) GetHint() string {
+	if x != nil {
+		return x.Hint
+	}
+	return ""
+}
+
+// ApplyStep is one write.
+type ApplyStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Indexes into the documents of the request.
+	Documents []uint32 `protobuf:"varint,1,rep,packed,name=documents,proto3" json:"documents,omitempty"`
+	// True: one call of ApplyResources. False: one document for the call of its kind, because no
+	// transaction can hold it or its home runs an earlier version.
+	Transaction bool `protobuf:"varint,2,opt,name=transaction,proto3" json:"transaction,omitempty"`
+	// The step writes, in another region, policies that protect documents of later steps. Read with
+	// its session token before the next step, so that this region has them.
+	Await         bool `protobuf:"varint,3,opt,name=await,proto3" json:"await,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApplyStep) Reset() {
+	*x = ApplyStep{}
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApplyStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApplyStep) ProtoMessage() {}
+
+func (x *ApplyStep) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApplyStep.ProtoReflect.Descriptor instead.
+func (*ApplyStep) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ApplyStep) GetDocuments() []uint32 {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
+func (x *ApplyStep) GetTransaction() bool {
+	if x != nil {
+		return x.Transaction
+	}
+	return false
+}
+
+func (x *ApplyStep) GetAwait() bool {
+	if x != nil {
+		return x.Await
+	}
+	return false
+}
+
+type ApplyResourcesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// No two may name the same record. CheckResources says how many fit.
+	Documents []*Document   `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
+	Options   *WriteOptions `protobuf:"bytes,2,opt,name=options,proto3" json:"options,omitempty"`
+	// Write policies at once although they have `rollout`.
+	AtOnce        bool `protobuf:"varint,3,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApplyResourcesRequest) Reset() {
+	*x = ApplyResourcesRequest{}
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApplyResourcesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApplyResourcesRequest) ProtoMessage() {}
+
+func (x *ApplyResourcesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApplyResourcesRequest.ProtoReflect.Descriptor instead.
+func (*ApplyResourcesRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ApplyResourcesRequest) GetDocuments() []*Document {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
+func (x *ApplyResourcesRequest) GetOptions() *WriteOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+func (x *ApplyResourcesRequest) GetAtOnce() bool {
+	if x != nil {
+		return x.AtOnce
+	}
+	return false
+}
+
+type ApplyResourcesResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The indexes of the documents that are new versions of policies with `rollout`.
+	RollingOut    []uint32 `protobuf:"varint,2,rep,packed,name=rolling_out,json=rollingOut,proto3" json:"rolling_out,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApplyResourcesResponse) Reset() {
+	*x = ApplyResourcesResponse{}
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApplyResourcesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApplyResourcesResponse) ProtoMessage() {}
+
+func (x *ApplyResourcesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApplyResourcesResponse.ProtoReflect.Descriptor instead.
+func (*ApplyResourcesResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ApplyResourcesResponse) GetHeader() *WriteHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ApplyResourcesResponse) GetRollingOut() []uint32 {
+	if x != nil {
+		return x.RollingOut
+	}
+	return nil
+}
+
 type GetResourceRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -568,7 +1064,7 @@ type GetResourceRequest struct {
 
 func (x *GetResourceRequest) Reset() {
 	*x = GetResourceRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[3]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +1076,7 @@ func (x *GetResourceRequest) String() string {
 func (*GetResourceRequest) ProtoMessage() {}
 
 func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[3]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +1089,7 @@ func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceRequest.ProtoReflect.Descriptor instead.
 func (*GetResourceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetResourceRequest) GetKind() string {
@@ -648,7 +1144,7 @@ type GetResourceResponse struct {
 
 func (x *GetResourceResponse) Reset() {
 	*x = GetResourceResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[4]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +1156,7 @@ func (x *GetResourceResponse) String() string {
 func (*GetResourceResponse) ProtoMessage() {}
 
 func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[4]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +1169,7 @@ func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceResponse.ProtoReflect.Descriptor instead.
 func (*GetResourceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetResourceResponse) GetHeader() *ReadHeader {
@@ -708,7 +1204,7 @@ type ListResourcesRequest struct {
 
 func (x *ListResourcesRequest) Reset() {
 	*x = ListResourcesRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[5]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -720,7 +1216,7 @@ func (x *ListResourcesRequest) String() string {
 func (*ListResourcesRequest) ProtoMessage() {}
 
 func (x *ListResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[5]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -733,7 +1229,7 @@ func (x *ListResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourcesRequest.ProtoReflect.Descriptor instead.
 func (*ListResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListResourcesRequest) GetKind() string {
@@ -797,7 +1293,7 @@ type ListResourcesResponse struct {
 
 func (x *ListResourcesResponse) Reset() {
 	*x = ListResourcesResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[6]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +1305,7 @@ func (x *ListResourcesResponse) String() string {
 func (*ListResourcesResponse) ProtoMessage() {}
 
 func (x *ListResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[6]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +1318,7 @@ func (x *ListResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourcesResponse.ProtoReflect.Descriptor instead.
 func (*ListResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListResourcesResponse) GetHeader() *ReadHeader {
@@ -862,7 +1358,7 @@ type DeleteResourceRequest struct {
 
 func (x *DeleteResourceRequest) Reset() {
 	*x = DeleteResourceRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[7]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +1370,7 @@ func (x *DeleteResourceRequest) String() string {
 func (*DeleteResourceRequest) ProtoMessage() {}
 
 func (x *DeleteResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[7]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +1383,7 @@ func (x *DeleteResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResourceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteResourceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteResourceRequest) GetKind() string {
@@ -948,7 +1444,7 @@ type DeleteResourceResponse struct {
 
 func (x *DeleteResourceResponse) Reset() {
 	*x = DeleteResourceResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[8]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1456,7 @@ func (x *DeleteResourceResponse) String() string {
 func (*DeleteResourceResponse) ProtoMessage() {}
 
 func (x *DeleteResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[8]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1469,7 @@ func (x *DeleteResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResourceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResourceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteResourceResponse) GetHeader() *WriteHeader {
@@ -998,7 +1494,7 @@ type ListResourceHistoryRequest struct {
 
 func (x *ListResourceHistoryRequest) Reset() {
 	*x = ListResourceHistoryRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[9]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1010,7 +1506,7 @@ func (x *ListResourceHistoryRequest) String() string {
 func (*ListResourceHistoryRequest) ProtoMessage() {}
 
 func (x *ListResourceHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[9]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1023,7 +1519,7 @@ func (x *ListResourceHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourceHistoryRequest.ProtoReflect.Descriptor instead.
 func (*ListResourceHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListResourceHistoryRequest) GetKind() string {
@@ -1080,7 +1576,7 @@ type ResourceVersion struct {
 
 func (x *ResourceVersion) Reset() {
 	*x = ResourceVersion{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[10]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1588,7 @@ func (x *ResourceVersion) String() string {
 func (*ResourceVersion) ProtoMessage() {}
 
 func (x *ResourceVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[10]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1601,7 @@ func (x *ResourceVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceVersion.ProtoReflect.Descriptor instead.
 func (*ResourceVersion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ResourceVersion) GetResource() *Resource {
@@ -1132,7 +1628,7 @@ type ListResourceHistoryResponse struct {
 
 func (x *ListResourceHistoryResponse) Reset() {
 	*x = ListResourceHistoryResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[11]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1144,7 +1640,7 @@ func (x *ListResourceHistoryResponse) String() string {
 func (*ListResourceHistoryResponse) ProtoMessage() {}
 
 func (x *ListResourceHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[11]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1157,7 +1653,7 @@ func (x *ListResourceHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourceHistoryResponse.ProtoReflect.Descriptor instead.
 func (*ListResourceHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListResourceHistoryResponse) GetHeader() *ReadHeader {
@@ -1192,7 +1688,7 @@ type RollbackResourceRequest struct {
 
 func (x *RollbackResourceRequest) Reset() {
 	*x = RollbackResourceRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[12]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1204,7 +1700,7 @@ func (x *RollbackResourceRequest) String() string {
 func (*RollbackResourceRequest) ProtoMessage() {}
 
 func (x *RollbackResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[12]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1217,7 +1713,7 @@ func (x *RollbackResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackResourceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackResourceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RollbackResourceRequest) GetKind() string {
@@ -1286,7 +1782,7 @@ type RollbackResourceResponse struct {
 
 func (x *RollbackResourceResponse) Reset() {
 	*x = RollbackResourceResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[13]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1298,7 +1794,7 @@ func (x *RollbackResourceResponse) String() string {
 func (*RollbackResourceResponse) ProtoMessage() {}
 
 func (x *RollbackResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[13]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1311,7 +1807,7 @@ func (x *RollbackResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackResourceResponse.ProtoReflect.Descriptor instead.
 func (*RollbackResourceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{13}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RollbackResourceResponse) GetHeader() *WriteHeader {
@@ -1348,7 +1844,7 @@ type WatchResourcesRequest struct {
 
 func (x *WatchResourcesRequest) Reset() {
 	*x = WatchResourcesRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[14]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1856,7 @@ func (x *WatchResourcesRequest) String() string {
 func (*WatchResourcesRequest) ProtoMessage() {}
 
 func (x *WatchResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[14]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1869,7 @@ func (x *WatchResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResourcesRequest.ProtoReflect.Descriptor instead.
 func (*WatchResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{14}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WatchResourcesRequest) GetKind() string {
@@ -1444,7 +1940,7 @@ type WatchResourcesResponse struct {
 
 func (x *WatchResourcesResponse) Reset() {
 	*x = WatchResourcesResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[15]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1456,7 +1952,7 @@ func (x *WatchResourcesResponse) String() string {
 func (*WatchResourcesResponse) ProtoMessage() {}
 
 func (x *WatchResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[15]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1469,7 +1965,7 @@ func (x *WatchResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResourcesResponse.ProtoReflect.Descriptor instead.
 func (*WatchResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{15}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WatchResourcesResponse) GetEvents() []*Event {
@@ -1558,6 +2054,36 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\bresource\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x1f\n" +
 	"\vrolling_out\x18\x04 \x01(\bR\n" +
+	"rollingOut\"\x8c\x01\n" +
+	"\bDocument\x127\n" +
+	"\bresource\x18\x01 \x01(\v2\x19.supercluster.v1.ResourceH\x00R\bresource\x127\n" +
+	"\binstance\x18\x02 \x01(\v2\x19.supercluster.v1.InstanceH\x00R\binstanceB\x0e\n" +
+	"\x05value\x12\x05\xbaH\x02\b\x01\"w\n" +
+	"\x15CheckResourcesRequest\x12E\n" +
+	"\tdocuments\x18\x01 \x03(\v2\x19.supercluster.v1.DocumentB\f\xbaH\t\x92\x01\x06\b\x01\x10\xa0\x9c\x01R\tdocuments\x12\x17\n" +
+	"\aat_once\x18\x02 \x01(\bR\x06atOnce\"\x84\x01\n" +
+	"\x16CheckResourcesResponse\x128\n" +
+	"\aresults\x18\x01 \x03(\v2\x1e.supercluster.v1.DocumentCheckR\aresults\x120\n" +
+	"\x05steps\x18\x02 \x03(\v2\x1a.supercluster.v1.ApplyStepR\x05steps\"a\n" +
+	"\rDocumentCheck\x124\n" +
+	"\x05error\x18\x01 \x01(\v2\x1e.supercluster.v1.DocumentErrorR\x05error\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"g\n" +
+	"\rDocumentError\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05field\x18\x02 \x01(\tR\x05field\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
+	"\x04hint\x18\x04 \x01(\tR\x04hint\"a\n" +
+	"\tApplyStep\x12\x1c\n" +
+	"\tdocuments\x18\x01 \x03(\rR\tdocuments\x12 \n" +
+	"\vtransaction\x18\x02 \x01(\bR\vtransaction\x12\x14\n" +
+	"\x05await\x18\x03 \x01(\bR\x05await\"\xaf\x01\n" +
+	"\x15ApplyResourcesRequest\x12D\n" +
+	"\tdocuments\x18\x01 \x03(\v2\x19.supercluster.v1.DocumentB\v\xbaH\b\x92\x01\x05\b\x01\x10\x80\bR\tdocuments\x127\n" +
+	"\aoptions\x18\x02 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x17\n" +
+	"\aat_once\x18\x03 \x01(\bR\x06atOnce\"o\n" +
+	"\x16ApplyResourcesResponse\x124\n" +
+	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1f\n" +
+	"\vrolling_out\x18\x02 \x03(\rR\n" +
 	"rollingOut\"\xe9\x01\n" +
 	"\x12GetResourceRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
@@ -1636,9 +2162,12 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\bprogress\x18\x03 \x01(\bR\bprogress\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x129\n" +
-	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources2\xf7\a\n" +
+	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources2\x85\n" +
+	"\n" +
 	"\x0fResourceService\x12v\n" +
 	"\vPutResource\x12#.supercluster.v1.PutResourceRequest\x1a$.supercluster.v1.PutResourceResponse\"\x1c\x82\xd3\xe4\x93\x02\x16:\x01*\x1a\x11/api/v1/resources\x12\x84\x01\n" +
+	"\x0eCheckResources\x12&.supercluster.v1.CheckResourcesRequest\x1a'.supercluster.v1.CheckResourcesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/api/v1/resource-check\x12\x84\x01\n" +
+	"\x0eApplyResources\x12&.supercluster.v1.ApplyResourcesRequest\x1a'.supercluster.v1.ApplyResourcesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/api/v1/resource-apply\x12\x84\x01\n" +
 	"\vGetResource\x12#.supercluster.v1.GetResourceRequest\x1a$.supercluster.v1.GetResourceResponse\"*\x82\xd3\xe4\x93\x02$\x12\"/api/v1/resources/{kind}/{name=**}\x12\x80\x01\n" +
 	"\rListResources\x12%.supercluster.v1.ListResourcesRequest\x1a&.supercluster.v1.ListResourcesResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/resources/{kind}\x12\x8d\x01\n" +
 	"\x0eDeleteResource\x12&.supercluster.v1.DeleteResourceRequest\x1a'.supercluster.v1.DeleteResourceResponse\"*\x82\xd3\xe4\x93\x02$*\"/api/v1/resources/{kind}/{name=**}\x12\xa3\x01\n" +
@@ -1660,113 +2189,135 @@ func file_supercluster_v1_kinds_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_kinds_proto_rawDescData
 }
 
-var file_supercluster_v1_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_supercluster_v1_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_supercluster_v1_kinds_proto_goTypes = []any{
 	(*Resource)(nil),                    // 0: supercluster.v1.Resource
 	(*PutResourceRequest)(nil),          // 1: supercluster.v1.PutResourceRequest
 	(*PutResourceResponse)(nil),         // 2: supercluster.v1.PutResourceResponse
-	(*GetResourceRequest)(nil),          // 3: supercluster.v1.GetResourceRequest
-	(*GetResourceResponse)(nil),         // 4: supercluster.v1.GetResourceResponse
-	(*ListResourcesRequest)(nil),        // 5: supercluster.v1.ListResourcesRequest
-	(*ListResourcesResponse)(nil),       // 6: supercluster.v1.ListResourcesResponse
-	(*DeleteResourceRequest)(nil),       // 7: supercluster.v1.DeleteResourceRequest
-	(*DeleteResourceResponse)(nil),      // 8: supercluster.v1.DeleteResourceResponse
-	(*ListResourceHistoryRequest)(nil),  // 9: supercluster.v1.ListResourceHistoryRequest
-	(*ResourceVersion)(nil),             // 10: supercluster.v1.ResourceVersion
-	(*ListResourceHistoryResponse)(nil), // 11: supercluster.v1.ListResourceHistoryResponse
-	(*RollbackResourceRequest)(nil),     // 12: supercluster.v1.RollbackResourceRequest
-	(*RollbackResourceResponse)(nil),    // 13: supercluster.v1.RollbackResourceResponse
-	(*WatchResourcesRequest)(nil),       // 14: supercluster.v1.WatchResourcesRequest
-	(*WatchResourcesResponse)(nil),      // 15: supercluster.v1.WatchResourcesResponse
-	(*Service)(nil),                     // 16: supercluster.v1.Service
-	(*Route)(nil),                       // 17: supercluster.v1.Route
-	(*Config)(nil),                      // 18: supercluster.v1.Config
-	(*Schema)(nil),                      // 19: supercluster.v1.Schema
-	(*Tenant)(nil),                      // 20: supercluster.v1.Tenant
-	(*Namespace)(nil),                   // 21: supercluster.v1.Namespace
-	(*Placement)(nil),                   // 22: supercluster.v1.Placement
-	(*BackupSchedule)(nil),              // 23: supercluster.v1.BackupSchedule
-	(*Fault)(nil),                       // 24: supercluster.v1.Fault
-	(*Resilience)(nil),                  // 25: supercluster.v1.Resilience
-	(*Transform)(nil),                   // 26: supercluster.v1.Transform
-	(*Gateway)(nil),                     // 27: supercluster.v1.Gateway
-	(*TLSCertificate)(nil),              // 28: supercluster.v1.TLSCertificate
-	(*Telemetry)(nil),                   // 29: supercluster.v1.Telemetry
-	(*Waf)(nil),                         // 30: supercluster.v1.Waf
-	(*Limit)(nil),                       // 31: supercluster.v1.Limit
-	(*Access)(nil),                      // 32: supercluster.v1.Access
-	(*Consumer)(nil),                    // 33: supercluster.v1.Consumer
-	(*timestamppb.Timestamp)(nil),       // 34: google.protobuf.Timestamp
-	(*WriteOptions)(nil),                // 35: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                 // 36: supercluster.v1.WriteHeader
-	(*ReadOptions)(nil),                 // 37: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                  // 38: supercluster.v1.ReadHeader
-	(*durationpb.Duration)(nil),         // 39: google.protobuf.Duration
-	(*Event)(nil),                       // 40: supercluster.v1.Event
-	(*SourcePosition)(nil),              // 41: supercluster.v1.SourcePosition
+	(*Document)(nil),                    // 3: supercluster.v1.Document
+	(*CheckResourcesRequest)(nil),       // 4: supercluster.v1.CheckResourcesRequest
+	(*CheckResourcesResponse)(nil),      // 5: supercluster.v1.CheckResourcesResponse
+	(*DocumentCheck)(nil),               // 6: supercluster.v1.DocumentCheck
+	(*DocumentError)(nil),               // 7: supercluster.v1.DocumentError
+	(*ApplyStep)(nil),                   // 8: supercluster.v1.ApplyStep
+	(*ApplyResourcesRequest)(nil),       // 9: supercluster.v1.ApplyResourcesRequest
+	(*ApplyResourcesResponse)(nil),      // 10: supercluster.v1.ApplyResourcesResponse
+	(*GetResourceRequest)(nil),          // 11: supercluster.v1.GetResourceRequest
+	(*GetResourceResponse)(nil),         // 12: supercluster.v1.GetResourceResponse
+	(*ListResourcesRequest)(nil),        // 13: supercluster.v1.ListResourcesRequest
+	(*ListResourcesResponse)(nil),       // 14: supercluster.v1.ListResourcesResponse
+	(*DeleteResourceRequest)(nil),       // 15: supercluster.v1.DeleteResourceRequest
+	(*DeleteResourceResponse)(nil),      // 16: supercluster.v1.DeleteResourceResponse
+	(*ListResourceHistoryRequest)(nil),  // 17: supercluster.v1.ListResourceHistoryRequest
+	(*ResourceVersion)(nil),             // 18: supercluster.v1.ResourceVersion
+	(*ListResourceHistoryResponse)(nil), // 19: supercluster.v1.ListResourceHistoryResponse
+	(*RollbackResourceRequest)(nil),     // 20: supercluster.v1.RollbackResourceRequest
+	(*RollbackResourceResponse)(nil),    // 21: supercluster.v1.RollbackResourceResponse
+	(*WatchResourcesRequest)(nil),       // 22: supercluster.v1.WatchResourcesRequest
+	(*WatchResourcesResponse)(nil),      // 23: supercluster.v1.WatchResourcesResponse
+	(*Service)(nil),                     // 24: supercluster.v1.Service
+	(*Route)(nil),                       // 25: supercluster.v1.Route
+	(*Config)(nil),                      // 26: supercluster.v1.Config
+	(*Schema)(nil),                      // 27: supercluster.v1.Schema
+	(*Tenant)(nil),                      // 28: supercluster.v1.Tenant
+	(*Namespace)(nil),                   // 29: supercluster.v1.Namespace
+	(*Placement)(nil),                   // 30: supercluster.v1.Placement
+	(*BackupSchedule)(nil),              // 31: supercluster.v1.BackupSchedule
+	(*Fault)(nil),                       // 32: supercluster.v1.Fault
+	(*Resilience)(nil),                  // 33: supercluster.v1.Resilience
+	(*Transform)(nil),                   // 34: supercluster.v1.Transform
+	(*Gateway)(nil),                     // 35: supercluster.v1.Gateway
+	(*TLSCertificate)(nil),              // 36: supercluster.v1.TLSCertificate
+	(*Telemetry)(nil),                   // 37: supercluster.v1.Telemetry
+	(*Waf)(nil),                         // 38: supercluster.v1.Waf
+	(*Limit)(nil),                       // 39: supercluster.v1.Limit
+	(*Access)(nil),                      // 40: supercluster.v1.Access
+	(*Consumer)(nil),                    // 41: supercluster.v1.Consumer
+	(*timestamppb.Timestamp)(nil),       // 42: google.protobuf.Timestamp
+	(*WriteOptions)(nil),                // 43: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                 // 44: supercluster.v1.WriteHeader
+	(*Instance)(nil),                    // 45: supercluster.v1.Instance
+	(*ReadOptions)(nil),                 // 46: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                  // 47: supercluster.v1.ReadHeader
+	(*durationpb.Duration)(nil),         // 48: google.protobuf.Duration
+	(*Event)(nil),                       // 49: supercluster.v1.Event
+	(*SourcePosition)(nil),              // 50: supercluster.v1.SourcePosition
 }
 var file_supercluster_v1_kinds_proto_depIdxs = []int32{
-	16, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
-	17, // 1: supercluster.v1.Resource.route:type_name -> supercluster.v1.Route
-	18, // 2: supercluster.v1.Resource.config:type_name -> supercluster.v1.Config
-	19, // 3: supercluster.v1.Resource.schema:type_name -> supercluster.v1.Schema
-	20, // 4: supercluster.v1.Resource.tenant:type_name -> supercluster.v1.Tenant
-	21, // 5: supercluster.v1.Resource.namespace:type_name -> supercluster.v1.Namespace
-	22, // 6: supercluster.v1.Resource.placement:type_name -> supercluster.v1.Placement
-	23, // 7: supercluster.v1.Resource.backup_schedule:type_name -> supercluster.v1.BackupSchedule
-	24, // 8: supercluster.v1.Resource.fault:type_name -> supercluster.v1.Fault
-	25, // 9: supercluster.v1.Resource.resilience:type_name -> supercluster.v1.Resilience
-	26, // 10: supercluster.v1.Resource.transform:type_name -> supercluster.v1.Transform
-	27, // 11: supercluster.v1.Resource.gateway:type_name -> supercluster.v1.Gateway
-	28, // 12: supercluster.v1.Resource.certificate:type_name -> supercluster.v1.TLSCertificate
-	29, // 13: supercluster.v1.Resource.telemetry:type_name -> supercluster.v1.Telemetry
-	30, // 14: supercluster.v1.Resource.waf:type_name -> supercluster.v1.Waf
-	31, // 15: supercluster.v1.Resource.limit:type_name -> supercluster.v1.Limit
-	32, // 16: supercluster.v1.Resource.access:type_name -> supercluster.v1.Access
-	33, // 17: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
-	34, // 18: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
+	24, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
+	25, // 1: supercluster.v1.Resource.route:type_name -> supercluster.v1.Route
+	26, // 2: supercluster.v1.Resource.config:type_name -> supercluster.v1.Config
+	27, // 3: supercluster.v1.Resource.schema:type_name -> supercluster.v1.Schema
+	28, // 4: supercluster.v1.Resource.tenant:type_name -> supercluster.v1.Tenant
+	29, // 5: supercluster.v1.Resource.namespace:type_name -> supercluster.v1.Namespace
+	30, // 6: supercluster.v1.Resource.placement:type_name -> supercluster.v1.Placement
+	31, // 7: supercluster.v1.Resource.backup_schedule:type_name -> supercluster.v1.BackupSchedule
+	32, // 8: supercluster.v1.Resource.fault:type_name -> supercluster.v1.Fault
+	33, // 9: supercluster.v1.Resource.resilience:type_name -> supercluster.v1.Resilience
+	34, // 10: supercluster.v1.Resource.transform:type_name -> supercluster.v1.Transform
+	35, // 11: supercluster.v1.Resource.gateway:type_name -> supercluster.v1.Gateway
+	36, // 12: supercluster.v1.Resource.certificate:type_name -> supercluster.v1.TLSCertificate
+	37, // 13: supercluster.v1.Resource.telemetry:type_name -> supercluster.v1.Telemetry
+	38, // 14: supercluster.v1.Resource.waf:type_name -> supercluster.v1.Waf
+	39, // 15: supercluster.v1.Resource.limit:type_name -> supercluster.v1.Limit
+	40, // 16: supercluster.v1.Resource.access:type_name -> supercluster.v1.Access
+	41, // 17: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
+	42, // 18: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
 	0,  // 19: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
-	35, // 20: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	36, // 21: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	43, // 20: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	44, // 21: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
 	0,  // 22: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
-	37, // 23: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
-	38, // 24: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 25: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
-	37, // 26: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
-	38, // 27: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 28: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
-	35, // 29: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	36, // 30: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	37, // 31: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
-	0,  // 32: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
-	38, // 33: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
-	10, // 34: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
-	35, // 35: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	36, // 36: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 37: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
-	39, // 38: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
-	40, // 39: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
-	34, // 40: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
-	41, // 41: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
-	1,  // 42: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
-	3,  // 43: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
-	5,  // 44: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
-	7,  // 45: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
-	9,  // 46: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
-	12, // 47: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
-	14, // 48: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
-	2,  // 49: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
-	4,  // 50: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
-	6,  // 51: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
-	8,  // 52: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
-	11, // 53: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
-	13, // 54: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
-	15, // 55: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
-	49, // [49:56] is the sub-list for method output_type
-	42, // [42:49] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	0,  // 23: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
+	45, // 24: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
+	3,  // 25: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
+	6,  // 26: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
+	8,  // 27: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
+	7,  // 28: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
+	3,  // 29: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
+	43, // 30: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
+	44, // 31: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
+	46, // 32: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
+	47, // 33: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 34: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
+	46, // 35: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
+	47, // 36: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 37: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
+	43, // 38: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	44, // 39: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	46, // 40: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
+	0,  // 41: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
+	47, // 42: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
+	18, // 43: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
+	43, // 44: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	44, // 45: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 46: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
+	48, // 47: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
+	49, // 48: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
+	42, // 49: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
+	50, // 50: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
+	1,  // 51: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
+	4,  // 52: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
+	9,  // 53: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
+	11, // 54: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
+	13, // 55: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
+	15, // 56: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
+	17, // 57: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
+	20, // 58: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
+	22, // 59: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
+	2,  // 60: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
+	5,  // 61: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
+	10, // 62: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
+	12, // 63: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
+	14, // 64: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
+	16, // 65: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
+	19, // 66: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
+	21, // 67: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
+	23, // 68: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
+	60, // [60:69] is the sub-list for method output_type
+	51, // [51:60] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_kinds_proto_init() }
@@ -1809,13 +2360,17 @@ func file_supercluster_v1_kinds_proto_init() {
 		(*Resource_Access)(nil),
 		(*Resource_Consumer)(nil),
 	}
+	file_supercluster_v1_kinds_proto_msgTypes[3].OneofWrappers = []any{
+		(*Document_Resource)(nil),
+		(*Document_Instance)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_kinds_proto_rawDesc), len(file_supercluster_v1_kinds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

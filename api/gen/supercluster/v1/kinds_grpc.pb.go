@@ -22,6 +22,8 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	ResourceService_PutResource_FullMethodName         = "/supercluster.v1.ResourceService/PutResource"
+	ResourceService_CheckResources_FullMethodName      = "/supercluster.v1.ResourceService/CheckResources"
+	ResourceService_ApplyResources_FullMethodName      = "/supercluster.v1.ResourceService/ApplyResources"
 	ResourceService_GetResource_FullMethodName         = "/supercluster.v1.ResourceService/GetResource"
 	ResourceService_ListResources_FullMethodName       = "/supercluster.v1.ResourceService/ListResources"
 	ResourceService_DeleteResource_FullMethodName      = "/supercluster.v1.ResourceService/DeleteResource"
@@ -41,6 +43,14 @@ const (
 type ResourceServiceClient interface {
 	// PutResource writes a resource whole: fields that are left out are cleared.
 	PutResource(ctx context.Context, in *PutResourceRequest, opts ...grpc.CallOption) (*PutResourceResponse, error)
+	// CheckResources validates documents against each other and against the stored records, as
+	// ApplyResources would, and divides them into transactions. It writes nothing. Documents whose
+	// home is another region are validated there.
+	CheckResources(ctx context.Context, in *CheckResourcesRequest, opts ...grpc.CallOption) (*CheckResourcesResponse, error)
+	// ApplyResources writes documents in one transaction: all of them or none. They must have one
+	// home, and one tenant if that home is another region. Tenants, namespaces, placements and backup
+	// schedules are written with PutResource. Warnings come from CheckResources.
+	ApplyResources(ctx context.Context, in *ApplyResourcesRequest, opts ...grpc.CallOption) (*ApplyResourcesResponse, error)
 	GetResource(ctx context.Context, in *GetResourceRequest, opts ...grpc.CallOption) (*GetResourceResponse, error)
 	ListResources(ctx context.Context, in *ListResourcesRequest, opts ...grpc.CallOption) (*ListResourcesResponse, error)
 	DeleteResource(ctx context.Context, in *DeleteResourceRequest, opts ...grpc.CallOption) (*DeleteResourceResponse, error)
@@ -65,6 +75,26 @@ func (c *resourceServiceClient) PutResource(ctx context.Context, in *PutResource
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PutResourceResponse)
 	err := c.cc.Invoke(ctx, ResourceService_PutResource_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *resourceServiceClient) CheckResources(ctx context.Context, in *CheckResourcesRequest, opts ...grpc.CallOption) (*CheckResourcesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckResourcesResponse)
+	err := c.cc.Invoke(ctx, ResourceService_CheckResources_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *resourceServiceClient) ApplyResources(ctx context.Context, in *ApplyResourcesRequest, opts ...grpc.CallOption) (*ApplyResourcesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ApplyResourcesResponse)
+	err := c.cc.Invoke(ctx, ResourceService_ApplyResources_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -151,6 +181,14 @@ type ResourceService_WatchResourcesClient = grpc.ServerStreamingClient[WatchReso
 type ResourceServiceServer interface {
 	// PutResource writes a resource whole: fields that are left out are cleared.
 	PutResource(context.Context, *PutResourceRequest) (*PutResourceResponse, error)
+	// CheckResources validates documents against each other and against the stored records, as
+	// ApplyResources would, and divides them into transactions. It writes nothing. Documents whose
+	// home is another region are validated there.
+	CheckResources(context.Context, *CheckResourcesRequest) (*CheckResourcesResponse, error)
+	// ApplyResources writes documents in one transaction: all of them or none. They must have one
+	// home, and one tenant if that home is another region. Tenants, namespaces, placements and backup
+	// schedules are written with PutResource. Warnings come from CheckResources.
+	ApplyResources(context.Context, *ApplyResourcesRequest) (*ApplyResourcesResponse, error)
 	GetResource(context.Context, *GetResourceRequest) (*GetResourceResponse, error)
 	ListResources(context.Context, *ListResourcesRequest) (*ListResourcesResponse, error)
 	DeleteResource(context.Context, *DeleteResourceRequest) (*DeleteResourceResponse, error)
@@ -173,6 +211,12 @@ type UnimplementedResourceServiceServer struct{}
 
 func (UnimplementedResourceServiceServer) PutResource(context.Context, *PutResourceRequest) (*PutResourceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PutResource not implemented")
+}
+func (UnimplementedResourceServiceServer) CheckResources(context.Context, *CheckResourcesRequest) (*CheckResourcesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckResources not implemented")
+}
+func (UnimplementedResourceServiceServer) ApplyResources(context.Context, *ApplyResourcesRequest) (*ApplyResourcesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ApplyResources not implemented")
 }
 func (UnimplementedResourceServiceServer) GetResource(context.Context, *GetResourceRequest) (*GetResourceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetResource not implemented")
@@ -227,6 +271,42 @@ func _ResourceService_PutResource_Handler(srv interface{}, ctx context.Context, 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ResourceServiceServer).PutResource(ctx, req.(*PutResourceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ResourceService_CheckResources_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckResourcesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ResourceServiceServer).CheckResources(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ResourceService_CheckResources_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ResourceServiceServer).CheckResources(ctx, req.(*CheckResourcesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ResourceService_ApplyResources_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ApplyResourcesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ResourceServiceServer).ApplyResources(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ResourceService_ApplyResources_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ResourceServiceServer).ApplyResources(ctx, req.(*ApplyResourcesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -342,6 +422,14 @@ var ResourceService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PutResource",
 			Handler:    _ResourceService_PutResource_Handler,
+		},
+		{
+			MethodName: "CheckResources",
+			Handler:    _ResourceService_CheckResources_Handler,
+		},
+		{
+			MethodName: "ApplyResources",
+			Handler:    _ResourceService_ApplyResources_Handler,
 		},
 		{
 			MethodName: "GetResource",

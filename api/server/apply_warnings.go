@@ -1,0 +1,46 @@
+package server
+
+import (
+	"context"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+	"supercluster/xds/ir"
+)
+
+const firstRolloutWarning = "this is its first version: until it is promoted, proxies other than the canaries go without the policy"
+
+// acceptedItem is an item as it would be stored, and the result that gets its warnings.
+type acceptedItem struct {
+	registry.Item
+	rollsOut bool
+	result   *pb.DocumentCheck
+}
+
+// warnOfItems gives items the warnings of their writes, for the view that has all of them. It reads
+// the routes of a namespace once, not once for each route.
+func (s *Server) warnOfItems(_ context.Context, v *registry.View, items []acceptedItem) {
+	routes := map[registry.NamespaceKey][]*pb.Route{}
+	for _, x := range items {
+		if r, ok := x.Message.(*pb.Route); ok {
+			routes[x.NamespaceKey] = append(routes[x.NamespaceKey], r)
+		}
+	}
+	overlaps := make(map[registry.NamespaceKey]ir.Overlaps, len(routes))
+	for in, some := range routes {
+		overlaps[in] = ir.OverlapsOf(some, routesOf(v, in))
+	}
+	for _, x := range items {
+		switch m := x.Message.(type) {
+		case *pb.Instance:
+		case *pb.Route:
+			in := x.NamespaceKey
+			x.result.Warnings = append(overlaps[in].Warnings(m, targetsIn(v, in)), v.NotServed(in, m.GetHosts())...)
+		default:
+			x.result.Warnings = warningsOf(v, x.Resource())
+		}
+		if x.rollsOut && v.WrittenAt(x.Ref) == 0 {
+			x.result.Warnings = append(x.result.Warnings, firstRolloutWarning)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package registry
+
+import (
+	"math"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+)
+
+// Draft is a view plus writes that are not committed. Each write is validated against the view and
+// the writes before it. A Draft is not safe for concurrent use; the view that it starts from does
+// not change.
+type Draft struct {
+	// step stays open across writes, so a write does not copy what the one before it copied.
+	step   *step
+	write  Write
+	atOnce bool
+	// lastID is the id of the last tenant or namespace that the draft created. The store counts
+	// up from 1, and drafts count down.
+	lastID uint32
+}
+
+// NewDraft starts a draft. With atOnce, policies are written without the rollouts they ask for.
+func NewDraft(v *View, atOnce bool, w Write) *Draft {
+	return &Draft{step: begin(v), write: w, atOnce: atOnce, lastID: math.MaxUint32}
+}
+
+// View returns the view with all writes so far. Its position is that of the original view.
+func (d *Draft) View() *View {
+	v, _ := d.step.finish()
+	d.step = begin(v)
+	return v
+}
+
+// Release prepares the writes of one transaction: it frees the targets and credentials that the
+// items give up, so that other items can take them whatever their order.
+func (d *Draft) Release(items []Item) {
+	for _, x := range items {
+		if !d.releases(x) {
+			continue
+		}
+		if key, err := ResourceKey(d.step.next, x.Ref); err == nil {
+			d.step.remove(key, 0)
+			d.step.remove(rolloutKey(key), 0)
+		}
+	}
+}
+
+func (d *Draft) releases(x Item) bool {
+	p, ok := x.Message.(TrafficPolicy)
+	if !ok {
+		return x.Kind == record.KindConsumer
+	}
+	if p.GetRollout() != nil && !d.atOnce {
+		return false // the stable version stays
+	}
+	stable, exists := policy[*PolicyView](d.step.next, x.Kind, x.Tenant, x.Namespace, x.Name)
+	return exists && stable.Target != x.targetOf(p.GetTarget())
+}
+
+// Put validates an item and adds it to the draft. It returns the operation that writes the item,
+// and the message as it will be stored, or nil where the store decides a part of it.
+func (d *Draft) Put(x Item) (op record.Op, stored proto.Message, err error) {
+	if in, ok := x.Message.(*pb.Instance); ok {
+		op, stored, err = RegisterOp(d.step.next, in, d.write)
+	} else {
+		op, stored, err = PutResourceOp(d.step.next, x.Resource(), Condition{AtOnce: d.atOnce}, d.write)
+	}
+	switch {
+	case err != nil:
+		return op, nil, err
+	case op.Type == record.OpCreateTenant:
+		d.AddNamespace(NamespaceOf(x.Name, ""))
+	case op.Type == record.OpCreateNamespace:
+		d.AddNamespace(NamespaceOf(x.Tenant, x.Name))
+	case x.Transactional():
+		d.show(op.Txn)
+	}
+	return op, stored, nil
+}
+
+// show adds the changes of a transaction. It skips ranges, which only remove health checks.
+func (d *Draft) show(t *record.Txn) {
+	revision := d.step.next.at.Of(t.Shard) + 1
+	for _, o := range t.Then {
+		switch {
+		case o.Type == record.TxnPut:
+			d.step.put(&record.Record{
+				Key: o.Key, Value: o.Value, Attributes: o.Attributes,
+				CreateRevision: revision, ModifyRevision: revision, Version: 1,
+			})
+		case o.Type == record.TxnDelete:
+			d.step.remove(o.Key, revision)
+		}
+	}
+}
+
+// AddNamespace adds a namespace and its tenant unless they exist.
+func (d *Draft) AddNamespace(k NamespaceKey) {
+	add := func(kind record.Kind, tenant uint32, name string) {
+		d.lastID--
+		d.step.put(&record.Record{
+			Key:        record.Key{Shard: record.ShardSystem, Tenant: tenant, Kind: kind, Name: name},
+			Attributes: record.Attributes{Flags: uint64(d.lastID)},
+		})
+	}
+	if _, ok := d.step.next.Tenant(k.Tenant); !ok {
+		add(record.KindTenant, 0, k.Tenant)
+	}
+	if _, ok := d.step.next.contents(k.Tenant, k.Namespace); !ok {
+		tenant, _ := d.step.next.Tenant(k.Tenant)
+		add(record.KindNamespace, tenant.GetId(), k.Namespace)
+	}
+}
+
+// PutItemsOp writes items in one transaction. It also returns the indexes of the policies that the
+// transaction leaves to a rollout.
+func PutItemsOp(v *View, items []Item, atOnce bool, w Write) (all record.Op, rolling []uint32, err error) {
+	if err := fitTransaction(items); err != nil {
+		return all, nil, err
+	}
+	d := NewDraft(v, atOnce, w)
+	d.Release(items)
+	for n, i := range writeOrder(items) {
+		op, _, err := d.Put(items[i])
+		if err != nil {
+			return all, nil, InDocument(i, err)
+		}
+		if RollsOut(op) {
+			rolling = append(rolling, uint32(i))
+		}
+		if n == 0 {
+			all = op
+			continue
+		}
+		all.Txn.Compare = append(all.Txn.Compare, op.Txn.Compare...)
+		all.Txn.Then = append(all.Txn.Then, op.Txn.Then...)
+		all.Txn.Else = append(all.Txn.Else, op.Txn.Else...)
+		all.Txn.Needs = max(all.Txn.Needs, op.Txn.Needs)
+	}
+	return all, rolling, nil
+}
+
+func fitTransaction(items []Item) error {
+	var used txnSize
+	for i, x := range items {
+		if !x.Transactional() {
+			return fault.Field(indexed("documents", i), "a %s cannot be part of a transaction", x.Kind.Name()).
+				WithHint("write it first, with PutResource")
+		}
+		if used = used.with(x); !used.fits() {
+			return fault.New(fault.TooLarge, "only the first %d of %d documents fit one transaction", i, len(items)).
+				WithHint("CheckResources divides them into transactions")
+		}
+	}
+	return nil
+}
