@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +25,16 @@ type applied struct {
 	message  proto.Message
 	at       document
 	line     int
+	// warnings are known before the write; diff is what --diff found.
+	warnings []string
+	diff     string
+}
+
+func (x *applied) item() registry.Item { return registry.ItemOf(x.kind, x.message) }
+
+// problem returns an error text that says which document it is about.
+func (x *applied) problem(text string) string {
+	return fmt.Sprintf("%s:%d: %s %s: %s", x.at.file, x.line, x.kind.Name(), x.name, text)
 }
 
 func (a *App) applyCommand() *cobra.Command {
@@ -35,9 +44,10 @@ func (a *App) applyCommand() *cobra.Command {
 		Use: "apply -f FILE", Short: "Write what files describe: " + strings.Join(plurals, ", "),
 		Long: `Write what files describe. A file holds one or more documents in YAML (separated by ---) or JSON. Each has
 "kind:" (` + strings.Join(kinds[:len(kinds)-1], ", ") + " or " + kinds[len(kinds)-1] + `) and the fields of the API, with enum values in short and
-config values as text. What -o json or yaml prints is taken as it is. Every document is checked before the first is written,
-with --dry-run too; they are written in the order of their kinds, so that a tenant comes before what is in it. Tenants and
-namespaces that exist are left as they are.`,
+config values as text. What -o json or yaml prints is taken as it is. Every document is checked against the others and against
+the server before the first is written, with --dry-run too. Tenants, namespaces, placements and backup schedules are written
+first; tenants and namespaces that exist are left as they are. The other documents with one home are written in one transaction.
+If they do not fit, policies are written before the routes that they protect.`,
 		Example: `  supercluster apply -f shop.yaml --dry-run --diff
   printf 'kind: route\nname: shop\nhosts: [shop.example]\nservice: web\n' | supercluster apply -f -`,
 		Args: args(0, 0),
@@ -48,44 +58,48 @@ namespaces that exist are left as they are.`,
 	atOnce := cmd.Flags().Bool("at-once", false, "give policies to all proxies now, also those that ask for a rollout")
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if len(*files) == 0 {
-			return fault.Field("--file", "is missing").WithHint("-f names a file, or - for the standard input")
-		}
-		var docs []document
-		for _, file := range *files {
-			data, err := a.read(file)
-			if err != nil {
-				return err
-			}
-			more, err := parseDocuments(file, data)
-			if err != nil {
-				return err
-			}
-			for _, d := range more {
-				docs = append(docs, a.printed(d)...)
-			}
+		docs, err := a.readDocuments(*files)
+		if err != nil {
+			return err
 		}
 		return a.connect(func(c *client) error {
 			all, err := prepare(c, docs)
 			if err != nil {
 				return err
 			}
-			if err := a.checkPlaces(cmd.Context(), c, all, *dry); err != nil {
-				return err
-			}
-			if *changes {
-				if err := a.showChanges(cmd.Context(), c, all); err != nil {
-					return err
-				}
-				if *dry {
-					a.showAffected(cmd.Context(), c, all)
-				}
-			}
 			c.request, c.atOnce = idOf(cmd), *atOnce
-			return a.apply(cmd.Context(), c, all, *dry, *message)
+			run := &applyRun{a: a, c: c, dry: *dry, diff: *changes, message: *message}
+			return run.apply(cmd.Context(), all)
 		})
 	}
 	return cmd
+}
+
+// readDocuments reads the documents of all files.
+func (a *App) readDocuments(files []string) (docs []document, err error) {
+	if len(files) == 0 {
+		return nil, fault.Field("--file", "is missing").WithHint("-f names a file, or - for the standard input")
+	}
+	if slices.Contains(files, "") {
+		return nil, fault.Field("--file", "is empty").WithHint("-f names a file, or - for the standard input")
+	}
+	for _, file := range files {
+		data, err := a.read(file)
+		if err != nil {
+			return nil, err
+		}
+		more, err := parseDocuments(file, data)
+		if err != nil {
+			return nil, err
+		}
+		if len(more) == 0 && len(files) > 1 {
+			a.remark("warning: %s has no document", file)
+		}
+		for _, d := range more {
+			docs = append(docs, a.printed(d)...)
+		}
+	}
+	return docs, nil
 }
 
 // prepare turns documents into messages and checks them; nothing is written when one of them is wrong.
@@ -111,6 +125,9 @@ func prepare(c *client, docs []document) ([]applied, error) {
 
 func prepareOne(c *client, d document) (applied, error) {
 	line := d.node.Line
+	if err := d.scalars("kind"); err != nil {
+		return applied{}, err
+	}
 	kind, at := d.take("kind")
 	x := applied{kind: record.KindNamed(strings.ToLower(kind)), at: d, line: line}
 	if x.document = registry.KindOf(x.kind).Document; x.document == nil {
@@ -120,6 +137,7 @@ func prepareOne(c *client, d document) (applied, error) {
 	if err := d.message(x.message); err != nil {
 		return x, err
 	}
+	x.warnings = d.ignored(x.message)
 	c.place(x.message)
 	x.name = x.document.Name(x.message)
 	if err := protovalidate.Validate(x.message); err != nil {
@@ -127,10 +145,10 @@ func prepareOne(c *client, d document) (applied, error) {
 		for _, e := range refusal.Rules(x.message, err) {
 			why = append(why, e.Text())
 		}
-		return x, fault.New(fault.Invalid, "%s:%d: %s %s: %s", d.file, line, x.kind.Name(), x.name, strings.Join(why, "; "))
+		return x, fault.New(fault.Invalid, "%s", x.problem(strings.Join(why, "; ")))
 	}
 	if err := registry.CheckWrite(x.message); err != nil {
-		return x, fault.New(fault.Invalid, "%s:%d: %s %s: %s", d.file, line, x.kind.Name(), x.name, strings.TrimPrefix(errorText(err), x.kind.Name()+"."))
+		return x, fault.New(fault.Invalid, "%s", x.problem(strings.TrimPrefix(errorText(err), x.kind.Name()+".")))
 	}
 	return x, nil
 }
@@ -144,57 +162,4 @@ func unknownKind(d document, kind string, at *yaml.Node) error {
 		return d.fail(at, "unknown kind %q; did you mean %q?", kind, near)
 	}
 	return d.fail(at, "unknown kind %q; this version knows %s", kind, strings.Join(known, ", "))
-}
-
-func (a *App) apply(ctx context.Context, c *client, all []applied, dry bool, message string) error {
-	if dry {
-		a.dryRun(ctx, c, all)
-	}
-	slices.SortStableFunc(all, func(x, y applied) int { return registry.CompareDocuments(x.kind, y.kind) })
-	for done, x := range all {
-		result, err := "would be written", error(nil)
-		if !dry {
-			result, err = a.applyOne(ctx, c, x, message)
-		}
-		if err != nil {
-			return stopped(err, done, len(all), x)
-		}
-		a.say("%s %s %s", x.kind.Name(), x.name, result)
-	}
-	return nil
-}
-
-// stopped is an error that says how far apply came before it.
-func stopped(err error, done, all int, x applied) error {
-	e, ok := fault.As(err)
-	if !ok {
-		return err
-	}
-	hint := fmt.Sprintf("%s:%d, %s %s; %d of %d documents were written", x.at.file, x.line, x.kind.Name(), x.name, done, all)
-	if e.Hint != "" {
-		hint = e.Hint + "; " + hint
-	}
-	return e.WithHint("%s", hint)
-}
-
-func (a *App) applyOne(ctx context.Context, c *client, x applied, message string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
-	defer cancel()
-	options, err := c.writePart(ctx, message, x.message)
-	if err != nil {
-		return "", err
-	}
-	answer, err := c.put(ctx, x.document, x.message, options)
-	if warned, ok := answer.(interface{ GetWarnings() []string }); ok {
-		a.warn(x.kind.Name(), x.name, warned.GetWarnings())
-	}
-	if staged, ok := answer.(interface{ GetRollingOut() bool }); ok && staged.GetRollingOut() {
-		return rollingOut(x.kind.Name(), x.name), nil
-	}
-	if fault.Is(err, fault.Exists) && x.kind.Numbered() {
-		options.RequestId += "-about" // the creation has had its own
-		result, err := c.applyAbout(ctx, x, options)
-		return result, c.retryable(err)
-	}
-	return "written", c.retryable(err)
 }

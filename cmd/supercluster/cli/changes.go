@@ -13,22 +13,22 @@ import (
 // showChanges prints how the resources that documents write differ from what the server has. Instances are left out: what is registered
 // changes by itself.
 func (a *App) showChanges(ctx context.Context, c *client, all []applied) error {
-	for _, x := range all {
+	for i, x := range all {
 		if !registry.IsResource(x.kind) {
 			continue
 		}
-		if err := a.showChange(ctx, c, x); err != nil {
+		if err := a.showChange(ctx, c, &all[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a *App) showChange(ctx context.Context, c *client, x applied) error {
+func (a *App) showChange(ctx context.Context, c *client, x *applied) error {
 	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
 	defer cancel()
 	kind := x.kind.Name()
-	r, err := c.stored(ctx, x)
+	r, err := c.stored(ctx, *x)
 	var before []byte
 	switch {
 	case err == nil:
@@ -52,8 +52,8 @@ func (a *App) showChange(ctx context.Context, c *client, x applied) error {
 		return err
 	}
 	name := kind + " " + x.name
-	if change := diff.Diff(name, before, name+" of "+x.at.file, text); len(change) > 0 && a.flags.output == outputTable {
-		return a.printText(change)
+	if x.diff = string(diff.Diff(name, before, name+" of "+x.at.file, text)); x.diff != "" && a.flags.output == outputTable {
+		return a.printText([]byte(x.diff))
 	}
 	a.say("%s does not change", name)
 	return nil
@@ -65,7 +65,7 @@ func (c *client) stored(ctx context.Context, x applied) (*pb.GetResourceResponse
 	if err != nil {
 		return nil, err
 	}
-	return c.resources.GetResource(ctx, &pb.GetResourceRequest{Kind: ref.Kind.Name(), Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name})
+	return c.resources.GetResource(ctx, &pb.GetResourceRequest{Kind: ref.Kind.Name(), Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Read: c.read})
 }
 
 // aboutOf gives the description of a tenant or namespace.

@@ -29,11 +29,13 @@ const maxDocuments = 10_000
 type document struct {
 	file string
 	node *yaml.Node // a mapping
+	// generated is set while a document is read that the API printed, with all its empty fields.
+	generated bool
 }
 
 // parseDocuments splits a file into its documents; empty ones are left out.
 func parseDocuments(file string, data []byte) ([]document, error) {
-	read, err := syntax.Documents(file, data)
+	read, err := syntax.File(file, data)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +62,11 @@ func parseDocuments(file string, data []byte) ([]document, error) {
 }
 
 func (d document) fail(n *yaml.Node, format string, args ...any) error {
-	return fault.New(fault.Invalid, "%s:%d: %s", d.file, n.Line, fmt.Sprintf(format, args...))
+	text := fmt.Sprintf(format, args...)
+	if odd := syntax.OddCharacter(n.Value); odd != "" {
+		text += "; " + odd
+	}
+	return fault.New(fault.Invalid, "%s:%d: %s", d.file, n.Line, text)
 }
 
 // take removes a key of the document and gives its text.
@@ -78,6 +84,7 @@ func (d document) take(key string) (value string, at *yaml.Node) {
 
 // message fills a message from the document.
 func (d document) message(m proto.Message) error {
+	d.generated = d.isGenerated(m.ProtoReflect().Descriptor())
 	tree, err := d.mapping(m.ProtoReflect().Descriptor(), d.node)
 	if err != nil {
 		return err
@@ -118,6 +125,9 @@ func (d document) mapping(of protoreflect.MessageDescriptor, n *yaml.Node) (map[
 			return nil, d.fail(key, "%s stands there twice", key.Value)
 		}
 		v, err := d.field(f, value)
+		if err == nil {
+			err = d.checkEmpty(f, key, value)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -141,7 +151,7 @@ func (d document) unknown(of protoreflect.MessageDescriptor, key *yaml.Node) err
 }
 
 func (d document) field(f protoreflect.FieldDescriptor, n *yaml.Node) (any, error) {
-	if f.IsMap() || !f.IsList() || n.Tag == "!!null" {
+	if f.IsMap() || !f.IsList() || isNull(n) {
 		return d.value(f, n)
 	}
 	if n.Kind != yaml.SequenceNode {
@@ -149,6 +159,9 @@ func (d document) field(f protoreflect.FieldDescriptor, n *yaml.Node) (any, erro
 	}
 	list := []any{}
 	for _, item := range n.Content {
+		if isNull(item) {
+			return nil, d.fail(item, "an item of %s has no value: write one, or remove the item", f.Name())
+		}
 		v, err := d.value(f, item)
 		if err != nil {
 			return nil, err
@@ -160,8 +173,10 @@ func (d document) field(f protoreflect.FieldDescriptor, n *yaml.Node) (any, erro
 
 func (d document) value(f protoreflect.FieldDescriptor, n *yaml.Node) (any, error) {
 	switch {
-	case n.Tag == "!!null":
+	case isNull(n):
 		return nil, nil
+	case strings.HasPrefix(n.Tag, "!") && !strings.HasPrefix(n.Tag, "!!") && n.Tag != "!":
+		return nil, d.fail(n, "%s: YAML tags are not evaluated: write the value itself, in quotes if it begins with !", f.Name())
 	case f.IsMap():
 		return d.plainMap(f, n)
 	case f.Message() != nil && f.Message().FullName().Parent() != "google.protobuf":
@@ -194,6 +209,9 @@ func (d document) plainMap(f protoreflect.FieldDescriptor, n *yaml.Node) (any, e
 	}
 	m := map[string]any{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
+		if key := n.Content[i]; isNull(n.Content[i+1]) {
+			return nil, d.fail(key, `%q in %s has no value: write one ("" is the empty string), or remove the key`, key.Value, f.Name())
+		}
 		v, err := d.value(f.MapValue(), n.Content[i+1])
 		if err != nil {
 			return nil, err

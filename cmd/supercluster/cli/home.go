@@ -49,7 +49,7 @@ func (t telling) invoke(ctx context.Context, method string, request, reply any, 
 // doneAway says what a region does with a write that is handed to it; empty: no region hands it on.
 func doneAway(request any) string {
 	switch request.(type) {
-	case *pb.PutConfigRequest, *pb.PutRouteRequest, *pb.PutServiceRequest, *pb.PutResourceRequest,
+	case *pb.PutConfigRequest, *pb.PutRouteRequest, *pb.PutServiceRequest, *pb.PutResourceRequest, *pb.ApplyResourcesRequest,
 		*pb.RollbackConfigRequest, *pb.RollbackResourceRequest:
 		return "written"
 	case *pb.DeleteConfigRequest, *pb.DeleteRouteRequest, *pb.DeleteServiceRequest, *pb.DeleteResourceRequest:

@@ -194,6 +194,9 @@ func resourceOf(c *client, file string, data []byte, kindName, name string) (*pb
 	r := &pb.Resource{}
 	m := r.ProtoReflect()
 	value := m.Mutable(m.Descriptor().Fields().ByName(registry.FieldOf(kind))).Message()
+	if err := docs[0].scalars("kind", "name"); err != nil {
+		return nil, err
+	}
 	if said, at := docs[0].take("kind"); said != "" && !strings.EqualFold(said, kind.Name()) {
 		return nil, docs[0].fail(at, "it is of kind %s, not %s", said, kind.Name())
 	}
@@ -206,6 +209,12 @@ func resourceOf(c *client, file string, data []byte, kindName, name string) (*pb
 	field := value.Descriptor().Fields().ByName("name")
 	if field == nil { // a placement is called by its prefix
 		field, name = value.Descriptor().Fields().ByName("prefix"), strings.TrimPrefix(name, "/")
+		if at := child(docs[0].node, "prefix"); at != nil && strings.TrimPrefix(at.Value, "/") != name {
+			return nil, docs[0].fail(at, "its prefix is %q, not %q", at.Value, name)
+		}
+	}
+	for _, warning := range docs[0].ignored(value.Interface()) {
+		c.pool.say("warning: %s %s: %s", kind.Name(), name, warning)
 	}
 	value.Set(field, protoreflect.ValueOfString(name))
 	c.place(value.Interface())

@@ -1,0 +1,270 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// applyRun is one run of `apply`.
+type applyRun struct {
+	a         *App
+	c         *client
+	dry, diff bool
+	message   string
+	// all are the documents in write order, and results those that were written.
+	all     []applied
+	results []applyResult
+	// position finds the last document of a kind and name in all; comesLater fills it.
+	position map[[2]string]int
+}
+
+// applyResult is what -o json and yaml print for a document.
+type applyResult struct {
+	Kind      string `json:"kind"`
+	Tenant    string `json:"tenant,omitempty"`
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name"`
+	// Result is written, exists, rolling-out or dry-run.
+	Result   string   `json:"result"`
+	Region   string   `json:"region,omitempty"`
+	Revision uint64   `json:"revision,omitempty,string"`
+	Warnings []string `json:"warnings,omitempty"`
+	Diff     string   `json:"diff,omitempty"`
+}
+
+const (
+	resultWritten = "written"
+	resultRolling = "rolling-out"
+	resultDry     = "dry-run"
+)
+
+// applyStep is one write.
+type applyStep struct {
+	documents []*applied
+	// transaction: all documents go in one call. await: see ApplyStep of the API.
+	transaction, await bool
+	// checked: the server has given the warnings of the documents already.
+	checked bool
+}
+
+func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
+	if all, err = r.distinct(all); err != nil {
+		return err
+	}
+	if err := r.a.checkPlaces(ctx, r.c, all, r.dry); err != nil {
+		return err
+	}
+	slices.SortStableFunc(all, func(x, y applied) int { return registry.CompareDocuments(x.kind, y.kind) })
+	r.all = all
+	steps, err := r.plan(ctx, all)
+	if err != nil {
+		return err
+	}
+	if r.diff {
+		if err := r.a.showChanges(ctx, r.c, all); err != nil {
+			return err
+		}
+		if r.dry {
+			r.a.showAffected(ctx, r.c, all)
+		}
+	}
+	err = r.run(ctx, steps)
+	if r.a.flags.output != outputTable && len(r.results) > 0 {
+		err = cmp.Or(err, r.a.printPlain(r.results, nil))
+	}
+	return err
+}
+
+// distinct leaves one document for each record. In one file, two that differ are an error. A later
+// file replaces the document of an earlier one, which is never written.
+func (r *applyRun) distinct(all []applied) ([]applied, error) {
+	var kept []applied
+	var problems []string
+	at := make(map[registry.Ref]int, len(all))
+	for _, x := range all {
+		ref := x.item().Ref
+		i, twice := at[ref]
+		switch {
+		case !twice:
+			at[ref], kept = len(kept), append(kept, x)
+		case proto.Equal(kept[i].message, x.message):
+		case kept[i].at.file == x.at.file:
+			problems = append(problems, x.problem(fmt.Sprintf(
+				"the document in line %d has the same kind and name: keep one of them, or rename one", kept[i].line)))
+		default:
+			r.a.warn(x.kind.Name(), x.name, []string{fmt.Sprintf("%s:%d replaces %s:%d", x.at.file, x.line, kept[i].at.file, kept[i].line)})
+			kept[i] = x
+		}
+	}
+	if len(problems) > 0 {
+		return nil, fault.List(fault.Invalid, problems)
+	}
+	return kept, nil
+}
+
+// run makes the writes. A placement changes homes, so the documents after it are planned again.
+func (r *applyRun) run(ctx context.Context, steps []applyStep) error {
+	placed := false
+	for _, step := range steps {
+		first := step.documents[0]
+		switch {
+		case r.dry:
+			for _, x := range step.documents {
+				r.report(x, resultDry, nil)
+			}
+		case placed && step.checked && first.item().Transactional():
+			rest, err := r.plan(ctx, r.all[len(r.results):])
+			if err != nil {
+				return err
+			}
+			return r.run(ctx, rest)
+		default:
+			if err := r.write(ctx, step); err != nil {
+				return err
+			}
+		}
+		placed = placed || first.kind == record.KindPlacement
+	}
+	return nil
+}
+
+func (r *applyRun) write(ctx context.Context, step applyStep) error {
+	if step.transaction {
+		header, err := r.writeTogether(ctx, step.documents)
+		if !unknownMethod(err) { // the call may have reached an older node than the check
+			return cmp.Or(err, r.await(ctx, step, header))
+		}
+	}
+	var header *pb.WriteHeader
+	for _, x := range step.documents {
+		var err error
+		if header, err = r.writeOne(ctx, x, step.checked); err != nil {
+			return r.stopped(err, x)
+		}
+	}
+	return r.await(ctx, step, header)
+}
+
+func (r *applyRun) writeTogether(ctx context.Context, all []*applied) (*pb.WriteHeader, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout(len(all)))
+	defer cancel()
+	req := &pb.ApplyResourcesRequest{Documents: requestDocuments(all)}
+	options, err := r.c.writePart(ctx, r.message, req)
+	if err != nil {
+		return nil, r.stopped(err, all[0])
+	}
+	req.Options, req.AtOnce = options, r.c.atOnce
+	resp, err := r.c.resources.ApplyResources(ctx, req)
+	switch {
+	case unknownMethod(err):
+		return nil, err
+	case fault.Is(err, fault.OutcomeUnknown) && len(all) > 1:
+		e, _ := fault.As(r.c.retryable(err))
+		err = e.WithHint("%s; a transaction of %d documents is written in full or not at all", e.Hint, len(all))
+		return nil, r.stopped(err, all[0])
+	case err != nil:
+		x, err := documentOf(all, r.c.retryable(err))
+		return nil, r.stopped(err, x)
+	}
+	for i, x := range all {
+		result := resultWritten
+		if slices.Contains(resp.GetRollingOut(), uint32(i)) {
+			result = resultRolling
+		}
+		r.report(x, result, resp.GetHeader())
+	}
+	return resp.GetHeader(), nil
+}
+
+// writeOne writes a document with the call of its kind.
+func (r *applyRun) writeOne(ctx context.Context, x *applied, checked bool) (*pb.WriteHeader, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.a.flags.timeout)
+	defer cancel()
+	options, err := r.c.writePart(ctx, r.message, x.message)
+	if err != nil {
+		return nil, err
+	}
+	result := resultWritten
+	resp, err := r.c.put(ctx, x.document, x.message, options)
+	if fault.Is(err, fault.Exists) && x.kind.Numbered() {
+		options.RequestId += "-about" // the creation has had its own
+		result, err = r.c.applyAbout(ctx, *x, options)
+	}
+	if err != nil {
+		return nil, r.c.retryable(err)
+	}
+	if warned, ok := resp.(interface{ GetWarnings() []string }); ok && !(checked && x.item().Transactional()) {
+		x.warnings = append(x.warnings, slices.DeleteFunc(warned.GetWarnings(), r.comesLater)...)
+	}
+	if staged, ok := resp.(interface{ GetRollingOut() bool }); ok && staged.GetRollingOut() {
+		result = resultRolling
+	}
+	var header *pb.WriteHeader
+	if h, ok := resp.(interface{ GetHeader() *pb.WriteHeader }); ok {
+		header = h.GetHeader()
+	}
+	r.report(x, result, header)
+	return header, nil
+}
+
+// await waits until this region has the policies that a step wrote in another one.
+func (r *applyRun) await(ctx context.Context, step applyStep, written *pb.WriteHeader) error {
+	if !step.await || written.GetSessionToken() == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.a.flags.timeout)
+	defer cancel()
+	x := step.documents[0]
+	in := x.item()
+	_, err := r.c.registry.ListRoutes(ctx, &pb.ListRoutesRequest{
+		Tenant: in.Tenant, Namespace: in.Namespace, PageSize: 1, Read: &pb.ReadOptions{Session: written.GetSessionToken()},
+	})
+	if e, ok := fault.As(err); ok {
+		err = r.stopped(e.WithHint("the policies written in region %q have not arrived, so the documents that they protect wait: "+
+			"run the command again", written.GetRegion()), x)
+	}
+	return err
+}
+
+// report prints what became of a document.
+func (r *applyRun) report(x *applied, result string, h *pb.WriteHeader) {
+	kind, ref := x.kind.Name(), x.item().Ref
+	r.results = append(r.results, applyResult{
+		Kind: kind, Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Result: result,
+		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.warnings, Diff: x.diff,
+	})
+	r.a.warn(kind, x.name, x.warnings)
+	switch result {
+	case resultRolling:
+		result = rollingOut(kind, x.name)
+	case resultDry:
+		result = "would be written"
+	}
+	r.a.say("%s %s %s", kind, x.name, result)
+}
+
+func (r *applyRun) stopped(err error, x *applied) error {
+	return stopped(err, len(r.results), len(r.all), *x)
+}
+
+// stopped is an error that says how far apply came before it.
+func stopped(err error, done, all int, x applied) error {
+	e, ok := fault.As(err)
+	if !ok {
+		return err
+	}
+	hint := fmt.Sprintf("%s:%d, %s %s; %d of %d documents were written", x.at.file, x.line, x.kind.Name(), x.name, done, all)
+	if e.Hint != "" {
+		hint = e.Hint + "; " + hint
+	}
+	return e.WithHint("%s", hint)
+}
