@@ -176,7 +176,7 @@ func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) err
 			}
 		}
 	}
-	c.s.warnOfItems(ctx, draft.View(), accepted)
+	c.s.warnOfItems(draft.View(), accepted)
 	return nil
 }
 

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"context"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/xds/ir"
@@ -19,7 +17,7 @@ type acceptedItem struct {
 
 // warnOfItems gives items the warnings of their writes, for the view that has all of them. It reads
 // the routes of a namespace once, not once for each route.
-func (s *Server) warnOfItems(_ context.Context, v *registry.View, items []acceptedItem) {
+func (s *Server) warnOfItems(v *registry.View, items []acceptedItem) {
 	routes := map[registry.NamespaceKey][]*pb.Route{}
 	for _, x := range items {
 		if r, ok := x.Message.(*pb.Route); ok {
@@ -34,10 +32,9 @@ func (s *Server) warnOfItems(_ context.Context, v *registry.View, items []accept
 		switch m := x.Message.(type) {
 		case *pb.Instance:
 		case *pb.Route:
-			in := x.NamespaceKey
-			x.result.Warnings = append(overlaps[in].Warnings(m, targetsIn(v, in)), v.NotServed(in, m.GetHosts())...)
+			x.result.Warnings = s.routeWarnings(v, m, overlaps[x.NamespaceKey])
 		default:
-			x.result.Warnings = warningsOf(v, x.Resource())
+			x.result.Warnings = s.warningsOf(v, x.Resource())
 		}
 		if x.rollsOut && v.WrittenAt(x.Ref) == 0 {
 			x.result.Warnings = append(x.result.Warnings, firstRolloutWarning)
