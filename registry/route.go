@@ -83,6 +83,9 @@ func PutRouteOp(v *View, in *pb.Route, expect uint64, w Write) (record.Op, *pb.R
 	if err == nil && guarded(out) {
 		op.Txn.Needs = record.LevelRoutes // before, the proxies of some nodes would lose the route
 	}
+	if err == nil && out.GetMirror().GetKeepHost() {
+		op.Txn.Needs = record.LevelHardened // older nodes would ignore the field
+	}
 	return op, out, err
 }
 

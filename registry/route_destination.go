@@ -219,6 +219,10 @@ func substitution(field string, r *pb.Rewrite) error {
 	if err := line(field+".substitution", s, maxPath); err != nil {
 		return err
 	}
+	if strings.ContainsAny(s, " #") {
+		return fault.Field(field+".substitution", "%s contains a space or `#`, which a request target cannot contain", shown(s)).
+			WithHint("write %%20 or %%23, and leave out NGINX flags such as `break`")
+	}
 	groups := regexp.MustCompile(r.GetRegex()).NumSubexp()
 	for i := 0; i < len(s); i++ {
 		if s[i] != '\\' {

@@ -73,14 +73,19 @@ func (s *gatewayStep) follow(tenant string, d ir.Diff, all bool) {
 	}
 	note := func(names []string, whole bool) {
 		for _, name := range names {
-			name = s.g.clusterName(tenant, name)
-			if _, left := s.g.left[name]; left || s.g.led[name] > 0 {
-				s.clusters[name] = s.clusters[name] || whole
-			}
+			s.note(s.g.clusterName(tenant, name), whole)
+			s.note(s.g.clusterName(tenant, ir.HashedName(name)), whole)
 		}
 	}
 	note(d.Clusters, true)
 	note(d.Endpoints, false)
+}
+
+// note records that a cluster changed, if the gateway has it.
+func (s *gatewayStep) note(name string, whole bool) {
+	if _, left := s.g.left[name]; left || s.g.led[name] > 0 {
+		s.clusters[name] = s.clusters[name] || whole
+	}
 }
 
 // allHosts returns every host that the gateway has or should have.
@@ -94,6 +99,9 @@ func (s *gatewayStep) allHosts() []string {
 		}
 	}
 	serve(g.key.NamespaceKey)
+	if g.plain == nil {
+		names = append(names, "*") // for ir.Unmatched
+	}
 	for in, given := range g.given {
 		if names = append(names, given...); in.Tenant != "" {
 			serve(in)
@@ -158,7 +166,8 @@ func (s *gatewayStep) hosts(names []string) {
 func (s *gatewayStep) host(name string) (ir.Host, bool) {
 	in, scripts := s.g.owners.Of(name)
 	if in.Tenant == "" {
-		return ir.Host{Name: name, Domains: []string{name}}, s.g.owners.Gives(name)
+		unmatched := ir.Unmatched(s.p.view, s.g.key.NamespaceKey, s.g.target())
+		return ir.Host{Name: name, Domains: []string{name}, Unmatched: unmatched}, s.g.owners.Gives(name)
 	}
 	return s.p.tenantOf(in.Tenant).mesh.HostBy(s.p.view, s.g.target(), in.Namespace, name, s.g.owners.Gives(name), scripts)
 }
@@ -166,6 +175,7 @@ func (s *gatewayStep) host(name string) (ir.Host, bool) {
 // has reports whether the clients may have a cluster. No route leads to one of another tenant that does not exist.
 func (s *gatewayStep) has(cluster string) bool {
 	tenant, _ := ir.CutTenant(cluster)
+	cluster, _ = ir.CutHashed(cluster)
 	return tenant != "" || s.ks.clusters[cluster]
 }
 
@@ -202,7 +212,9 @@ func (s *gatewayStep) reach(now time.Time) {
 	g := s.g
 	for _, name := range slices.Sorted(maps.Keys(s.clusters)) {
 		leads := g.led[name] > 0
-		if tenant, cluster := ir.CutTenant(name); tenant == "" {
+		if _, hashed := ir.CutHashed(name); hashed {
+			s.copyHashed(name, leads && s.clusters[name])
+		} else if tenant, cluster := ir.CutTenant(name); tenant == "" {
 			s.share(name, leads)
 		} else if g.serves(tenant) { // or it learns no more of it
 			s.borrow(name, s.p.tenantOf(tenant).mesh, cluster, leads && s.clusters[name])
@@ -284,6 +296,7 @@ func (s *gatewayStep) record() bool {
 		for _, name := range ir.Forwards(v.Message) {
 			forwards = append(forwards, resources.EnvoyName(name))
 		}
+		forwards = append(forwards, hashedForwards(s.p.view, v.Message)...)
 	}
 	for _, name := range names {
 		s.b.members = append(s.b.members, membership{resources.Listener, g.wildcards[resources.Listener], name, true})

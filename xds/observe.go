@@ -15,6 +15,7 @@ func observedIn(v *registry.View, in registry.NamespaceKey, gateway, listener st
 	if g, ok := v.Gateway(registry.GatewayKey{NamespaceKey: in, Name: gateway}); ok {
 		o.Shared, o.Served = len(g.Message.GetServes()) > 0, ir.ServedLogs(g)
 		o.Forwarding = ir.ForwardingOf(v, g.Message, listener)
+		o.Unmatched = ir.Unmatched(v, in, in.Target(pb.TargetKind_TARGET_KIND_GATEWAY, gateway))
 	}
 	return o
 }

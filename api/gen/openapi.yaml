@@ -3636,7 +3636,7 @@ components:
                     items:
                         type: integer
                         format: enum
-                    description: The first of these that the client accepts.
+                    description: The first of these that the client accepts. A response of unknown length skips zstd, which would delay it.
                 min_size:
                     type: integer
                     description: Bytes from which a response is compressed; absent is 1024. One whose length is not known beforehand always is.
@@ -3645,7 +3645,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Content types; absent are texts, JSON, XML, JavaScript and SVG.
+                    description: Content types, such as `text/html`, `text/*`, `application/*+json` or `*/*`; absent are texts, JSON, XML, JavaScript and SVG.
             description: Compress compresses responses for clients that accept it.
         Config:
             type: object
@@ -4151,6 +4151,9 @@ components:
                     description: The namespace whose routes the gateway takes for the host, if that is another one.
                 namespace:
                     type: string
+                result:
+                    type: string
+                    description: The location of a redirect, or the path and query that the service receives after a rewrite.
         ExplainedEndpoint:
             type: object
             properties:
@@ -4755,7 +4758,7 @@ components:
                     additionalProperties:
                         type: string
                     description: Each comes after those of its name.
-            description: HeaderChange removes headers, then sets some, then adds some.
+            description: HeaderChange removes headers, then sets some, then adds some. The changes of several policies merge by header name.
         Healing:
             type: object
             properties:
@@ -5480,6 +5483,9 @@ components:
                     type: number
                     description: The share of requests, in percent; absent is all.
                     format: double
+                keep_host:
+                    type: boolean
+                    description: Sends the host unchanged. By default `-shadow` is appended to the host name of a copy. Needs feature level 6.
             description: Mirror sends copies of requests to a service, whose answers are dropped.
         Namespace:
             type: object
@@ -6024,7 +6030,9 @@ components:
                     type: integer
                     description: 301, 302, 303, 307 or 308; 0 is 302.
                     format: uint32
-            description: Redirect answers with another address. What it does not name stays as it was asked for.
+            description: |-
+                Redirect answers with another address. What it does not name stays as it was asked for, except that the port of the
+                 request is dropped when the scheme changes or `host` is set.
         Region:
             type: object
             properties:
@@ -6343,7 +6351,9 @@ components:
             properties:
                 prefix:
                     type: string
-                    description: 'Stands for the prefix of the route: with `/api` and the rewrite `/`, /api/users is /users.'
+                    description: |-
+                        Stands for the prefix of the route: with `/api` and the rewrite `/`, /api/users is /users. One slash joins it to the
+                         rest of the path, unless it or the prefix ends within a segment, as `/img-` does.
                 path:
                     type: string
                     description: Stands for the whole path. The query stays.

@@ -62,7 +62,7 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 		}}
 		switch {
 		case n == 0:
-			resp.Route = out
+			resp.Route, resp.Result = out, m.Result(q)
 			resp.Settings = settings(v.View, ir.TargetsOf(ns, m.Rule, by...), m.Rule, out.GetRecord(), v.Placed)
 			resp.Warnings = append(resp.Warnings, ir.OverlapsOf([]*pb.Route{m.Rule}, routesOf(v.View, ns)).Warnings(m.Rule, targetsIn(v.View, ns))...)
 			resp.Warnings = append(resp.Warnings, rolloutWarnings(v.View, ir.TargetsOf(ns, m.Rule, by...))...)
@@ -70,7 +70,18 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 			resp.Others = append(resp.Others, out)
 		}
 	}
+	if resp.GetRoute() == nil {
+		resp.Settings = unmatchedSettings(v.View, ns, by, v.Placed)
+	}
 	return resp, nil
+}
+
+// unmatchedSettings lists the settings that apply to the 404 response for a request without a route.
+func unmatchedSettings(v *registry.View, ns registry.NamespaceKey, by []registry.TargetKey, source func(*record.Origin, uint64) *pb.Source) []*pb.ExplainedSetting {
+	return slices.DeleteFunc(settings(v, ir.TargetsOf(ns, nil, by...), nil, nil, source), func(s *pb.ExplainedSetting) bool {
+		field := s.GetField()
+		return field != "lua" && !strings.HasPrefix(field, "response.headers.") && !strings.HasPrefix(field, "cors.")
+	})
 }
 
 // mayExplain decides whether the caller may read what says how requests to a namespace go.

@@ -17,6 +17,8 @@ type Forwarding struct {
 	// Clients are networks that do not overlap, sorted.
 	Clients    []netip.Prefix
 	Resilience *pb.Resilience
+	// Hashed means that only the gateway's policy has a hash, so the hashed copy of the cluster is used.
+	Hashed bool
 }
 
 // ForwardingOf returns the Forwarding of each service that a listener forwards to, by its name.
@@ -34,6 +36,15 @@ func ForwardingOf(v *registry.View, g *pb.Gateway, listener string) map[string]F
 	return all
 }
 
+// Cluster returns the name of the cluster that a gateway in a namespace forwards to.
+func (f Forwarding) Cluster(to *pb.Forward, namespace string) string {
+	name := Name(to.GetService(), namespace, to.GetPort())
+	if f.Hashed {
+		return HashedName(name)
+	}
+	return name
+}
+
 // forwardTargets returns the targets for what a gateway forwards to a service, the most general
 // first.
 func forwardTargets(g *pb.Gateway, service string) []registry.TargetKey {
@@ -47,12 +58,14 @@ func forwardTargets(g *pb.Gateway, service string) []registry.TargetKey {
 func forwarding(v *registry.View, targets []registry.TargetKey) Forwarding {
 	at := &Mesh{}
 	f := Forwarding{Resilience: merged[*pb.Resilience](at, v, record.KindResilience, targets)}
+	service := targets[len(targets)-1]
+	f.Hashed = HashOf(f.Resilience).GetSource() && HashOf(merged[*pb.Resilience](at, v, record.KindResilience, append(general(service.NamespaceKey), service))) == nil
 	for _, level := range access(v, targets).GetLevels() {
 		if clients, everybody := admitted(level); !everybody {
 			f.restrict(clients)
 		}
 	}
-	if _, own := v.TrafficPolicyFor(record.KindWAF, targets[len(targets)-1]); own && blocks(at.firewall(v, targets)) {
+	if _, own := v.TrafficPolicyFor(record.KindWAF, service); own && blocks(at.firewall(v, targets)) {
 		f.restrict(nil)
 	}
 	return f

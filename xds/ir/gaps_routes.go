@@ -94,7 +94,7 @@ func callGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all []
 		all = append(all, gap{p, fmt.Sprintf("gRPC clients that call xds:///%s use route %q%s without a proxy, and ignore %s",
 			r.GetHosts()[at], r.GetName(), inOther(in, from), Described(p, from))})
 	}
-	return all
+	return append(all, callHashGaps(v, r, r.GetHosts()[at], from)...)
 }
 
 func mayBeGRPC(p pb.Protocol) bool {

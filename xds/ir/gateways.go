@@ -28,12 +28,15 @@ func (m *Mesh) HostBy(v *registry.View, gateway registry.TargetKey, namespace, n
 		r := &h.Routes[n]
 		r.Backends = slices.Clone(r.Backends)
 		m.treat(v, in, r, gateway)
+		m.useHashed(r, true)
 		if !scripts && r.runsOther(own.Transform.GetLua()) {
 			*r = r.refused()
+			r.Policies.Transform = responseOnly(unmatchedBy(v, in, gateway, false))
 		}
 		r.by(gateway.NamespaceKey, in, own.WAF != nil)
 	}
-	return h, ok || given
+	h.Unmatched = unmatchedBy(v, in, gateway, scripts)
+	return h, ok || given || name == "*" && h.Unmatched != nil
 }
 
 // runsOther reports whether a route has a script that is not the gateway's own.

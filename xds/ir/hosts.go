@@ -31,6 +31,9 @@ func (m *Mesh) Everything(namespace string) HostsChange {
 	c := HostsChange{Namespace: namespace, Clusters: m.Members(RoleSidecar, namespace)}
 	if ns := m.namespaces[namespace]; ns != nil {
 		c.Hosts = slices.Sorted(maps.Keys(ns.hosts))
+		if ns.unmatched != nil && ns.hosts["*"] == nil {
+			c.Hosts = slices.Insert(c.Hosts, 0, "*")
+		}
 	}
 	return c
 }
@@ -73,14 +76,14 @@ func (m *Mesh) Host(role Role, namespace, name string) (Host, bool) {
 	if cluster, ok := strings.CutPrefix(name, servicePrefix); ok {
 		c, exists := m.clusters[cluster]
 		free := slices.DeleteFunc(m.domainsOf(c), func(host string) bool { return ns.hosts[host] != nil })
-		// Routes lead to the cluster of one region, no name of its own does.
-		return Host{Name: name, Domains: free, Routes: []Route{ToCluster(c)}}, exists && c.Region == "" && len(free) > 0
+		// Routes lead to a hashed copy or the cluster of one region, no name of its own does.
+		return Host{Name: name, Domains: free, Routes: []Route{ToCluster(c)}}, exists && !strings.Contains(cluster, "@") && len(free) > 0
 	}
 	own := ns.hosts[name]
 	if own == nil {
-		return Host{}, false
+		return Host{Name: name, Domains: []string{name}, Unmatched: ns.unmatched}, name == "*" && ns.unmatched != nil
 	}
-	h := Host{Name: name, Domains: []string{name}, Routes: slices.Clip(own.routes)}
+	h := Host{Name: name, Domains: []string{name}, Routes: slices.Clip(own.routes), Unmatched: ns.unmatched}
 	if role == RoleSidecar {
 		if c, ok := m.clusterAt(namespace, name); ok {
 			h.Routes = ordered(append(h.Routes, ToCluster(c)))

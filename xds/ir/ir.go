@@ -65,6 +65,8 @@ type Host struct {
 	Domains []string
 	// Routes are tried in order: the more exact ones first, then the routes of less specific hosts.
 	Routes []Route
+	// Unmatched is the transform for the responses that belong to none of the routes, or nil.
+	Unmatched *pb.Transform
 }
 
 // Compare says how a route compares paths.

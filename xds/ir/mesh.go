@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )
@@ -49,6 +50,7 @@ type namespace struct {
 	led      map[string]int        // number of table entries that lead to each cluster
 	// collectors are the clusters that the telemetry of Envoys without a gateway goes to.
 	collectors []string
+	unmatched  *pb.Transform // see Unmatched
 }
 
 // namespaceOf returns a namespace and creates it if needed.
@@ -162,6 +164,7 @@ func (m *Mesh) plan(v *registry.View, touched []registry.ServiceKey, c registry.
 	}
 	s.rules(c)
 	s.collectors(c)
+	s.unmatched(c)
 	return Diff{Clusters: sorted(s.clusters), Endpoints: sorted(s.endpoints), Hosts: s.changes(), Planned: len(touched)}
 }
 

@@ -7,6 +7,8 @@ import (
 	"sort"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry"
@@ -65,7 +67,7 @@ func (v Overlaps) HiddenBy(r *pb.Route, host string) string {
 			if other.Name == r.GetName() {
 				return ""
 			}
-			if other.covers(mine) {
+			if other.hides(mine) {
 				if by == "" {
 					by = other.Name
 				}
@@ -74,6 +76,18 @@ func (v Overlaps) HiddenBy(r *pb.Route, host string) string {
 		}
 	}
 	return by
+}
+
+// hides reports whether a route matches every request that o matches. Unlike covers, it also
+// compares lists of methods.
+func (r Route) hides(o Route) bool {
+	mine, theirs := r.Rule.GetMatch().GetMethods(), o.Rule.GetMatch().GetMethods()
+	if len(mine) > 0 && len(theirs) > 0 && !slices.ContainsFunc(theirs, func(method string) bool { return !slices.Contains(mine, method) }) {
+		widened := proto.CloneOf(o.Rule.GetMatch())
+		widened.Methods = mine
+		o.When = when(widened)
+	}
+	return r.covers(o)
 }
 
 // Target describes the service that a route names.
@@ -102,6 +116,7 @@ func (v Overlaps) Warnings(r *pb.Route, targets Targets) []string {
 			all = append(all, text)
 		}
 	}
+	all = slices.Concat(all, v.rewriteWarnings(r), matchWarnings(r), portWarnings(r.GetRedirect()), variableWarnings(r))
 	if size := expressionSize(r); size > smallExpression {
 		all = append(all, fmt.Sprintf("its regular expression has some %d instructions: an Envoy whose bootstrap does not raise re2.max_program_size.error_level takes 100", size))
 	}

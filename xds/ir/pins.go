@@ -15,16 +15,31 @@ import (
 type pin struct {
 	service      registry.ServiceKey
 	port, region string
+	hashed       bool // it asks for the hashed copy, and may name no region
 }
 
-func (p pin) name() string { return Name(p.service.Name, p.service.Namespace, p.port) + "@" + p.region }
+func (p pin) name() string {
+	name := Name(p.service.Name, p.service.Namespace, p.port)
+	if p.region != "" {
+		name += "@" + p.region
+	}
+	if p.hashed {
+		return HashedName(name)
+	}
+	return name
+}
+
+// pinOf returns the pin for a backend of a route in a namespace.
+func (m *Mesh) pinOf(b *pb.Backend, namespace string) pin {
+	return pin{service: m.service(cmp.Or(b.GetNamespace(), namespace), b.GetService()), port: b.GetPort(), region: b.GetRegion()}
+}
 
 // pinsOf returns what a route asks for in one region.
 func (m *Mesh) pinsOf(r *pb.Route, namespace string) []pin {
 	var all []pin
 	for _, b := range r.GetBackends() {
 		if b.GetRegion() != "" {
-			all = append(all, pin{m.service(cmp.Or(b.GetNamespace(), namespace), b.GetService()), b.GetPort(), b.GetRegion()})
+			all = append(all, m.pinOf(b, namespace))
 		}
 	}
 	return all
@@ -60,6 +75,13 @@ func (s *step) pins(k registry.ServiceKey, policies Policies) []string {
 	}
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
+		policies := policies
+		if all[name].hashed {
+			if HashOf(policies.Resilience) != nil {
+				continue
+			}
+			policies = policies.Hashed()
+		}
 		q := plan.Query{Service: k, Port: all[name].port, Region: all[name].region}
 		if p, ok := plan.For(s.view, m.reach, m.client, q); ok {
 			names = append(names, name)

@@ -139,10 +139,12 @@ func override(general, special protoreflect.Message, locked []string) {
 			for i := range value.List().Len() {
 				list.Append(value.List().Get(i))
 			}
+		case mergesByKey(f):
+			mergeMap(general.Mutable(f).Map(), value.Map())
 		case f.Message() == nil || f.IsList() || f.IsMap() || f.Message().FullName().Parent() == "google.protobuf" || !general.Has(f) || isEmpty(value.Message()):
 			general.Set(f, value)
 		default:
-			override(general.Mutable(f).Message(), value.Message(), nil)
+			overridePart(general.Mutable(f).Message(), value.Message())
 		}
 		return true
 	})

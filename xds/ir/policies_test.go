@@ -15,13 +15,13 @@ import (
 	"supercluster/registry"
 )
 
-// The policy of a more special target wins field by field, lists and maps whole, but for what is locked. An empty part takes that of the
+// The policy of a more special target wins field by field, lists whole and headers by name, but for what is locked. An empty part takes that of the
 // general policy away.
 func TestOverride(t *testing.T) {
 	const general = `{"cors": {"origins": ["a", "b"], "credentials": true}, "compress": {"with": ["COMPRESSION_GZIP"]}, "lua": "x", "request": {"headers": {"set": {"a": "1"}}}, "locked": ["lua"]}`
 	for _, tt := range []struct{ special, want string }{
 		{`{"cors": {"origins": ["c"]}}`, `{"cors": {"origins": ["c"], "credentials": true}, "compress": {"with": ["COMPRESSION_GZIP"]}, "lua": "x", "request": {"headers": {"set": {"a": "1"}}}, "locked": ["lua"]}`},
-		{`{"cors": {}, "compress": {}, "lua": "y", "request": {"headers": {"set": {"b": "2"}}}}`, `{"cors": {}, "compress": {}, "lua": "x", "request": {"headers": {"set": {"b": "2"}}}, "locked": ["lua"]}`},
+		{`{"cors": {}, "compress": {}, "lua": "y", "request": {"headers": {"set": {"b": "2"}}}}`, `{"cors": {}, "compress": {}, "lua": "x", "request": {"headers": {"set": {"a": "1", "b": "2"}}}, "locked": ["lua"]}`},
 	} {
 		var got, special, want pb.Transform
 		for text, m := range map[string]*pb.Transform{general: &got, tt.special: &special, tt.want: &want} {

@@ -43,6 +43,7 @@ func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind rec
 	case *pb.Waf:
 		all = append(all, wafWarnings(p, targets)...)
 	}
+	all = append(all, textWarnings(p)...)
 	if t.Protocol == pb.Protocol_PROTOCOL_HTTP || t.Protocol == pb.Protocol_PROTOCOL_TCP {
 		return all // no gRPC client calls it
 	}

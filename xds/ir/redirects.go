@@ -1,16 +1,24 @@
 package ir
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 )
 
-// maxRedirects is how many redirects in a row are followed. Browsers give up after some 20.
-const maxRedirects = 20
+const (
+	// maxRedirects is how many redirects in a row are followed. Browsers give up after some 20.
+	maxRedirects = 20
+	// maxRequests is about how many example requests of a route are tried.
+	maxRequests    = 128
+	forwardedProto = "x-forwarded-proto"
+)
 
 // address is what a client asks for.
 type address struct {
@@ -27,38 +35,65 @@ func (a address) String() string {
 	return text + a.path
 }
 
+// addressOf returns the address of a request. Its scheme is that of x-forwarded-proto, or http.
+func addressOf(q Request) address {
+	a := address{scheme: cmp.Or(lowered(q.Headers)[forwardedProto], "http"), host: PlainHost(q.Host), path: normalized(q.Path)}
+	if at := strings.LastIndexByte(q.Host, ':'); at > strings.LastIndexByte(q.Host, ']') {
+		port, _ := strconv.ParseUint(q.Host[at+1:], 10, 16)
+		a.port = uint32(port)
+	}
+	return a
+}
+
 // goesRound describes where clients end who follow a redirect that leads back to itself, alone or by way of other routes; empty if it
 // leads somewhere. The overlaps must have all hosts.
 func (v Overlaps) goesRound(r *pb.Route) string {
-	for _, host := range r.GetHosts() {
-		for _, mine := range wantedRoutes(r) {
-			q, ok := sample(host, mine)
-			if !ok {
-				continue
-			}
-			at, seen := address{scheme: "http", host: PlainHost(q.Host), path: q.Path}, []address(nil)
-			for len(seen) < maxRedirects {
-				q.Host, q.Path = at.host, at.path
-				next, found := v.first(q)
-				if len(seen) == 0 && (!found || next.Name != r.GetName()) || !found || next.Rule.GetRedirect() == nil || elsewhere(next.Rule.GetRedirect()) {
-					break // another route gets the request, or it ends here
-				}
-				seen = append(seen, at)
-				at = redirected(at, next)
-				if slices.Contains(seen, at) {
-					hint := ""
-					if r.GetRedirect().GetScheme() == "https" && len(seen) == 2 {
-						hint = "; `redirect_https` of a gateway's listener redirects only those who come without TLS"
-					}
-					return fmt.Sprintf("clients go round in circles: %s leads to %s%s", seen[0], joined(append(seen[1:], at)), hint)
-				}
-			}
-			if len(seen) == maxRedirects {
-				return fmt.Sprintf("clients never arrive: %s leads to %s and so on", seen[0], joined(seen[1:4]))
-			}
+	for _, q := range v.requestsFor(r) {
+		if text := v.follow(q); text != "" {
+			return text
 		}
 	}
 	return ""
+}
+
+// follow describes the redirects of a request if they never end.
+func (v Overlaps) follow(q Request) string {
+	type visit struct {
+		address
+		method string
+	}
+	var way []address
+	seen := map[visit]bool{}
+	q.Headers = lowered(q.Headers)
+	for at := addressOf(q); ; {
+		if way = append(way, at); seen[visit{at, q.Method}] {
+			hint := ""
+			if len(way) == 3 && way[0].scheme != at.scheme && way[0].host == at.host && way[0].path == at.path {
+				hint = "; `redirect_https` of a gateway's listener redirects only those who come without TLS"
+			}
+			return fmt.Sprintf("clients go round in circles: %s leads to %s%s", way[0], joined(way[1:]), hint)
+		}
+		if len(way) > maxRedirects {
+			return fmt.Sprintf("clients never arrive: %s leads to %s and so on", way[0], joined(way[1:4]))
+		}
+		seen[visit{at, q.Method}] = true
+		q.Host, q.Path, q.Headers[forwardedProto] = at.host, at.path, at.scheme
+		next, found := v.first(q)
+		to := next.Rule.GetRedirect()
+		if !found || to == nil || elsewhere(to) {
+			return ""
+		}
+		at, q.Method = redirected(at, next), methodAfter(q.Method, to.GetStatus())
+	}
+}
+
+// methodAfter returns the method with which a client follows a redirect. Only 303 makes all clients
+// change it (RFC 9110, section 15.4).
+func methodAfter(method string, status uint32) string {
+	if status == 303 && method != "HEAD" {
+		return "GET"
+	}
+	return method
 }
 
 func joined(all []address) string {
@@ -74,17 +109,48 @@ func elsewhere(to *pb.Redirect) bool {
 	return to.GetPort() != 0 && to.GetPort() != 80 && to.GetPort() != 443
 }
 
-// sample makes a request that a route matches; false if it would have to guess what an expression matches.
-func sample(host string, r Route) (Request, bool) {
-	m := r.Rule.GetMatch()
-	if r.Compare == CompareRegex || len(m.GetHeaderPatterns())+len(m.GetQuery())+len(m.GetQueryPatterns()) > 0 {
-		return Request{}, false
+// requestsFor returns some requests that a route gets, and no other route takes from it.
+func (v Overlaps) requestsFor(r *pb.Route) (all []Request) {
+	m := r.GetMatch()
+	headers, query := exampleValues(m.GetHeaders(), m.GetHeaderPatterns()), ""
+	values, separator := exampleValues(m.GetQuery(), m.GetQueryPatterns()), "?"
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		query, separator = query+separator+name+"="+values[name], "&"
 	}
-	q := Request{Host: strings.Replace(host, "*", "www", 1), Method: "GET", Path: r.Prefix, Headers: lowered(m.GetHeaders())}
-	if methods := m.GetMethods(); len(methods) > 0 {
-		q.Method = methods[0]
+	if _, named := headers[forwardedProto]; !named {
+		headers[forwardedProto] = "http"
 	}
-	return q, true
+	methods := m.GetMethods()
+	if len(methods) == 0 {
+		methods = []string{"GET"}
+	}
+	paths := wantedRoutes(r)[0].examplePaths()
+	for _, host := range r.GetHosts() {
+		for n, path := range paths {
+			for _, method := range methods {
+				q := Request{Host: strings.Replace(host, "*", "www", 1), Method: method, Path: path + query, Headers: headers}
+				if n > 0 && len(all) >= maxRequests { // each further host is still tried once
+					break
+				}
+				if first, found := v.first(q); found && first.Name == r.GetName() {
+					all = append(all, q)
+				}
+			}
+		}
+	}
+	return all
+}
+
+// exampleValues returns headers or parameters that have exact values and probably match patterns.
+func exampleValues(exact, patterns map[string]string) map[string]string {
+	all := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(patterns)) {
+		if values := examples(patterns[name]); len(values) > 0 {
+			all[name] = values[0]
+		}
+	}
+	maps.Copy(all, exact)
+	return all
 }
 
 // first returns the route that counts for a request.
@@ -109,20 +175,28 @@ func redirected(from address, r Route) address {
 		from.scheme, from.port = to.GetScheme(), 0
 	}
 	if to.GetHost() != "" {
-		from.host = to.GetHost()
+		from.host, from.port = to.GetHost(), 0
 	}
 	if to.GetPort() != 0 {
 		from.port = to.GetPort()
 	}
-	switch {
+	switch path, _, _ := strings.Cut(from.path, "?"); {
 	case to.GetPath() != "":
-		from.path = to.GetPath()
+		from.path = ASCIIPath(to.GetPath()) + from.path[len(path):]
 	case to.GetPrefix() != "":
-		rest := strings.TrimPrefix(normalized(from.path), r.Prefix)
-		if r.segments() && strings.HasSuffix(to.GetPrefix(), "/") {
-			rest = strings.TrimPrefix(rest, "/")
-		}
-		from.path = to.GetPrefix() + rest
+		from.path = r.replacePrefix(normalized(from.path), to.GetPrefix())
 	}
 	return from
+}
+
+// portWarnings describes a redirect that sends one scheme to the port of the other.
+func portWarnings(to *pb.Redirect) []string {
+	usual := map[uint32]string{80: "http", 443: "https"}[to.GetPort()]
+	switch {
+	case usual == "" || usual == to.GetScheme():
+		return nil
+	case to.GetScheme() == "":
+		return []string{fmt.Sprintf("redirect.port %d is for %s, but the redirect keeps the scheme of each request: add `scheme: %s`", to.GetPort(), usual, usual)}
+	}
+	return []string{fmt.Sprintf("redirect.port %d is for %s, but the scheme is %s: leave out the port to use the default", to.GetPort(), usual, to.GetScheme())}
 }

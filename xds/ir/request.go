@@ -119,6 +119,16 @@ func (r Route) matchesPath(path string) bool {
 	return begins && (!r.segments() || rest == "" || rest[0] == '/')
 }
 
+// pathMatcher returns matchesPath for many paths: it compiles an expression only once.
+func (r Route) pathMatcher() func(path string) bool {
+	if r.Compare == CompareRegex {
+		if re, err := regexp.Compile("^(?:" + r.Prefix + ")$"); err == nil {
+			return re.MatchString
+		}
+	}
+	return r.matchesPath
+}
+
 func matchesValues(m *pb.RouteMatch, q *Request, query string) bool {
 	if methods := m.GetMethods(); len(methods) > 0 && !slices.Contains(methods, q.Method) {
 		return false

@@ -33,6 +33,10 @@ func (s *step) ruleOf(rv *registry.RouteView, namespace string) *rule {
 	slices.Sort(r.hosts)
 	r.hosts = slices.Compact(r.hosts)
 	r.routes[0].eachTarget(func(name string) { r.targets = append(r.targets, name) })
+	for _, p := range m.hashedPins(s.view, rv.Route, namespace) {
+		plain, _ := CutHashed(p.name())
+		r.pins, r.targets = append(r.pins, p), append(r.targets, plain, p.name())
+	}
 	return r
 }
 
@@ -258,6 +262,7 @@ func (m *Mesh) routesOf(v *registry.View, rv *registry.RouteView, namespace stri
 		route.Tiered = route.Tiered || to.Tiered
 	}
 	m.treat(v, registry.NamespaceOf(m.tenant, namespace), &route)
+	m.useHashed(&route, false)
 	return inForms(r, route)
 }
 
@@ -290,7 +295,7 @@ func (m *Mesh) backend(service, namespace, port, region, own string) Backend {
 	}
 	b := Backend{Target: Name(service, namespace, port)}
 	if region != "" {
-		b.Target = pin{m.service(namespace, service), port, region}.name()
+		b.Target = pin{service: m.service(namespace, service), port: port, region: region}.name()
 	}
 	if c, ok := m.clusters[b.Target]; ok {
 		b.Cluster, b.Protocol, b.Tiered = c.Name, c.Protocol, c.Tiered

@@ -106,7 +106,7 @@ func (m *Mesh) settings(v *registry.View, kind record.Kind, targets []registry.T
 			had := slices.IndexFunc(all, func(s Setting) bool { return s.Field == field })
 			switch s := (Setting{field, value, p}); {
 			case slices.Contains(held, top):
-			case had >= 0 && !addsUp[policy.ProtoReflect().Descriptor().FullName().Append(protoreflect.Name(field))]:
+			case had >= 0 && !mergesByName(s) && !addsUp[policy.ProtoReflect().Descriptor().FullName().Append(protoreflect.Name(field))]:
 				all[had] = s
 			default:
 				all = append(all, s)
@@ -114,7 +114,7 @@ func (m *Mesh) settings(v *registry.View, kind record.Kind, targets []registry.T
 		})
 		locked = append(locked, policy.GetLocked()...)
 	}
-	return all
+	return surviving(all)
 }
 
 // OwnSettings returns what a route itself says of its requests, like a policy. It wins unless TimeoutsLocked.

@@ -1,6 +1,7 @@
 package resources
 
 import (
+	"cmp"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -40,6 +41,9 @@ const (
 func EnvoyCluster(c ir.Cluster) (*Resource, error) {
 	m := edsCluster(EnvoyName(c.Name))
 	m.AltStatName = statName(m.GetName())
+	if base, hashed := ir.CutHashed(c.Name); hashed { // metrics and logs name the service
+		m.AltStatName = cmp.Or(statName(EnvoyName(base)), base)
+	}
 	m.ConnectTimeout = durationpb.New(connectTimeout)
 	m.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{
 		// The plan determines who gets requests. Panic mode would send them to endpoints that it excluded.

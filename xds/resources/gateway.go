@@ -7,7 +7,6 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	tlsinspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/tls_inspector/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/proto"
@@ -151,30 +150,14 @@ func (w gatewayListener) http(codec hcmv3.HttpConnectionManager_CodecType) (*lis
 		}
 	}
 	if w.listener.GetRedirectHttps() {
-		m.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: w.redirects()}
+		if err := w.redirectToHTTPS(m); err != nil {
+			return nil, err
+		}
 	}
 	if err := w.observed.observe(m); err != nil {
 		return nil, err
 	}
 	return networkFilter(hcmName, m)
-}
-
-// redirects sends every request to the first https listener of the gateway.
-func (w gatewayListener) redirects() *routev3.RouteConfiguration {
-	port := uint32(443)
-	for _, l := range w.gateway.GetListeners() {
-		if l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS {
-			port = l.GetPort()
-			break
-		}
-	}
-	to := &routev3.RedirectAction{SchemeRewriteSpecifier: &routev3.RedirectAction_HttpsRedirect{HttpsRedirect: true}}
-	if port != 443 {
-		to.PortRedirect = port
-	}
-	return &routev3.RouteConfiguration{Name: w.name, VirtualHosts: []*routev3.VirtualHost{{
-		Name: "https", Domains: []string{"*"}, Routes: []*routev3.Route{{Match: prefix("/"), Action: &routev3.Route_Redirect{Redirect: to}}},
-	}}}
 }
 
 func networkFilter(name string, config proto.Message) (*listenerv3.Filter, error) {

@@ -94,7 +94,7 @@ func endureConnections(m *tcpv3.TcpProxy, p *pb.Resilience) {
 func hashesSource(p *pb.Resilience) bool { return p.GetBalance().GetHash().GetSource() }
 
 func (w gatewayListener) cluster(f *pb.Forward) string {
-	return EnvoyName(ir.Name(f.GetService(), w.gateway.GetNamespace(), f.GetPort()))
+	return EnvoyName(w.observed.Forwarding[f.GetService()].Cluster(f, w.gateway.GetNamespace()))
 }
 
 func (w gatewayListener) udp(m *listenerv3.Listener) error {

@@ -1,6 +1,7 @@
 package resources
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/ir"
 )
 
 // What gRPC clients do not know they refuse, with the whole cluster or route. So they get only what those in Go, Python and
@@ -18,7 +20,7 @@ import (
 
 // endureGRPC applies a resilience policy to a cluster of gRPC clients.
 func endureGRPC(m *clusterv3.Cluster, p *pb.Resilience) {
-	if len(channelHash(p)) > 0 {
+	if h := ir.HashOf(p); h.GetHeader() != "" || h.GetSource() {
 		m.LbPolicy = clusterv3.Cluster_RING_HASH // for maglev, too: both keep requests on an endpoint
 	}
 	limits := m.GetCircuitBreakers().GetThresholds()[0]
@@ -42,12 +44,12 @@ func endureGRPC(m *clusterv3.Cluster, p *pb.Resilience) {
 }
 
 // tryGRPC applies a resilience policy to the calls of gRPC clients.
-func tryGRPC(action *routev3.RouteAction, p *pb.Resilience) {
-	action.HashPolicy = channelHash(p)
-	if total := p.GetTimeouts().GetTotal(); total.AsDuration() > 0 {
+func tryGRPC(action *routev3.RouteAction, r ir.Route) {
+	action.HashPolicy = channelHash(r.Hashes())
+	if total := limits(r).GetTotal(); total.AsDuration() > 0 {
 		action.MaxStreamDuration = &routev3.RouteAction_MaxStreamDuration{MaxStreamDuration: total}
 	}
-	retry := p.GetRetry()
+	retry := r.Policies.Resilience.GetRetry()
 	attempts := uint32(maxTries)
 	if retry != nil && retry.Attempts != nil {
 		attempts = retry.GetAttempts()
@@ -60,13 +62,9 @@ func tryGRPC(action *routev3.RouteAction, p *pb.Resilience) {
 }
 
 // channelHash returns what keeps the calls of gRPC clients on one endpoint. A cookie does not.
-func channelHash(p *pb.Resilience) []*routev3.RouteAction_HashPolicy {
-	h := hashOf(p.GetBalance())
-	var all []*routev3.RouteAction_HashPolicy
-	if h.GetHeader() != "" {
-		all = append(all, byHeader(h))
-	}
-	if h.GetSource() { // the client is the source
+func channelHash(hashes []*pb.Hash) []*routev3.RouteAction_HashPolicy {
+	all := byHeaders(hashes)
+	if slices.ContainsFunc(hashes, (*pb.Hash).GetSource) { // the client is the source
 		all = append(all, &routev3.RouteAction_HashPolicy{
 			PolicySpecifier: &routev3.RouteAction_HashPolicy_FilterState_{FilterState: &routev3.RouteAction_HashPolicy_FilterState{Key: "io.grpc.channel_id"}},
 		})

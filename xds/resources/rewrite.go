@@ -23,18 +23,19 @@ func rewrite(action *routev3.RouteAction, r ir.Route) {
 	}
 	switch {
 	case to.GetRegex() != "":
-		action.RegexRewrite = substitute(to.GetRegex(), to.GetSubstitution())
+		action.RegexRewrite = substitute(to.GetRegex(), ir.ASCIIPath(to.GetSubstitution()))
 	case to.GetPath() != "":
-		action.RegexRewrite = substitute("^/.*$", literal(to.GetPath()))
+		action.RegexRewrite = substitute("^/.*$", literal(ir.ASCIIPath(to.GetPath())))
 	case to.GetPrefix() != "":
 		action.PrefixRewrite, action.RegexRewrite = newPrefix(r, to.GetPrefix())
 	}
 }
 
-// newPrefix replaces the prefix of a route. Envoy would make //users of /api/users when `/` stands for /api, so that
-// takes an expression.
+// newPrefix returns the text or, if a slash after the prefix is replaced too, the expression that
+// replaces the prefix of a route.
 func newPrefix(r ir.Route, to string) (string, *matcherv3.RegexMatchAndSubstitute) {
-	if !separated(r) || !strings.HasSuffix(to, "/") {
+	to, withSlash := r.Replacement(to)
+	if !withSlash {
 		return to, nil
 	}
 	return "", substitute("^"+regexp.QuoteMeta(r.Prefix)+"/?", literal(to))
@@ -62,14 +63,15 @@ func redirect(r ir.Route) *routev3.RedirectAction {
 	if to.GetScheme() != "" {
 		action.SchemeRewriteSpecifier = &routev3.RedirectAction_SchemeRedirect{SchemeRedirect: to.GetScheme()}
 	}
-	switch prefix, regex := newPrefix(r, to.GetPrefix()); {
+	switch {
 	case to.GetPath() != "":
-		action.PathRewriteSpecifier = &routev3.RedirectAction_PathRedirect{PathRedirect: to.GetPath()}
-	case to.GetPrefix() == "":
-	case regex != nil:
-		action.PathRewriteSpecifier = &routev3.RedirectAction_RegexRewrite{RegexRewrite: regex}
-	default:
+		action.PathRewriteSpecifier = &routev3.RedirectAction_PathRedirect{PathRedirect: ir.ASCIIPath(to.GetPath())}
+	case to.GetPrefix() != "":
+		prefix, regex := newPrefix(r, to.GetPrefix())
 		action.PathRewriteSpecifier = &routev3.RedirectAction_PrefixRewrite{PrefixRewrite: prefix}
+		if regex != nil {
+			action.PathRewriteSpecifier = &routev3.RedirectAction_RegexRewrite{RegexRewrite: regex}
+		}
 	}
 	return action
 }

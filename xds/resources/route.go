@@ -29,16 +29,41 @@ const (
 
 // virtualHost returns the routes of a host.
 func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*routev3.VirtualHost, error) {
-	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: pathGuard(host)}
+	first, last, err := unmatchedEntries(host)
+	if err != nil {
+		return nil, err
+	}
+	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: first}
 	for _, r := range host.Routes {
-		out := route(r, has)
-		if err := enable(out, r); err != nil {
+		entries, err := routeEntries(r, retry, has)
+		if err != nil {
 			return nil, fmt.Errorf("route %q: %w", r.Name, err)
 		}
-		observeRoute(out, r)
-		vh.Routes = append(append(vh.Routes, retry.entries(out, r)...), preflights(out, r)...)
+		vh.Routes = append(vh.Routes, entries...)
 	}
+	vh.Routes = append(vh.Routes, last...)
 	return vh, limitHost(vh, host)
+}
+
+// routeEntries returns the entries of a route in matching order.
+func routeEntries(r ir.Route, retry retries, has func(cluster string) bool) ([]*routev3.Route, error) {
+	out := route(r, has)
+	if out.GetRoute().GetWeightedClusters() != nil {
+		// Each backend has the merged transform. Envoy would apply the route's in addition.
+		r.Policies.Transform, r.Policies.ExtProc = nil, ""
+	}
+	if err := enable(out, r); err != nil {
+		return nil, err
+	}
+	observeRoute(out, r)
+	if out.GetRoute() == nil {
+		return directEntries(out, r)
+	}
+	var all []*routev3.Route
+	for _, entry := range retry.entries(out, r) {
+		all = append(append(all, firstVisit(entry)...), entry)
+	}
+	return append(all, preflights(out, r)...), nil
 }
 
 // route returns the entry of a route.
@@ -64,7 +89,7 @@ func forward(r ir.Route, has func(string) bool) *routev3.RouteAction {
 		ClusterSpecifier: &routev3.RouteAction_Cluster{Cluster: EnvoyName(r.Cluster)},
 		Timeout:          durationpb.New(limits.GetTotal().AsDuration()), // 0 is none: the client limits the time of its request
 		IdleTimeout:      limits.GetIdle(),
-		HashPolicy:       hashed(hashOf(r.Policies.Resilience.GetBalance())),
+		HashPolicy:       hashed(r.Hashes()),
 	}
 	if len(r.Backends) > 0 {
 		all := &routev3.WeightedCluster{}
@@ -73,11 +98,15 @@ func forward(r ir.Route, has func(string) bool) *routev3.RouteAction {
 				Name: EnvoyName(b.Target), Weight: wrapperspb.UInt32(b.Weight), // Envoy answers 503 for a cluster that it lacks
 			})
 		}
+		if len(action.GetHashPolicy()) > 0 {
+			all.RandomValueSpecifier = &routev3.WeightedCluster_UseHashPolicy{UseHashPolicy: wrapperspb.Bool(true)}
+		}
 		action.ClusterSpecifier = &routev3.RouteAction_WeightedClusters{WeightedClusters: all}
 	}
 	if to := r.Mirror; to.Cluster != "" && has(to.Cluster) {
 		action.RequestMirrorPolicies = []*routev3.RouteAction_RequestMirrorPolicy{{
 			Cluster: EnvoyName(to.Cluster), RuntimeFraction: &corev3.RuntimeFractionalPercent{DefaultValue: percentage(r.Rule.GetMirror().Percent)},
+			DisableShadowHostSuffixAppend: r.Rule.GetMirror().GetKeepHost(),
 		}}
 	}
 	rewrite(action, r)

@@ -42,7 +42,7 @@ func callRoute(r ir.Route) (out *routev3.Route, err error) {
 		}
 		action.ClusterSpecifier = &routev3.RouteAction_WeightedClusters{WeightedClusters: all}
 	}
-	tryGRPC(action, r.Policies.Resilience)
+	tryGRPC(action, r)
 	out.TypedPerFilterConfig, err = enabled(r.Policies, true)
 	return out, err
 }

@@ -43,6 +43,7 @@ type Observed struct {
 	Shared        bool   // it has routes of other namespaces
 	Served        []ir.ServedLog
 	Forwarding    map[string]ir.Forwarding // by service
+	Unmatched     *pb.Transform            // for the responses of redirect_https
 }
 
 // withPlain builds a listener, and the form of it for proxies that cannot open a file of its log, for instance.
@@ -51,7 +52,7 @@ func (o Observed) withPlain(build func(Observed) (*Resource, error)) (*Resource,
 	if err != nil || o.Telemetry == nil && len(o.Served) == 0 {
 		return r, err
 	}
-	plain, err := build(Observed{Forwarding: o.Forwarding})
+	plain, err := build(Observed{Forwarding: o.Forwarding, Unmatched: o.Unmatched})
 	if err == nil && plain.Version != r.Version {
 		r.Plain = plain
 	}

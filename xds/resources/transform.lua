@@ -421,7 +421,7 @@ end
 function envoy_on_response(handle)
   entries = entries + 1
   local context = handle:filterContext()
-  local change, lua = context:get("response"), context:get("lua")
+  local change, lua = context:get("response"), context:get("lua") or context:get("response_lua")
   if lua then run_script(handle, lua, "envoy_on_response", false) end
   if change then change_body(handle, change, false) end
 end

@@ -25,13 +25,22 @@ const luaName = "envoy.filters.http.lua"
 //go:embed transform.lua
 var transformScript string
 
-// luaIdle is the filter with the script. A change of headers does not make Envoy look for another route, whose policies
-// would be mixed with those of the first.
-func luaIdle() *luav3.Lua {
+// luaIdle is the filter with transformScript.
+func luaIdle() *luav3.Lua { return scriptFilter(transformScript) }
+
+// scriptFilter is a filter with a script. A change of headers does not make Envoy look for another
+// route, whose policies would be mixed with those of the first.
+func scriptFilter(script string) *luav3.Lua {
 	return &luav3.Lua{
-		DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: transformScript}},
+		DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: script}},
 		ClearRouteCache:   wrapperspb.Bool(false),
 	}
+}
+
+// scriptContext passes the settings of a route to such a filter.
+func scriptContext(context map[string]any) (proto.Message, error) {
+	s, err := structpb.NewStruct(context)
+	return &luav3.LuaPerRoute{FilterContext: s}, err
 }
 
 // luaOf returns what a route asks of the script.
@@ -50,8 +59,7 @@ func luaOf(p ir.Policies) (proto.Message, error) {
 	if len(context) == 0 {
 		return nil, nil
 	}
-	s, err := structpb.NewStruct(context)
-	return &luav3.LuaPerRoute{FilterContext: s}, err
+	return scriptContext(context)
 }
 
 // bodyPlan returns the changes of a body in the form of the script: names of fields are keys and values, never code.

@@ -72,7 +72,11 @@ func requestHead(q *requestQuery, r *pb.ExplainRouteResponse) string {
 	if r.GetRoute() == nil {
 		return head + "no route matches: answered with 404\n"
 	}
-	return head + fmt.Sprintf("route %s: %s\n", r.GetRoute().GetRecord().GetName(), r.GetRoute().GetGoesTo())
+	head += fmt.Sprintf("route %s: %s\n", r.GetRoute().GetRecord().GetName(), r.GetRoute().GetGoesTo())
+	if r.GetResult() != "" {
+		head += "the request continues as " + r.GetResult() + "\n"
+	}
+	return head
 }
 
 // matchingRoutes lists the routes that match, the one that counts first.

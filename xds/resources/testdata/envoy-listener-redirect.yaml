@@ -118,6 +118,7 @@ filter_chains:
       request_headers_timeout: 10s
       route_config:
         name: gateway.default.edge.redirect
+        validate_clusters: false
         virtual_hosts:
         - domains:
           - '*'
@@ -131,6 +132,7 @@ filter_chains:
       stat_prefix: edge
       stream_flush_timeout: 300s
       stream_idle_timeout: 3600s
+      strip_any_host_port: true
       strip_trailing_host_dot: true
       upgrade_configs:
       - upgrade_type: websocket

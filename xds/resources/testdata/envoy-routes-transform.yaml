@@ -176,7 +176,13 @@ virtual_hosts:
                 value: edge
               keep_empty_value: true
           response_mutations:
+          - remove: access-control-allow-origin
           - remove: x-powered-by
+          - append:
+              header:
+                key: vary
+                value: origin
+              keep_empty_value: true
       envoy.filters.http.lua:
         '@type': type.googleapis.com/envoy.extensions.filters.http.lua.v3.LuaPerRoute
         filter_context:

@@ -3350,8 +3350,10 @@ type ExplainRouteResponse struct {
 	// What may not be meant with the route, as the answer to a put says it.
 	Warnings []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The namespace whose routes the gateway takes for the host, if that is another one.
-	Tenant        string `protobuf:"bytes,6,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Namespace     string `protobuf:"bytes,7,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Tenant    string `protobuf:"bytes,6,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string `protobuf:"bytes,7,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The location of a redirect, or the path and query that the service receives after a rewrite.
+	Result        string `protobuf:"bytes,8,opt,name=result,proto3" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3431,6 +3433,13 @@ func (x *ExplainRouteResponse) GetTenant() string {
 func (x *ExplainRouteResponse) GetNamespace() string {
 	if x != nil {
 		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ExplainRouteResponse) GetResult() string {
+	if x != nil {
+		return x.Result
 	}
 	return ""
 }
@@ -4332,7 +4341,7 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\agateway\x18\b \x01(\tB\a\xbaH\x04r\x02\x18?R\agateway\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xca\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe2\x02\n" +
 	"\x14ExplainRouteResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x124\n" +
 	"\x05route\x18\x02 \x01(\v2\x1e.supercluster.v1.MatchingRouteR\x05route\x126\n" +
@@ -4340,7 +4349,8 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\bsettings\x18\x04 \x03(\v2!.supercluster.v1.ExplainedSettingR\bsettings\x12\x1a\n" +
 	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12\x16\n" +
 	"\x06tenant\x18\x06 \x01(\tR\x06tenant\x12\x1c\n" +
-	"\tnamespace\x18\a \x01(\tR\tnamespace\"\x90\x01\n" +
+	"\tnamespace\x18\a \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06result\x18\b \x01(\tR\x06result\"\x90\x01\n" +
 	"\rMatchingRoute\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x18\n" +
 	"\amatches\x18\x02 \x01(\tR\amatches\x12\x17\n" +

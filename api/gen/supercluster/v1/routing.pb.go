@@ -219,7 +219,8 @@ func (x *Backend) GetRegion() string {
 // Rewrite changes what the service sees of a request. At most one of `prefix`, `path` and `regex` is set.
 type Rewrite struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stands for the prefix of the route: with `/api` and the rewrite `/`, /api/users is /users.
+	// Stands for the prefix of the route: with `/api` and the rewrite `/`, /api/users is /users. One slash joins it to the
+	// rest of the path, unless it or the prefix ends within a segment, as `/img-` does.
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Stands for the whole path. The query stays.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
@@ -297,7 +298,8 @@ func (x *Rewrite) GetHost() string {
 	return ""
 }
 
-// Redirect answers with another address. What it does not name stays as it was asked for.
+// Redirect answers with another address. What it does not name stays as it was asked for, except that the port of the
+// request is dropped when the scheme changes or `host` is set.
 type Redirect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// `http` or `https`.
@@ -455,7 +457,9 @@ type Mirror struct {
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Port      string                 `protobuf:"bytes,3,opt,name=port,proto3" json:"port,omitempty"`
 	// The share of requests, in percent; absent is all.
-	Percent       *float64 `protobuf:"fixed64,4,opt,name=percent,proto3,oneof" json:"percent,omitempty"`
+	Percent *float64 `protobuf:"fixed64,4,opt,name=percent,proto3,oneof" json:"percent,omitempty"`
+	// Sends the host unchanged. By default `-shadow` is appended to the host name of a copy. Needs feature level 6.
+	KeepHost      bool `protobuf:"varint,5,opt,name=keep_host,json=keepHost,proto3" json:"keep_host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -516,6 +520,13 @@ func (x *Mirror) GetPercent() float64 {
 		return *x.Percent
 	}
 	return 0
+}
+
+func (x *Mirror) GetKeepHost() bool {
+	if x != nil {
+		return x.KeepHost
+	}
+	return false
 }
 
 // Timeouts bound a request. What is absent has no limit, but for the hour of silence of an edge; 0s takes a limit of a wider
@@ -635,12 +646,13 @@ const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\x06Answer\x12#\n" +
 	"\x06status\x18\x01 \x01(\rB\v\xbaH\b*\x06\x18\xd7\x04(\xc8\x01R\x06status\x12\x1c\n" +
 	"\x04body\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x04body\x12+\n" +
-	"\fcontent_type\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\xff\x01R\vcontentType\"\xb5\x01\n" +
+	"\fcontent_type\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\xff\x01R\vcontentType\"\xd2\x01\n" +
 	"\x06Mirror\x12#\n" +
 	"\aservice\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\aservice\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1b\n" +
 	"\x04port\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x126\n" +
-	"\apercent\x18\x04 \x01(\x01B\x17\xbaH\x14\x12\x12\x19\x00\x00\x00\x00\x00\x00Y@)\x00\x00\x00\x00\x00\x00\x00\x00H\x00R\apercent\x88\x01\x01B\n" +
+	"\apercent\x18\x04 \x01(\x01B\x17\xbaH\x14\x12\x12\x19\x00\x00\x00\x00\x00\x00Y@)\x00\x00\x00\x00\x00\x00\x00\x00H\x00R\apercent\x88\x01\x01\x12\x1b\n" +
+	"\tkeep_host\x18\x05 \x01(\bR\bkeepHostB\n" +
 	"\n" +
 	"\b_percent\"\x97\x01\n" +
 	"\bTimeouts\x12/\n" +

@@ -389,7 +389,7 @@ func (x *MessageChange) GetBody() *BodyChange {
 	return nil
 }
 
-// HeaderChange removes headers, then sets some, then adds some.
+// HeaderChange removes headers, then sets some, then adds some. The changes of several policies merge by header name.
 type HeaderChange struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Remove []string               `protobuf:"bytes,1,rep,name=remove,proto3" json:"remove,omitempty"`
@@ -610,11 +610,11 @@ func (x *Cors) GetMaxAge() *durationpb.Duration {
 // Compress compresses responses for clients that accept it.
 type Compress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The first of these that the client accepts.
+	// The first of these that the client accepts. A response of unknown length skips zstd, which would delay it.
 	With []Compression `protobuf:"varint,1,rep,packed,name=with,proto3,enum=supercluster.v1.Compression" json:"with,omitempty"`
 	// Bytes from which a response is compressed; absent is 1024. One whose length is not known beforehand always is.
 	MinSize *uint32 `protobuf:"varint,2,opt,name=min_size,json=minSize,proto3,oneof" json:"min_size,omitempty"`
-	// Content types; absent are texts, JSON, XML, JavaScript and SVG.
+	// Content types, such as `text/html`, `text/*`, `application/*+json` or `*/*`; absent are texts, JSON, XML, JavaScript and SVG.
 	Types         []string `protobuf:"bytes,3,rep,name=types,proto3" json:"types,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1,0 +1,84 @@
+package ir
+
+import (
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+)
+
+// Replacement returns the text that replaces the prefix of a route, so that one slash joins it to the
+// rest of the path. withSlash means that it also replaces a slash after the prefix. A new prefix that
+// ends within a segment, such as `/img-`, gets no slash.
+func (r Route) Replacement(to string) (text string, withSlash bool) {
+	to = ASCIIPath(to)
+	before, after := strings.HasSuffix(r.Prefix, "/"), strings.HasSuffix(to, "/")
+	if before && !after && !registry.EndsOpen(to) {
+		return to + "/", false
+	}
+	return to, after && !before
+}
+
+// ASCIIPath percent-encodes the bytes of a path that are not ASCII, as a request target requires.
+func ASCIIPath(path string) string {
+	var b strings.Builder
+	for i := range len(path) {
+		if path[i] < utf8.RuneSelf {
+			b.WriteByte(path[i])
+		} else {
+			escape(&b, path[i])
+		}
+	}
+	return b.String()
+}
+
+// replacePrefix returns a normalized path that the route matches, with a new prefix.
+func (r Route) replacePrefix(path, to string) string {
+	to, withSlash := r.Replacement(to)
+	rest := strings.TrimPrefix(path, r.Prefix)
+	if withSlash {
+		rest = strings.TrimPrefix(rest, "/")
+	}
+	return to + rest
+}
+
+var substitutionPart = regexp.MustCompile(`\\[0-9\\]|\$`)
+
+// substituter returns a function that applies the expression of a rewrite to a path, as RE2 does.
+func substituter(to *pb.Rewrite) func(path string) string {
+	re, err := regexp.Compile(to.GetRegex())
+	if err != nil {
+		return func(path string) string { return path }
+	}
+	template := substitutionPart.ReplaceAllStringFunc(ASCIIPath(to.GetSubstitution()), func(part string) string {
+		switch part {
+		case "$":
+			return "$$"
+		case `\\`:
+			return `\`
+		}
+		return "${" + part[1:] + "}"
+	})
+	return func(path string) string { return re.ReplaceAllString(path, template) }
+}
+
+// Result returns where a route redirects a request, or the path and query that its service receives
+// after a rewrite. It is empty if the route does neither.
+func (r Route) Result(q Request) string {
+	target := normalized(q.Path)
+	if r.Rule.GetRedirect() != nil {
+		return redirected(addressOf(q), r).String()
+	}
+	path, _, _ := strings.Cut(target, "?")
+	switch to := r.Rule.GetRewrite(); {
+	case to.GetRegex() != "":
+		return substituter(to)(path) + target[len(path):]
+	case to.GetPath() != "":
+		return ASCIIPath(to.GetPath()) + target[len(path):]
+	case to.GetPrefix() != "":
+		return r.replacePrefix(target, to.GetPrefix())
+	}
+	return ""
+}

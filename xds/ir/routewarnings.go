@@ -1,0 +1,103 @@
+package ir
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+// illegalInTarget finds what a path or query must percent-encode (RFC 3986, sections 3.3 and 3.4).
+// Browsers send brackets unescaped, so servers accept them.
+var illegalInTarget = regexp.MustCompile(`[^-A-Za-z0-9._~!$&'()*+,;=:@/?%\[\]]|%([^0-9A-Fa-f]|.[^0-9A-Fa-f]|.?$)`)
+
+// rewriteWarnings describes a rewrite or redirect that never applies or gives a malformed target.
+func (v Overlaps) rewriteWarnings(r *pb.Route) []string {
+	to := r.GetRewrite()
+	if to.GetRegex() == "" {
+		path := cmp.Or(to.GetPath(), to.GetPrefix(), r.GetRedirect().GetPath(), r.GetRedirect().GetPrefix())
+		if illegalInTarget.MatchString(ASCIIPath(path)) {
+			return []string{fmt.Sprintf("the new path %q has a `%%` that does not start an escape: the character itself is %%25", path)}
+		}
+		return nil
+	}
+	if reason := neverRewrites(r); reason != "" {
+		return []string{"rewrite.regex never matches, so paths arrive unchanged: " + reason}
+	}
+	var all, flaws []string
+	rewrite := substituter(to)
+	for _, q := range v.requestsFor(r) {
+		path, query, _ := strings.Cut(q.Path, "?")
+		result := rewrite(path)
+		if strings.Contains(result, "?") {
+			query = "?" + cmp.Or(query, "x=1")
+			path, result = path+query, result+query
+		}
+		if flaw := targetFlaw(path, result); flaw != "" && !slices.Contains(flaws, flaw) {
+			flaws = append(flaws, flaw)
+			all = append(all, fmt.Sprintf("the rewrite turns %s into %q, which %s", path, result, flaw))
+		}
+	}
+	return all
+}
+
+// targetFlaw describes what a rewrite has broken in a request target (RFC 9112, section 3.2).
+func targetFlaw(before, after string) string {
+	switch {
+	case !strings.HasPrefix(after, "/"):
+		return "does not start with `/`: make the substitution start with one, or use rewrite.prefix"
+	case strings.Count(after, "?") > max(1, strings.Count(before, "?")):
+		return "has a second `?`: the query of a request is appended as it is, so keep `?` out of the substitution"
+	case strings.HasPrefix(after, "//") && !strings.HasPrefix(before, "//"):
+		return "starts with two slashes: match the slash in rewrite.regex, or use rewrite.prefix"
+	case illegalInTarget.MatchString(after) && !illegalInTarget.MatchString(before):
+		return "has a character that must be percent-encoded; a group is written `\\1`"
+	}
+	return ""
+}
+
+// neverRewrites returns the reason why the rewrite expression of a route matches none of its paths.
+// It is empty unless that is certain.
+func neverRewrites(r *pb.Route) string {
+	expression := r.GetRewrite().GetRegex()
+	if !matchesSomePath(expression, false) {
+		return "it requires `?`, but sees the path without the query"
+	}
+	re, err := regexp.Compile(expression)
+	start, _ := anchoredText(expression)
+	possible := func(form Route) bool {
+		switch form.Compare {
+		case CompareExact:
+			return re.MatchString(form.Prefix)
+		case ComparePrefix:
+			return strings.HasPrefix(form.Prefix, start) || form.matchesPath(start)
+		}
+		return true
+	}
+	if err != nil || slices.ContainsFunc(wantedRoutes(r), possible) {
+		return ""
+	}
+	return "it sees the whole path, and the route matches " + matchedPaths(r)
+}
+
+// matchWarnings describes a match that is written as in NGINX, where an expression matches a part of
+// the path.
+func matchWarnings(r *pb.Route) []string {
+	expression := r.GetMatch().GetRegex()
+	if expression == "" {
+		if path := pathOf(r); strings.HasSuffix(path, "$") {
+			return []string{fmt.Sprintf("%q matches only paths that contain the `$`: use match.path without it for an exact path", path)}
+		}
+		return nil
+	}
+	if !matchesSomePath(expression, true) {
+		return []string{"match.regex never matches: it must match the whole path, which starts with `/` and has no query; `.*` matches any start or end"}
+	}
+	if text, whole := anchoredText(expression); whole {
+		return []string{fmt.Sprintf("match.regex must match the whole path, so it matches only %s: append `.*`, or use match.prefix", text)}
+	}
+	return nil
+}
