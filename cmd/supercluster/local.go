@@ -28,7 +28,11 @@ func localNode(cmd *cobra.Command, file string) doctor.Local {
 	defer cancel()
 	_, silent := askProbe(ctx, &net.Dialer{}, c.Listen.Probe)
 	c = c.Effective()
-	return doctor.Local{Config: &c, Err: err, Running: silent == nil}
+	local := doctor.Local{Config: &c, Err: err, Running: silent == nil}
+	if key, _ := loadSecretsKey(c.Secrets.Key); key != nil { // validateFiles reports the error
+		local.SecretsKeyID = key.ID()
+	}
+	return local
 }
 
 // validateFiles checks the certificates and keys that a configuration names.

@@ -63,6 +63,9 @@ The private keys of ` + "`region init`" + ` and the file of secrets.key are not 
 				silence = a.flags.timeout
 			}
 			if err := save(serverBackup(c, local, silence)); err != nil {
+				if local && fault.Is(err, fault.Unavailable) {
+					a.remark("if the node was started without a majority, or runs an older version, stop it and add --data-dir")
+				}
 				return err
 			}
 			a.warnOfSecrets(cmd.Context(), c)

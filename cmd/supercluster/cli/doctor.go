@@ -57,6 +57,7 @@ func (a *App) examine(cmd *cobra.Command, e *examination) error {
 		a.flags.server = cmp.Or(c.Advertise.GRPC, c.Listen.GRPC)
 	}
 	e.survey = a.surveyRegion(cmd)
+	e.survey.Local = e.local
 	e.findings = append(e.findings, doctor.Region(e.survey)...)
 	return cmd.Context().Err()
 }

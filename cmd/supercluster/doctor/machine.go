@@ -32,6 +32,8 @@ type Local struct {
 	Err error
 	// Running: a server answers on its probe port.
 	Running bool
+	// SecretsKeyID identifies the key in the file that secrets.key names now; empty without one.
+	SecretsKeyID string
 }
 
 // Machine judges this machine as the place of a node.

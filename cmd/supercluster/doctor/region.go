@@ -25,6 +25,8 @@ type Survey struct {
 	Status *pb.GetStatusResponse
 	Err    error
 	Nodes  []Node
+	// Local is the node on this machine; its Config is nil if none was named.
+	Local Local
 
 	Federation    *pb.GetFederationResponse
 	FederationErr error

@@ -22,6 +22,10 @@ func (s *Survey) secrets(c *check) {
 			c.add(Failed, "gateways get no such certificate from this node: correct secrets.key and restart it", "on %s, %s", n.Name(), problem)
 		}
 		key := cmp.Or(status.GetKeyId(), "none")
+		if l := s.Local; l.Config != nil && l.Err == nil && l.Config.Node == n.Name() && status.GetKeyId() != "" && l.SecretsKeyID != status.GetKeyId() {
+			c.add(Warning, "unless you are correcting the key, put the old file back: after a restart the node cannot decrypt what this key encrypted",
+				"%s runs with key %s, and secrets.key in its configuration now gives %s", n.Name(), key, cmp.Or(l.SecretsKeyID, "none"))
+		}
 		nodes[key] = append(nodes[key], n.Name())
 	}
 	var lines []string
