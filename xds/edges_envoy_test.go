@@ -51,6 +51,7 @@ func TestEnvoy_RoutesAndPolicies(t *testing.T) {
 		{"sticky splits", testStickySplits},
 		{"CORS", testCORSEverywhere},
 		{"transforms of a split", testSplitTransforms},
+		{"another namespace", testPoliciesOfABackendsNamespace},
 		{"gateway hash", testGatewayHash},
 		{"gateway headers", testGatewayHeaders},
 	} {

@@ -133,3 +133,22 @@ func testGatewayHash(t *testing.T, s *edgeSite) {
 		return s.do(t, "GET", "/gated", fmt.Sprint("x-user: ", user)).body == "late"
 	})
 }
+
+// The policies for a namespace apply to its services on the routes of other namespaces too.
+func testPoliciesOfABackendsNamespace(t *testing.T, s *edgeSite) {
+	s.addNamespace(t, 1, "far", 2)
+	for n := range 3 {
+		port := handler(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, n) })
+		s.register(t, "ledger", port, func(in *pb.Instance) { in.Namespace = "far" })
+	}
+	s.routing(t, "far", &pb.Route{Prefix: "/far", Backends: []*pb.Backend{{Service: "ledger", Namespace: "far"}}})
+	hash, headers := hashing(laneCookie()), responseHeaders(&pb.HeaderChange{Set: map[string]string{"x-space": "far"}})
+	hash.Namespace, headers.Namespace = "far", "far"
+	s.attach(t, onNamespace, "", hash)
+	s.attach(t, onNamespace, "", headers)
+	s.sync(t)
+	s.requireSticky(t, "/far", "cookie: lane=")
+	if res, _ := s.exchange("GET", "/far", ""); res.Header.Get("x-space") != "far" {
+		t.Errorf("the response has the headers %v", res.Header)
+	}
+}

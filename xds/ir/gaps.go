@@ -116,7 +116,7 @@ func policyGaps(v *registry.View, p *registry.PolicyView) (all []gap) {
 
 // destinationGaps returns the gaps of the routes to the service or namespace that a guard is for.
 func destinationGaps(v *registry.View, p *registry.PolicyView) (all []gap) {
-	if !IsGuard(p.Kind) && p.Kind != record.KindResilience {
+	if !IsGuard(p.Kind) && p.Kind != record.KindResilience && p.Kind != record.KindTransform {
 		return nil
 	}
 	in := p.Target.NamespaceKey

@@ -31,7 +31,24 @@ func routeGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all [
 			}
 		}
 	}
-	return slices.Concat(all, weakenedGaps(v, r, from), callGaps(v, r, from))
+	return slices.Concat(all, weakenedGaps(v, r, from), callGaps(v, r, from), copyGaps(v, r, from))
+}
+
+// copyGaps returns the transform for the requests of a mirror's service. Envoy runs no filters for
+// copies.
+func copyGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) []gap {
+	in, to := registry.NamespaceOf(r.GetTenant(), r.GetNamespace()), r.GetMirror()
+	if to.GetService() == "" {
+		return nil
+	}
+	targets := targetsOf(in, to.GetNamespace(), to.GetService(), r, nil)
+	service := targets[len(targets)-2]
+	p, ok := v.TrafficPolicyFor(record.KindTransform, service)
+	if !ok || p.Policy.(*pb.Transform).GetRequest() == nil || slices.Contains(slices.Concat(destinations(in, r, nil)...), service) {
+		return nil
+	}
+	return []gap{{p, fmt.Sprintf("the copies that route %q%s sends to its mirror %q are not changed by %s, but by the transforms of the route",
+		r.GetName(), inOther(in, from), to.GetService(), Described(p, from))}}
 }
 
 // weakenedGaps returns the waf policies of services that a route of another namespace overrides.

@@ -78,6 +78,8 @@ func (m *Mesh) routed(v *registry.View, targets []registry.TargetKey) Policies {
 	}
 	guards := guardTargets(targets)
 	p.Access, p.Limit = access(v, guards), limits(v, guards)
+	owner := m.policies(v, guards...) // these merge with the policies of the service's namespace
+	p.Fault, p.Resilience, p.Transform = owner.Fault, owner.Resilience, owner.Transform
 	if ownersFirewall(v, targets) {
 		p.WAF = stricter(p.WAF, m.firewall(v, ownersTargets(targets)))
 	}

@@ -116,3 +116,17 @@ func TestMesh_FollowsHashesAndUnmatched(t *testing.T) {
 	step(fmt.Sprintf(all, "response"), "web [web] [* service:web shop.example]")
 	step(fmt.Sprintf(all, "request"), plain)
 }
+
+func TestGapWarnings_TransformOfAMirror(t *testing.T) {
+	f := newFixture(t)
+	op, _, err := registry.PutResourceOp(f.view, &pb.Resource{Value: &pb.Resource_Transform{Transform: &pb.Transform{
+		Name: "strip", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "copy"},
+		Request: &pb.MessageChange{Headers: &pb.HeaderChange{Remove: []string{"cookie"}}},
+	}}}, registry.Condition{}, registry.Write{})
+	f.do(op, err)
+	for service, want := range map[string]int{"web": 1, "copy": 0} {
+		if got := GapWarnings(f.view, &pb.Route{Name: "r", Service: service, Mirror: &pb.Mirror{Service: "copy"}}); len(got) != want {
+			t.Errorf("a route to %s gets the warnings %q", service, got)
+		}
+	}
+}

@@ -56,6 +56,10 @@ func Settings(v *registry.View, now time.Time, targets []registry.TargetKey) []S
 			all = append(all, levelSettings(v, kind, guardTargets(targets))...)
 			continue
 		}
+		if kind != record.KindWAF && kind != record.KindTelemetry { // see routed
+			all = append(all, at.settings(v, kind, guardTargets(targets))...)
+			continue
+		}
 		all = append(all, at.settings(v, kind, targets)...)
 		if kind == record.KindWAF && ownersFirewall(v, targets) { // both hold
 			all = append(all, without(at.settings(v, kind, ownersTargets(targets)), all, func(a, b Setting) bool { return a == b })...)

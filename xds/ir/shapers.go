@@ -99,6 +99,11 @@ func (s *Shapers) rule(r *pb.Route, visit func(registry.Ref), gateway []registry
 		s.policies(t, nil, visit)
 	}
 	reached := destinations(in, r, nil)
+	for _, targets := range reached {
+		if at := foreignService(targets); at >= 0 {
+			s.policies(namespaceTarget(targets[at].NamespaceKey), []record.Kind{record.KindFault, record.KindResilience, record.KindTransform}, visit)
+		}
+	}
 	if to := r.GetMirror(); to.GetService() != "" {
 		reached = append(reached, targetsOf(in, to.GetNamespace(), to.GetService(), r, nil))
 	}
