@@ -19,9 +19,8 @@ var errCrowded = fault.New(fault.Exhausted, "more than %d policies with differen
 
 // engines are those of the policies that requests came with, by the encoded policy.
 type engines struct {
-	files map[string]*rules.Set
-
 	mu    sync.Mutex
+	files map[string]*rules.Set
 	all   map[string]*made
 	clock uint64
 }
@@ -29,9 +28,12 @@ type engines struct {
 // made is an engine that is made once, by the first request that needs it.
 type made struct {
 	once   sync.Once
+	build  func() (*engine.Engine, error)
 	engine *engine.Engine
 	err    error
 	used   uint64
+	// usesFiles: the policy names rule sets, so the engine is outdated when they are replaced.
+	usesFiles bool
 }
 
 func (e *engines) of(encoded string) (*engine.Engine, error) {
@@ -39,26 +41,55 @@ func (e *engines) of(encoded string) (*engine.Engine, error) {
 	e.clock++
 	m := e.all[encoded]
 	if m == nil {
-		m = &made{}
+		p, err := decodePolicy(encoded)
+		if err != nil {
+			e.mu.Unlock()
+			return nil, err
+		}
+		files := e.files
+		m = &made{usesFiles: len(p.GetRuleSets()) > 0, build: func() (*engine.Engine, error) { return engine.New(p, files) }}
 		e.all[encoded] = m
 		e.shrink()
 	}
 	m.used = e.clock
 	e.mu.Unlock()
-	m.once.Do(func() { m.engine, m.err = e.make(encoded) })
+	return m.get()
+}
+
+func (m *made) get() (*engine.Engine, error) {
+	m.once.Do(func() { m.engine, m.err = m.build() })
 	return m.engine, m.err
 }
 
-func (e *engines) make(encoded string) (*engine.Engine, error) {
+func decodePolicy(encoded string) (*pb.Waf, error) {
+	p := &pb.Waf{}
 	value, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err == nil {
+		err = proto.Unmarshal(value, p)
+	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "the policy of a request does not decode")
 	}
-	p := &pb.Waf{}
-	if err := proto.Unmarshal(value, p); err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "the policy of a request does not decode")
+	return p, nil
+}
+
+// setFiles replaces the rule sets, and drops the engines that were made of the previous ones.
+func (e *engines) setFiles(files map[string]*rules.Set) {
+	var outdated []*made
+	e.mu.Lock()
+	e.files = files
+	for key, m := range e.all {
+		if m.usesFiles {
+			outdated = append(outdated, m)
+			delete(e.all, key)
+		}
 	}
-	return engine.New(p, e.files)
+	e.mu.Unlock()
+	for _, m := range outdated {
+		if old, err := m.get(); err == nil {
+			_ = old.Close()
+		}
+	}
 }
 
 // shrink gives up the engine that was not needed for longest. Requests that it judges go on.

@@ -100,17 +100,23 @@ func New(cfg Config) (*Server, error) {
 	return s, err
 }
 
+// SetRuleSets replaces the rule sets. Requests in flight finish with the previous ones.
+func (s *Server) SetRuleSets(files map[string]*rules.Set) { s.engines.setFiles(files) }
+
 // Register adds the service to a gRPC server.
 func (s *Server) Register(g *grpc.Server) { authv3.RegisterAuthorizationServer(g, s) }
 
 // Check judges a request. An error lets the policy decide what becomes of it.
 func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.CheckResponse, error) {
 	about, _ := metadata.FromIncomingContext(ctx)
-	policy, name := about.Get(rules.Metadata), about.Get(rules.NameMetadata)
-	if len(policy) != 1 || len(name) != 1 {
+	policy, name := policyOf(about), about.Get(rules.NameMetadata)
+	if policy == "" || len(name) != 1 {
 		return nil, fault.New(fault.Invalid, "the call has no policy: proxies get the firewall by a policy of the kind waf")
 	}
 	r := requestOf(in)
+	if client := about.Get(rules.ClientMetadata); len(client) == 1 && net.ParseIP(client[0]) != nil {
+		r.Client = client[0] // the call itself has only the peer of the connection
+	}
 	if len(about.Get(rules.CallMetadata)) > 0 { // rules would refuse the type of a body that they do not get
 		r.Headers = slices.DeleteFunc(r.Headers, func(h [2]string) bool { return h[0] == "content-type" || h[0] == "content-length" })
 	}
@@ -118,11 +124,23 @@ func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Ch
 	began, became := time.Now(), busy
 	var answer *authv3.CheckResponse
 	err := s.places.With(ctx, tenant, func() (err error) {
-		answer, became, err = s.check(ctx, policy[0], name[0], in, r)
+		answer, became, err = s.check(ctx, policy, name[0], in, r)
 		return err
 	})
 	s.judged.Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(attribute.String("tenant", cut(tenant, 63)), attribute.String("result", became)))
 	return answer, err
+}
+
+// policyOf returns the encoded policy of a call; empty if it has none.
+func policyOf(about metadata.MD) string {
+	if whole := about.Get(rules.Metadata); len(whole) == 1 {
+		return whole[0]
+	}
+	var joined strings.Builder
+	for n := 0; len(about.Get(rules.PartMetadata(n))) == 1; n++ {
+		joined.WriteString(about.Get(rules.PartMetadata(n))[0])
+	}
+	return joined.String()
 }
 
 func (s *Server) check(ctx context.Context, policy, name string, in *authv3.CheckRequest, r *engine.Request) (answer *authv3.CheckResponse, became string, err error) {

@@ -1,6 +1,8 @@
 package waf
 
 import (
+	"encoding/base64"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,6 +10,7 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/waf/engine"
@@ -76,6 +79,26 @@ func TestReadRuleSet_NamesWhatIsWrong(t *testing.T) {
 	} {
 		if _, err := readFiles(t, map[string]string{"main.conf": text}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.60q: %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestSetRuleSets(t *testing.T) {
+	s, err := New(Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	policy, _ := proto.Marshal(&pb.Waf{RuleSets: []string{"own"}})
+	for _, status := range []int{406, 418} {
+		set := &rules.Set{}
+		set.Add(rules.Directive{Text: fmt.Sprintf(`SecRule ARGS "pink" "id:1,deny,status:%d"`, status)})
+		s.SetRuleSets(map[string]*rules.Set{"own": set})
+		e, err := s.engines.of(base64.RawURLEncoding.EncodeToString(policy))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v, err := e.Judge(t.Context(), samples.Get("/?a=pink")); err != nil || v.Status != status {
+			t.Errorf("%+v %v, want %d", v, err, status)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -53,11 +52,18 @@ type Engine struct {
 	waf     coraza.WAF
 	body    int
 	detects bool
+	// wholeBody: rules may search the body whatever its format.
+	wholeBody bool
+	// xmlArgs are the names that exceptions give as arg, in lower case.
+	xmlArgs []string
+	// keepsXML: a rule set reads XML:/*, which must then have every value.
+	keepsXML bool
 }
 
 // New makes the engine of a policy. It takes some 0.2 s. files has the rule sets by their names.
 func New(p *pb.Waf, files map[string]*rules.Set) (*Engine, error) {
 	useRE2()
+	useParsers()
 	var own ruleFiles
 	for _, name := range p.GetRuleSets() {
 		set, ok := files[name]
@@ -70,7 +76,16 @@ func New(p *pb.Waf, files map[string]*rules.Set) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Engine{w, rules.BodyLimit(p), p.GetMode() == pb.WafMode_WAF_MODE_DETECT}, nil
+	e := &Engine{
+		waf: w, body: rules.BodyLimit(p), detects: p.GetMode() == pb.WafMode_WAF_MODE_DETECT,
+		wholeBody: rules.InspectsBody(p), keepsXML: own.readXML(),
+	}
+	for _, x := range p.GetExceptions() {
+		if x.GetArg() != "" {
+			e.xmlArgs = append(e.xmlArgs, strings.ToLower(x.GetArg()))
+		}
+	}
+	return e, nil
 }
 
 // ruleFiles is all that directives can read: the data files of some rule sets, and the core rules.
@@ -85,6 +100,12 @@ func (f ruleFiles) ReadFile(name string) ([]byte, error) {
 		}
 	}
 	return fs.ReadFile(coreruleset.FS, name)
+}
+
+func (f ruleFiles) readXML() bool {
+	return slices.ContainsFunc(f, func(s *rules.Set) bool {
+		return slices.ContainsFunc(s.Before, func(d rules.Directive) bool { return strings.Contains(strings.ToUpper(d.Text), "XML:") })
+	})
 }
 
 // Close gives back the memory of an engine. Requests that it still judges go on.
@@ -110,6 +131,7 @@ func (e *Engine) Judge(ctx context.Context, r *Request) (Verdict, error) {
 	for _, h := range r.Headers {
 		tx.AddRequestHeader(h[0], h[1])
 	}
+	format := e.describe(variablesOf(tx), r)
 	stop := tx.ProcessRequestHeaders()
 	if stop == nil && len(r.Body) > 0 {
 		var err error
@@ -126,10 +148,10 @@ func (e *Engine) Judge(ctx context.Context, r *Request) (Verdict, error) {
 	if err := ctx.Err(); err != nil {
 		return Verdict{}, err // expressions were skipped
 	}
-	return verdictOf(tx, stop), nil
+	return verdictOf(tx, stop, format), nil
 }
 
-func verdictOf(tx types.Transaction, stop *types.Interruption) Verdict {
+func verdictOf(tx types.Transaction, stop *types.Interruption, format rules.Format) Verdict {
 	v := Verdict{Refused: stop != nil}
 	if stop != nil {
 		v.Status = cmp.Or(stop.Status, 403)
@@ -142,32 +164,8 @@ func verdictOf(tx types.Transaction, stop *types.Interruption) Verdict {
 		case ok && !l.Log() || m.Message() == "" && (stop == nil || stop.RuleID != m.Rule().ID()): // it sets something
 		default:
 			v.Suspect = v.Suspect || !slices.Contains(m.Rule().Tags(), "OWASP_CRS")
-			v.Matches = append(v.Matches, matchOf(m))
+			v.Matches = append(v.Matches, matchOf(m, variablesOf(tx), format))
 		}
 	}
 	return v
-}
-
-// secretPlace finds the parts of a request whose values are not kept.
-var secretPlace = regexp.MustCompile(`(?i)cookie|auth|pass|pwd|token|secret|key|session|^REQUEST_(BODY|URI|LINE)|^QUERY_STRING|^TX|^MATCHED`)
-
-// maxValue bounds what is kept of the text that matched, in bytes.
-const maxValue = 100
-
-func matchOf(m types.MatchedRule) Match {
-	out := Match{Rule: rules.Name(m.Rule().ID()), Message: m.Message(), Severity: m.Rule().Severity().String()}
-	if all := m.MatchedDatas(); len(all) > 0 {
-		out.Where, out.Value = all[0].Variable().Name(), all[0].Value()
-		if key := all[0].Key(); key != "" {
-			out.Where += ":" + key
-		}
-	}
-	if secretPlace.MatchString(out.Where) {
-		out.Value = ""
-	}
-	if len(out.Value) > maxValue {
-		out.Value = out.Value[:maxValue]
-	}
-	out.Value = strings.ToValidUTF8(out.Value, "")
-	return out
 }

@@ -29,7 +29,12 @@ func newExpression(o plugintypes.OperatorOptions) (plugintypes.Operator, error) 
 		compile = experimental.CompileLatin1
 	}
 	// Engines share what is compiled. The modes are those in which the core rules are written.
-	re, err := o.Memoizer.Do("re2:"+o.Arguments, func() (any, error) { return compile("(?sm)" + o.Arguments) })
+	re, err := o.Memoizer.Do("re2:"+o.Arguments, func() (any, error) {
+		if re, err := compile("(?sm)" + o.Arguments); err == nil {
+			return re, nil
+		}
+		return re2.Compile("(?sm)" + o.Arguments) // it may also have characters beyond Latin-1
+	})
 	if err != nil {
 		return nil, err
 	}

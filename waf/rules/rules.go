@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -33,7 +34,12 @@ const (
 	NameMetadata = "supercluster-waf-name"
 	// CallMetadata is there for a call to a gRPC service, which comes without its body.
 	CallMetadata = "supercluster-waf-grpc"
+	// ClientMetadata has the client's address as the proxy determined it from its trusted hops.
+	ClientMetadata = "supercluster-waf-client"
 )
+
+// PartMetadata names part n, from 0, of a policy that is too large for one value of Metadata.
+func PartMetadata(n int) string { return fmt.Sprintf("%s-part-%d", Metadata, n) }
 
 // The numbers of rules that say that a request could not be looked at. They refuse with a status of their own.
 const (
@@ -48,10 +54,9 @@ const (
 // Methods are those that are allowed without others being named.
 var Methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"}
 
-// types are the content types that are allowed. Those that no parser knows are looked at as one text.
-const types = "|application/x-www-form-urlencoded| |multipart/form-data| |multipart/related| |text/xml| |application/xml| |application/soap+xml| " +
-	"|application/json| |application/cloudevents+json| |application/cloudevents-batch+json| |application/problem+json| |application/merge-patch+json| " +
-	"|application/json-patch+json| |application/ld+json| |application/vnd.api+json| |application/graphql| |application/x-ndjson| |text/plain| |text/csv| |application/octet-stream|"
+// types are the content types that are allowed, along with those of SuffixType.
+const types = "|application/x-www-form-urlencoded| |multipart/form-data| |multipart/related| |text/xml| |application/xml| |application/json| " +
+	"|application/graphql| |application/x-ndjson| |text/plain| |text/csv| |application/octet-stream|"
 
 // Name gives the number of a rule as its policy or rule set has it.
 func Name(id int) int {
@@ -72,11 +77,7 @@ func Of(p *pb.Waf, sets []*Set) string {
 	line("SecRuleEngine %s\nSecRxPreFilter On\nSecRequestBodyAccess On\nSecResponseBodyAccess Off\nSecAuditEngine Off", engine)
 	line("SecRequestBodyLimit %d\nSecRequestBodyInMemoryLimit %d\nSecRequestBodyLimitAction Reject", BodyLimit(p)+1, BodyLimit(p)+1) // it refuses a body of this size
 	line("SecRequestBodyJsonDepthLimit 64\nSecArgumentsLimit %d", maxValues)
-	line(`SecRule REQUEST_HEADERS:Content-Type "^(?:application/(?:[a-z0-9.-]+\+)?|text/)xml" "id:%d,phase:1,t:none,t:lowercase,pass,nolog,ctl:requestBodyProcessor=XML"`, settingsFrom+1)
-	line(`SecRule REQUEST_HEADERS:Content-Type "^application/(?:[a-z0-9.-]+\+)?json" "id:%d,phase:1,t:none,t:lowercase,pass,nolog,ctl:requestBodyProcessor=JSON"`, settingsFrom+2)
-	// A text is looked at as one value, and has lines. Bytes are no text.
-	line(`SecRule REQUEST_HEADERS:Content-Type "^(?:text/(?:plain|csv)|application/(?:graphql|x-ndjson))" "id:%d,phase:1,t:none,t:lowercase,pass,nolog,ctl:ruleRemoveTargetById=921150;ARGS_NAMES"`, settingsFrom+4)
-	line(`SecRule REQUEST_HEADERS:Content-Type "^application/octet-stream" "id:%d,phase:1,t:none,t:lowercase,pass,nolog,ctl:requestBodyProcessor=RAW"`, settingsFrom+5)
+	b.WriteString(bodyDirectives(InspectsBody(p)))
 	// What a parser gave up on has not been looked at.
 	line(`SecRule URI_PARSE_ERROR "@eq 1" "id:%d,phase:1,t:none,log,deny,status:400,msg:'the address cannot be parsed'"`, BadURI)
 	line(`SecRule ARGUMENTS_LIMIT_REACHED "@eq 1" "id:%d,phase:2,t:none,log,deny,status:413,msg:'more than %d values'"`, TooManyValues, maxValues)
@@ -93,8 +94,8 @@ func Of(p *pb.Waf, sets []*Set) string {
 	}
 	line(`SecDefaultAction "phase:1,log,noauditlog,pass"` + "\n" + `SecDefaultAction "phase:2,log,noauditlog,pass"`)
 	line(`SecAction "id:%d,phase:1,pass,t:none,nolog,setvar:tx.crs_setup_version=4250,setvar:tx.blocking_paranoia_level=%d,setvar:tx.detection_paranoia_level=%d,`+
-		`setvar:tx.inbound_anomaly_score_threshold=%d,setvar:tx.crs_skip_response_analysis=1,setvar:'tx.allowed_methods=%s',setvar:'tx.allowed_request_content_type=%s'"`,
-		settingsFrom+3, level, level, threshold, strings.Join(methods, " "), types)
+		`setvar:tx.inbound_anomaly_score_threshold=%d,setvar:tx.crs_skip_response_analysis=1,setvar:'tx.allowed_methods=%s',setvar:'tx.allowed_request_content_type=%s |%%{tx.%s}|'"`,
+		settingsFrom+3, level, level, threshold, strings.Join(methods, " "), types, VarSuffixType)
 	for n, e := range p.GetExceptions() {
 		line("%s", exception(exceptionsFrom+n, e))
 	}
@@ -102,16 +103,44 @@ func Of(p *pb.Waf, sets []*Set) string {
 		write(b, s.Before)
 	}
 	line("Include @owasp_crs/REQUEST-901-INITIALIZATION.conf")
+	if len(p.GetRules()) > 0 {
+		line(`SecAction "id:%d,phase:2,pass,t:none,nolog,%s"`, settingsFrom+7, CopyNamesAction)
+	}
 	taken := map[uint32]uint32{}
 	for _, r := range p.GetRules() { // after the scores begin with 0, before their sum is judged
 		line("%s", own(r, taken[r.GetId()]))
 		taken[r.GetId()]++
 	}
-	line("Include @owasp_crs/REQUEST-9[1-4]*.conf")
+	// REQUEST-905 is left out. It exempts Apache's requests to itself, which never pass a proxy,
+	// and any client on loopback could imitate them.
+	line("Include @owasp_crs/REQUEST-9[1-9]*.conf")
+	// The dots that join the names of JSON members make `{"user": {"profile": 1}}` look like a
+	// path to the file .profile.
+	line(`SecRuleUpdateTargetById 930120 "!ARGS_NAMES:/^json(?:\.[a-z0-9_-]+)+$/"`)
 	for _, s := range sets {
 		write(b, s.After)
 	}
 	return b.String()
+}
+
+// InspectsBody reports whether a policy may have rules for the whole body. The engine then sets
+// REQUEST_BODY for all formats.
+func InspectsBody(p *pb.Waf) bool {
+	return len(p.GetRuleSets()) > 0 || slices.ContainsFunc(p.GetRules(), func(r *pb.WafRule) bool { return r.GetIn() == "body" })
+}
+
+// bodyDirectives choose the parser of a body, and switch off the core rules that misread it.
+func bodyDirectives(wholeBody bool) string {
+	when := func(id int, formats Format, does string) string {
+		return fmt.Sprintf(`SecRule TX:%s "@within %s" "id:%d,phase:1,t:none,pass,nolog,%s"`+"\n", VarFormat, formats, settingsFrom+id, does)
+	}
+	all := when(1, XML, "ctl:requestBodyProcessor=XML") + when(2, JSON, "ctl:requestBodyProcessor=JSON") +
+		when(4, Text, "ctl:ruleRemoveTargetById=921150;ARGS_NAMES") + // a text has line breaks
+		when(5, Binary, "ctl:requestBodyProcessor=RAW,ctl:ruleRemoveTargetById=920272-920273;REQUEST_BODY") // any byte is valid
+	if wholeBody { // the core rules get the parsed values, and would count each match twice
+		all += when(6, JSON+" "+XML+" "+Multipart, "ctl:ruleRemoveTargetByTag=OWASP_CRS;REQUEST_BODY")
+	}
+	return all
 }
 
 func write(b *strings.Builder, all []Directive) {
@@ -163,16 +192,22 @@ var scores = map[pb.WafSeverity][2]string{
 }
 
 func own(r *pb.WafRule, earlier uint32) string {
-	place, _ := Place(r.GetIn())
 	severity, does := scores[r.GetSeverity()], "deny,status:403"
-	switch r.GetAction() {
-	case pb.WafAction_WAF_ACTION_SCORE:
-		does = "pass,setvar:'tx.inbound_anomaly_score_pl1=+%{tx." + severity[1] + "}'"
-	case pb.WafAction_WAF_ACTION_LOG:
-		does = "pass"
+	transform, chained := "t:none", ""
+	if r.GetIn() == "path" { // also as services read it that merge slashes and resolve dot segments
+		transform = "t:none,t:normalizePathWin,multiMatch"
 	}
-	return fmt.Sprintf(`SecRule %s "@rx %s" "id:%d,phase:2,t:none,log,severity:'%s',%s,tag:'own-%[6]d',msg:'own rule %[6]d'"`,
-		place, quoted(r.GetPattern()), ownFrom+earlier*ownNumbers+r.GetId(), severity[0], does, r.GetId())
+	switch points := "setvar:'tx.inbound_anomaly_score_pl1=+%{tx." + severity[1] + "}'"; {
+	case r.GetAction() == pb.WafAction_WAF_ACTION_LOG:
+		does = "pass"
+	case r.GetAction() != pb.WafAction_WAF_ACTION_SCORE:
+	case r.GetIn() == "path" || r.GetIn() == "body": // counts once, however many readings match
+		does, chained = "pass,chain", "\n"+`SecRule REQUEST_METHOD "@unconditionalMatch" "`+points+`"`
+	default:
+		does = "pass," + points
+	}
+	return fmt.Sprintf(`SecRule %s "@rx %s" "id:%d,phase:2,%s,log,severity:'%s',%s,tag:'own-%[7]d',msg:'own rule %[7]d'"%s`,
+		ownTargets(r), quoted(r.GetPattern()), ownFrom+earlier*ownNumbers+r.GetId(), transform, severity[0], does, r.GetId(), chained)
 }
 
 // quoted writes an expression so that it can stand between quotes. What means something to the parser of directives is written in its
@@ -198,23 +233,4 @@ func quoted(pattern string) string {
 		}
 	}
 	return b.String()
-}
-
-// exception is the rule that makes an exception, before all others.
-func exception(id int, e *pb.WafException) string {
-	what, of := "Id", fmt.Sprint(e.GetRule())
-	if e.GetTag() != "" {
-		what, of = "Tag", e.GetTag()
-	} else if e.GetRule() < ownNumbers {
-		what, of = "Tag", "own-"+of
-	}
-	does := "ctl:ruleRemoveBy" + what + "=" + of
-	if e.GetArg() != "" {
-		does = fmt.Sprintf("ctl:ruleRemoveTargetBy%s=%s;ARGS:%s", what, of, e.GetArg())
-	}
-	if e.GetPath() == "" {
-		return fmt.Sprintf(`SecAction "id:%d,phase:1,pass,t:none,nolog,%s"`, id, does)
-	}
-	path := quoted(regexp.QuoteMeta(strings.TrimSuffix(e.GetPath(), "/")))
-	return fmt.Sprintf(`SecRule REQUEST_FILENAME "@rx ^%s(?:/|$)" "id:%d,phase:1,pass,t:none,nolog,%s"`, path, id, does)
 }
