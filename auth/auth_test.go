@@ -238,7 +238,9 @@ func TestRedeem(t *testing.T) {
 			issuerURL + "/token": fmt.Sprintf(`{"id_token": "%s.%s"}`, token, encode(ed25519.Sign(private, []byte(token)))),
 			issuerURL + "/user":  `{"sub": "bob", "role": "admin"}`,
 		}})
-		if got, err := s.redeem(t.Context(), loginRequest("shop.example", ""), attempt{nonce: "n"}, "code"); (err == nil) != valid || bytes.Contains(got, []byte("admin")) {
+		r := loginRequest("shop.example", "")
+		r.secrets = s.cfg.Secrets
+		if got, _, err := s.redeem(t.Context(), r, attempt{nonce: "n"}, "code"); (err == nil) != valid || bytes.Contains(got, []byte("admin")) {
 			t.Errorf("%s: %s, %v", claims, got, err)
 		}
 	}

@@ -38,13 +38,17 @@ func (r *request) cookiePrefix() string {
 
 // cookies returns those of the policy by the rest of their names, and all others as they came.
 func (r *request) cookies() (own map[string]string, others []string) {
-	own, prefix := map[string]string{}, r.cookiePrefix()
+	return r.cookiesNamed(r.cookiePrefix())
+}
+
+func (r *request) cookiesNamed(prefix string) (own map[string]string, others []string) {
+	own, idToken := map[string]string{}, r.idTokenPrefix()
 	for pair := range strings.SplitSeq(strings.Join(r.values("cookie"), ";"), ";") {
 		pair = strings.TrimSpace(pair)
 		if rest, ours := strings.CutPrefix(pair, prefix); ours {
 			name, value, _ := strings.Cut(rest, "=")
 			own[name] = value
-		} else if pair != "" {
+		} else if pair != "" && !strings.HasPrefix(pair, idToken) {
 			others = append(others, pair)
 		}
 	}
@@ -53,11 +57,23 @@ func (r *request) cookies() (own map[string]string, others []string) {
 
 // cookie returns the value of a set-cookie header. An empty value deletes the cookie.
 func (r *request) cookie(name, value string, life time.Duration) string {
-	c := http.Cookie{Name: r.cookiePrefix() + name, Value: value, Path: "/", MaxAge: int(life.Seconds()), HttpOnly: true, Secure: r.secure(), SameSite: http.SameSiteLaxMode}
+	return r.newCookie(r.cookiePrefix()+name, value, life).String()
+}
+
+func (r *request) newCookie(name, value string, life time.Duration) *http.Cookie {
+	c := &http.Cookie{Name: name, Value: value, Path: "/", MaxAge: int(life.Seconds()), HttpOnly: true, Secure: r.secure(), SameSite: http.SameSiteLaxMode}
 	if value == "" {
 		c.MaxAge = -1
 	}
-	return c.String()
+	return c
+}
+
+// joinParts returns a value that was split over numbered cookies.
+func joinParts(parts map[string]string) (sealed string) {
+	for n := range sessionParts {
+		sealed += parts[strconv.Itoa(n)]
+	}
+	return sealed
 }
 
 // sessionCookies returns the names and values of the headers that store a sealed session, or with an empty one delete it.
@@ -72,11 +88,7 @@ func (r *request) sessionCookies(sealed string) (pairs []string) {
 // admitSession lets in a request with a valid session; nil without one. The service does not get the session's cookies.
 func (r *request) admitSession(secrets *Secrets) (*authv3.CheckResponse, error) {
 	own, others := r.cookies()
-	var sealed string
-	for n := range sessionParts {
-		sealed += own[strconv.Itoa(n)]
-	}
-	claims, valid := secrets.open(r.purpose("session"), sealed, r.now.Add(-r.policy.GetLogin().GetSession().AsDuration()))
+	claims, valid := secrets.open(r.purpose("session"), joinParts(own), r.now.Add(-r.policy.GetLogin().GetSession().AsDuration()))
 	if !valid {
 		return nil, nil
 	}

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -15,6 +16,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 	"supercluster/registry"
 )
 
@@ -192,6 +194,9 @@ func (i *issuers) fetch(ctx context.Context, from source) (*provider, error) {
 		if err := i.ask(ctx, strings.TrimSuffix(from.issuer, "/")+"/.well-known/openid-configuration", "", "", p); err != nil {
 			return nil, err
 		}
+		if strings.Contains(p.Issuer, "{tenantid}") {
+			return nil, fault.New(fault.Unavailable, "%s stands for several tenants, and a policy has exactly one issuer", from.issuer).WithHint(registry.OneTenantHint)
+		}
 		if p.Issuer != from.issuer {
 			return nil, fault.New(fault.Unavailable, "%s calls itself %.200q", from.issuer, p.Issuer).WithHint("write exactly that as the issuer")
 		}
@@ -234,7 +239,7 @@ func (i *issuers) ask(ctx context.Context, url, credentials, form string, into a
 		return fault.Wrap(fault.Unavailable, err, "the issuer does not answer")
 	}
 	defer res.Body.Close()
-	body := json.NewDecoder(io.LimitReader(res.Body, maxDocument))
+	body := json.NewDecoder(withoutMark(io.LimitReader(res.Body, maxDocument)))
 	var problem struct {
 		Code string `json:"error"`
 	}
@@ -250,4 +255,13 @@ func (i *issuers) ask(ctx context.Context, url, credentials, form string, into a
 		return fault.New(fault.Unavailable, "%.200q answers with no JSON of at most %s", url, fault.Size(maxDocument))
 	}
 	return nil
+}
+
+// withoutMark skips a byte order mark, which a static file that was saved on Windows may have.
+func withoutMark(r io.Reader) io.Reader {
+	buffered := bufio.NewReader(r)
+	if start, _ := buffered.Peek(len(syntax.Mark)); string(start) == syntax.Mark {
+		_, _ = buffered.Discard(len(start))
+	}
+	return buffered
 }

@@ -41,8 +41,8 @@ func (a attempt) encode() []byte {
 }
 
 // attemptOf returns the attempt that a callback belongs to, if this browser began it for this policy.
-func (s *Server) attemptOf(r *request, state string) (attempt, bool) {
-	text, ok := s.cfg.Secrets.open(r.purpose("state"), state, r.now.Add(-loginTime))
+func (r *request) attemptOf(state string) (attempt, bool) {
+	text, ok := r.secrets.open(r.purpose("state"), state, r.now.Add(-loginTime))
 	parts := strings.SplitN(string(text), "\n", 4)
 	own, _ := r.cookies()
 	if !ok || len(parts) != 4 || subtle.ConstantTimeCompare([]byte(parts[0]), []byte(own[browserCookie])) != 1 {
@@ -57,7 +57,7 @@ func (s *Server) bySession(ctx context.Context, r *request) (*authv3.CheckRespon
 	if l == nil {
 		return nil, nil
 	}
-	if s.cfg.Secrets == nil {
+	if r.secrets == nil {
 		return nil, fault.New(fault.Unsupported, "a login needs a key for its sessions").WithHint("start supercluster auth with --secrets")
 	}
 	switch path, rawQuery, _ := strings.Cut(r.http.GetPath(), "?"); path {
@@ -65,15 +65,15 @@ func (s *Server) bySession(ctx context.Context, r *request) (*authv3.CheckRespon
 		return s.logout(ctx, r), nil
 	case l.GetCallback():
 		query, _ := url.ParseQuery(rawQuery) // what does not parse is missing
-		if a, ok := s.attemptOf(r, query.Get("state")); ok {
+		if a, ok := r.attemptOf(query.Get("state")); ok {
 			return s.completeLogin(ctx, r, a, query)
 		}
-		if answer, err := r.admitSession(s.cfg.Secrets); answer != nil || err != nil {
+		if answer, err := r.admitSession(r.secrets); answer != nil || err != nil {
 			return answer, err // it may be the callback of a later policy
 		}
 		return nil, fault.New(fault.Invalid, "this login was begun in another browser, or too long ago: allow cookies and open the page again")
 	default:
-		return r.admitSession(s.cfg.Secrets)
+		return r.admitSession(r.secrets)
 	}
 }
 
@@ -102,7 +102,7 @@ func (s *Server) beginLogin(ctx context.Context, r *request) (*authv3.CheckRespo
 	scopes := slices.Compact(slices.Sorted(slices.Values(append([]string{"openid"}, l.GetScopes()...))))
 	to := withQuery(p.Authorization, url.Values{
 		"response_type": {"code"}, "client_id": {l.GetClientId()}, "redirect_uri": {r.origin() + l.GetCallback()}, "scope": {strings.Join(scopes, " ")},
-		"state": {s.cfg.Secrets.seal(r.purpose("state"), a.encode(), r.now)}, "nonce": {a.nonce},
+		"state": {r.secrets.seal(r.purpose("state"), a.encode(), r.now)}, "nonce": {a.nonce},
 		"code_challenge": {base64.RawURLEncoding.EncodeToString(sum[:])}, "code_challenge_method": {"S256"},
 	})
 	return reply(http.StatusFound, "log in first", "location", to, setCookie, r.cookie(browserCookie, a.browser, loginTime)), nil
@@ -125,49 +125,52 @@ func (s *Server) completeLogin(ctx context.Context, r *request, a attempt, query
 		return nil, fault.New(fault.Denied, "the provider refused the login: %.40q", query.Get("error"))
 	}
 	var claims []byte
+	var idToken string
 	if err := s.issuers.bounded(source{issuer: issuer}, func() (err error) {
-		claims, err = s.redeem(ctx, r, a, query.Get("code"))
+		claims, idToken, err = s.redeem(ctx, r, a, query.Get("code"))
 		return err
 	}); err != nil {
 		return nil, err
 	}
-	sealed := s.cfg.Secrets.seal(r.purpose("session"), claims, r.now)
+	sealed := r.secrets.seal(r.purpose("session"), claims, r.now)
 	if len(sealed) > sessionParts*partSize {
 		return nil, fault.New(fault.TooLarge, "the claims of a user have %d bytes, too many for cookies", len(claims)).WithHint("ask for fewer scopes or groups")
 	}
+	cookies := slices.Concat(r.sessionCookies(sealed), r.idTokenCookies(r.secrets.seal(r.purpose("id_token"), []byte(idToken), r.now)))
 	// The origin goes first: a browser would take a target such as //other.example for another host.
-	return reply(http.StatusFound, "logged in", append(r.sessionCookies(sealed), "location", r.origin()+a.target)...), nil
+	return reply(http.StatusFound, "logged in", append(cookies, "location", r.origin()+a.target)...), nil
 }
 
-// redeem exchanges a code for the claims of its user.
-func (s *Server) redeem(ctx context.Context, r *request, a attempt, code string) ([]byte, error) {
+// redeem exchanges a code for the claims and the ID token of its user.
+func (s *Server) redeem(ctx context.Context, r *request, a attempt, code string) ([]byte, string, error) {
 	l := r.policy.GetLogin()
 	p, err := s.providerOf(ctx, l)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	form := url.Values{"grant_type": {"authorization_code"}, "code": {code}, "redirect_uri": {r.origin() + l.GetCallback()}, "code_verifier": {a.verifier}}
-	credentials := p.identify(form, l.GetClientId(), s.cfg.Secrets.clients[client{r.policy.GetTenant(), l.GetIssuer(), l.GetClientId()}])
+	credentials := p.identify(form, l.GetClientId(), r.secrets.clients[client{r.policy.GetTenant(), l.GetIssuer(), l.GetClientId()}])
 	var tokens struct {
 		ID     string `json:"id_token"`
 		Access string `json:"access_token"`
 	}
 	if err := s.issuers.ask(ctx, p.Token, credentials, form.Encode(), &tokens); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	payload, err := s.verify(ctx, &pb.Jwt{Issuer: l.GetIssuer(), Audiences: []string{l.GetClientId()}}, tokens.ID, s.cfg.Now())
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	var claims claimSet
 	if json.Unmarshal(payload, &claims) != nil || claims.text("nonce") != a.nonce || claims.text("sub") == "" || claims["azp"] != nil && claims.text("azp") != l.GetClientId() {
-		return nil, fault.New(fault.Denied, "the provider's token is not for this login")
+		return nil, "", fault.New(fault.Denied, "the provider's token is not for this login")
 	}
 	claims = s.withUserinfo(ctx, p, tokens.Access, claims)
 	for _, name := range []string{"nonce", "at_hash", "c_hash", "exp", "nbf", "jti"} { // about the token, which the session outlives
 		delete(claims, name)
 	}
-	return json.Marshal(claims)
+	encoded, err := json.Marshal(claims)
+	return encoded, tokens.ID, err
 }
 
 // identify names the client in a form, or returns the header `authorization` that does. Without a secret it is a public client.
@@ -201,13 +204,4 @@ func (s *Server) withUserinfo(ctx context.Context, p *provider, accessToken stri
 	}
 	maps.Copy(more, claims)
 	return more
-}
-
-// logout deletes the session, and lets the provider end its own, or the next page would log the user in again.
-func (s *Server) logout(ctx context.Context, r *request) *authv3.CheckResponse {
-	l, deleted := r.policy.GetLogin(), r.sessionCookies("")
-	if p, err := s.providerOf(ctx, l); err == nil && registry.IsHTTPS(p.EndSession) {
-		return reply(http.StatusFound, "logged out", append(deleted, "location", withQuery(p.EndSession, url.Values{"client_id": {l.GetClientId()}}))...)
-	}
-	return reply(http.StatusOK, "logged out", deleted...)
 }

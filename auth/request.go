@@ -30,6 +30,10 @@ type request struct {
 	policy *pb.Access
 	http   *authv3.AttributeContext_HttpRequest
 	now    time.Time
+	// secrets are those that were current when the request arrived; nil: there are none.
+	secrets *Secrets
+	// proxyToken is the header in which the proxy found no valid token; empty if it did not look.
+	proxyToken string
 }
 
 func (r *request) namespace() registry.NamespaceKey {
@@ -149,7 +153,7 @@ func reply(code int, text string, pairs ...string) *authv3.CheckResponse {
 func headers(pairs ...string) (all []*corev3.HeaderValueOption) {
 	for pair := range slices.Chunk(pairs, 2) {
 		action := corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD
-		if pair[0] == setCookie {
+		if pair[0] == setCookie || pair[0] == wwwAuthenticate {
 			action = corev3.HeaderValueOption_APPEND_IF_EXISTS_OR_ADD
 		}
 		if pair[1] != "" {

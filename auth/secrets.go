@@ -9,10 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/chacha20poly1305"
-	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
 	"supercluster/registry"
 )
 
@@ -27,21 +25,9 @@ type client struct{ tenant, issuer, id string }
 
 // ParseSecrets reads the file of --secrets. No error quotes it.
 func ParseSecrets(text []byte) (*Secrets, error) {
-	var file struct {
-		SessionKeys []string `json:"session_keys"`
-		Clients     []struct {
-			Tenant string `json:"tenant"`
-			Issuer string `json:"issuer"`
-			ID     string `json:"client_id"`
-			Secret string `json:"secret"`
-		} `json:"clients"`
-	}
-	if yaml.UnmarshalStrict(text, &file) != nil || len(file.SessionKeys) == 0 {
-		if flaw := syntax.Flaw(text); flaw != nil {
-			return nil, fault.Field("--secrets", "is no YAML with session_keys: %v", flaw)
-		}
-		return nil, fault.Field("--secrets", "is no YAML with session_keys").
-			WithHint(`write session_keys: ["KEY"] and clients: [{issuer: URL, client_id: "ID", secret: "SECRET"}]`)
+	file, err := readSecretsFile(text)
+	if err != nil {
+		return nil, err
 	}
 	s := &Secrets{clients: map[client]string{}}
 	for n, encoded := range file.SessionKeys {
@@ -56,7 +42,11 @@ func ParseSecrets(text []byte) (*Secrets, error) {
 		if !registry.IsHTTPS(c.Issuer) || c.ID == "" || c.Secret == "" {
 			return nil, fault.Field("--secrets", "clients[%d] needs an https URL as issuer, a client_id and a secret", n)
 		}
-		s.clients[client{cmp.Or(c.Tenant, registry.DefaultTenant), c.Issuer, c.ID}] = c.Secret
+		key := client{cmp.Or(c.Tenant, registry.DefaultTenant), c.Issuer, c.ID}
+		if earlier := s.clients[key]; earlier != "" && earlier != c.Secret {
+			return nil, fault.Field("--secrets", "clients[%d] has the tenant, issuer and client_id of an earlier client", n).WithHint("keep one secret for each client")
+		}
+		s.clients[key] = c.Secret
 	}
 	return s, nil
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
@@ -43,6 +44,7 @@ type Server struct {
 	authv3.UnimplementedAuthorizationServer
 
 	cfg       Config
+	secrets   atomic.Pointer[Secrets]
 	consumers consumers
 	passwords *passwords
 	issuers   *issuers
@@ -63,6 +65,7 @@ func New(cfg Config) (*Server, error) {
 		cfg.Meter = noop.Meter{}
 	}
 	s := &Server{cfg: cfg, passwords: newPasswords(cfg.AtOnce), issuers: newIssuers(cfg), logged: rate.NewLimiter(1, 10)}
+	s.secrets.Store(cfg.Secrets)
 	var errs [3]error
 	s.checked, errs[0] = cfg.Meter.Float64Histogram("supercluster.auth.duration", metric.WithUnit("s"),
 		metric.WithDescription("How long proxies waited for a check of credentials, by tenant and status."),
@@ -80,6 +83,9 @@ func New(cfg Config) (*Server, error) {
 // Register adds the service to a gRPC server.
 func (s *Server) Register(g *grpc.Server) { authv3.RegisterAuthorizationServer(g, s) }
 
+// SetSecrets replaces Config.Secrets for the requests that arrive from now on.
+func (s *Server) SetSecrets(secrets *Secrets) { s.secrets.Store(secrets) }
+
 // Close ends the requests to issuers and waits for them.
 func (s *Server) Close() { s.issuers.close() }
 
@@ -90,7 +96,10 @@ func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Ch
 	if err != nil {
 		return nil, err
 	}
-	r := &request{check: check, policy: check.GetPolicy(), http: in.GetAttributes().GetRequest().GetHttp(), now: s.cfg.Now()}
+	r := &request{check: check, policy: check.GetPolicy(), http: in.GetAttributes().GetRequest().GetHttp(), now: s.cfg.Now(), secrets: s.secrets.Load()}
+	if names := metadata.ValueFromIncomingContext(ctx, registry.AuthTokenMetadata); len(names) == 1 {
+		r.proxyToken = names[0]
+	}
 	answer, err := s.answer(ctx, r)
 	if err != nil {
 		answer = s.refusal(r, err)
@@ -128,6 +137,8 @@ func (s *Server) answer(ctx context.Context, r *request) (*authv3.CheckResponse,
 	switch {
 	case refused != nil:
 		return nil, refused
+	case r.credential(r.proxyToken) != "":
+		return nil, fault.New(fault.Unauthenticated, "the token is not valid")
 	case r.policy.GetLogin() != nil && r.navigates():
 		return s.beginLogin(ctx, r)
 	case r.policy.GetApiKey() != nil:
@@ -142,27 +153,16 @@ func (s *Server) refusal(r *request, err error) *authv3.CheckResponse {
 	e, _ := fault.As(err)
 	switch fault.KindOf(err) {
 	case fault.Unauthenticated:
-		return reply(http.StatusUnauthorized, e.Message, "www-authenticate", challenge(r.policy))
+		return reply(http.StatusUnauthorized, e.Message, r.challenges()...)
 	case fault.Denied:
-		return reply(http.StatusForbidden, e.Message)
+		return reply(http.StatusForbidden, e.Message, r.tokenError(invalidToken)...)
 	case fault.Invalid:
-		return reply(http.StatusBadRequest, e.Message)
+		return reply(http.StatusBadRequest, e.Message, r.tokenError(invalidRequest)...)
 	}
 	if s.logged.Allow() {
 		s.cfg.Log.Warn("auth: credentials cannot be checked", "policy", r.policyName(), "error", err)
 	}
 	return reply(http.StatusServiceUnavailable, "credentials cannot be checked now", "retry-after", "1")
-}
-
-func challenge(p *pb.Access) string {
-	switch {
-	case p.GetBasic() != nil:
-		return `Basic realm="` + cmp.Or(p.GetBasic().GetRealm(), p.GetName()) + `", charset="UTF-8"`
-	case p.GetApiKey() != nil && p.GetApiKey().GetHeader() != authorization:
-		return `ApiKey realm="` + p.GetName() + `"`
-	default:
-		return `Bearer realm="` + p.GetName() + `"`
-	}
 }
 
 func (s *Server) byKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {

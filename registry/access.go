@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"golang.org/x/net/http/httpguts"
+	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
@@ -19,6 +20,8 @@ const (
 	AuthService = access.AuthService
 	// AuthCheckMetadata is the gRPC metadata in which proxies send it a pb.AuthCheck, in base64url without padding.
 	AuthCheckMetadata = "supercluster-auth-check"
+	// AuthTokenMetadata names the header in which the proxy has looked for a token itself.
+	AuthTokenMetadata = "supercluster-auth-token-header"
 )
 
 // The headers that tell a service who sent a request. Proxies remove those of clients.
@@ -69,7 +72,23 @@ func normalAccess(m *pb.Access) error {
 			return err
 		}
 	}
-	return cmp.Or(normalJWT("access.jwt", m.GetJwt()), normalLogin("access.login", m.GetLogin()), normalExternal("access.external", m.GetExternal()))
+	return cmp.Or(normalJWT("access.jwt", m.GetJwt()), normalLogin("access.login", m.GetLogin()), normalExternal("access.external", m.GetExternal()), checkAuthSize(m))
+}
+
+// maxAuthCheck bounds what proxies send to `supercluster auth` about a policy's tokens and login,
+// in bytes. It travels in base64 with the policy's other fields, and Envoy allows 16 KiB for that.
+const maxAuthCheck = 9 << 10
+
+func checkAuthSize(m *pb.Access) error {
+	size := proto.Size(m.GetLogin())
+	if !ProxyVerifies(m.GetJwt()) {
+		size += proto.Size(m.GetJwt())
+	}
+	if size > maxAuthCheck {
+		return fault.Field("access", "has %d bytes in jwt and login, the limit is %d: each request carries them to supercluster auth", size, maxAuthCheck).
+			WithHint("use fewer or shorter audiences and scopes")
+	}
+	return nil
 }
 
 // unquoted reports whether a text has only visible ASCII characters, and neither quotes nor backslashes.
@@ -94,11 +113,14 @@ func accessHeader(field string, name *string) error {
 	return changedHeader(field, *name)
 }
 
+// DefaultLogout is the path that ends a session unless a login names another.
+const DefaultLogout = "/oauth2/logout"
+
 func normalLogin(field string, l *pb.Login) error {
 	if l == nil {
 		return nil
 	}
-	l.Callback, l.Logout = cmp.Or(l.GetCallback(), "/oauth2/callback"), cmp.Or(l.GetLogout(), "/oauth2/logout")
+	l.Callback, l.Logout = cmp.Or(l.GetCallback(), "/oauth2/callback"), cmp.Or(l.GetLogout(), DefaultLogout)
 	switch {
 	case !IsHTTPS(l.GetIssuer()):
 		return fault.Field(field+".issuer", "is no https URL").WithHint("write what stands before /.well-known/openid-configuration, such as https://id.example")
@@ -109,7 +131,7 @@ func normalLogin(field string, l *pb.Login) error {
 	case l.GetCallback() == l.GetLogout() || strings.Contains(l.GetCallback()+l.GetLogout(), "?"):
 		return fault.Field(field+".callback", "and logout must be two paths without a query")
 	}
-	return cmp.Or(requestTarget(field+".callback", l.GetCallback()), requestTarget(field+".logout", l.GetLogout()),
+	return cmp.Or(checkIssuer(field+".issuer", l.GetIssuer()), requestTarget(field+".callback", l.GetCallback()), requestTarget(field+".logout", l.GetLogout()),
 		duration(field+".session", &l.Session, 8*time.Hour, time.Minute, 30*24*time.Hour))
 }
 
@@ -168,7 +190,7 @@ func normalAccessRule(field string, r *pb.AccessRule) error {
 		}
 	}
 	for i, c := range r.GetClients() {
-		if _, err := netip.ParseAddr(c); err == nil {
+		if a, err := netip.ParseAddr(c); err == nil && a.Zone() == "" {
 			continue
 		}
 		if _, err := netip.ParsePrefix(c); err != nil {

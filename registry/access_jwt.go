@@ -2,22 +2,29 @@ package registry
 
 import (
 	"cmp"
-	"encoding/base64"
-	"encoding/json"
 	"net/url"
+	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
-	"golang.org/x/net/http/httpguts"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 )
 
 // Defaults of tokens.
 const (
 	DefaultKeepKeys  = 5 * time.Minute
 	DefaultClockSkew = time.Minute
+)
+
+// OneTenantHint is the fix for an issuer that stands for several tenants.
+const OneTenantHint = "write the issuer of one tenant, such as https://login.microsoftonline.com/TENANT_ID/v2.0"
+
+var (
+	multiTenantIssuer = regexp.MustCompile(`(?i)\{tenantid\}|^https://login\.microsoftonline\.(com|us)/(common|organizations|consumers)(/|$)`)
+	keysHostName      = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
 )
 
 // ProxyVerifies reports whether proxies verify tokens themselves. Those whose keys are outside the registry go to `supercluster auth`.
@@ -39,6 +46,7 @@ func normalJWT(field string, j *pb.Jwt) error {
 		}
 	}
 	if err := cmp.Or(
+		checkIssuer(field+".issuer", j.GetIssuer()),
 		oneOf(field, named{"jwks", j.GetJwks() != ""}, named{"keys", j.GetKeys() != nil}),
 		duration(field+".clock_skew", &j.ClockSkew, DefaultClockSkew, time.Second, 10*time.Minute),
 	); err != nil {
@@ -48,6 +56,7 @@ func normalJWT(field string, j *pb.Jwt) error {
 	case j.GetKeys() != nil:
 		return normalKeyService(field+".keys", j.GetKeys())
 	case j.GetJwks() != "":
+		j.Jwks = strings.TrimPrefix(j.GetJwks(), syntax.Mark) // pasted from a file
 		return checkJWKS(field+".jwks", j.GetJwks())
 	case !IsHTTPS(j.GetIssuer()):
 		return fault.Field(field+".issuer", "is no https URL, so its keys cannot be discovered").WithHint("write them into jwks, or say in keys where they are")
@@ -60,7 +69,7 @@ func normalKeyService(field string, k *pb.KeyService) error {
 		return err
 	}
 	switch {
-	case k.GetUrl() == "" && !httpguts.ValidHostHeader(k.GetHost()):
+	case k.GetUrl() == "" && k.GetHost() != "" && !isAuthority(k.GetHost()):
 		return fault.Field(field+".host", "%s is no host", shown(k.GetHost())).WithHint("such as id.example")
 	case k.GetUrl() == "":
 		return cmp.Or(destination(field, k.GetService(), "", k.GetPort()), requestTarget(field+".path", k.GetPath()))
@@ -72,38 +81,27 @@ func normalKeyService(field string, k *pb.KeyService) error {
 	return nil
 }
 
+// isAuthority reports whether Envoy accepts a text as the host and optional port of a URL.
+func isAuthority(text string) bool {
+	u, err := url.Parse("http://" + text) // checks an IPv6 address in brackets
+	if err != nil || u.Host != text || strings.HasSuffix(text, ":") {
+		return false
+	}
+	_, err = strconv.ParseUint(cmp.Or(u.Port(), "80"), 10, 16)
+	return err == nil && (text[0] == '[' || keysHostName.MatchString(u.Hostname()))
+}
+
 // IsHTTPS reports whether a text is an https URL with a host and without credentials.
 func IsHTTPS(text string) bool {
 	u, err := url.Parse(text)
 	return err == nil && u.Scheme == "https" && u.Hostname() != "" && u.User == nil && u.Fragment == ""
 }
 
-// checkJWKS refuses a document without a public key or with a damaged one. Proxies would reject the whole host, and go on without the policy.
-func checkJWKS(field, text string) error {
-	var set struct {
-		Keys []map[string]any `json:"keys"`
-	}
-	if err := json.Unmarshal([]byte(text), &set); err != nil {
-		return fault.Field(field, "is no JSON: %v", err)
-	}
-	numbers := map[string][]string{"RSA": {"n", "e"}, "EC": {"x", "y"}, "OKP": {"x"}}
-	for i, k := range set.Keys {
-		kind, _ := k["kty"].(string)
-		if k["d"] != nil || kind == "oct" {
-			return fault.Field(field, "has a private key").WithHint("take it out, and use another one: who can read this policy has it")
-		}
-		parts, whole := numbers[kind]
-		for _, part := range parts {
-			value, _ := k[part].(string)
-			_, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(value, "="))
-			whole = whole && value != "" && err == nil
-		}
-		if !whole || kind != "RSA" && k["crv"] == nil {
-			return fault.Field(field, "has no public key of RSA, EC or OKP in keys[%d]", i).WithHint("copy the document from the issuer again")
-		}
-	}
-	if len(set.Keys) == 0 {
-		return fault.Field(field, "has no public key").WithHint(`such as {"keys": [{"kty": "RSA", "kid": "1", "n": "...", "e": "AQAB"}]}`)
+// checkIssuer rejects the issuers of Microsoft Entra ID that stand for several tenants. Their
+// tokens name another issuer for each tenant.
+func checkIssuer(field, issuer string) error {
+	if multiTenantIssuer.MatchString(issuer) {
+		return fault.Field(field, "%s stands for several tenants, and a policy has exactly one issuer", shown(issuer)).WithHint(OneTenantHint)
 	}
 	return nil
 }

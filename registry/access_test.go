@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,7 +10,9 @@ import (
 
 func TestPutAccess(t *testing.T) {
 	s := newStore(t)
-	const keys = `{"keys": [{"kty": "RSA", "n": "AQAB", "e": "AQAB"}]}`
+	const key = `{"kty": "OKP", "crv": "Ed25519", "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}`
+	const keys, ed448 = `{"keys": [` + key + `]}`, `{"kty": "OKP", "crv": "Ed448", "x": "MTEx"}`
+	const entra = "https://login.microsoftonline.com/"
 	rule := func(r *pb.AccessRule) *pb.Access { return &pb.Access{Allow: []*pb.AccessRule{r}} }
 	jwt := func(keys string) *pb.Access {
 		return &pb.Access{Jwt: &pb.Jwt{Issuer: "https://id.example", Jwks: keys}}
@@ -27,6 +30,14 @@ func TestPutAccess(t *testing.T) {
 		{"no discovery", &pb.Access{Jwt: &pb.Jwt{Issuer: "a"}}, "cannot be discovered"},
 		{"plain HTTP", &pb.Access{Jwt: &pb.Jwt{Issuer: "a", Keys: &pb.KeyService{Url: "http://id.example"}}}, "access.jwt.keys.url"},
 		{"a damaged key", jwt(`{"keys": [{"kty": "RSA", "n": "...", "e": "AQAB"}]}`), "keys[0]"},
+		{"an unsupported curve", jwt(`{"keys": [` + ed448 + `]}`), `keys[0] has the unsupported curve "Ed448"`},
+		{"that beside a usable key", jwt(`{"keys": [` + ed448 + `, ` + key + `]}`), ""},
+		{"a byte order mark and CR", jwt("\ufeff" + strings.ReplaceAll(keys, " ", "\r")), ""},
+		{"an invalid port", &pb.Access{Jwt: &pb.Jwt{Issuer: "a", Keys: &pb.KeyService{Service: "id", Host: "id.example:70000"}}}, "access.jwt.keys.host"},
+		{"too many audiences", &pb.Access{Jwt: &pb.Jwt{Issuer: "https://id.example", Audiences: slices.Repeat([]string{strings.Repeat("a", 1000)}, 13)}}, "the limit is"},
+		{"all tenants of Entra ID", &pb.Access{Jwt: &pb.Jwt{Issuer: entra + "common/v2.0"}}, "issuer of one tenant"},
+		{"its placeholder", &pb.Access{Login: &pb.Login{Issuer: entra + "{tenantid}/v2.0", ClientId: "a"}}, "issuer of one tenant"},
+		{"an address with a zone", rule(&pb.AccessRule{Clients: []string{"fe80::1%eth0"}}), "access.allow[0].clients[0]"},
 		{"a key in the host", &pb.Access{ApiKey: &pb.ApiKey{Header: "Host"}}, "access.api_key.header"},
 		{"a quote in the realm", &pb.Access{Basic: &pb.BasicAuth{Realm: `a"b`}}, "access.basic.realm"},
 		{"no client", &pb.Access{Login: &pb.Login{Issuer: "https://id.example"}}, "access.login.client_id"},

@@ -123,10 +123,17 @@ func (s *ServiceView) Ports() []string {
 	return slices.Compact(names)
 }
 
+// CalloutMetadata marks the instances of `supercluster auth` and `supercluster waf`. Their service
+// defaults to gRPC, since they cannot define it while its home region is unreachable.
+const CalloutMetadata = "supercluster-callout"
+
 // Protocol tells the protocol of a named port, "" for the default one. It is never unspecified; false: neither
 // the definition nor an instance has such a port.
 func (s *ServiceView) Protocol(port string) (pb.Protocol, bool) {
 	if port == "" {
+		if s.Definition.GetProtocol() == pb.Protocol_PROTOCOL_UNSPECIFIED && len(s.Instances) > 0 && s.Instances[0].Instance.GetMetadata()[CalloutMetadata] != "" {
+			return pb.Protocol_PROTOCOL_GRPC, true
+		}
 		return orHTTP(s.Definition.GetProtocol()), true
 	}
 	if p := s.definedPort(port); p != nil {

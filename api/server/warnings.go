@@ -18,14 +18,15 @@ func (s *Server) warningsOf(v *registry.View, answer *pb.Resource) []string {
 	if m := answer.GetRoute(); m != nil {
 		return s.routeWarnings(v, m, ir.OverlapsOf([]*pb.Route{m}, routesOf(v, registry.NamespaceOf(m.GetTenant(), m.GetNamespace()))))
 	}
-	return slices.Concat(ownWarnings(v, answer), ir.GapWarnings(v, registry.ResourceRecord(answer)), s.regionWarnings(v, answer))
+	return slices.Concat(ownWarnings(v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
+		ir.GapWarnings(v, registry.ResourceRecord(answer)), s.regionWarnings(v, answer))
 }
 
 // routeWarnings is warningsOf for a route whose overlaps are known.
 func (s *Server) routeWarnings(v *registry.View, m *pb.Route, overlaps ir.Overlaps) []string {
 	ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
 	return slices.Concat(overlaps.Warnings(m, targetsIn(v, ns)), v.NotServed(ns, m.GetHosts()),
-		overlaps.Unguarded(v, m), ir.GapWarnings(v, m), s.regionWarnings(v, registry.ResourceOf(record.KindRoute, m)))
+		overlaps.Unguarded(v, m), overlaps.LoginWarnings(v, m), ir.GapWarnings(v, m), s.regionWarnings(v, registry.ResourceOf(record.KindRoute, m)))
 }
 
 // warningsOf returns the warnings that the view alone gives.

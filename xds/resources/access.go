@@ -11,6 +11,7 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	headersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
 	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -122,8 +123,7 @@ func levelFilters(p ir.Policies, levels []*pb.Access, n int, id identity) (all [
 		all = append(all, allowing(level, id))
 	}
 	if x := level.GetExternal(); x != nil {
-		// The service may replace the credentials that it reads.
-		forged := slices.DeleteFunc(slices.Clone(x.GetTake()), func(name string) bool { return name == "authorization" || name == "cookie" })
+		_, forged := takenHeaders(x)
 		all = append(appendRemoval(all, forged), authorizing(x, p.ExternalCluster(level)))
 	}
 	return all, nil
@@ -146,18 +146,42 @@ func spellings(headers []string) (all []string) {
 }
 
 // tokens returns the filter that verifies tokens and puts their claims under a key of jwtMetadata.
+//
+// The scheme is case-insensitive (RFC 9110, section 11.1), and Envoy's value_prefix is not. So a
+// rule checks the scheme, and the provider takes what follows the space.
 func tokens(p *pb.Access, keys, claims string) *jwtv3.JwtAuthentication {
-	const name = "token"
-	needs := &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: name}}
-	if registry.NeedsAuthService(p) { // the next filter asks for other credentials then
-		needs = &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_AllowMissingOrFailed{AllowMissingOrFailed: &emptypb.Empty{}}}
-	}
-	return &jwtv3.JwtAuthentication{
-		Providers: map[string]*jwtv3.JwtProvider{name: tokenProvider(p.GetJwt(), keys, claims)},
-		Rules: []*jwtv3.RequirementRule{{
-			Match:           &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{}}, // all: a request that no rule matches would pass
+	const name, noToken = "token", "none"
+	rule := func(provider string) *jwtv3.RequirementRule {
+		needs := &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: provider}}
+		if registry.NeedsAuthService(p) { // the next filter asks for other credentials then
+			needs = &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_AllowMissingOrFailed{AllowMissingOrFailed: &emptypb.Empty{}}}
+		}
+		return &jwtv3.RequirementRule{
+			Match:           &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{}},
 			RequirementType: &jwtv3.RequirementRule_Requires{Requires: needs},
-		}},
+		}
+	}
+	config := &jwtv3.JwtAuthentication{
+		Providers: map[string]*jwtv3.JwtProvider{name: tokenProvider(p.GetJwt(), keys, claims)}, Rules: []*jwtv3.RequirementRule{rule(name)},
+	}
+	if p.GetJwt().GetHeader() != "" {
+		return config
+	}
+	bearer := &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: "Bearer "}, IgnoreCase: true}
+	config.Rules[0].Match.Headers = []*routev3.HeaderMatcher{header("authorization", bearer)}
+	if !registry.NeedsAuthService(p) { // a request that no rule matches would pass
+		config.Providers[noToken], config.Rules = missingToken(), append(config.Rules, rule(noToken))
+	}
+	return config
+}
+
+// missingToken is a provider that rejects every request as one without a token: no client can send
+// its pseudo-header. Envoy requires a key, which is never used.
+func missingToken() *jwtv3.JwtProvider {
+	const keys = `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"AgAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}]}` // not on the curve
+	return &jwtv3.JwtProvider{
+		FromHeaders:         []*jwtv3.JwtHeader{{Name: ":no-token"}},
+		JwksSourceSpecifier: &jwtv3.JwtProvider_LocalJwks{LocalJwks: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: keys}}},
 	}
 }
 
@@ -166,7 +190,7 @@ func tokenProvider(j *pb.Jwt, keys, claims string) *jwtv3.JwtProvider {
 		Issuer: j.GetIssuer(), Audiences: j.GetAudiences(), PayloadInMetadata: claims, Forward: true, RequireExpiration: true,
 		ClockSkewSeconds: uint32(j.GetClockSkew().GetSeconds()),
 		// Without a named header Envoy takes tokens from the query too, from where they get into logs.
-		FromHeaders:          []*jwtv3.JwtHeader{{Name: "authorization", ValuePrefix: "Bearer "}},
+		FromHeaders:          []*jwtv3.JwtHeader{{Name: "authorization", ValuePrefix: " "}},
 		ForwardPayloadHeader: registry.HeaderClaims,
 		ClaimToHeaders:       []*jwtv3.JwtClaimToHeader{{HeaderName: registry.HeaderSubject, ClaimName: "sub"}},
 		// Scopes are words with spaces between them; rules ask for one.

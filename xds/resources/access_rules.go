@@ -5,7 +5,6 @@ import (
 	"math"
 	"net/netip"
 	"strconv"
-	"strings"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	rbacconfigv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
@@ -69,9 +68,7 @@ func requester(r *pb.AccessRule, id identity) *rbacconfigv3.Principal {
 			all = append(all, &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_OrIds{OrIds: set}})
 		}
 	}
-	eachSorted(r.GetClaims(), func(claim, value string) {
-		all = append(all, verified(id.claimsIn, append([]string{id.claims}, claimPath(claim)...), value))
-	})
+	eachSorted(r.GetClaims(), func(claim, value string) { all = append(all, claiming(id, claim, value)) })
 	oneOf(r.GetConsumers(), func(name string) *rbacconfigv3.Principal {
 		return verified(authMetadata, []string{id.consumer}, id.consumersOf+name)
 	})
@@ -80,12 +77,16 @@ func requester(r *pb.AccessRule, id identity) *rbacconfigv3.Principal {
 	return &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_AndIds{AndIds: &rbacconfigv3.Principal_Set{Ids: all}}}
 }
 
-// claimPath splits the name of a nested claim. One that is a URL is a single name, whatever dots it has.
-func claimPath(claim string) []string {
-	if strings.Contains(claim, "://") {
-		return []string{claim}
+// claiming holds if the claim has the value, in any reading of its name.
+func claiming(id identity, claim, value string) *rbacconfigv3.Principal {
+	var readings []*rbacconfigv3.Principal
+	for _, path := range claimPaths(claim) {
+		readings = append(readings, verified(id.claimsIn, append([]string{id.claims}, path...), value))
 	}
-	return strings.Split(claim, ".")
+	if len(readings) == 1 {
+		return readings[0]
+	}
+	return &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_OrIds{OrIds: &rbacconfigv3.Principal_Set{Ids: readings}}}
 }
 
 func comingFrom(client string) *rbacconfigv3.Principal {
@@ -93,6 +94,9 @@ func comingFrom(client string) *rbacconfigv3.Principal {
 	if err != nil {
 		address, _ := netip.ParseAddr(client)
 		network = netip.PrefixFrom(address, address.BitLen())
+	}
+	if network.Addr().Is4In6() && network.Bits() >= 96 { // Envoy compares IPv4 clients as such
+		network = netip.PrefixFrom(network.Addr().Unmap(), network.Bits()-96)
 	}
 	return &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_RemoteIp{RemoteIp: &corev3.CidrRange{
 		AddressPrefix: network.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(network.Bits())),

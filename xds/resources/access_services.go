@@ -1,13 +1,16 @@
 package resources
 
 import (
+	"cmp"
 	"encoding/base64"
 	"slices"
+	"strings"
 	"time"
 
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	extauthzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
+	previousv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/retry/host/previous_hosts/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
@@ -60,10 +63,33 @@ func authenticating(level *pb.Access, later []*pb.Access, id identity) (*extauth
 	if asked.GetLogin() != nil {
 		read = append(read, "cookie", "accept", "x-forwarded-proto")
 	}
-	service := authorizationService(ir.AuthCluster, durationpb.New(limit))
+	service := authorizationService(ir.AuthCluster, retryOnSafe, durationpb.New(limit))
 	service.GrpcService.InitialMetadata = []*corev3.HeaderValue{{Key: registry.AuthCheckMetadata, Value: base64.RawURLEncoding.EncodeToString(encoded)}}
+	if j := level.GetJwt(); registry.ProxyVerifies(j) { // for the challenges of a 401
+		name := cmp.Or(j.GetHeader(), "authorization")
+		service.GrpcService.InitialMetadata = append(service.GrpcService.InitialMetadata, metadataValue(registry.AuthTokenMetadata, name))
+		read = append(read, name)
+	}
 	config.Services, config.AllowedHeaders = service, headerList(read)
 	return config, nil
+}
+
+// metadataValue is gRPC metadata with a literal value. A percent sign would begin a variable of Envoy.
+func metadataValue(key, value string) *corev3.HeaderValue {
+	return &corev3.HeaderValue{Key: key, Value: strings.ReplaceAll(value, "%", "%%")}
+}
+
+// takenHeaders divides the headers that an external service sets: the credentials that it reads and
+// may replace, and the others, which are removed before it is asked.
+func takenHeaders(x *pb.ExternalAuthorization) (replaced, added []string) {
+	for _, name := range x.GetTake() {
+		if name == "authorization" || name == "cookie" {
+			replaced = append(replaced, name)
+		} else {
+			added = append(added, name)
+		}
+	}
+	return replaced, added
 }
 
 // consumerHeaders returns the headers from which a policy reads keys and passwords.
@@ -90,28 +116,38 @@ func authorizing(x *pb.ExternalAuthorization, cluster string) *extauthzv3.ExtAut
 		},
 	}
 	if x.GetPath() == "" {
-		config.Services = authorizationService(cluster, x.GetTimeout())
+		config.Services = authorizationService(cluster, retryOn, x.GetTimeout())
 		return config
 	}
 	config.AllowedHeaders = headerList(slices.Concat([]string{"cookie", "accept", "x-forwarded-for", "x-forwarded-proto", "x-request-id"}, registry.IdentityHeaders(), x.GetSend()))
+	replaced, added := takenHeaders(x)
 	config.Services = &extauthzv3.ExtAuthz_HttpService{HttpService: &extauthzv3.HttpService{
 		ServerUri:    &corev3.HttpUri{Uri: "http://" + x.GetService(), HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: EnvoyName(cluster)}, Timeout: x.GetTimeout()},
 		PathOverride: x.GetPath(),
 		AuthorizationRequest: &extauthzv3.AuthorizationRequest{HeadersToAdd: []*corev3.HeaderValue{
 			{Key: "x-forwarded-method", Value: "%REQ(:METHOD)%"}, {Key: "x-forwarded-host", Value: "%REQ(:AUTHORITY)%"}, {Key: "x-forwarded-uri", Value: "%REQ(:PATH)%"},
 		}},
-		AuthorizationResponse: &extauthzv3.AuthorizationResponse{AllowedUpstreamHeaders: headerList(x.GetTake())},
+		AuthorizationResponse: &extauthzv3.AuthorizationResponse{
+			AllowedUpstreamHeaders:         headerList(replaced),
+			AllowedUpstreamHeadersToAppend: headerList(added),                  // keeps every value of a repeated header
+			AllowedClientHeadersOnSuccess:  headerList([]string{"set-cookie"}), // a renewed session
+		},
 	}}
 	return config
 }
 
-// authorizationService is a cluster that is asked over gRPC. A question that reached no instance is sent again.
-func authorizationService(cluster string, limit *durationpb.Duration) *extauthzv3.ExtAuthz_GrpcService {
+// authorizationService is a cluster that is asked over gRPC. A check goes to another instance if
+// it reached none, and with on = retryOnSafe also if the first stopped before it responded.
+func authorizationService(cluster, on string, limit *durationpb.Duration) *extauthzv3.ExtAuthz_GrpcService {
+	previous, _ := pack(&previousv3.PreviousHostsPredicate{}) // an empty message always encodes
 	return &extauthzv3.ExtAuthz_GrpcService{GrpcService: &corev3.GrpcService{
 		TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: EnvoyName(cluster)}},
 		Timeout:         limit,
 		RetryPolicy: &corev3.RetryPolicy{
-			RetryOn: retryOn, NumRetries: wrapperspb.UInt32(maxTries),
+			RetryOn: on, NumRetries: wrapperspb.UInt32(maxTries), HostSelectionRetryMaxAttempts: hostAttempts,
+			RetryHostPredicate: []*corev3.RetryPolicy_RetryHostPredicate{{
+				Name: previousHostsName, ConfigType: &corev3.RetryPolicy_RetryHostPredicate_TypedConfig{TypedConfig: previous},
+			}},
 			// Envoy also takes the longest pause for the time-out of each attempt.
 			RetryBackOff: &corev3.BackoffStrategy{BaseInterval: durationpb.New(time.Millisecond), MaxInterval: limit},
 		},

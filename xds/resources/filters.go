@@ -75,6 +75,7 @@ func listenerFilters(grpc bool) ([]*hcmv3.HttpFilter, error) {
 // enable sets the filters of a route for Envoy, and those of each of its backends.
 func enable(out *routev3.Route, r ir.Route) (err error) {
 	r.Policies.GRPC = r.GRPC()
+	bufferForFirewall(out, r)
 	if out.TypedPerFilterConfig, err = enabled(r.Policies, false); err != nil {
 		return err
 	}

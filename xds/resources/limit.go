@@ -79,7 +79,7 @@ func (r rate) keyForms() [][]keyPart {
 		case registry.KeyConsumer:
 			always = append(always, fromMetadata(word, noValue, authMetadata, r.who.consumer))
 		case registry.KeyClaim:
-			always = append(always, fromMetadata(word, noValue, r.who.claimsIn, append([]string{r.who.claims}, claimPath(name)...)...))
+			always = append(always, claimParts(word, name, r.who)...)
 		case registry.KeyHeader:
 			present = append(present, &routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: &routev3.HeaderMatcher_PresentMatch{PresentMatch: true}})
 			headers = append(headers, keyPart{word, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_RequestHeaders_{

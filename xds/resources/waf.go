@@ -3,16 +3,19 @@ package resources
 import (
 	"cmp"
 	"encoding/base64"
+	"slices"
 	"time"
 
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	extauthzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/waf/rules"
@@ -22,6 +25,8 @@ import (
 const (
 	wafName    = "waf"
 	wafTimeout = time.Second
+	// maxMetadataValue is Envoy's limit for a configured header value, in bytes.
+	maxMetadataValue = 16 << 10
 )
 
 // wafOf returns the filter that asks the firewall. It reads bodies whole, but for calls to a gRPC service, whose streams may have no
@@ -65,16 +70,12 @@ func asking(of ir.Policies, body bool) (*xdsmatcherv3.Matcher_OnMatch, error) {
 		limit = durationpb.New(wafTimeout)
 	}
 	detects := p.GetMode() == pb.WafMode_WAF_MODE_DETECT
+	service := authorizationService(cmp.Or(of.Firewall, ir.WAFCluster(p)), retryOnSafe, limit)
+	service.GrpcService.InitialMetadata = append(policyMetadata(base64.RawURLEncoding.EncodeToString(encoded)),
+		&corev3.HeaderValue{Key: rules.NameMetadata, Value: p.GetTenant() + "/" + p.GetNamespace() + "/" + p.GetName()},
+		&corev3.HeaderValue{Key: rules.ClientMetadata, Value: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"})
 	config := &extauthzv3.ExtAuthz{
-		TransportApiVersion: corev3.ApiVersion_V3,
-		Services: &extauthzv3.ExtAuthz_GrpcService{GrpcService: &corev3.GrpcService{
-			TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: EnvoyName(cmp.Or(of.Firewall, ir.WAFCluster(p)))}},
-			Timeout:         limit,
-			InitialMetadata: []*corev3.HeaderValue{
-				{Key: rules.Metadata, Value: base64.RawURLEncoding.EncodeToString(encoded)},
-				{Key: rules.NameMetadata, Value: p.GetTenant() + "/" + p.GetNamespace() + "/" + p.GetName()},
-			},
-		}},
+		TransportApiVersion: corev3.ApiVersion_V3, Services: service,
 		FailureModeAllow: detects || p.GetOnError() == pb.OnError_ON_ERROR_ALLOW,
 		StatusOnError:    &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
 		EncodeRawHeaders: true, // a header that comes twice is two
@@ -83,14 +84,34 @@ func asking(of ir.Policies, body bool) (*xdsmatcherv3.Matcher_OnMatch, error) {
 		// Of a larger body the firewall gets one byte too many. So it is the one that refuses, and there is an event.
 		config.WithRequestBody = &extauthzv3.BufferSettings{MaxRequestBytes: uint32(rules.BodyLimit(p)) + 1, PackAsBytes: true, AllowPartialMessage: true}
 	} else {
-		service := config.GetGrpcService()
-		service.InitialMetadata = append(service.InitialMetadata, &corev3.HeaderValue{Key: rules.CallMetadata, Value: "1"})
+		service.GrpcService.InitialMetadata = append(service.GrpcService.InitialMetadata, &corev3.HeaderValue{Key: rules.CallMetadata, Value: "1"})
 	}
 	filter, err := pack(config)
 	if err != nil {
 		return nil, err
 	}
 	return execute(only(filter))
+}
+
+// policyMetadata returns the metadata with an encoded policy. Merged policies can exceed what Envoy
+// allows for one value.
+func policyMetadata(encoded string) (all []*corev3.HeaderValue) {
+	if len(encoded) <= maxMetadataValue {
+		return []*corev3.HeaderValue{{Key: rules.Metadata, Value: encoded}}
+	}
+	for part := range slices.Chunk([]byte(encoded), maxMetadataValue) {
+		all = append(all, &corev3.HeaderValue{Key: rules.PartMetadata(len(all)), Value: string(part)})
+	}
+	return all
+}
+
+// bufferForFirewall lets a route buffer the largest body that its firewall accepts. Over HTTP/2 the
+// limit is otherwise the window of the stream.
+func bufferForFirewall(out *routev3.Route, r ir.Route) {
+	large := func(p ir.Policies) bool { return rules.BodyLimit(p.WAF) >= streamWindow }
+	if large(r.Policies) || slices.ContainsFunc(r.Backends, func(b ir.Backend) bool { return large(b.Policies) }) {
+		out.RequestBodyBufferLimit = wrapperspb.UInt64(bufferLimit)
+	}
 }
 
 // judged returns what the firewall has to know of a policy. Those with the same rules are one to it.
