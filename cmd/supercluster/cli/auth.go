@@ -31,12 +31,19 @@ func (a *App) authCommand() *cobra.Command {
 		Long: `Run the service that checks API keys, passwords, tokens and logins for proxies.
 
 It registers itself as an instance of the service supercluster-auth, which the proxies of its tenant ask where a policy of the kind access
-needs it. It keeps a copy of the consumers and goes on with that while no server answers. Run two or more beside the proxies of each region.`,
+needs it. It keeps a copy of the consumers and goes on with that while no server answers. Run two or more beside the proxies of each region.
+
+SIGHUP reloads --secrets and the certificates of --tls-cert, --tls-key and --tls-ca.`,
 		Example: `  supercluster auth
   supercluster auth --secrets /etc/supercluster/login.yaml
   supercluster auth --listen 10.0.0.7:8512 --tls-cert auth.pem --tls-key auth.key --tls-ca ca.pem`,
 		Args: args(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.runAuthenticator(cmd.Context(), &f) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if flagSet(cmd, "namespace") && a.flags.namespace != registry.DefaultNamespace {
+				return fault.Field("--namespace", "has no effect: the authenticator serves all namespaces of its tenant").WithHint("leave it out")
+			}
+			return a.runAuthenticator(cmd.Context(), &f)
+		},
 	}
 	flags := cmd.Flags()
 	f.addFlags(flags, 8512)
@@ -48,6 +55,7 @@ needs it. It keeps a copy of the consumers and goes on with that while no server
 }
 
 func (a *App) runAuthenticator(ctx context.Context, f *authenticator) error {
+	defer f.catchHangups()()
 	t, err := a.telemetryOf(&f.beside)
 	if err != nil {
 		return err
@@ -56,23 +64,40 @@ func (a *App) runAuthenticator(ctx context.Context, f *authenticator) error {
 	if cfg.Issuers, err = a.issuerTransport(f.issuerCA); err != nil {
 		return err
 	}
-	if f.secrets != "" {
-		text, err := a.read(f.secrets)
-		if err != nil {
-			return err
-		}
-		if cfg.Secrets, err = auth.ParseSecrets(text); err != nil {
-			return err
-		}
+	if cfg.Secrets, err = a.loginSecrets(f.secrets); err != nil {
+		return err
 	}
 	server, err := auth.New(cfg)
 	if err != nil {
 		return err
 	}
 	defer server.Close()
+	reload := func() error {
+		if f.secrets == "" || f.secrets == "-" {
+			return nil
+		}
+		secrets, err := a.loginSecrets(f.secrets)
+		if err == nil {
+			server.SetSecrets(secrets)
+		}
+		return err
+	}
 	return a.connect(func(c *client) error {
-		return a.runBeside(ctx, &f.beside, t, besideWork{server.Register, func(ctx context.Context, ready func()) { c.followConsumers(ctx, server, ready, t.Log()) }})
+		follow := func(ctx context.Context, ready func()) { c.followConsumers(ctx, server, ready, t.Log()) }
+		return a.runBeside(ctx, &f.beside, t, besideWork{server.Register, follow, reload})
 	})
+}
+
+// loginSecrets reads the file of --secrets; nil if there is none.
+func (a *App) loginSecrets(file string) (*auth.Secrets, error) {
+	if file == "" {
+		return nil, nil
+	}
+	text, err := a.read(file)
+	if err != nil {
+		return nil, err
+	}
+	return auth.ParseSecrets(text)
 }
 
 // issuerTransport connects to issuers. Tenants name them, so it refuses the addresses that health checks refuse.
@@ -82,11 +107,11 @@ func (a *App) issuerTransport(caFile string) (*http.Transport, error) {
 		roots = x509.NewCertPool()
 	}
 	if caFile != "" {
-		text, err := a.read(caFile)
+		text, err := a.readLines(caFile)
 		if err != nil {
 			return nil, err
 		}
-		if !roots.AppendCertsFromPEM(text) {
+		if !roots.AppendCertsFromPEM([]byte(text)) {
 			return nil, fault.Field("--issuer-ca", "%s has no certificate in PEM", caFile)
 		}
 	}

@@ -1,14 +1,12 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
-	"strings"
+	"os"
 	"sync"
 	"time"
 
@@ -20,7 +18,6 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/telemetry"
@@ -46,6 +43,7 @@ type beside struct {
 	listen, advertise, metrics, logFormat string
 	unregistered                          bool
 	tls                                   tlsfiles.Files
+	hangups                               chan os.Signal
 }
 
 // besideWork is what one such program does.
@@ -53,11 +51,13 @@ type besideWork struct {
 	register func(*grpc.Server)
 	// run talks to the servers until ctx ends. The program is registered once it has called ready.
 	run func(ctx context.Context, ready func())
+	// reload reads its files again.
+	reload func() error
 }
 
 func (b *beside) addFlags(flags *pflag.FlagSet, port int) {
 	flags.StringVar(&b.listen, "listen", fmt.Sprintf("127.0.0.1:%d", port), "where proxies ask; addresses other than loopback need TLS")
-	flags.StringVar(&b.advertise, "advertise", "", "address that proxies reach it by (default that of --listen)")
+	flags.StringVar(&b.advertise, "advertise", "", "IP address that proxies reach it by (default that of --listen)")
 	flags.StringVar(&b.metrics, "metrics", "", fmt.Sprintf("where metrics are served at /metrics, such as 127.0.0.1:%d (default nowhere)", port+1))
 	flags.StringVar(&b.logFormat, "log-format", "text", "text or json")
 	flags.StringVar(&b.tls.Cert, "tls-cert", "", "certificate for proxies")
@@ -86,6 +86,10 @@ func (a *App) runBeside(ctx context.Context, b *beside, t *telemetry.Telemetry, 
 	}
 	defer stopMetrics()
 	return a.connect(func(c *client) error { // not that of work: a client belongs to one goroutine
+		in, err := b.instance(c, l)
+		if err != nil {
+			return err
+		}
 		g := grpc.NewServer(b.serverOptions(id)...)
 		work.register(g)
 		grpc_health_v1.RegisterHealthServer(g, grpchealth.NewServer())
@@ -94,15 +98,19 @@ func (a *App) runBeside(ctx context.Context, b *beside, t *telemetry.Telemetry, 
 		if id != nil {
 			running.Go(func() { _ = id.Run(ctx, t.Log()) }) // takes renewed certificates, and logs what it refuses
 		}
+		running.Go(func() { b.reloadOnHangup(ctx, id, work.reload, t.Log()) })
 		ready := make(chan struct{})
 		running.Go(func() { work.run(ctx, sync.OnceFunc(func() { close(ready) })) })
 		running.Go(func() { err = g.Serve(l); cancel() })
 		a.say("%s listens on %s", b.title, l.Addr())
 		select {
 		case <-ready:
-			b.keepRegistered(ctx, c, b.instance(c, l), t.Log())
+			if !b.unregistered {
+				(&selfRegistration{name: b.name, c: c, in: in, log: t.Log()}).keep(ctx)
+			}
 		case <-ctx.Done():
 		}
+		<-ctx.Done()
 		defer time.AfterFunc(stopTime, g.Stop).Stop()
 		g.GracefulStop()
 		if running.Wait(); errors.Is(err, grpc.ErrServerStopped) { // stopped before it began to serve
@@ -141,6 +149,10 @@ func (b *beside) identity() (*tlsfiles.Identity, error) {
 	switch {
 	case err != nil:
 		return nil, fault.Field("--listen", "%q is not host:port", b.listen)
+	case b.advertise != "" && net.ParseIP(b.advertise) == nil:
+		return nil, fault.Field("--advertise", "%q is not an IP address", b.advertise).WithHint("give it without a port; the port is that of --listen")
+	case b.advertise != "" && b.unregistered:
+		return nil, fault.Field("--advertise", "has no effect with --unregistered").WithHint("leave one of them out")
 	case b.tls.Empty() && host != "localhost" && !ip.IsLoopback():
 		return nil, fault.Field("--listen", "%s is no loopback address, and there is no TLS", b.listen).
 			WithHint("give --tls-cert, --tls-key and --tls-ca: whoever reaches it can have it work")
@@ -164,68 +176,4 @@ func (b *beside) serverOptions(id *tlsfiles.Identity) []grpc.ServerOption {
 		options = append(options, grpc.Creds(credentials.NewTLS(id.Server("h2"))))
 	}
 	return options
-}
-
-// instance is what is registered of the program.
-func (b *beside) instance(c *client, l net.Listener) *pb.Instance {
-	at := l.Addr().(*net.TCPAddr)
-	address := cmp.Or(b.advertise, at.IP.String())
-	check := &pb.Check{Id: "grpc", Type: pb.CheckType_CHECK_TYPE_GRPC}
-	if !b.tls.Empty() {
-		check = &pb.Check{Id: "tls", Type: pb.CheckType_CHECK_TYPE_TLS}
-	}
-	return &pb.Instance{
-		Tenant: c.tenant, Namespace: cmp.Or(b.namespace, c.namespace), Service: b.service,
-		Id:      fmt.Sprintf("%s-%d", strings.TrimLeft(strings.NewReplacer(":", "-", ".", "-").Replace(address), "-"), at.Port),
-		Address: address, Port: uint32(at.Port), Checks: []*pb.Check{check},
-	}
-}
-
-// keepRegistered registers the program once a server takes it, and takes it out when ctx ends.
-func (b *beside) keepRegistered(ctx context.Context, c *client, in *pb.Instance, log *slog.Logger) {
-	if b.unregistered {
-		<-ctx.Done()
-		return
-	}
-	for pause := time.Second; ; pause = min(2*pause, 30*time.Second) {
-		err := b.register(ctx, c, in, log)
-		if err == nil {
-			break
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		log.Warn(b.name+": it is not registered yet, so proxies do not find it", "error", err)
-		if !sleep(ctx, pause) {
-			return
-		}
-	}
-	log.Info(b.name+": registered", "service", in.GetService(), "instance", in.GetId())
-	<-ctx.Done()
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-	defer cancel()
-	if _, err := c.registry.DeregisterInstance(ending, &pb.DeregisterInstanceRequest{
-		Tenant: in.GetTenant(), Namespace: in.GetNamespace(), Service: in.GetService(), Id: in.GetId(),
-	}); err != nil {
-		log.Warn(b.name+": it is still registered; its check finds that it ended", "error", err)
-		return
-	}
-	sleep(ending, leaveTime)
-}
-
-// register also defines the service, since proxies speak gRPC with it.
-func (b *beside) register(ctx context.Context, c *client, in *pb.Instance, log *slog.Logger) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	_, err := c.resources.PutResource(ctx, &pb.PutResourceRequest{CreateOnly: true, Resource: &pb.Resource{Value: &pb.Resource_Service{Service: &pb.Service{
-		Tenant: in.GetTenant(), Namespace: in.GetNamespace(), Name: in.GetService(), Protocol: pb.Protocol_PROTOCOL_GRPC,
-	}}}})
-	switch {
-	case fault.Is(err, fault.Denied):
-		log.Info(b.name+": its certificate may not define services, so an operator defines this one with protocol grpc", "service", in.GetService())
-	case err != nil && !fault.Is(err, fault.Exists):
-		return err
-	}
-	_, err = c.registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: in})
-	return err
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -66,16 +65,6 @@ func (a *App) editConsumer(cmd *cobra.Command, name, message string, create bool
 	})
 }
 
-// readSecret reads a file with one line.
-func (a *App) readSecret(file string) (string, error) {
-	data, err := a.read(file)
-	text := strings.TrimRight(string(data), "\r\n")
-	if err == nil && (text == "" || strings.ContainsAny(text, "\r\n")) {
-		return "", fault.Field("--file", "is empty or has several lines").WithHint("write the secret alone into it")
-	}
-	return text, err
-}
-
 func (a *App) keyAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add CONSUMER", Short: "Make a key and show it once; the consumer is created if needed",
@@ -86,19 +75,21 @@ func (a *App) keyAddCommand() *cobra.Command {
 	}
 	k, f, message := &pb.ConsumerKey{}, cmd.Flags(), messageFlag(cmd)
 	f.StringVar(&k.Name, "name", "", "name of the key (default key-1, key-2 and so on)")
-	plan := f.String("plan", "", "also set the plan of the consumer")
+	plan := f.String("plan", "", "also set the plan of the consumer; empty for none")
 	life := f.Duration("lifetime", 0, "how long the key is valid (default for ever)")
 	file := f.StringP("file", "f", "", "take an existing key from this file, or - for the standard input")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *life < 0 {
-			return fault.Field("--lifetime", "is negative").WithHint("give a time such as 720h")
+		if f.Changed("lifetime") && *life < time.Second {
+			return fault.Field("--lifetime", "is less than a second").WithHint("give a time such as 720h")
 		}
 		if *life > 0 {
 			k.Expires = timestamppb.New(time.Now().Add(*life).Truncate(time.Second))
 		}
 		add := func(m *pb.Consumer) error {
 			k.Name = cmp.Or(k.GetName(), nextKeyName(m))
-			m.Keys, m.Plan = append(m.Keys, k), cmp.Or(*plan, m.GetPlan())
+			if m.Keys = append(m.Keys, k); f.Changed("plan") {
+				m.Plan = *plan
+			}
 			return nil
 		}
 		if *file == "" {
@@ -125,10 +116,14 @@ func (a *App) addNewKey(cmd *cobra.Command, name, message string, k *pb.Consumer
 		if _, err := c.changeConsumer(ctx, name, message, true, add); err != nil {
 			return err
 		}
-		a.remark("consumer %s has the new key %s; it is shown only now", name, k.GetName())
 		t := &table{}
 		t.note("%s", key)
-		return a.printPlain(map[string]string{"consumer": name, "name": k.GetName(), "key": key}, t)
+		if err := a.printPlain(map[string]string{"consumer": name, "name": k.GetName(), "key": key}, t); err != nil {
+			a.remark("the key was stored but not shown; revoke it with: supercluster consumer key delete %s %s", name, k.GetName())
+			return err
+		}
+		a.remark("consumer %s has the new key %s; it is shown only now", name, k.GetName())
+		return nil
 	})
 }
 
@@ -220,11 +215,11 @@ The user Ann.Lee becomes the consumer ann-lee and keeps her username. Consumers 
 	}
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		data, err := a.read(args[0])
+		text, err := a.readLines(args[0])
 		if err != nil {
 			return err
 		}
-		users, err := parseHtpasswd(args[0], string(data))
+		users, err := parseHtpasswd(args[0], text)
 		if err != nil {
 			return err
 		}
@@ -243,27 +238,4 @@ The user Ann.Lee becomes the consumer ann-lee and keeps her username. Consumers 
 		return nil
 	}
 	return cmd
-}
-
-var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
-
-func parseHtpasswd(file, text string) (all []*pb.Consumer, err error) {
-	for n, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
-		}
-		parts := strings.Split(line, ":") // NGINX allows a comment as the third
-		if len(parts) < 2 || parts[1] == "" {
-			return nil, fault.New(fault.Invalid, "%s:%d is not USER:HASH", file, n+1)
-		}
-		m := &pb.Consumer{Name: strings.Trim(notInLabel.ReplaceAllString(strings.ToLower(parts[0]), "-"), "-"), Username: parts[0], PasswordHash: parts[1]}
-		if err := registry.CheckWrite(m); err != nil {
-			return nil, fault.Wrap(fault.Invalid, err, "%s:%d", file, n+1)
-		}
-		all = append(all, m)
-	}
-	if len(all) == 0 {
-		return nil, fault.New(fault.Invalid, "%s has no users", file)
-	}
-	return all, nil
 }

@@ -1,16 +1,21 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"encoding/csv"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry"
 	"supercluster/waf"
 	"supercluster/waf/rules"
 )
@@ -18,8 +23,9 @@ import (
 // firewall is what the flags of `supercluster waf` say.
 type firewall struct {
 	beside
-	rules  map[string]string
-	atOnce int
+	rules     map[string]string
+	ruleNames namesGiven
+	atOnce    int
 }
 
 func (a *App) wafCommand() *cobra.Command {
@@ -32,7 +38,9 @@ It registers itself as an instance of the service waf. Policies of the kind waf 
 each request brings the rules that hold for it. Run it beside the proxies, not on the machines of the servers: a request costs 1 ms of a core
 or more. Several share the requests.
 
-Requests that match a rule are logged, and shown by ` + "`supercluster waf events`" + `.`,
+Requests that match a rule are logged, and shown by ` + "`supercluster waf events`" + `.
+
+SIGHUP reloads --rules and the certificates of --tls-cert, --tls-key and --tls-ca.`,
 		Example: `  supercluster waf
   supercluster waf --listen 10.0.0.7:8510 --tls-cert waf.pem --tls-key waf.key --tls-ca ca.pem
   supercluster waf --rules shop=/etc/waf/shop.conf
@@ -44,6 +52,7 @@ Requests that match a rule are logged, and shown by ` + "`supercluster waf event
 	f.addFlags(flags, 8510)
 	flags.StringVar(&f.service, "service", "waf", "service to register it as")
 	flags.StringToStringVar(&f.rules, "rules", nil, "rule set as NAME=FILE with SecRule directives, for rule_sets of policies; may be given several times")
+	f.ruleNames.Value, flags.Lookup("rules").Value = flags.Lookup("rules").Value, &f.ruleNames
 	flags.IntVar(&f.atOnce, "at-once", 0, "requests that are judged at a time (default one for each core)")
 	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register it, and tell the servers of no events")
 	cmd.AddCommand(a.wafEventsCommand())
@@ -51,6 +60,10 @@ Requests that match a rule are logged, and shown by ` + "`supercluster waf event
 }
 
 func (a *App) runFirewall(cmd *cobra.Command, f *firewall) error {
+	if err := f.check(cmd); err != nil {
+		return err
+	}
+	defer f.catchHangups()()
 	files, err := a.ruleSets(f.rules)
 	if err != nil {
 		return err
@@ -68,19 +81,60 @@ func (a *App) runFirewall(cmd *cobra.Command, f *firewall) error {
 		if err != nil {
 			t.Log().Warn("waf: a metric cannot be made", "error", err)
 		}
+		reload := func() error {
+			files, err := a.ruleSets(f.rules)
+			if err == nil {
+				server.SetRuleSets(files)
+			}
+			return err
+		}
 		return a.runBeside(cmd.Context(), &f.beside, t, besideWork{server.Register, func(ctx context.Context, ready func()) {
 			ready()
 			if !f.unregistered {
 				reporter.Run(ctx)
 			}
-		}})
+		}, reload})
 	})
+}
+
+// namesGiven is a flag of NAME=VALUE pairs that records each name. Of a repeated one pflag keeps
+// only the last value.
+type namesGiven struct {
+	pflag.Value
+	names []string
+}
+
+func (g *namesGiven) Set(text string) error {
+	pairs := []string{text}
+	if strings.Count(text, "=") > 1 { // as pflag reads it
+		pairs, _ = csv.NewReader(strings.NewReader(text)).Read()
+	}
+	for _, pair := range pairs {
+		name, _, _ := strings.Cut(pair, "=")
+		g.names = append(g.names, name)
+	}
+	return g.Value.Set(text)
+}
+
+func (f *firewall) check(cmd *cobra.Command) error {
+	for n, name := range f.ruleNames.names {
+		if slices.Contains(f.ruleNames.names[:n], name) {
+			return fault.Field("--rules", "%q is given twice", name).WithHint("use another name, a pattern such as *.conf, or Include")
+		}
+	}
+	if f.unregistered && flagSet(cmd, "service") {
+		return fault.Field("--service", "has no effect with --unregistered").WithHint("leave one of them out")
+	}
+	return registry.Label("--service", f.service)
 }
 
 // ruleSets reads the files of --rules.
 func (a *App) ruleSets(paths map[string]string) (map[string]*rules.Set, error) {
 	all := map[string]*rules.Set{}
 	for name, path := range paths {
+		if err := cmp.Or(registry.Label("--rules", name), localPath("--rules", path)); err != nil {
+			return nil, err
+		}
 		set, err := waf.ReadRuleSet(path)
 		if err != nil {
 			return nil, fault.Field("--rules", "rule set %q cannot be used: %v", name, err)

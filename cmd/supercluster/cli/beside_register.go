@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+)
+
+const (
+	// registerTime bounds one call to the servers, and recheckEvery is the longest pause between two.
+	registerTime, recheckEvery = 10 * time.Second, 5 * time.Second
+	// defineTime bounds an attempt to define the service, and defineEvery is the pause between two.
+	defineTime, defineEvery = 3 * time.Second, 30 * time.Second
+)
+
+// instance is what is registered of the program.
+func (b *beside) instance(c *client, l net.Listener) (*pb.Instance, error) {
+	at := l.Addr().(*net.TCPAddr)
+	address := cmp.Or(b.advertise, at.IP.String())
+	check := &pb.Check{Id: "grpc", Type: pb.CheckType_CHECK_TYPE_GRPC}
+	if !b.tls.Empty() {
+		check = &pb.Check{Id: "tls", Type: pb.CheckType_CHECK_TYPE_TLS}
+	}
+	in := &pb.Instance{
+		Tenant: c.tenant, Namespace: cmp.Or(b.namespace, c.namespace), Service: b.service,
+		Id:      fmt.Sprintf("%s-%d", strings.TrimLeft(strings.NewReplacer(":", "-", ".", "-").Replace(address), "-"), at.Port),
+		Address: address, Port: uint32(at.Port), Checks: []*pb.Check{check}, Metadata: map[string]string{registry.CalloutMetadata: b.name},
+	}
+	if b.unregistered {
+		return in, nil
+	}
+	return in, registry.CheckWrite(in) // or it would try to register forever
+}
+
+// selfRegistration keeps an instance in the registry of its own region, which needs no other region.
+type selfRegistration struct {
+	name string // begins log lines
+	c    *client
+	in   *pb.Instance
+	log  *slog.Logger
+	// region is where it was registered; empty: it was not, or its certificate may not list instances.
+	region string
+}
+
+// keep registers the instance, again whenever it is missing, and deregisters it when ctx ends.
+func (r *selfRegistration) keep(ctx context.Context) {
+	var registered, defined bool
+	var defineAt time.Time
+	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, recheckEvery) {
+		if !registered || r.missing(ctx) {
+			registered = r.register(ctx)
+		}
+		if registered && !defined && time.Now().After(defineAt) {
+			defined, defineAt = r.define(ctx), time.Now().Add(defineEvery)
+		}
+		sleep(ctx, pause)
+	}
+	limit := 5 * time.Second
+	if !registered { // the last attempt may have succeeded, but the servers are probably down
+		limit = time.Second
+	}
+	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	defer cancel()
+	_, err := r.c.registry.DeregisterInstance(ending, &pb.DeregisterInstanceRequest{
+		Tenant: r.in.GetTenant(), Namespace: r.in.GetNamespace(), Service: r.in.GetService(), Id: r.in.GetId(),
+	})
+	if err == nil {
+		sleep(ending, leaveTime)
+	} else if registered && !fault.Is(err, fault.NotFound) {
+		r.log.Warn(r.name+": it is still registered; its check finds that it ended", "error", err)
+	}
+}
+
+func (r *selfRegistration) register(ctx context.Context) bool {
+	call, cancel := context.WithTimeout(ctx, registerTime)
+	defer cancel()
+	done, err := r.c.registry.RegisterInstance(call, &pb.RegisterInstanceRequest{Instance: r.in})
+	if err == nil {
+		r.region = done.GetInstance().GetRegion()
+		r.log.Info(r.name+": registered", "service", r.in.GetService(), "instance", r.in.GetId())
+	} else if ctx.Err() == nil {
+		r.log.Warn(r.name+": it is not registered yet, so proxies do not find it", "error", err)
+	}
+	return err == nil
+}
+
+// missing reports whether a server says that the instance is gone, as after a restore.
+func (r *selfRegistration) missing(ctx context.Context) bool {
+	if r.region == "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, registerTime)
+	defer cancel()
+	all, err := pages(func(token string) ([]*pb.Instance, string, error) {
+		list, err := r.c.registry.ListInstances(ctx, &pb.ListInstancesRequest{
+			Tenant: r.in.GetTenant(), Namespace: r.in.GetNamespace(), Service: r.in.GetService(), Region: r.region, PageToken: token,
+		})
+		return list.GetInstances(), list.GetNextPageToken(), err
+	})
+	if fault.Is(err, fault.Denied) {
+		r.region = ""
+	}
+	return fault.Is(err, fault.NotFound) || err == nil && !slices.ContainsFunc(all, func(in *pb.Instance) bool { return in.GetId() == r.in.GetId() })
+}
+
+// define creates the definition of the service unless there is one, and reports whether that is
+// settled. Definitions are written in their home region, which may be unreachable.
+func (r *selfRegistration) define(ctx context.Context) bool {
+	call, cancel := context.WithTimeout(ctx, defineTime)
+	defer cancel()
+	s := &pb.Service{Tenant: r.in.GetTenant(), Namespace: r.in.GetNamespace(), Name: r.in.GetService(), Protocol: pb.Protocol_PROTOCOL_GRPC}
+	got, err := r.c.resources.GetResource(call, &pb.GetResourceRequest{Kind: "service", Tenant: s.GetTenant(), Namespace: s.GetNamespace(), Name: s.GetName()})
+	if known := got.GetResource().GetService(); err == nil && known.GetMeta() != nil {
+		if p := known.GetProtocol(); p == pb.Protocol_PROTOCOL_HTTP || p == pb.Protocol_PROTOCOL_TCP {
+			r.log.Warn(r.name+": proxies cannot use it until its service is defined with protocol grpc", "service", s.GetName())
+		}
+		return true
+	}
+	_, err = r.c.resources.PutResource(call, &pb.PutResourceRequest{CreateOnly: true, Resource: &pb.Resource{Value: &pb.Resource_Service{Service: s}}})
+	switch {
+	case fault.Is(err, fault.Denied):
+		r.log.Info(r.name+": its certificate may not define services, so an operator defines this one with protocol grpc", "service", s.GetName())
+	case err != nil && !fault.Is(err, fault.Exists):
+		if ctx.Err() == nil {
+			r.log.Info(r.name+": its service cannot be defined yet; proxies use the instance meanwhile", "error", err)
+		}
+		return false
+	}
+	return true
+}

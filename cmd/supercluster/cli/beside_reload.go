@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"supercluster/internal/tlsfiles"
+)
+
+// catchHangups keeps SIGHUP from ending the process. It is called before any slow part of the start.
+func (b *beside) catchHangups() (stop func()) {
+	b.hangups = make(chan os.Signal, 1)
+	signal.Notify(b.hangups, syscall.SIGHUP)
+	return func() { signal.Stop(b.hangups) }
+}
+
+// reloadOnHangup reads the certificates and the program's files again at each SIGHUP, until ctx
+// ends. A file that is not valid changes nothing.
+func (b *beside) reloadOnHangup(ctx context.Context, id *tlsfiles.Identity, reload func() error, log *slog.Logger) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-b.hangups:
+		}
+		errs := []error{reload()}
+		if id != nil {
+			errs = append(errs, id.Reload(b.tls))
+		}
+		failed := false
+		for _, err := range errs {
+			if err != nil {
+				failed = true
+				log.Error(b.name+": a file cannot be reloaded; its previous content stays in use", "error", err)
+			}
+		}
+		if !failed {
+			log.Info(b.name + ": reloaded")
+		}
+	}
+}

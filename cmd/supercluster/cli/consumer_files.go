@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"regexp"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
+	"supercluster/registry"
+)
+
+// readLines reads a text file as any editor saves it, and returns it with \n as the line end and
+// without a byte order mark. Bytes that are not UTF-8 are kept: a password may have them.
+func (a *App) readLines(file string) (string, error) {
+	data, err := a.read(file)
+	if err != nil {
+		return "", err
+	}
+	if syntax.IsUTF16(data) {
+		if data, err = syntax.Text(data); err != nil {
+			return "", fault.Wrap(fault.Invalid, err, "cannot read %s", file)
+		}
+	}
+	text := "\n" + strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
+	return strings.ReplaceAll(text, "\n"+syntax.Mark, "\n")[1:], nil // also where files were concatenated
+}
+
+// readSecret reads a file with one line.
+func (a *App) readSecret(file string) (string, error) {
+	text, err := a.readLines(file)
+	if text = strings.TrimRight(text, "\n"); err == nil && (text == "" || strings.Contains(text, "\n")) {
+		return "", fault.Field("--file", "is empty or has several lines").WithHint("write the secret alone into it")
+	}
+	return text, err
+}
+
+var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
+
+func parseHtpasswd(file, text string) (all []*pb.Consumer, err error) {
+	lineOf := map[string]int{}
+	for n, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		parts := strings.Split(line, ":") // NGINX allows a comment as the third
+		if len(parts) < 2 || parts[1] == "" {
+			return nil, fault.New(fault.Invalid, "%s:%d is not USER:HASH", file, n+1)
+		}
+		m := &pb.Consumer{Name: strings.Trim(notInLabel.ReplaceAllString(strings.ToLower(parts[0]), "-"), "-"), Username: parts[0], PasswordHash: parts[1]}
+		const byHand = "take the line out, and apply a consumer of another name with its username and password_hash"
+		if m.GetName() == "" {
+			return nil, fault.New(fault.Invalid, "%s:%d: the user has no ASCII letter or digit to name a consumer by", file, n+1).WithHint(byHand)
+		}
+		if err := registry.CheckWrite(m); err != nil {
+			return nil, fault.Wrap(fault.Invalid, err, "%s:%d", file, n+1)
+		}
+		if first, twice := lineOf[m.GetName()]; twice {
+			return nil, fault.New(fault.Invalid, "%s:%d: the user would become consumer %q, like the one in line %d", file, n+1, m.GetName(), first).
+				WithHint("remove a duplicate; for another user, " + byHand)
+		}
+		lineOf[m.GetName()], all = n+1, append(all, m)
+	}
+	if len(all) == 0 {
+		return nil, fault.New(fault.Invalid, "%s has no users", file)
+	}
+	return all, nil
+}
