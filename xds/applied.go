@@ -3,6 +3,7 @@ package xds
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -44,6 +45,7 @@ func (s *Server) Applied(ctx context.Context, all []*pb.TrafficStatus) error {
 type tally struct {
 	tenant  string
 	shapers *ir.Shapers
+	needs   *needs
 	all     []*pb.TrafficStatus
 	rows    map[registry.Ref]int
 	// rollouts are those that run, by row. Only their canaries have the newest version.
@@ -81,6 +83,7 @@ func newTally(v *registry.View, now time.Time, all []*pb.TrafficStatus) *tally {
 			q.rollouts[n], running = r.Key(), append(running, r)
 		}
 	}
+	q.needs = newNeeds(v, now)
 	q.shapers = ir.NewShapers(v.WithCandidates(running...), q.tenant, now)
 	return q
 }
@@ -111,14 +114,29 @@ func (q *tally) count(s *session) *variant {
 			rows = q.rowsOf(s, p)
 		}
 		for _, n := range rows {
-			if q.counts[n] == q.turn && q.lacks[n] != q.turn {
-				q.lacks[n] = q.turn
-				q.all[n].Applied--
+			q.lack(n, s, p)
+		}
+	}
+	for ref, features := range q.needs.unmet(s) {
+		if n, asked := q.rows[ref]; asked && features.Essential() != 0 {
+			text := "it runs Envoy " + s.client.version + ": " + strings.Join(slices.Collect(features.Essential().Requirements()), "; ")
+			t := resources.VirtualHost
+			if features&(resources.FeatureLogText|resources.FeatureHTTP3Clients) != 0 {
+				t = resources.Listener
 			}
-			q.reject(n, s, p)
+			q.lack(n, s, piece{typ: t, why: &rejection{text: text, at: s.started}})
 		}
 	}
 	return s.variant
+}
+
+// lack notes that a client lacks a piece of a record.
+func (q *tally) lack(n int, s *session, p piece) {
+	if q.counts[n] == q.turn && q.lacks[n] != q.turn {
+		q.lacks[n] = q.turn
+		q.all[n].Applied--
+	}
+	q.reject(n, s, p)
 }
 
 // reject notes that a client rejects a resource. It does so for what the routes of a host say, not for the services behind them.

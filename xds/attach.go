@@ -98,7 +98,7 @@ func (p *publisher) joinGroup(m *ir.Mesh, ks *kindState, key groupKey) (*group, 
 		var b batch
 		if key.role != ir.RoleGRPC {
 			var err error
-			if g.hosts, err = resources.NewHostWriter(key.role, key.namespace); err != nil {
+			if g.hosts, err = p.dialect.HostWriter(key.role, key.namespace); err != nil {
 				return nil, err
 			}
 			p.put(&b, resources.Route)(g.hosts.Routes())
@@ -141,6 +141,7 @@ func (p *publisher) joinAddress(ks *kindState, c *client, a *audience) (string, 
 		if err != nil {
 			return "", fmt.Errorf("listener of %s: %w", c.listen, err)
 		}
+		p.logMissing(r)
 		l = &addressGroup{set: newWildcardSet(), first: c}
 		ks.listeners[name] = l
 		p.cache.publish(ks.tenant, batch{

@@ -102,6 +102,14 @@ type wildcardSet struct {
 	// inside is the route configuration that contains the members, which are virtual hosts; nil if none was needed since
 	// they last changed. Several streams may build it at the same time.
 	inside atomic.Pointer[encoded]
+	// closed caches the result of invalid in the same way.
+	closed atomic.Pointer[[]*entry]
+}
+
+// changed drops what was derived from the members.
+func (s *wildcardSet) changed() {
+	s.inside.Store(nil)
+	s.closed.Store(nil)
 }
 
 func newWildcardSet() *wildcardSet { return &wildcardSet{subscribers: map[*subscription]struct{}{}} }
@@ -207,6 +215,9 @@ func (p *publication) put(put put) bool {
 	if e.res = put.as; e.res == nil {
 		e.res = encodedOf(put.res)
 	}
+	if e.earlier = nil; put.typ == resources.VirtualHost && e.res.marks.Security != 0 {
+		e.earlier = e.good.Load()
+	}
 	e.exists, e.retained, e.res.host = true, false, put.host
 	table.hash += entryHash(e)
 	p.markAll(e)
@@ -219,7 +230,7 @@ func (p *publication) markAll(e *entry) {
 		p.mark(sub, e)
 	}
 	for _, s := range e.wildcards {
-		s.inside.Store(nil)
+		s.changed()
 		for sub := range s.subscribers {
 			p.mark(sub, e)
 		}
@@ -243,7 +254,7 @@ func (p *publication) setMember(m membership) {
 
 func (p *publication) addMember(s *wildcardSet, e *entry) {
 	e.wildcards = append(e.wildcards, s)
-	s.inside.Store(nil)
+	s.changed()
 	for sub := range s.subscribers {
 		p.mark(sub, e)
 	}
@@ -255,7 +266,7 @@ func (p *publication) removeMember(t resources.Type, s *wildcardSet, e *entry) {
 	if at := slices.Index(e.wildcards, s); at >= 0 {
 		e.wildcards = slices.Delete(e.wildcards, at, at+1)
 	}
-	s.inside.Store(nil)
+	s.changed()
 	if t == resources.Endpoint {
 		return
 	}

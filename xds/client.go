@@ -2,6 +2,7 @@ package xds
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -27,6 +28,8 @@ type client struct {
 	principal string         // the name in its certificate; empty if nobody has one, as in `dev`
 	zone      string
 	agent     string
+	version   string // of an Envoy, such as 1.40.0; empty if it is not known
+	dialect   resources.Dialect
 	// separateHosts is set for an Envoy that can subscribe to virtual hosts.
 	separateHosts bool
 	// end ends its stream; nil in tests.
@@ -101,6 +104,10 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 	version := n.GetUserAgentBuildVersion().GetVersion()
 	c.separateHosts = n.GetUserAgentName() == "envoy" &&
 		slices.Compare([]uint32{version.GetMajorNumber(), version.GetMinorNumber()}, separateHosts[:]) >= 0
+	if n.GetUserAgentName() == "envoy" && version.GetMajorNumber() > 0 {
+		c.version = fmt.Sprintf("%d.%d.%d", version.GetMajorNumber(), version.GetMinorNumber(), version.GetPatch())
+		c.dialect = resources.DialectOf(c.version)
+	}
 	if c.role == "" && strings.HasPrefix(strings.ToLower(agent), "grpc") {
 		c.role = ir.RoleGRPC
 	}

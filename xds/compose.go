@@ -50,6 +50,11 @@ func (s *session) pass(now time.Time) (r *response, again time.Time, idle bool) 
 			}
 			idle = false
 		}
+		if sub.typ == resources.Secret {
+			if r := s.slots.next(sub, now); r != nil {
+				return r, time.Time{}, true
+			}
+		}
 	}
 	return nil, again, idle
 }
@@ -128,6 +133,9 @@ func (sub *subscription) lingered(now time.Time, linger time.Duration) (bool, ti
 type content struct {
 	entries []*entry
 	removed []string
+	// withdrawn are listeners that are removed although they exist.
+	withdrawn []string
+	slot      *encoded // the certificate for a slot, which has no entry
 }
 
 // compose returns a response for a subscription, or nil if there is nothing to send after all.
@@ -149,7 +157,15 @@ func (s *session) compose(sub *subscription, upserts, removals bool, now time.Ti
 		sub.sendAll, sub.mustAnswer = false, false
 	}
 	s.holdBack(sub, &c)
+	if sub.typ == resources.Listener && s.client.role != ir.RoleGRPC {
+		s.withdrawListeners(sub, &c)
+	}
 	if removals {
+		for _, e := range sub.gone.list {
+			if s.mustRemove(sub, e) {
+				s.enforced.forget(resourceKey{sub.typ, e.name})
+			}
+		}
 		sub.gone.clear()
 	}
 	if len(c.entries) == 0 && len(c.removed) == 0 {

@@ -33,6 +33,9 @@ func (s *session) encode(sub *subscription, c content) *response {
 	h = append(h, s.control...)
 	r := &response{data: make(mem.BufferSlice, 0, 1+len(c.entries)), bytes: len(h)}
 	r.data = append(r.data, mem.SliceBuffer(h))
+	if c.slot != nil {
+		r.data, r.bytes = append(r.data, c.slot.delta), r.bytes+c.slot.delta.Len()
+	}
 	for _, e := range c.entries {
 		res := s.formOf(sub.typ, e)
 		b := res.delta

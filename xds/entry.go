@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"strings"
 	"sync/atomic"
 
 	"google.golang.org/grpc/mem"
@@ -14,7 +15,10 @@ type encoded struct {
 	delta   mem.Buffer
 	sotw    mem.Buffer
 	message []byte
+	marks   resources.Marks
+	missing resources.Features
 	zones   map[string]*encoded // forms for the clients of some zones
+	hosts   map[string]*encoded // the virtual hosts in a route configuration, by name
 	plain   *encoded            // a listener without logs and traces; nil if it has none
 	host    *hostSource         // what a virtual host was built from; guarded by the lock of the cache
 }
@@ -22,6 +26,7 @@ type encoded struct {
 func encodedOf(r *resources.Resource) *encoded {
 	e := &encoded{
 		version: r.Version, delta: mem.SliceBuffer(r.Delta), sotw: mem.SliceBuffer(r.SotW), message: r.Message, zones: formsOf(r.Zones),
+		marks: r.Marks, missing: r.Missing,
 	}
 	if r.Plain != nil {
 		e.plain = encodedOf(r.Plain)
@@ -44,6 +49,9 @@ type entry struct {
 	// good is the last version that a client acknowledged, refused the last that one rejected. Streams change both under the read lock.
 	good    atomic.Pointer[encoded]
 	refused atomic.Pointer[refusedVersion]
+	blame   atomic.Pointer[blame]
+	// earlier is the version of a protected host that was good when the newest was published.
+	earlier *encoded
 	// held is the version that clients get while the newest is held back; nil if it is not.
 	held *encoded
 	// secrets are the names of the secrets that a listener or cluster names.
@@ -51,6 +59,8 @@ type entry struct {
 	subs      []*subscription
 	wildcards []*wildcardSet
 }
+
+func compareEntries(a, b *entry) int { return strings.Compare(a.name, b.name) }
 
 // sentEntry is an entry and the version of it that was sent.
 type sentEntry struct {

@@ -288,7 +288,7 @@ func (s *gatewayStep) record() bool {
 			forwards = append(forwards, o.Collectors()...)
 			return o
 		}
-		resources.GatewayListeners(v.Message, certificate, observed, func(name string, r *resources.Resource, err error) {
+		s.p.dialect.GatewayListeners(v.Message, certificate, observed, func(name string, r *resources.Resource, err error) {
 			if s.p.put(&s.b, resources.Listener)(r, err) || slices.Contains(g.listeners, name) {
 				names = append(names, name)
 			}

@@ -39,8 +39,8 @@ type gateway struct {
 	proxies atomic.Pointer[[]string]
 }
 
-func newGateway(key registry.GatewayKey) (*gateway, error) {
-	writer, err := resources.NewHostWriter(ir.RoleEdge, key.Namespace)
+func newGateway(key registry.GatewayKey, d resources.Dialect) (*gateway, error) {
+	writer, err := d.HostWriter(ir.RoleEdge, key.Namespace)
 	g := &gateway{key: key, hosts: writer, tenant: newTenantResources(envoyClients), leads: map[string][]string{}, led: map[string]int{}, left: map[string]time.Time{}, clients: map[*client]struct{}{}}
 	for t := range g.wildcards {
 		g.wildcards[t] = newWildcardSet()
@@ -87,7 +87,7 @@ func (p *publisher) attachGateway(ks *kindState, c *client) (*audience, error) {
 	g := p.gateways[key]
 	if g == nil {
 		var err error
-		if g, err = newGateway(key); err != nil {
+		if g, err = newGateway(key, p.dialect); err != nil {
 			return nil, err
 		}
 		p.gateways[key] = g

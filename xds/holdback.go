@@ -12,7 +12,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
-	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
 
@@ -42,6 +41,8 @@ type judgement struct {
 	sub   *subscription
 	entry *entry
 	from  registry.Ref
+	// security is set if the client accepted a host without its protected routes.
+	security bool
 }
 
 // isRefused reports whether a client rejected the newest version.
@@ -52,6 +53,12 @@ func (e *entry) isRefused() bool {
 
 // took notes that a client acknowledged a version. The caller holds the read lock of the cache.
 func (s *session) took(sub *subscription, e sentEntry) {
+	if f := s.fallbackOf(sub.typ, e.entry); f != nil {
+		if sub.typ == resources.VirtualHost && f.step == resources.CloseChanged {
+			s.judgements = append(s.judgements, judgement{sub: sub, entry: e.entry, security: true})
+		}
+		return
+	}
 	if _, partial := s.omitted[e.entry]; partial {
 		return
 	}
@@ -65,9 +72,14 @@ func (s *session) took(sub *subscription, e sentEntry) {
 
 // refuse notes that the client rejected a version.
 func (s *session) refuse(sub *subscription, e sentEntry, why *rejection) {
-	if e.version == e.res {
-		e.refused.Store(&refusedVersion{why, e.version, s.client.id})
-		e.goPlain()
+	if e.version != e.res || s.fallbackOf(sub.typ, e.entry) != nil {
+		return
+	}
+	e.refused.Store(&refusedVersion{why, e.version, s.client.id})
+	e.goPlain()
+	if b := e.blame.Load(); b == nil || b.version != e.res.version {
+		s.judgements = append(s.judgements, judgement{sub: sub, entry: e.entry})
+	} else {
 		s.consider(sub, e.entry)
 	}
 }
@@ -88,11 +100,14 @@ func (s *session) consider(sub *subscription, e *entry) {
 	}
 }
 
-// holds reports whether the newest version of an entry has to be held back. An earlier version of a virtual host must not have a domain that
-// is another's by now, nor lead to a cluster that is gone.
+// holds reports whether the newest version of an entry has to be held back. An earlier version must have the same protection. That of a
+// virtual host must not have a domain that is another's by now, nor lead to a cluster that is gone.
 func (s *session) holds(t resources.Type, e *entry) bool {
 	good := e.good.Load()
 	if good == nil || good == e.res || !e.exists || !e.isRefused() {
+		return false
+	}
+	if security := e.res.marks.Security; security != 0 && security != good.marks.Security {
 		return false
 	}
 	if t != resources.VirtualHost {
@@ -129,7 +144,7 @@ func (s *session) judge() {
 			h := &heldBack{j.entry.refused.Load(), s.tenant, j.sub.typ, j.entry, j.from}
 			p.hold(h)
 			held = append(held, printable(h.entry.name, s.limits.NameBytes)+" from "+recordText(h.from))
-			if j.sub.lacked(j.entry) || j.entry.held == j.entry.res.plain {
+			if j.sub.lacked(j.entry) || s.enforced.marks(resourceKey{j.sub.typ, j.entry.name}).Security != j.entry.held.marks.Security || j.entry.held == j.entry.res.plain {
 				s.force(j.sub, j.entry)
 			}
 		case !holds && j.entry.held != nil:
@@ -219,27 +234,6 @@ func (p *publication) lostCluster(name string) {
 			p.giveOut(e, nil)
 		}
 	}
-}
-
-// origin finds the record that the newest version of a resource probably comes from.
-func (s *session) origin(j judgement) (from registry.Ref) {
-	v := s.latest.Load()
-	if s.variant != nil {
-		v = s.variant.publisher.latest.Load()
-	}
-	if v == nil {
-		return from
-	}
-	s.cache.mu.RLock()
-	p := piece{typ: j.sub.typ, entry: j.entry, host: j.entry.res.host}
-	s.cache.mu.RUnlock()
-	newest := uint64(0)
-	s.eachShaper(ir.NewShapers(v, s.client.namespace.Tenant, time.Now()), p, func(ref registry.Ref) {
-		if at := v.WrittenAt(ref); at > newest || from.Name == "" {
-			from, newest = ref, at
-		}
-	})
-	return from
 }
 
 // recordText names a record for people; empty if it is not known.

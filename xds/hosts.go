@@ -1,9 +1,11 @@
 package xds
 
 import (
+	"maps"
 	"slices"
 	"time"
 
+	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
 
@@ -38,6 +40,7 @@ func (s *session) moveHosts(hosts *subscription) bool {
 	hosts.forced.clear()
 	hosts.gone.clear()
 	hosts.sendAll, hosts.mustAnswer = false, false
+	maps.DeleteFunc(s.enforced.fallbacks, func(k resourceKey, _ *fallback) bool { return k.typ == hosts.typ }) // the change may be the fix
 	routes := &s.subscriptions[resources.Route]
 	routes.eachNamed(func(e *entry) { s.force(routes, e) })
 	return true
@@ -101,7 +104,7 @@ func (s *session) hostsDue(sub *subscription, now time.Time) (due bool, at time.
 		}
 	}
 	lacking := s.lacking()
-	if len(lacking) == 0 {
+	if len(lacking) == 0 && len(s.enforced.fallbacks) == 0 {
 		return true, time.Time{}
 	}
 	for _, e := range s.dueHosts(sub) {
@@ -111,16 +114,23 @@ func (s *session) hostsDue(sub *subscription, now time.Time) (due bool, at time.
 			rejected, lacks := lacking[name]
 			coming, affected = coming || lacks && !rejected, affected || lacks
 		}
-		if !affected {
+		f := s.fallbackOf(resources.VirtualHost, e)
+		if !affected && f == nil {
 			continue
 		}
-		if clusters.resumed {
+		if affected && clusters.resumed {
 			return false, time.Time{}
 		}
 		if end := clusters.sentAt.Add(s.limits.Gate); coming && now.Before(end) {
 			return false, end
 		}
-		p := partialHost{base: given, host: given.host, without: s.missing(given.host)}
+		p := partialHost{base: given, host: given.host}
+		if affected {
+			p.without = s.missing(given.host)
+		}
+		if f != nil {
+			p.fallback, p.accepted = f.step, s.acceptedHost(e)
+		}
 		if made := s.cache.partial.find(p); made == nil {
 			s.needed = append(s.needed, p)
 		} else {
@@ -151,9 +161,13 @@ func (s *session) dueHosts(sub *subscription) []*entry {
 func (s *session) formOf(t resources.Type, e *entry) *encoded {
 	switch {
 	case t == resources.VirtualHost:
-		return s.hostFor(e)
+		return s.enforced.send(resourceKey{t, e.name}, s.hostFor(e))
+	case t == resources.Listener && s.client.role != ir.RoleGRPC:
+		return s.listenerFor(e)
 	case t == resources.Route && s.inside && s.wildcards[t].has(e):
-		return s.routesInside()
+		routes := s.routesInside()
+		s.enforced.sendingInside = routes.hosts
+		return routes
 	case t == resources.Secret:
 		return s.secretFor(e)
 	default:
@@ -161,9 +175,15 @@ func (s *session) formOf(t resources.Type, e *entry) *encoded {
 	}
 }
 
-// hostFor returns the virtual host to send to this client: without the clusters that it lacks.
+// hostFor returns the virtual host to send to this client: without the clusters that it lacks, or a fallback.
 func (s *session) hostFor(e *entry) *encoded {
+	k := resourceKey{resources.VirtualHost, e.name}
 	p, ok := s.substitutes[e]
+	if p.fallback == resources.NoFallback {
+		delete(s.enforced.fallbacks, k)
+	} else if f := s.enforced.fallbacks[k]; f != nil {
+		f.step = max(f.step, p.reached)
+	}
 	if !ok {
 		delete(s.omitted, e)
 		return s.versionOf(e)
@@ -183,11 +203,13 @@ func (s *session) routesInside() *encoded {
 	if shared := set.inside.Load(); whole && shared != nil {
 		return shared
 	}
-	messages := make([][]byte, len(set.members))
+	messages, hosts := make([][]byte, len(set.members)), make(map[string]*encoded, len(set.members))
 	for n, host := range set.members {
-		messages[n] = s.hostFor(host).message
+		form := s.hostFor(host)
+		messages[n], hosts[host.name] = form.message, form
 	}
 	made := encodedOf(s.hosts.RoutesWith(messages))
+	made.hosts = hosts
 	if whole {
 		set.inside.Store(made)
 	}

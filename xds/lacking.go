@@ -15,9 +15,21 @@ type piece struct {
 	typ   resources.Type
 	entry *entry
 	host  *hostSource
+	// missing are the features that it lacks, users the listeners and clusters that name a secret.
+	missing resources.Features
+	users   []secretUser
 	// why is set if the client rejects it, held if it has an earlier version because others do.
 	why  *rejection
 	held *heldBack
+}
+
+// pieceOf returns the piece of an entry. The caller holds the lock of the cache.
+func (s *session) pieceOf(t resources.Type, e *entry, why *rejection) piece {
+	p := piece{typ: t, entry: e, host: e.res.host, missing: e.res.missing, why: why}
+	if t == resources.Secret {
+		p.users = slices.Clone(s.tenant.secretUsers[e.name])
+	}
+	return p
 }
 
 // needsHosts reports whether an Envoy has listeners that want routes, or may have them soon. A gateway may only forward connections.
@@ -46,12 +58,15 @@ func (s *session) lacks(to []piece) []piece {
 func (sub *subscription) lacks(to []piece) []piece {
 	add := func(e *entry, why *rejection) {
 		if e.exists && sub.wants(e) {
-			to = append(to, piece{typ: sub.typ, entry: e, host: e.res.host, why: why})
+			to = append(to, sub.session.pieceOf(sub.typ, e, why))
 		}
 	}
 	sub.eachHeld(func(h *heldBack) {
-		to = append(to, piece{typ: sub.typ, entry: h.entry, host: h.entry.res.host, why: h.rejection, held: h})
+		p := sub.session.pieceOf(sub.typ, h.entry, h.rejection)
+		p.held = h
+		to = append(to, p)
 	})
+	sub.session.eachFallback(sub.typ, func(e *entry, f *fallback) { add(e, f.why) })
 	for e, r := range sub.rejected {
 		if sub.rejects(e) {
 			add(e, r.rejection)
@@ -60,10 +75,12 @@ func (sub *subscription) lacks(to []piece) []piece {
 	switch {
 	case sub.typ == resources.Endpoint:
 		return to // they change all the time, and records shape only their form
+	case sub.typ == resources.Secret && !sub.session.client.dialect.NamedSecrets:
+		to = sub.session.slots.lacks(to)
 	case sub.typ == resources.Secret:
 		sub.session.eachServed(func(e *entry) {
 			if !sub.names(e) { // its listener is new
-				to = append(to, piece{typ: sub.typ, entry: e})
+				to = append(to, sub.session.pieceOf(sub.typ, e, nil))
 			}
 		})
 	case sub.session.client.role != ir.RoleGRPC && (!sub.requested || sub.sendAll):
@@ -87,6 +104,9 @@ func (s *session) lacksHosts(to []piece) []piece {
 	if s.inside && (routes.pending || routes.upserts() || len(routes.rejected) > 0) {
 		return append(to, piece{typ: resources.VirtualHost, why: routes.openRejection()})
 	}
+	for _, e := range s.wildcards[resources.VirtualHost].invalid() {
+		to = append(to, s.pieceOf(resources.VirtualHost, e, e.res.host.invalid))
+	}
 	for e, without := range s.omitted {
 		p := piece{typ: resources.VirtualHost, entry: e, host: e.res.host}
 		for c, r := range s.subscriptions[resources.Cluster].rejected {
@@ -99,6 +119,21 @@ func (s *session) lacksHosts(to []piece) []piece {
 	return s.subscriptions[resources.VirtualHost].lacks(to)
 }
 
+// invalid returns the virtual hosts that could not be built.
+func (s *wildcardSet) invalid() []*entry {
+	if found := s.closed.Load(); found != nil {
+		return *found
+	}
+	var all []*entry
+	for _, e := range s.members {
+		if e.res.host != nil && e.res.host.invalid != nil {
+			all = append(all, e)
+		}
+	}
+	s.closed.Store(&all)
+	return all
+}
+
 // gets appends what the client gets, whether it has it already or not.
 func (s *session) gets(to []piece) []piece {
 	s.mu.Lock()
@@ -109,7 +144,7 @@ func (s *session) gets(to []piece) []piece {
 		sub := &s.subscriptions[t]
 		add := func(e *entry) {
 			if e.exists {
-				to = append(to, piece{typ: sub.typ, entry: e, host: e.res.host})
+				to = append(to, s.pieceOf(sub.typ, e, nil))
 			}
 		}
 		switch {
@@ -172,6 +207,13 @@ func (s *session) eachShaper(shapers *ir.Shapers, p piece, visit func(registry.R
 	case resources.Secret:
 		if namespace, certificate, ok := resources.ParseCertificateName(name); ok {
 			visit(registry.RefTo(record.KindCertificate, s.client.namespace.Tenant, namespace, certificate))
+		}
+		for _, u := range p.users {
+			if u.typ == resources.Cluster {
+				s.eachShaper(shapers, piece{typ: u.typ, entry: u.entry}, visit)
+			} else if s.gateway != nil {
+				visit(registry.RefTo(record.KindGateway, s.gateway.key.Tenant, s.gateway.key.Namespace, s.gateway.key.Name))
+			}
 		}
 	}
 }

@@ -21,6 +21,7 @@ func (s *session) move(to *audience) (release func(), err error) {
 	release = s.release
 	s.audience = *to
 	s.substitutes, s.needed, s.judgements = nil, nil, nil
+	s.slots.unsettled = true
 	s.cache.seq++
 	omitted := s.omitted
 	s.omitted = map[*entry][]string{}
@@ -135,6 +136,9 @@ func (t *transfer) markDifferences() {
 		was, had := t.before[e.name]
 		if was.acked {
 			t.have.set(e.id)
+		}
+		if was.acked && e.earlier == nil && e.res.marks.Security != 0 {
+			e.earlier = was.good.Load()
 		}
 		switch {
 		case !had || was.version.version != s.versionOf(e).version:

@@ -24,7 +24,7 @@ func observedIn(v *registry.View, in registry.NamespaceKey, gateway, listener st
 func ownListener(v *registry.View, c *client) (*resources.Resource, error) {
 	o := observedIn(v, c.namespace, "", "")
 	o.Source = string(c.role)
-	return resources.EnvoyListener(c.role, c.namespace.Namespace, c.listen, c.hops, o)
+	return c.dialect.Listener(resources.EnvoyListener(c.role, c.namespace.Namespace, c.listen, c.hops, o))
 }
 
 // observe builds the listeners of clients without a gateway for which policies may have changed what they log and trace. Those that come

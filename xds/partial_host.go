@@ -15,6 +15,8 @@ type hostSource struct {
 	writer   *resources.HostWriter
 	host     ir.Host
 	clusters []string // clusters that routes lead to, by their names in Envoy, sorted
+	// invalid is set if the host cannot be built, and returns 503 instead.
+	invalid *rejection
 
 	partial []partialHost // the newest last; guarded by the lock of partialHosts
 }
@@ -52,7 +54,11 @@ type partialHost struct {
 	base    *encoded
 	host    *hostSource
 	without []string // sorted
-	res     *encoded
+	// fallback is set for a client that rejects base; accepted is then an earlier version, or nil.
+	fallback resources.Fallback
+	accepted *encoded
+	reached  resources.Fallback // the step of res, which skips those that change nothing
+	res      *encoded
 }
 
 func newPartialHosts() *partialHosts { return &partialHosts{building: make(chan struct{}, 1)} }
@@ -62,7 +68,7 @@ func (p *partialHosts) find(want partialHost) *partialHost {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for n, h := range want.host.partial {
-		if h.base == want.base && slices.Equal(h.without, want.without) {
+		if h.base == want.base && slices.Equal(h.without, want.without) && h.fallback == want.fallback && h.accepted == want.accepted {
 			return &want.host.partial[n]
 		}
 	}
@@ -95,6 +101,13 @@ func (h partialHost) built() partialHost {
 		_, omitted := slices.BinarySearch(h.without, resources.EnvoyName(cluster))
 		return !omitted
 	})
+	if err == nil && h.fallback != resources.NoFallback {
+		var accepted []byte
+		if h.accepted != nil {
+			accepted = h.accepted.message
+		}
+		r, h.reached, err = resources.FallbackHost(r.Message, accepted, h.fallback)
+	}
 	if err == nil {
 		h.res = encodedOf(r)
 	}

@@ -280,9 +280,9 @@ func (q *preview) visitListeners(s *session, visit func(kind, name string)) {
 			return &resources.Resource{Name: resources.CertificateName(key.Namespace, name)}
 		}
 		logs := func(listener string) resources.Observed { return observedIn(q.view, in, key.Name, listener) }
-		resources.GatewayListeners(g.Message, certificate, logs, func(name string, r *resources.Resource, err error) {
+		s.client.dialect.GatewayListeners(g.Message, certificate, logs, func(name string, r *resources.Resource, err error) {
 			if delete(left, name); err == nil {
-				if old := s.published(resources.Listener, name); old == nil || old.version != r.Version {
+				if old := s.published(resources.Listener, name); old == nil || old.version != r.Version || !s.namesSecrets(name, r.Secrets) {
 					visit("listener", listener(name))
 				}
 			}
@@ -339,6 +339,14 @@ func (s *session) calls(name string) bool {
 		}
 	}
 	return false
+}
+
+// namesSecrets reports whether a listener of the client has these certificates, in this order.
+func (s *session) namesSecrets(listener string, secrets []*resources.Resource) bool {
+	s.cache.mu.RLock()
+	defer s.cache.mu.RUnlock()
+	e := s.tenant.tables[resources.Listener].entries[listener]
+	return e != nil && slices.Equal(e.secrets, secretNames(secrets))
 }
 
 // serves reports whether a listener of the client names a secret.

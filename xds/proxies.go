@@ -17,8 +17,11 @@ func (s *Server) Proxies() []*pb.Proxy {
 	now := time.Now()
 	streams := s.snapshot()
 	proxies := make([]*pb.Proxy, 0, len(streams))
+	needs := newNeeds(s.variants.published(), now)
 	for _, st := range streams {
-		proxies = append(proxies, st.proxy(now))
+		p := st.proxy(now)
+		p.Warnings = needs.warnings(st.session.Load())
+		proxies = append(proxies, p)
 	}
 	slices.SortFunc(proxies, func(a, b *pb.Proxy) int {
 		if c := cmp.Compare(a.GetId(), b.GetId()); c != 0 {
@@ -40,6 +43,7 @@ func (st *stream) proxy(now time.Time) *pb.Proxy {
 		Client:    s.client.kindName(),
 		Role:      string(s.client.role),
 		UserAgent: s.client.agent,
+		Version:   s.client.version,
 		Address:   st.address,
 		Node:      st.server.cfg.Node,
 		Zone:      s.client.zone,
@@ -80,6 +84,9 @@ func (s *session) types(now time.Time) []*pb.ProxyType {
 				r, pt.Nack = open, open.text
 			}
 			pt.NackTime = timestamppb.New(r.at)
+		}
+		if sub.typ == resources.Secret {
+			s.slots.describe(pt)
 		}
 		sub.eachHeld(func(h *heldBack) { pt.HeldBack = append(pt.HeldBack, h.rejectionOn(sub.session.node)) })
 		types = append(types, pt)

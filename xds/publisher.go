@@ -27,6 +27,7 @@ type publisher struct {
 	rejectionLog *rejectionLog
 	domains      []string
 	secrets      *envelope.Key // nil: this server cannot decrypt certificates
+	dialect      resources.Dialect
 
 	latest atomic.Pointer[registry.View] // view, for streams
 
@@ -34,6 +35,7 @@ type publisher struct {
 	view        *registry.View // nil before the first
 	viewChanged chan struct{}  // closed when view changes
 	reach       *plan.Reach
+	logged      resources.Features // those that the log has reported as missing
 	deferred    deferredServices
 	tenants     map[string]*tenantState
 	gateways    map[registry.GatewayKey]*gateway // those that have clients
@@ -336,6 +338,7 @@ func (p *publisher) put(b *batch, t resources.Type) func(*resources.Resource, er
 			p.log.Error("xds: a resource is not valid; its last good form stays", "type", t.String(), "error", err)
 			return false
 		}
+		p.logMissing(r)
 		b.puts = append(b.puts, put{typ: t, res: r})
 		return true
 	}
@@ -357,29 +360,4 @@ func (p *publisher) group(b *batch, ks *kindState, m *ir.Mesh, g *group, c ir.Ho
 			b.members = append(b.members, membership{t, g.wildcards[t], ks.kind.name(name), in})
 		}
 	}
-}
-
-// hosts builds virtual hosts, and drops those that do not exist. Each is independent of the others. It returns what they are built from.
-func (p *publisher) hosts(b *batch, has func(cluster string) bool, w *resources.HostWriter, set *wildcardSet, names []string, hostOf func(name string) (ir.Host, bool)) []*hostSource {
-	sources, built, errs := make([]*hostSource, len(names)), make([]*resources.Resource, len(names)), make([]error, len(names))
-	for n, name := range names {
-		if h, ok := hostOf(name); ok {
-			sources[n] = newHostSource(w, h)
-		}
-	}
-	parallel(len(names), minParallelBuilds, func(n int) {
-		if sources[n] != nil {
-			built[n], errs[n] = w.VirtualHost(sources[n].host, has)
-		}
-	})
-	for n, name := range names {
-		switch {
-		case sources[n] == nil:
-			b.drops = append(b.drops, drop{resources.VirtualHost, w.Name(name)})
-		case p.put(b, resources.VirtualHost)(built[n], errs[n]):
-			b.puts[len(b.puts)-1].host = sources[n]
-			b.members = append(b.members, membership{resources.VirtualHost, set, w.Name(name), true})
-		}
-	}
-	return sources
 }

@@ -71,11 +71,14 @@ func (s *session) handleAnswer(sub *subscription, nonce string, rejected bool, t
 	s.inFlight -= sub.pendingBytes
 	s.cache.mu.RLock() // the publisher changes have and rejected too
 	defer s.cache.mu.RUnlock()
-	if rejected {
+	switch {
+	case sub.typ == resources.Secret && s.slots.pending != nil:
+		s.slots.answer(sub, rejected, text, now)
+	case rejected:
 		if bad := s.reject(sub, text, now); len(bad) > 0 {
 			s.logRejection(sub, bad)
 		}
-	} else {
+	default:
 		s.stats.acknowledged(now.Sub(sub.sentAt))
 		s.resendCompleted(sub.accept(now))
 	}
@@ -118,6 +121,11 @@ func (sub *subscription) forgetAcked(e *entry) {
 func (sub *subscription) markAccepted(entries []sentEntry) (fresh []*entry) {
 	for _, sent := range entries {
 		e := sent.entry
+		if sub.typ == resources.Route && sub.session.inside {
+			sub.session.enforced.acceptInside()
+		} else if sub.typ == resources.Listener || sub.typ == resources.VirtualHost {
+			sub.session.enforced.accept(resourceKey{sub.typ, e.name})
+		}
 		if r, ok := sub.rejected[e]; ok && (e.held == nil || r.version != e.res.version) {
 			delete(sub.rejected, e) // else it rejects the newest, and has the one before
 		}
@@ -174,6 +182,9 @@ func (s *session) rejectHosts(sub *subscription, text string, now time.Time) []s
 			sub.gone.add(&entry{name: name})
 			sub.goneSeq = s.cache.seq
 		}
+	}
+	if sub.typ == resources.Secret && len(sent) == 1 {
+		text = secretText(sent[0].name) + ": " + text
 	}
 	known := sub.stillMissing(sent, text)
 	why := sub.record(text, now)
@@ -268,6 +279,7 @@ func (s *session) markRejected(sub *subscription, bad []sentEntry, r *rejection)
 		}
 		sub.rejected[e] = rejectedEntry{rejection: r, version: sent.version.version, changed: changed[e]}
 		s.refuse(sub, sent, r)
+		s.failClosed(sub, sent, r)
 	}
 }
 
@@ -322,6 +334,12 @@ func (sub *subscription) openRejection() (newest *rejection) {
 	}
 	if newest == nil && sub.nacked {
 		return sub.rejections[len(sub.rejections)-1]
+	}
+	if t := sub.typ; newest == nil {
+		if t == resources.Route && sub.session.inside {
+			t = resources.VirtualHost
+		}
+		sub.session.eachFallback(t, func(_ *entry, f *fallback) { newest = f.why })
 	}
 	return newest
 }

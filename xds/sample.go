@@ -43,8 +43,8 @@ func (s *Server) Sample(k registry.RolloutKey) (*pb.RolloutSample, error) {
 		if row.GetClients() == 0 {
 			continue
 		}
-		p := &pb.RolloutSample_Proxy{Key: c.client.key, Id: c.client.id, Applied: row.GetApplied() > 0, OnTrial: in != nil}
-		p.Recovering = in == nil && time.Since(time.Unix(0, c.movedAt.Load())) < recovery
+		p := &pb.RolloutSample_Proxy{Key: c.client.key, Id: c.client.id, Applied: row.GetApplied() > 0, OnTrial: len(in.keys()) > 0}
+		p.Recovering = !p.GetOnTrial() && time.Since(time.Unix(0, c.movedAt.Load())) < recovery
 		// A canary that has not moved yet rejects the stable version, which the candidate may mend.
 		if canary := r.HasCanary(p.GetKey()); len(row.GetRejections()) > 0 && canary == slices.Contains(in.keys(), k) {
 			why := row.GetRejections()[0]

@@ -16,11 +16,11 @@ type secretUser struct {
 // nameSecrets sets the secrets that a listener or cluster names. One that nobody names is dropped.
 func (p *publication) nameSecrets(t resources.Type, e *entry, secrets []*resources.Resource) {
 	before, user := e.secrets, secretUser{t, e}
-	e.secrets = nil
+	e.secrets = secretNames(secrets)
+	if t == resources.Listener {
+		p.unsettleSlots(e)
+	}
 	for _, s := range secrets {
-		if !slices.Contains(e.secrets, s.Name) {
-			e.secrets = append(e.secrets, s.Name)
-		}
 		if users := p.tenant.secretUsers[s.Name]; !slices.Contains(users, user) {
 			p.tenant.secretUsers[s.Name] = append(users, user)
 		}
@@ -32,7 +32,7 @@ func (p *publication) nameSecrets(t resources.Type, e *entry, secrets []*resourc
 		if slices.Contains(e.secrets, name) {
 			continue
 		}
-		e.good.Store(nil) // the version before needs the secret
+		e.good.Store(nil) // the version before may need the secret
 		users := p.tenant.secretUsers[name]
 		if at := slices.Index(users, user); at >= 0 {
 			users = slices.Delete(users, at, at+1)
@@ -40,6 +40,26 @@ func (p *publication) nameSecrets(t resources.Type, e *entry, secrets []*resourc
 		if p.tenant.secretUsers[name] = users; len(users) == 0 {
 			delete(p.tenant.secretUsers, name)
 			p.drop(drop{resources.Secret, name})
+		}
+	}
+}
+
+// secretNames returns the distinct names of some secrets, in their order.
+func secretNames(secrets []*resources.Resource) (names []string) {
+	for _, s := range secrets {
+		if !slices.Contains(names, s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// unsettleSlots makes the proxies with a listener compare its slots with its certificates.
+func (p *publication) unsettleSlots(listener *entry) {
+	for _, set := range listener.wildcards {
+		for sub := range set.subscribers {
+			sub.session.slots.unsettled = true
+			p.touch(sub.session)
 		}
 	}
 }
@@ -93,10 +113,11 @@ func (s *session) reread(now time.Time) (next time.Time) {
 			next = at
 		}
 	})
-	if !now.Before(s.readAt.Add(s.limits.Reread)) {
+	all := !now.Before(s.readAt.Add(s.limits.Reread))
+	if all {
 		s.readAt = now
 	}
-	return next
+	return earliest(next, s.slots.reread(now, all))
 }
 
 // stillMissing reports whether a client rejects a secret again for the reason of the last time.

@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"cmp"
 	"log/slog"
 	"slices"
 	"sync"
@@ -51,6 +52,8 @@ type session struct {
 	omitted       map[*entry][]string    // clusters left out of the virtual hosts that the client has
 	needed        []partialHost          // partial virtual hosts that have to be built before hosts can be sent
 	building      bool                   // some are being built
+	enforced      enforcement
+	slots         slotStream
 	subscriptions [resources.Types]subscription
 	unknownTypes  []unknownTypeReply
 	judgements    []judgement
@@ -73,6 +76,10 @@ func newSession(p *publisher, a *audience, c *client, delta bool, limits *Limits
 		started: now, readAt: now, signal: make(chan struct{}, 1),
 		inside: c.role != ir.RoleGRPC && !(delta && c.separateHosts),
 	}
+	if c.role != ir.RoleGRPC {
+		s.enforced = newEnforcement()
+	}
+	s.slots = slotStream{session: s, sets: map[string]*slotSet{}}
 	for t := range s.subscriptions {
 		s.subscriptions[t].session, s.subscriptions[t].typ = s, resources.Type(t)
 	}
@@ -103,7 +110,7 @@ func (s *session) anyDue() bool {
 	due := len(s.unknownTypes) > 0
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
-		due = due || sub.requested && !sub.pending && (sub.upserts() || !sub.gone.empty())
+		due = due || sub.requested && !sub.pending && (sub.upserts() || !sub.gone.empty() || sub.typ == resources.Secret && s.slots.unsettled)
 	}
 	return due
 }
@@ -211,7 +218,12 @@ func (s *session) handleDelta(req *discoveryv3.DeltaDiscoveryRequest, now time.T
 	}
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
-	if err := s.addDelta(sub, add, first); err != nil {
+	var err error
+	if t == resources.Secret {
+		add, err = s.slots.subscribe(add, req.GetInitialResourceVersions())
+		remove = slices.DeleteFunc(remove, s.slots.unsubscribe)
+	}
+	if err := cmp.Or(err, s.addDelta(sub, add, first)); err != nil {
 		return err
 	}
 	for _, name := range remove {
@@ -272,42 +284,6 @@ func (s *session) removeDelta(sub *subscription, name string) {
 	}
 	if s.unsubscribe(sub, e) && sub.wildcard {
 		sub.forced.add(e)
-	}
-}
-
-// resume skips the resources that a reconnecting client has already. It is used only for wildcards of clusters and
-// listeners: for all other types Envoy needs the response to finish warming. Virtual hosts are sent again, and removed like
-// the others if they are gone.
-func (s *session) resume(sub *subscription, versions map[string]string) {
-	if len(versions) == 0 {
-		return
-	}
-	skips := sub.typ != resources.VirtualHost
-	sub.sendAll = !skips
-	sub.dirtySeq, sub.goneSeq = s.cache.seq, s.cache.seq
-	have := make(map[string]bool, len(versions))
-	for _, e := range s.wildcards[sub.typ].members {
-		have[e.name] = true
-		version, had := versions[e.name]
-		if had {
-			sub.have.set(e.id)
-		}
-		if version == resources.VersionText(e.res.version) {
-			s.took(sub, sentEntry{e, e.res})
-		} else if skips && version != resources.VersionText(s.versionOf(e).version) {
-			sub.dirty.add(e)
-		}
-	}
-	sub.eachNamed(func(e *entry) { have[e.name] = true })
-	var lost []string
-	for name := range versions {
-		if !have[name] {
-			lost = append(lost, name)
-		}
-	}
-	slices.Sort(lost)
-	for _, name := range lost {
-		sub.gone.add(&entry{name: name})
 	}
 }
 

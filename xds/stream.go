@@ -352,7 +352,10 @@ func (st *stream) openSession(n *corev3.Node) (*session, error) {
 		return nil, fault.New(fault.Denied, "%q may not discover what is of tenant %q, namespace %q: %s",
 			st.principal.Name, c.namespace.Tenant, c.namespace.Namespace, decision.Reason).WithHint("make the client's bootstrap for another one with --tenant and --namespace")
 	}
-	c.end = st.end
+	c.end, c.dialect.NamedSecrets = st.end, c.gateway != "" && !st.delta
+	if text := c.tooOld(); text != "" {
+		srv.log.Warn("xds: "+text, "client", printable(c.id, srv.limits.NodeIDBytes), "address", st.address)
+	}
 	srv.catchUp(st.grpc.Context())
 	a, err := srv.variants.attach(c)
 	if err != nil {

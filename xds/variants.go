@@ -9,11 +9,12 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/plan"
 	"supercluster/xds/ir"
+	"supercluster/xds/resources"
 )
 
 // variant is the resources of the canaries of some rollouts. Its publisher has tables of its own, and gets views in which the candidates
 // replace the stable versions, so nothing of a candidate can reach another client. Once a rollout has ended, the variant has the stable
-// version of that policy like all others.
+// version of that policy like all others. Envoys with another dialect than the newest have variants too.
 type variant struct {
 	rollouts  []registry.RolloutKey
 	publisher *publisher
@@ -112,10 +113,10 @@ func (vs *variants) attach(c *client) (*audience, error) {
 }
 
 func (vs *variants) attachTo(keys []registry.RolloutKey, c *client) (*audience, error) {
-	if len(keys) == 0 {
+	if len(keys) == 0 && c.dialect == (resources.Dialect{}) {
 		return vs.stable.attach(c)
 	}
-	x := vs.variantOf(keys)
+	x := vs.variantOf(keys, c.dialect)
 	x.clients++
 	a, err := x.publisher.attach(c)
 	if err != nil {
@@ -132,14 +133,14 @@ func (vs *variants) attachTo(keys []registry.RolloutKey, c *client) (*audience, 
 	return a, nil
 }
 
-// variantOf returns the variant of some rollouts. Its first client creates it.
-func (vs *variants) variantOf(keys []registry.RolloutKey) *variant {
-	if at := slices.IndexFunc(vs.all, func(x *variant) bool { return slices.Equal(x.rollouts, keys) }); at >= 0 {
+// variantOf returns the variant of some rollouts in a dialect. Its first client creates it.
+func (vs *variants) variantOf(keys []registry.RolloutKey, d resources.Dialect) *variant {
+	if at := slices.IndexFunc(vs.all, func(x *variant) bool { return slices.Equal(x.rollouts, keys) && x.publisher.dialect == d }); at >= 0 {
 		return vs.all[at]
 	}
 	like := vs.stable
 	p := newPublisher(like.cache, like.region, like.log, like.stats)
-	p.node, p.domains, p.secrets, p.reach = like.node, like.domains, like.secrets, vs.reach
+	p.node, p.domains, p.secrets, p.reach, p.dialect = like.node, like.domains, like.secrets, vs.reach, d
 	ctx, cancel := context.WithCancel(context.Background())
 	var timers sync.WaitGroup
 	x := &variant{rollouts: keys, publisher: p, stop: func() { cancel(); timers.Wait() }}
@@ -171,7 +172,7 @@ func (vs *variants) withdraw(withdrawn bool) (busy bool) {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
 	vs.withdrawn = withdrawn
-	return len(vs.running)+len(vs.all) > 0
+	return len(vs.running) > 0 || slices.ContainsFunc(vs.all, func(x *variant) bool { return len(x.rollouts) > 0 })
 }
 
 // place moves a session to the variant that it belongs to. Only one goroutine calls it.

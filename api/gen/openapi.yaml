@@ -5682,6 +5682,14 @@ components:
                     type: string
                 namespace:
                     type: string
+                version:
+                    type: string
+                    description: The version of an Envoy, such as 1.40.0; empty if it is not known.
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: What the proxy does not serve or enforce, because it rejects a resource or is too old for a policy.
             description: Proxy is one connected xDS client.
         ProxyType:
             type: object

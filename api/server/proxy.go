@@ -69,7 +69,10 @@ func (p proxyService) MakeBootstrap(ctx context.Context, _ *pb.MakeBootstrapRequ
 }
 
 // HandleProxies answers other nodes of the region that ask for this node's proxies.
-func (s *Server) HandleProxies(context.Context, string, []byte) ([]byte, error) {
+func (s *Server) HandleProxies(_ context.Context, _ string, question []byte) ([]byte, error) {
+	if string(question) == outdatedQuestion {
+		return proto.Marshal(&pb.ListProxiesResponse{Proxies: s.outdatedProxies()})
+	}
 	return proto.Marshal(&pb.ListProxiesResponse{Proxies: proxyService{s: s}.ownProxies()})
 }
 

@@ -39,6 +39,7 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 	v := r.s.cfg.Views.View()
 	resp := &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: append(dropped, warningsOf(v, answer)...)}
 	resp.Warnings = append(resp.Warnings, r.s.scheduleWarnings(ctx, answer.GetBackupSchedule())...)
+	resp.Warnings = append(resp.Warnings, r.s.versionWarner(ctx, v)(answer)...)
 	resp.RollingOut = !cond.AtOnce && registry.WantsRollout(answer) && registry.ResourceRecord(answer).GetMeta() == nil // it is not stored yet
 	if resp.GetRollingOut() && v.WrittenAt(ref) == 0 {
 		resp.Warnings = append(resp.Warnings, firstRolloutWarning)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -15,11 +16,25 @@ import (
 
 func envoyBinary() string { return procs.FindEnvoy("", "../..") }
 
+// olderEnvoy returns the path of a program such as envoy-1.38; empty if it is not installed.
+func olderEnvoy(name string) string {
+	local, _ := filepath.Abs(filepath.Join("../../.tools/bin", name))
+	for _, path := range []string{local, name} {
+		if bin, err := exec.LookPath(path); err == nil {
+			return bin
+		}
+	}
+	return ""
+}
+
 // cmdEnvoy runs the real Envoy until the script ends.
 func cmdEnvoy(ts *testscript.TestScript, _ bool, args []string) {
 	bin := envoyBinary()
+	if len(args) > 2 {
+		bin = olderEnvoy("envoy-" + args[2])
+	}
 	if bin == "" {
-		ts.Fatalf("there is no Envoy: run `make tools`, or set ENVOY_BIN")
+		ts.Fatalf("there is no Envoy: run `tools/install.sh --all`, or set ENVOY_BIN")
 	}
 	out := &lockedBuffer{}
 	cmd := exec.Command(bin, "-c", args[0], "--concurrency", "1", "--use-dynamic-base-id", "-l", "warn")

@@ -55,7 +55,7 @@ func TestMain(m *testing.M) {
 //	nack CLUSTER TEXT         reject the next response, which has the cluster, for a reason; sets VERSION to that of the response
 //	sources REGIONS CMD...    run supercluster with -o json; each record must be of one of the regions, say at which revision, and be of known age
 //	certs [NAME=ADDRESS...]   write ca.pem and NAME.pem, NAME.key for node, ops, reader, proxy, nobody, and others for an address
-//	envoy FILE ADDRESS        start the real Envoy with a bootstrap and wait until it answers 200 on its address; prints the body
+//	envoy FILE ADDRESS [1.38] start the real Envoy with a bootstrap and wait until it answers 200 on its address; prints the body
 //	requests FILE ADDRESS     send requests on one connection until the script ends; the file gets each change of their status
 //	hangup CONFIG REGEXP      send SIGHUP to the newest server with a configuration file; what it prints then must match. `! hangup dev`: it must end
 func TestScripts(t *testing.T) {
@@ -91,6 +91,8 @@ func condition(cond string) (bool, error) {
 		return required || exec.Command("unshare", "-m", "true").Run() == nil, nil
 	case "envoy":
 		return required || envoyBinary() != "", nil
+	case "envoy-1.38", "envoy-1.39":
+		return required || olderEnvoy(cond) != "", nil
 	default:
 		return false, fmt.Errorf("there is no condition %q", cond)
 	}

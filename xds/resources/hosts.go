@@ -17,11 +17,17 @@ type HostWriter struct {
 	retry, tiered retries
 	// untrusted are headers that an edge removes from all requests: a service may also have routes without an access policy.
 	untrusted []string
+	dialect   Dialect
 }
 
 // NewHostWriter returns the HostWriter of a namespace and role.
 func NewHostWriter(role ir.Role, namespace string) (*HostWriter, error) {
-	w := &HostWriter{routes: RouteName(role, namespace)}
+	return Dialect{}.HostWriter(role, namespace)
+}
+
+// HostWriter returns the HostWriter of a namespace and role for the Envoys of the dialect.
+func (d Dialect) HostWriter(role ir.Role, namespace string) (*HostWriter, error) {
+	w := &HostWriter{routes: RouteName(role, namespace), dialect: d}
 	if role != ir.RoleSidecar {
 		w.untrusted = spellings(registry.IdentityHeaders())
 	}
@@ -47,7 +53,16 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 		return nil, err
 	}
 	m.Name = w.Name(h.Name) // Envoy removes a host by its own name, not by that of the resource
-	return encode(VirtualHost, m.GetName(), m)
+	missing, err := w.dialect.host(m)
+	if err != nil {
+		return nil, err
+	}
+	r, err := encodeHost(m)
+	if err != nil {
+		return nil, err
+	}
+	r.Missing = missing
+	return r, nil
 }
 
 // Routes returns the route configuration. Its virtual hosts are resources of the same stream.

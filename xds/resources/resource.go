@@ -71,6 +71,10 @@ type Resource struct {
 	// Secrets are the secrets that a listener or cluster names. One without a message has only its name: it is there already, or
 	// does not exist.
 	Secrets []*Resource
+	// Marks are part of the version in Delta.
+	Marks Marks
+	// Missing are the features that a virtual host or listener lacks, since its dialect does not have them.
+	Missing Features
 }
 
 // VersionText formats a version for responses.
@@ -116,7 +120,11 @@ func versionOf(value []byte) uint64 {
 
 // wrap adds the fields of both responses around an encoded message.
 func wrap(t Type, name string, version uint64, value []byte) *Resource {
-	url, text := t.URL(), VersionText(version)
+	return wrapMarked(t, name, version, Marks{}, value)
+}
+
+func wrapMarked(t Type, name string, version uint64, marks Marks, value []byte) *Resource {
+	url, text := t.URL(), marks.Text(version)
 	anySize := protowire.SizeTag(fieldAnyType) + protowire.SizeBytes(len(url)) +
 		protowire.SizeTag(fieldAnyValue) + protowire.SizeBytes(len(value))
 	size := protowire.SizeTag(fieldResourceName) + protowire.SizeBytes(len(name)) +
@@ -135,7 +143,7 @@ func wrap(t Type, name string, version uint64, value []byte) *Resource {
 	b = protowire.AppendTag(b, fieldAnyValue, protowire.BytesType)
 	b = protowire.AppendBytes(b, value)
 	return &Resource{
-		Name: name, Version: version, Delta: b, SotW: b[tail:len(b):len(b)], Message: b[len(b)-len(value) : len(b) : len(b)],
+		Name: name, Version: version, Marks: marks, Delta: b, SotW: b[tail:len(b):len(b)], Message: b[len(b)-len(value) : len(b) : len(b)],
 	}
 }
 

@@ -53,10 +53,14 @@ func Reread(message []byte, at time.Time) (*Resource, error) {
 	if err := proto.Unmarshal(message, &m); err != nil {
 		return nil, err
 	}
+	forceReread(&m, at)
+	return encode(Secret, m.GetName(), &m)
+}
+
+func forceReread(m *tlsv3.Secret, at time.Time) {
 	chain := m.GetTlsCertificate().GetCertificateChain()
 	same := strings.NewReplacer("0", "/", "1", "/.").Replace(strconv.FormatInt(at.UnixMilli(), 2))
 	chain.WatchedDirectory = &corev3.WatchedDirectory{Path: path.Dir(chain.GetFilename()) + same}
-	return encode(Secret, m.GetName(), &m)
 }
 
 // naming adds the secrets that a resource names; there is none if it could not be built.
@@ -75,3 +79,7 @@ func references(secrets []*Resource) []*tlsv3.SdsSecretConfig {
 	}
 	return all
 }
+
+// FileOf returns the path of the certificate in the name of a secret with files. Of a long path it
+// has the end.
+func FileOf(secret string) string { return strings.TrimSuffix(secret, path.Ext(secret)) }

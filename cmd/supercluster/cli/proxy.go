@@ -237,10 +237,21 @@ func proxyTable(t *table, all []*pb.Proxy) {
 				}
 			}
 		}
+		for _, warning := range p.GetWarnings() {
+			t.note("%s: %s", proxyText(p), warning)
+		}
 	}
 	if len(all) == 0 {
 		t.note("no client is connected")
 	}
+}
+
+// proxyText names a proxy, with its version if that is known.
+func proxyText(p *pb.Proxy) string {
+	if p.GetVersion() == "" {
+		return p.GetId()
+	}
+	return fmt.Sprintf("%s (Envoy %s)", p.GetId(), p.GetVersion())
 }
 
 // heldBackText says which version of a resource clients do not get, and why.

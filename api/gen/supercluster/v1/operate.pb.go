@@ -1460,11 +1460,15 @@ type Proxy struct {
 	Node string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
 	Zone string `protobuf:"bytes,7,opt,name=zone,proto3" json:"zone,omitempty"`
 	// `delta` or `sotw`.
-	Protocol      string                 `protobuf:"bytes,8,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	Connected     *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=connected,proto3" json:"connected,omitempty"`
-	Types         []*ProxyType           `protobuf:"bytes,10,rep,name=types,proto3" json:"types,omitempty"`
-	Tenant        string                 `protobuf:"bytes,11,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Namespace     string                 `protobuf:"bytes,12,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Protocol  string                 `protobuf:"bytes,8,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Connected *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=connected,proto3" json:"connected,omitempty"`
+	Types     []*ProxyType           `protobuf:"bytes,10,rep,name=types,proto3" json:"types,omitempty"`
+	Tenant    string                 `protobuf:"bytes,11,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string                 `protobuf:"bytes,12,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The version of an Envoy, such as 1.40.0; empty if it is not known.
+	Version string `protobuf:"bytes,13,opt,name=version,proto3" json:"version,omitempty"`
+	// What the proxy does not serve or enforce, because it rejects a resource or is too old for a policy.
+	Warnings      []string `protobuf:"bytes,14,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1581,6 +1585,20 @@ func (x *Proxy) GetNamespace() string {
 		return x.Namespace
 	}
 	return ""
+}
+
+func (x *Proxy) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Proxy) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type ListProxiesResponse struct {
@@ -1955,7 +1973,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\tnack_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\bnackTime\x12\x14\n" +
 	"\x05nacks\x18\n" +
 	" \x01(\x04R\x05nacks\x12>\n" +
-	"\theld_back\x18\v \x03(\v2!.supercluster.v1.TrafficRejectionR\bheldBack\"\xe2\x02\n" +
+	"\theld_back\x18\v \x03(\v2!.supercluster.v1.TrafficRejectionR\bheldBack\"\x98\x03\n" +
 	"\x05Proxy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x12\n" +
@@ -1970,7 +1988,9 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\x05types\x18\n" +
 	" \x03(\v2\x1a.supercluster.v1.ProxyTypeR\x05types\x12\x16\n" +
 	"\x06tenant\x18\v \x01(\tR\x06tenant\x12\x1c\n" +
-	"\tnamespace\x18\f \x01(\tR\tnamespace\"o\n" +
+	"\tnamespace\x18\f \x01(\tR\tnamespace\x12\x18\n" +
+	"\aversion\x18\r \x01(\tR\aversion\x12\x1a\n" +
+	"\bwarnings\x18\x0e \x03(\tR\bwarnings\"o\n" +
 	"\x13ListProxiesResponse\x120\n" +
 	"\aproxies\x18\x01 \x03(\v2\x16.supercluster.v1.ProxyR\aproxies\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"-\n" +

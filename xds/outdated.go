@@ -1,0 +1,198 @@
+package xds
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+// tooOld returns a message if the client is an Envoy of an unsupported version.
+func (c *client) tooOld() string {
+	if c.dialect.Supported() {
+		return ""
+	}
+	return fmt.Sprintf("Envoy %s is not supported, and routes with an access or waf policy return 503 on it: upgrade it to 1.%d or later",
+		c.version, resources.OldestEnvoy)
+}
+
+// OutdatedProxies returns the versions of the connected Envoys that are older than the newest
+// supported one: one entry for each namespace and version, without other fields.
+func (s *Server) OutdatedProxies() (all []*pb.Proxy) {
+	type key struct {
+		in      registry.NamespaceKey
+		version string
+	}
+	seen := map[key]bool{}
+	for _, st := range s.snapshot() {
+		c := st.session.Load().client
+		if k := (key{c.namespace, c.version}); c.dialect.Minor != 0 && !seen[k] {
+			seen[k] = true
+			all = append(all, &pb.Proxy{Tenant: k.in.Tenant, Namespace: k.in.Namespace, Version: k.version})
+		}
+	}
+	return all
+}
+
+// logMissing logs the features that a resource lacks in the publisher's dialect, each only once.
+func (p *publisher) logMissing(r *resources.Resource) {
+	for text := range (r.Missing &^ p.logged).Requirements() {
+		p.log.Warn("xds: connected proxies are too old for a policy: "+text, "envoy", fmt.Sprintf("1.%d", p.dialect.Minor), "resource", r.Name)
+	}
+	p.logged |= r.Missing
+}
+
+// needs finds the policies that use features which proxies lack. It remembers what it found in its
+// view, so it serves one question and is not safe for concurrent use.
+type needs struct {
+	view     *registry.View
+	now      time.Time
+	shapers  map[string]*ir.Shapers // by tenant
+	features map[registry.Ref]resources.Features
+	found    map[audienceKey]map[registry.Ref]resources.Features
+}
+
+func newNeeds(v *registry.View, now time.Time) *needs {
+	return &needs{
+		view: v, now: now, shapers: map[string]*ir.Shapers{}, features: map[registry.Ref]resources.Features{},
+		found: map[audienceKey]map[registry.Ref]resources.Features{},
+	}
+}
+
+// unmet returns the features that each policy lacks on a proxy. The caller holds placeMu.
+func (q *needs) unmet(s *session) map[registry.Ref]resources.Features {
+	if s.client.dialect.Minor == 0 {
+		return nil
+	}
+	s.mu.Lock()
+	key := audienceKey{wildcards: s.wildcards, gateway: s.gateway, hosts: s.needsHosts()}
+	s.mu.Unlock()
+	if q.found[key] != nil {
+		return q.found[key]
+	}
+	v := q.view
+	if len(s.variant.keys()) > 0 { // with its candidates
+		q = newNeeds(s.variant.publisher.latest.Load(), q.now)
+		v = q.view
+	}
+	unmet := map[registry.Ref]resources.Features{}
+	for _, p := range s.gets(nil) {
+		if p.missing == 0 {
+			continue
+		}
+		for _, tenant := range tenantsOf(s, p.host) {
+			if q.shapers[tenant] == nil {
+				q.shapers[tenant] = ir.NewShapers(v, tenant, q.now)
+			}
+			s.eachShaper(q.shapers[tenant], p, func(ref registry.Ref) {
+				if lacking := q.featuresOf(ref) & p.missing; lacking != 0 {
+					unmet[ref] |= lacking
+				}
+			})
+		}
+	}
+	q.found[key] = unmet
+	return unmet
+}
+
+// tenantsOf returns the tenants whose policies shape a resource: the proxy's, and one that it serves.
+func tenantsOf(s *session, source *hostSource) []string {
+	all := []string{s.client.namespace.Tenant}
+	if source != nil && len(source.host.Routes) > 0 && source.host.Routes[0].Rule != nil {
+		all = append(all, registry.NamespaceOf(source.host.Routes[0].Rule.GetTenant(), "").Tenant)
+	}
+	return slices.Compact(all)
+}
+
+// featuresOf returns the features that a record may use.
+func (q *needs) featuresOf(ref registry.Ref) resources.Features {
+	if g, ok := q.view.Gateway(registry.GatewayKey{NamespaceKey: ref.NamespaceKey, Name: ref.Name}); ok && ref.Kind == record.KindGateway {
+		return resources.FeaturesOf(g.Message)
+	}
+	all := registry.Ref{NamespaceKey: ref.NamespaceKey, Kind: ref.Kind}
+	if _, listed := q.features[all]; !listed && slices.Contains(registry.TrafficKinds(), ref.Kind) {
+		q.features[all] = 0
+		for p := range q.view.TrafficPolicies(ref.Kind, ref.Tenant, ref.Namespace) {
+			f := resources.FeaturesOf(p.Policy)
+			if f&resources.FeatureSecurity != 0 {
+				f |= resources.FeatureManyChecks
+			}
+			q.features[registry.Ref{NamespaceKey: ref.NamespaceKey, Kind: ref.Kind, Name: p.Policy.GetName()}] = f
+		}
+	}
+	return q.features[ref]
+}
+
+// maxWarnings bounds the warnings about one proxy.
+const maxWarnings = 20
+
+// warnings says what a proxy does not enforce or serve, and because of which record.
+func (q *needs) warnings(s *session) (all []string) {
+	s.placeMu.RLock()
+	defer s.placeMu.RUnlock()
+	if text := s.client.tooOld(); text != "" {
+		all = append(all, text)
+	}
+	all = append(all, s.rejectionWarnings()...)
+	unmet := q.unmet(s)
+	for _, ref := range slices.SortedFunc(maps.Keys(unmet), func(a, b registry.Ref) int { return strings.Compare(a.String(), b.String()) }) {
+		for text := range unmet[ref].Requirements() {
+			all = append(all, fmt.Sprintf("%s: %s", recordTextIn(s.client.namespace, ref), text))
+		}
+	}
+	if more := len(all) - maxWarnings; more > 0 {
+		all = append(all[:maxWarnings], fmt.Sprintf("and %d more", more))
+	}
+	return all
+}
+
+// recordTextIn is recordText, with the namespace if that is another one.
+func recordTextIn(in registry.NamespaceKey, r registry.Ref) string {
+	if r.NamespaceKey == in {
+		return recordText(r)
+	}
+	return fmt.Sprintf("%s of %s/%s", recordText(r), r.Tenant, r.Namespace)
+}
+
+// rejectionWarnings names the resources that a proxy rejects, unless they are held back, and what it
+// does instead.
+func (s *session) rejectionWarnings() (all []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cache.mu.RLock()
+	defer s.cache.mu.RUnlock()
+	for _, t := range []resources.Type{resources.Listener, resources.VirtualHost, resources.Cluster} {
+		sub := &s.subscriptions[t]
+		s.eachFallback(t, func(e *entry, f *fallback) {
+			all = append(all, fmt.Sprintf("%s %s is rejected%s: %s", t, e.name, probably(e), f.effect(t)))
+		})
+		for _, e := range slices.SortedFunc(maps.Keys(sub.rejected), compareEntries) {
+			if sub.rejects(e) && e.held == nil && s.fallbackOf(t, e) == nil {
+				all = append(all, fmt.Sprintf("%s %s is rejected%s", t, e.name, probably(e)))
+			}
+		}
+	}
+	return all
+}
+
+func (f *fallback) effect(t resources.Type) string {
+	switch {
+	case t == resources.Listener && f.step == withdrawn:
+		return "it is closed, since its earlier version lacks the current protection"
+	case t == resources.Listener:
+		return "it serves without logs and traces"
+	case f.step == resources.CloseHost:
+		return "all its routes return 503, since its earlier version lacks the current protection"
+	case f.step == resources.SkipExpressions:
+		return "it is served without its new routes that have a regular expression"
+	default:
+		return "routes whose access or waf policies are not in force return 503"
+	}
+}

@@ -1,0 +1,142 @@
+package resources
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	udpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/udp/udp_proxy/v3"
+	quicv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/quic/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+// GatewayListeners is the function of that name for the Envoys of the dialect.
+func (d Dialect) GatewayListeners(
+	g *pb.Gateway, certificate func(name string) *Resource, observed func(listener string) Observed, take func(name string, r *Resource, err error),
+) {
+	g, missing := proto.CloneOf(g), map[string]Features{}
+	for _, l := range g.GetListeners() {
+		if d.before(40) && checksQUICClients(l) {
+			l.Http3, missing[GatewayName(g.GetNamespace(), g.GetName())+l.GetName()] = false, FeatureHTTP3Clients
+		}
+	}
+	GatewayListeners(g, certificate, observed, func(name string, r *Resource, err error) {
+		if r, err = d.Listener(r, err); err == nil {
+			r.Missing |= missing[name]
+		}
+		take(name, r, err)
+	})
+}
+
+func checksQUICClients(l *pb.GatewayListener) bool { return l.GetHttp3() && l.GetClients() != nil }
+
+// Listener returns a listener as it is sent to the Envoys of the dialect. It passes an error on.
+func (d Dialect) Listener(r *Resource, err error) (*Resource, error) {
+	if err != nil || r == nil {
+		return nil, err
+	}
+	var m listenerv3.Listener
+	if err := proto.Unmarshal(r.Message, &m); err != nil {
+		return nil, err
+	}
+	var security []string
+	var missing Features
+	for _, chain := range m.GetFilterChains() {
+		checks, err := d.chain(r.Name, chain)
+		for _, f := range chain.GetFilters() {
+			left, failed := d.networkFilter(f)
+			missing, err = missing|left, errors.Join(err, failed)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("listener %q: %w", r.Name, err)
+		}
+		security = append(security, checks...)
+	}
+	m.FilterChains = chainPerHost(m.GetFilterChains())
+	out, err := encode(Listener, r.Name, &m)
+	if err != nil {
+		return nil, err
+	}
+	marks := Marks{Security: digest(slices.Compact(append(security, packetChecks(&m)...)))}
+	if isOfGateway(r.Name) {
+		marks.Holds = digest([]string{deterministic(m.GetAddress())})
+	}
+	out = out.marked(Listener, marks).naming(r.Secrets)
+	out.Missing = missing
+	out.Plain, err = d.Listener(r.Plain, nil)
+	return out, err
+}
+
+// chain translates the transport of a filter chain in place, and returns what it demands of clients.
+func (d Dialect) chain(listener string, chain *listenerv3.FilterChain) (checks []string, err error) {
+	if match := chain.GetFilterChainMatch(); len(match.GetSourcePrefixRanges()) > 0 || len(chain.GetFilters()) == 0 {
+		checks = append(checks, deterministic(match))
+	}
+	if chain.GetTransportSocket() == nil {
+		return checks, nil
+	}
+	more, err := d.transport(listener, chain.GetTransportSocket())
+	return append(checks, more...), err
+}
+
+// transport replaces the certificates of a transport socket by slots, and returns what it demands
+// of the certificates of clients.
+func (d Dialect) transport(listener string, socket *corev3.TransportSocket) (checks []string, err error) {
+	config, err := socket.GetTypedConfig().UnmarshalNew()
+	if err != nil {
+		return nil, err
+	}
+	context, _ := config.(*tlsv3.DownstreamTlsContext)
+	if quic, ok := config.(*quicv3.QuicDownstreamTransport); ok {
+		context = quic.GetDownstreamTlsContext()
+	}
+	if ca := context.GetCommonTlsContext().GetValidationContext(); ca != nil {
+		checks = append(checks, deterministic(ca)+deterministic(context.GetRequireClientCertificate()))
+	}
+	if !d.NamedSecrets {
+		context.CommonTlsContext.TlsCertificateSdsSecretConfigs = slotReferences(listener)
+	}
+	packed, err := pack(config)
+	socket.ConfigType = &corev3.TransportSocket_TypedConfig{TypedConfig: packed}
+	return checks, err
+}
+
+// packetChecks returns what a UDP listener demands of clients.
+func packetChecks(m *listenerv3.Listener) (checks []string) {
+	for _, f := range m.GetListenerFilters() {
+		var proxy udpv3.UdpProxyConfig
+		if f.GetTypedConfig().UnmarshalTo(&proxy) == nil && proxy.GetMatcher().GetOnNoMatch() == nil {
+			checks = append(checks, deterministic(proxy.GetMatcher()))
+		}
+	}
+	return checks
+}
+
+// maxChains bounds the result of chainPerHost, since each chain that ends TLS loads all certificates.
+const maxChains = 256
+
+// chainPerHost gives each server name a filter chain of its own. Envoy drains the connections of a
+// chain that changes, so a further name in a shared chain would end those of the other names.
+func chainPerHost(chains []*listenerv3.FilterChain) (split []*listenerv3.FilterChain) {
+	for _, chain := range chains {
+		names := chain.GetFilterChainMatch().GetServerNames()
+		if len(names) < 2 {
+			split = append(split, chain)
+			continue
+		}
+		if len(split)+len(names) > maxChains {
+			return chains
+		}
+		for _, name := range names {
+			own := proto.CloneOf(chain)
+			own.FilterChainMatch.ServerNames = []string{name}
+			split = append(split, own)
+		}
+	}
+	return split
+}

@@ -1,0 +1,33 @@
+package resources
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestMarks_RoundTrip(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		version, m := rapid.Uint64().Draw(t, "version"), Marks{rapid.Uint64().Draw(t, "security"), rapid.Uint64().Draw(t, "holds")}
+		if v, got := ParseMarks(m.Text(version)); v != version || got != m {
+			t.Fatalf("%s is read as %x %v", m.Text(version), v, got)
+		}
+		listener, n := GatewayName("a", "b")+rapid.SampledFrom([]string{"web", "http3"}).Draw(t, "listener"), rapid.IntRange(0, Slots-1).Draw(t, "slot")
+		if l, got, ok := ParseSlotName(SlotName(listener+http3Suffix, n)); !ok || l != listener || got != n {
+			t.Fatalf("slot %d of %s is read as %d of %s", n, listener, got, l)
+		}
+		if name := SlotName(listener, n) + rapid.String().Draw(t, "suffix"); name != "" {
+			if l, got, ok := ParseSlotName(name); ok && (SlotName(l, got) != name || got >= Slots) {
+				t.Fatalf("%q is read as %d of %s", name, got, l)
+			}
+		}
+	})
+}
+
+func TestDialectOf(t *testing.T) {
+	for version, want := range map[string]uint32{"": 0, "1.4.0": 37, "1.37.9": 37, "1.38.3": 38, "1.39.0": 39, "1.40.0": 0, "1.41.0": 0, "2.0.0": 0} {
+		if got := DialectOf(version).Minor; got != want {
+			t.Errorf("%q: %d, want %d", version, got, want)
+		}
+	}
+}

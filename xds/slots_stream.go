@@ -1,0 +1,206 @@
+package xds
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/xds/resources"
+)
+
+// maxSlotSets bounds the listeners whose slots one stream may subscribe to. Those of removed
+// listeners stay subscribed while their connections drain.
+const maxSlotSets = 512
+
+// slotStream exchanges the slots of a proxy over the subscription to secrets. Slots have no entries:
+// their certificates are the secrets that the listener's entry names.
+type slotStream struct {
+	session *session
+	sets    map[string]*slotSet
+	// unsettled is set if there may be something to send. The publisher sets it too, under the lock
+	// of the cache.
+	unsettled bool
+	// pending is the set that the response in flight is for, and sent its offer. That has no
+	// certificate if the response reports empty slots.
+	pending *slotSet
+	sent    offer
+}
+
+// subscribe takes the slots out of some names, and returns the others. versions are those that a
+// proxy has from an earlier stream.
+func (st *slotStream) subscribe(names []string, versions map[string]string) (others []string, err error) {
+	for _, name := range names {
+		listener, n, ok := resources.ParseSlotName(name)
+		if !ok {
+			others = append(others, name)
+			continue
+		}
+		if st.sets[listener] == nil {
+			if len(st.sets) == maxSlotSets {
+				return nil, fault.New(fault.TooLarge, "the stream asks for the certificates of more than %d listeners", maxSlotSets)
+			}
+			st.sets[listener] = &slotSet{listener: listener, rejected: map[string]rejectedCertificate{}}
+		}
+		version, marks := resources.ParseMarks(versions[name])
+		st.sets[listener].slots[n] = slot{slotContent: slotContent{marks.Holds, version}, subscribed: true, stale: version != 0}
+		st.unsettled = true
+	}
+	return others, nil
+}
+
+// unsubscribe reports whether a name is that of a slot, which it then forgets.
+func (st *slotStream) unsubscribe(name string) bool {
+	listener, n, ok := resources.ParseSlotName(name)
+	if set := st.sets[listener]; ok && set != nil {
+		set.slots[n], set.repairs = slot{}, nil
+		if !slices.ContainsFunc(set.slots[:], func(s slot) bool { return s.subscribed }) {
+			delete(st.sets, listener)
+		}
+	}
+	return ok
+}
+
+// entries returns the certificates of one of the proxy's own listeners. One that does not exist, or
+// that the proxy may not have, has an entry without a resource.
+func (st *slotStream) entries(listener string) []*entry {
+	s := st.session
+	l := s.tenant.tables[resources.Listener].entries[listener]
+	if l == nil || s.gateway == nil || !s.wildcards[resources.Listener].has(l) {
+		return nil
+	}
+	all := make([]*entry, min(len(l.secrets), resources.Slots))
+	for n := range all {
+		name := l.secrets[n]
+		if all[n] = s.tenant.tables[resources.Secret].entries[name]; all[n] == nil || !resources.HasFiles(name) && !s.gateway.admits(s.client) {
+			all[n] = &entry{name: name}
+		}
+	}
+	return all
+}
+
+// next returns the next response, or nil. Empty slots are reported last, since a new listener opens
+// its port once all its slots are answered.
+func (st *slotStream) next(sub *subscription, now time.Time) *response {
+	if !st.unsettled {
+		return nil
+	}
+	for _, listener := range sortedKeys(st.sets) {
+		set, entries := st.sets[listener], st.entries(listener)
+		maps.DeleteFunc(set.rejected, func(name string, _ rejectedCertificate) bool {
+			return !slices.ContainsFunc(entries, func(e *entry) bool { return e.name == name && e.exists })
+		})
+		var c content
+		o, ok := set.next(set.wanted(entries))
+		if ok {
+			r, err := resources.InSlot(resources.SlotName(listener, o.slot), o.res.message, o.version, sub.distinctTime(now))
+			if err != nil {
+				continue // it was valid under its own name
+			}
+			c.slot, set.slots[o.slot].answered = encodedOf(r), true
+		} else if c.removed = set.answerEmpty(); len(c.removed) == 0 {
+			continue
+		}
+		st.pending, st.sent = set, o
+		return st.session.sent(sub, c, now)
+	}
+	st.unsettled = false
+	return nil
+}
+
+// distinctTime returns a time that differs from all earlier results by at least a millisecond.
+func (sub *subscription) distinctTime(now time.Time) time.Time {
+	return now.Add(time.Duration(sub.nonce) * time.Millisecond)
+}
+
+// answerEmpty returns the empty slots that the proxy still waits for.
+func (set *slotSet) answerEmpty() (names []string) {
+	for n := range set.slots {
+		if s := &set.slots[n]; s.subscribed && !s.answered && s.slotContent == (slotContent{}) {
+			s.answered = true
+			names = append(names, resources.SlotName(set.listener, n))
+		}
+	}
+	return names
+}
+
+// answer processes the answer to the response in flight.
+func (st *slotStream) answer(sub *subscription, rejected bool, text string, now time.Time) {
+	s, set, o := st.session, st.pending, st.sent
+	st.pending, st.sent, st.unsettled = nil, offer{}, true
+	if rejected && o.res != nil {
+		before, repairing := set.rejected[o.name], len(set.repairs) > 0
+		sub.pending = false
+		why := *sub.record(secretText(o.name)+": "+text, now) // a copy, since record drops old texts
+		set.reject(o, &why, st.entries(set.listener))
+		if !repairing && (before.rejection == nil || before.text != why.text) {
+			s.logRejection(sub, []sentEntry{{entry: &entry{name: o.name}}})
+		}
+		return
+	}
+	sub.accept(now)
+	if o.res == nil {
+		return
+	}
+	set.accept(o, now, s.limits.Retry)
+	if e := s.tenant.tables[resources.Secret].entries[o.name]; e != nil && e.res == o.res {
+		e.good.Store(o.res)
+	}
+}
+
+// reread makes due what has to be read again: rejected certificates after Limits.Retry, and with all
+// set every file. It returns when to call it next; zero is after the next wake.
+func (st *slotStream) reread(now time.Time, all bool) (next time.Time) {
+	s := st.session
+	for _, set := range st.sets {
+		at, due := set.expire(now, s.limits.Retry)
+		next, st.unsettled = earliest(next, at), st.unsettled || due
+		for n, e := range st.entries(set.listener) {
+			if resources.HasFiles(e.name) {
+				set.slots[n].stale, st.unsettled = set.slots[n].stale || all, st.unsettled || all
+				next = earliest(next, s.readAt.Add(s.limits.Reread))
+			}
+		}
+	}
+	return next
+}
+
+// lacks appends the certificates of the proxy's listeners that it has not loaded.
+func (st *slotStream) lacks(to []piece) []piece {
+	s := st.session
+	for _, l := range s.wildcards[resources.Listener].members {
+		listener, _, _ := resources.ParseSlotName(resources.SlotName(l.name, 0))
+		set := st.sets[listener]
+		for n, e := range st.entries(l.name) {
+			switch {
+			case !e.exists:
+			case set == nil:
+				to = append(to, s.pieceOf(resources.Secret, e, nil))
+			case set.rejected[e.name].version == e.res.version:
+				to = append(to, s.pieceOf(resources.Secret, e, set.rejected[e.name].rejection))
+			case set.slots[n].slotContent != certificateOf(e.name, e.res).slotContent:
+				to = append(to, s.pieceOf(resources.Secret, e, nil))
+			}
+		}
+	}
+	return to
+}
+
+// describe adds the certificates in slots to the state of the proxy's secrets.
+func (st *slotStream) describe(state *pb.ProxyType) {
+	for listener := range st.sets {
+		state.Subscribed += uint32(len(st.entries(listener)))
+	}
+	var reasons []string
+	if state.GetNack() != "" {
+		reasons = append(reasons, state.GetNack())
+	}
+	for _, p := range st.lacks(nil) {
+		if p.why != nil && len(reasons) < namesShown && !slices.Contains(reasons, p.why.text) {
+			reasons = append(reasons, p.why.text)
+		}
+	}
+	state.Nack = strings.Join(reasons, "; ")
+}

@@ -1,0 +1,246 @@
+package xds
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	rpcstatus "google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+// eachEnvoyVersion runs a subtest for each supported version of Envoy, in which runEnvoy starts it.
+func eachEnvoyVersion(t *testing.T, test func(t *testing.T, version string)) {
+	for _, version := range []string{"1.38", "1.39", "1.40"} {
+		t.Run(version, func(t *testing.T) {
+			if version != "1.40" {
+				t.Setenv("ENVOY_BIN", olderEnvoy(t, version))
+			}
+			envoyBinary(t)
+			test(t, version)
+		})
+	}
+}
+
+func olderEnvoy(t *testing.T, version string) string {
+	t.Helper()
+	name := "envoy-" + version
+	local, _ := filepath.Abs("../.tools/bin/" + name)
+	for _, path := range []string{name, local} {
+		if bin, err := exec.LookPath(path); err == nil {
+			return bin
+		}
+	}
+	if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "1" {
+		t.Fatalf("no %s: `tools/install.sh --all` installs it", name)
+	}
+	t.Skipf("SKIP: no %s: `tools/install.sh --all` installs it", name)
+	return ""
+}
+
+func routeTarget(name string) *pb.Target {
+	return &pb.Target{Kind: pb.TargetKind_TARGET_KIND_ROUTE, Name: name}
+}
+
+// statusOf returns the traffic status of a record such as "route shop".
+func (s *running) statusOf(t *testing.T, record string) *pb.TrafficStatus {
+	t.Helper()
+	kind, name, _ := strings.Cut(record, " ")
+	var x *pb.TrafficStatus
+	eventually(t, "the status", func() bool {
+		x = &pb.TrafficStatus{Kind: kind, Tenant: "default", Namespace: "default", Name: name}
+		return s.Applied(t.Context(), []*pb.TrafficStatus{x}) == nil
+	})
+	return x
+}
+
+func (s *running) isApplied(t *testing.T, record string) func() bool {
+	return func() bool {
+		x := s.statusOf(t, record)
+		return x.GetClients() > 0 && x.GetApplied() == x.GetClients() && len(x.GetRejections()) == 0
+	}
+}
+
+func (s *running) isRejected(t *testing.T, record, reason string) func() bool {
+	return func() bool {
+		return slices.ContainsFunc(s.statusOf(t, record).GetRejections(), func(r *pb.TrafficRejection) bool { return strings.Contains(r.GetReason(), reason) })
+	}
+}
+
+// says returns all that `proxy status` shows below its table.
+func (s *running) says() string {
+	var all []string
+	for _, p := range s.Proxies() {
+		all = append(all, p.GetWarnings()...)
+		for _, state := range p.GetTypes() {
+			all = append(all, state.GetNack())
+		}
+	}
+	return strings.Join(all, "\n")
+}
+
+func longText(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("content-type", "text/html")
+	fmt.Fprint(w, strings.Repeat("text ", 400))
+}
+
+// rejectsAttacks is a firewall with one rule.
+type rejectsAttacks struct{}
+
+func (rejectsAttacks) Check(_ context.Context, in *authv3.CheckRequest) (*authv3.CheckResponse, error) {
+	if strings.Contains(in.GetAttributes().GetRequest().GetHttp().GetPath(), "attack") {
+		return &authv3.CheckResponse{Status: &rpcstatus.Status{Code: int32(codes.PermissionDenied)}}, nil
+	}
+	return &authv3.CheckResponse{Status: &rpcstatus.Status{}}, nil
+}
+
+func envoyNode(minor uint32) *corev3.Node {
+	n := node(ir.RoleEdge)
+	n.UserAgentName = "envoy"
+	n.UserAgentVersionType = &corev3.Node_UserAgentBuildVersion{UserAgentBuildVersion: &corev3.BuildVersion{
+		Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: minor},
+	}}
+	return n
+}
+
+// everyPolicy gives a host a route for each way in which policies use filters.
+func everyPolicy(t *testing.T, r *registryOf, id *issuer) {
+	r.register(t, "web", runHandler(t, longText))
+	r.routing(t, "plain", &pb.Route{Service: "web"})
+	r.authenticator(t, auth.Config{}, consumerOf("default", "ann", "gold"), consumerOf("default", "bob", "free"))
+	r.authorization(t, "", "firewall", rejectsAttacks{})
+	r.guardRoutes(t, map[string]*pb.Access{
+		"far":   {Allow: []*pb.AccessRule{{Clients: []string{"10.0.0.0/8"}}}},
+		"key":   {ApiKey: &pb.ApiKey{Header: "x-key"}, Allow: []*pb.AccessRule{{Plans: []string{"gold"}}}},
+		"token": {Jwt: &pb.Jwt{Issuer: id.name, Jwks: id.keys()}},
+		"split": {ApiKey: &pb.ApiKey{Header: "x-key"}},
+	})
+	r.routing(t, "split", &pb.Route{Prefix: "/split", Backends: []*pb.Backend{{Service: "web"}}})
+	r.limit(t, "local", `rates {requests: 3`+hourly+`}`)
+	r.limit(t, "global", globally+`rates {requests: 3`+hourly+`}`)
+	r.limit(t, "strict", globally+`on_error: ON_ERROR_DENY rates {requests: 3`+hourly+`}`)
+	r.limit(t, "narrow", `bandwidth {download: 10000000}`)
+	gzip := []pb.Compression{pb.Compression_COMPRESSION_GZIP}
+	for name, c := range map[string]*pb.Compress{"zip": {With: gzip}, "small": {With: gzip, MinSize: proto.Uint32(10)}} {
+		r.routing(t, name, &pb.Route{Prefix: "/" + name, Service: "web"})
+		r.policy(t, &pb.Resource{Value: &pb.Resource_Transform{Transform: &pb.Transform{Name: name, Target: routeTarget(name), Compress: c}}})
+	}
+	r.policy(t, &pb.Resource{Value: &pb.Resource_Telemetry{Telemetry: &pb.Telemetry{
+		Name: "text", Target: everywhere, AccessLog: &pb.AccessLog{Format: "combined"},
+	}}})
+	r.routing(t, "waf", &pb.Route{Prefix: "/waf", Service: "web"})
+	r.policy(t, &pb.Resource{Value: &pb.Resource_Waf{Waf: &pb.Waf{Name: "waf", Target: routeTarget("waf"), Service: "firewall", Timeout: patiently}}})
+}
+
+// Each version enforces what it can. What it lacks is reported, exposes no route, and does not keep
+// the other policies of the host from it.
+func TestEnvoy_EveryVersion(t *testing.T) {
+	r, id := newRegistry(t), newIssuer(t, "https://id.example")
+	everyPolicy(t, r, id)
+	eachEnvoyVersion(t, func(t *testing.T, version string) {
+		log := &syncBuffer{}
+		s := start(t, r, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(log, nil)) })
+		e := runEnvoy(t, s.address)
+		first := 0
+		eventually(t, "the first response", func() bool { first, _ = e.get("shop.example", "/"); return first != 0 })
+		if first != 200 {
+			t.Errorf("the port opens before the hosts are there: %d", first)
+			e.returns("later", map[string]int{"shop.example/": 200})
+		}
+		old := version != "1.40"
+		either := func(now, before int) int { return map[bool]int{false: now, true: before}[old] }
+		const key = "x-key"
+		for _, tt := range []struct {
+			path, header string
+			want         int
+		}{
+			{"/far", "a: b", 403},
+			{"/key", "a: b", 401},
+			{"/key", key + ": bob-key", 403},
+			{"/key", key + ": ann-key", 200},
+			{"/split", "a: b", 401},
+			{"/split", key + ": bob-key", 200},
+			{"/waf?q=shoes", "a: b", 200},
+			{"/waf?q=attack", "a: b", 403},
+			{"/token", "a: b", either(401, 503)},
+			{"/token", id.token(t, nil), either(200, 503)},
+			{"//token", "a: b", 400},
+			{"/strict", "a: b", either(200, 503)},
+			{"/narrow", "a: b", 200},
+		} {
+			if res, _ := e.exchange("GET", tt.path, "", tt.header); res.StatusCode != tt.want {
+				t.Errorf("%s with %.30s: %d, want %d", tt.path, tt.header, res.StatusCode, tt.want)
+			}
+		}
+		if local, global := e.passes("/local"), e.passes("/global"); local != 3 || global != either(3, 10) {
+			t.Errorf("%d requests pass the local rate, %d the global one", local, global)
+		}
+		for path, want := range map[string]bool{"/zip": true, "/small": !old} {
+			if res, _ := e.exchange("GET", path, "", "accept-encoding: gzip"); (res.Header.Get("content-encoding") == "gzip") != want {
+				t.Errorf("%s: compressed is not %t", path, want)
+			}
+		}
+		for _, record := range []string{"access far", "access key", "waf waf", "limit local", "transform zip", "route plain"} {
+			eventually(t, record+" is applied", s.isApplied(t, record))
+		}
+		for record, feature := range map[string]string{
+			"access token": "`jwt`", "limit global": "scope: global", "limit narrow": "`bandwidth`", "transform small": "`compress`",
+			"telemetry text": "access log",
+		} {
+			inStatus := strings.Contains(s.says(), record+": ")
+			if s.isRejected(t, record, "needs Envoy 1.40")() != old || inStatus != old || strings.Contains(log.String(), feature) != old {
+				t.Errorf("%s: traffic status %v\nproxy status %s\nlog %s", record, s.statusOf(t, record), s.says(), log)
+			}
+		}
+		if got := s.Proxies()[0].GetVersion(); !strings.HasPrefix(got, version+".") || strings.Contains(s.says(), "access far") {
+			t.Errorf("version %q says %s", got, s.says())
+		}
+		requireNoNacks(t, s)
+	})
+}
+
+// An unsupported Envoy is told apart, and gets no protected route.
+func TestUnsupportedEnvoy(t *testing.T) {
+	r := shop(t)
+	r.guardRoutes(t, map[string]*pb.Access{"admin": {Allow: []*pb.AccessRule{{Methods: []string{"GET"}}}}})
+	b := newBench(t, r)
+	vs := newVariants(b.pub)
+	vs.apply(r.view, r.pending)
+	b.attach = vs.attach
+	d := b.connectNode(envoyNode(37), true)
+	defer d.disconnect()
+	for _, typ := range []resources.Type{cds, lds, vhs} {
+		d.send(typ)
+	}
+	d.send(rds, add(edgeRoutes))
+	d.settle()
+	closed := 0
+	for _, route := range d.hosts[edgeRoutes+"/shop.example"].GetRoutes() {
+		if route.GetName() == "admin" {
+			if closed++; route.GetDirectResponse().GetStatus() != 503 {
+				t.Errorf("the protected route is %v", route)
+			}
+		}
+	}
+	said := strings.Join(newNeeds(r.view, time.Now()).warnings(d.s), "\n")
+	if closed == 0 || !strings.Contains(said, "Envoy 1.37.0 is not supported") || !strings.Contains(said, "access admin: ") {
+		t.Errorf("%d routes are closed, and the status is %q", closed, said)
+	}
+}
