@@ -9,6 +9,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/state"
+	"supercluster/region/store"
 )
 
 // lastResort is the part of the reserve below which a node stops: Dragonboat can not survive a full disk, and a
@@ -22,6 +23,13 @@ func (r *Region) watchDisk(ctx context.Context, p *parts) error {
 	case <-ctx.Done():
 		return nil
 	case <-r.ready:
+	}
+	if disk, err := p.disk(); err == nil && nearlyFull(disk) {
+		// A service manager restarts this node every few seconds, so it never counts as gone.
+		if r.raised(p) {
+			r.alarm(ctx, p, false)
+		}
+		return r.nearlyFullFault(disk)
 	}
 	tick := time.NewTicker(cmp.Or(r.cfg.State.DiskEvery, diskEvery))
 	defer tick.Stop()
@@ -53,11 +61,17 @@ func (r *Region) checkDisk(ctx context.Context, p *parts) error {
 		r.log.Info("the disk has room again", "free", disk.Free)
 		r.alarm(ctx, p, false)
 	}
-	if disk.Free < disk.Reserve/lastResort {
-		return fault.New(fault.Exhausted, "the disk of data folder %s is nearly full: %d bytes are free", r.cfg.DataDir, disk.Free).
-			WithHint("make room, then start the node again")
+	if nearlyFull(disk) {
+		return r.nearlyFullFault(disk)
 	}
 	return nil
+}
+
+func nearlyFull(disk store.DiskState) bool { return disk.Free < disk.Reserve/lastResort }
+
+func (r *Region) nearlyFullFault(disk store.DiskState) error {
+	return fault.New(fault.Exhausted, "the disk of data folder %s is nearly full: %d bytes are free", r.cfg.DataDir, disk.Free).
+		WithHint("make room, then start the node again")
 }
 
 // raised reports whether the alarm of this node is raised.
@@ -80,15 +94,19 @@ func (r *Region) alarm(ctx context.Context, p *parts, raise bool) {
 	}})
 }
 
-// goneAfter is how long a node is not heard until its alarm no longer counts.
-const goneAfter = 10 * time.Minute
+const (
+	// goneAfter is how long a node is not heard until its alarm no longer counts.
+	goneAfter = 8 * time.Second
+	// disarmEvery is how often the leader looks for such alarms.
+	disarmEvery = time.Second
+)
 
 // disarm clears the alarms of nodes that are gone: a node that died with a full disk can not do it, and would keep the
 // region from growing for ever. A node that comes back raises its alarm again within seconds. A leader does it once it
 // has led for long enough to know.
 func (r *Region) disarm(ctx context.Context, p *parts, led time.Duration) {
 	sum, err := p.store.Summary()
-	if err != nil || led < goneAfter {
+	if err != nil || led < goneAfter || len(sum.Alarms) == 0 {
 		return
 	}
 	for _, replica := range goneNodes(sum.Alarms, p.folder.Members(), r.LastHeard) {

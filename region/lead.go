@@ -63,6 +63,8 @@ func (r *Region) reign(ctx context.Context, p *parts, term uint64) {
 	changing.Go(func() { r.members.lead(ctx, p) })
 	compact := time.NewTicker(compactEvery)
 	defer compact.Stop()
+	disarm := time.NewTicker(disarmEvery)
+	defer disarm.Stop()
 	purge := time.NewTimer(0)
 	defer purge.Stop()
 	level := time.NewTimer(0)
@@ -75,6 +77,7 @@ func (r *Region) reign(ctx context.Context, p *parts, term uint64) {
 			return
 		case now := <-compact.C:
 			r.compact(ctx, p, now)
+		case now := <-disarm.C:
 			r.disarm(ctx, p, now.Sub(began))
 		case <-level.C:
 			if !raising.step(ctx) {

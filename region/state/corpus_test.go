@@ -37,6 +37,9 @@ func TestCorpus(t *testing.T) {
 		"level5-history.txt": func(t *testing.T) []record.Entry { return proposed(historyOfHome(t).kept) },
 		"level5-copies.txt":  func(t *testing.T) []record.Entry { return proposed(historyOfPair(t).receiver.kept) },
 		"level5-kinds.txt":   kindEntries,
+
+		"level6-alarm.txt":         func(t *testing.T) []record.Entry { return proposed(alarmHistory(t).kept) },
+		"level6-alarm-imports.txt": func(t *testing.T) []record.Entry { return proposed(alarmImportHistory(t).kept) },
 	}
 	if *update {
 		for name, make := range recordings {

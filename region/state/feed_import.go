@@ -81,7 +81,11 @@ func (m *machine) importRecords(b *record.Import, r *record.Result) error {
 	if !ok {
 		return nil
 	}
-	digest, growth, err := m.digestAfter(in, recs)
+	digest, err := m.digestAfter(in, recs)
+	if err != nil {
+		return err
+	}
+	grows, err := m.importGrows(in, recs)
 	if err != nil {
 		return err
 	}
@@ -89,7 +93,7 @@ func (m *machine) importRecords(b *record.Import, r *record.Result) error {
 	case !m.limits.without.Cursor && digest != next.Digest:
 		refuse(r, record.StatusInvalid, "the records do not lead to the digest of their signed head")
 		return nil
-	case growth && m.full():
+	case grows:
 		refuseGrowth(r)
 		return nil
 	}
@@ -153,10 +157,10 @@ func distinctChanges(rec *record.FeedRecord) bool {
 	return len(seen) == len(rec.Changes)
 }
 
-// digestAfter returns the digest of the channel after the records, and whether any of them is a put.
-func (m *machine) digestAfter(in *inbound, recs []record.FeedRecord) (digest record.Digest, growth bool, err error) {
+// digestAfter returns the digest of the channel after the records.
+func (m *machine) digestAfter(in *inbound, recs []record.FeedRecord) (digest record.Digest, err error) {
 	if err := m.readBefore(in, recs); err != nil {
-		return digest, false, err
+		return digest, err
 	}
 	digest = in.state.Digest
 	for i := range recs {
@@ -167,12 +171,12 @@ func (m *machine) digestAfter(in *inbound, recs []record.FeedRecord) (digest rec
 				digest.Remove(row.element)
 			}
 			if row.left = c.Op == record.FeedPut; row.left {
-				row.element, growth = record.Element(c.Key, c.Entry), true
+				row.element = record.Element(c.Key, c.Entry)
 				digest.Add(row.element)
 			}
 		}
 	}
-	return digest, growth, nil
+	return digest, nil
 }
 
 // readBefore reads the rows that the records change, without their entries.

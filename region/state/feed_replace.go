@@ -26,12 +26,16 @@ func (m *machine) replace(b *record.Replace, r *record.Result) error {
 	if err != nil {
 		return err
 	}
+	grows, err := m.chunkGrows(in, b.Items)
+	if err != nil {
+		return err
+	}
 	last := len(b.To) == 0
 	switch {
 	case last && !m.limits.without.Cursor && digest != target.Digest:
 		refuse(r, record.StatusInvalid, "the snapshot does not have the digest of its signed head")
 		return nil
-	case len(b.Items) > 0 && m.full():
+	case grows:
 		refuseGrowth(r)
 		return nil
 	}
@@ -136,8 +140,7 @@ func (m *machine) digestOfChunk(in *inbound, b *record.Replace, gone [][]byte) (
 	for i := range b.Items {
 		rec.Changes = append(rec.Changes, record.FeedChange{Op: record.FeedPut, Key: b.Items[i].Key, Entry: b.Items[i].Entry})
 	}
-	digest, _, err := m.digestAfter(in, []record.FeedRecord{rec})
-	return digest, err
+	return m.digestAfter(in, []record.FeedRecord{rec})
 }
 
 func (m *machine) replaceItems(in *inbound, b *record.Replace, gone [][]byte, target record.FeedHead) error {

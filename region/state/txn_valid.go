@@ -108,9 +108,11 @@ func (m *machine) writable(list []record.TxnOp, r *record.Result) (bool, error) 
 		if op.Type == record.TxnGet || op.Type == record.TxnRange {
 			continue
 		}
-		if op.Type == record.TxnPut && m.full() && !op.Key.Kind.ChangesMembers(m.head.Level) {
-			refuseGrowth(r)
-			return false, nil
+		if op.Type == record.TxnPut {
+			if grows, err := m.putGrows(op); grows || err != nil {
+				refuseGrowth(r)
+				return false, err
+			}
 		}
 		shard, tenant, namespace, kind := target(op)
 		scope := op.Key.Scope
