@@ -7,6 +7,7 @@ import (
 
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/region/store"
 )
 
 func TestGoneNodes(t *testing.T) {
@@ -28,4 +29,41 @@ func TestGoneNodes(t *testing.T) {
 	if got := goneNodes(alarms, members, heard); !slices.Equal(got, []uint64{2, 3, 9}) {
 		t.Errorf("gone are %v, want [2 3 9]: the one heard long ago, the one never heard and the one that is no member", got)
 	}
+}
+
+// lowDisk starts a node whose disk has some bytes free, of a reserve of 100.
+func (c *cluster) lowDisk(name string, free uint64) *member {
+	r, err := New(c.config(name, false))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	r.disk = func() (store.DiskState, error) {
+		return store.DiskState{Total: 1000, Free: free, Reserve: 100, Low: true}, nil
+	}
+	c.nodes[name] = runRegion(r)
+	return c.nodes[name]
+}
+
+func TestDisk_AlarmOfANodeThatIsDown(t *testing.T) {
+	c := newLoggedCluster(t, "n1", "n2", "n3")
+	c.up("n1", "n2", "n3")
+	n1 := c.nodes["n1"]
+	alarms := func(what string, want int) {
+		t.Helper()
+		eventually(t, what, historyPatience, func() bool { return len(n1.Status().Alarms) == want })
+	}
+	c.stop("n3")
+	c.lowDisk("n3", 50)
+	alarms("n3 raises the alarm", 1)
+	c.kill("n3")
+	alarms("the alarm of the dead node ends", 0)
+	n1.put(t, "k", "1")
+
+	c.lowDisk("n3", 50)
+	alarms("n3 raises it again", 1)
+	c.stop("n3")
+	// A node that ends at each start is heard too often to count as dead, so it clears its alarm.
+	c.lowDisk("n3", 1)
+	c.ends("n3", "nearly full")
+	n1.put(t, "k", "2")
 }

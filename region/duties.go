@@ -34,7 +34,7 @@ func (r *Region) duties(ctx context.Context, p *parts) error {
 	return g.Wait()
 }
 
-// arrive catches up with the region, once: its id, then this node's own record. Then the node is ready.
+// arrive catches up with the region, once: its id and its history id. Then the node is ready, and writes its own record.
 func (r *Region) arrive(ctx context.Context, p *parts) error {
 	id, ok := r.learnRegion(ctx, p)
 	if !ok {
@@ -49,10 +49,14 @@ func (r *Region) arrive(ctx context.Context, p *parts) error {
 	}
 	r.wire.AnswerProbes(r.probeAnswer(p))
 	r.wire.SetRegion(id, p.hasSeen)
+	if err := r.learnHistory(ctx, p, false); err != nil || ctx.Err() != nil {
+		return err
+	}
+	r.check.announce(ctx)
 	close(r.ready)
 	r.log.Info("node is ready", "region", r.cfg.Region, "node", r.cfg.Node, "replica", p.folder.Replica())
 	r.again(ctx, "writing this node's record", func(ctx context.Context) error { return r.writeNode(ctx, p) })
-	return nil
+	return r.learnHistory(ctx, p, true)
 }
 
 // learnRegion waits until the state has the region's id; false when ctx ends first. Whoever sees none proposes one,
@@ -97,24 +101,33 @@ func (r *Region) proposeIdentity(ctx context.Context, p *parts) error {
 
 // writeNode puts this node's record, when it changed.
 func (r *Region) writeNode(ctx context.Context, p *parts) error {
+	txn, err := r.nodeTxn(p)
+	if err == nil && len(txn.Then) > 0 {
+		_, err = r.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn})
+	}
+	return err
+}
+
+// nodeTxn returns the transaction that puts this node's record. It is empty if the record is current.
+func (r *Region) nodeTxn(p *parts) (*record.Txn, error) {
+	txn := &record.Txn{
+		Shard:  record.ShardSystem,
+		Writer: record.Writer{Time: time.Now().UnixNano(), Actor: "node " + r.cfg.Node, Message: "this node's addresses and feature level"},
+	}
 	want := &pb.Node{
 		Name: r.cfg.Node, Replica: p.folder.Replica(), RaftAddress: r.cfg.Members[r.cfg.Node],
 		GrpcAddress: r.cfg.GRPC, HttpAddress: r.cfg.HTTP, FederationAddress: r.cfg.Federation, ProbeAddress: r.cfg.Probe,
 		FeatureLevel: r.level,
 	}
 	if have, ok := p.nodeRecord(r.cfg.Node); ok && proto.Equal(have, want) {
-		return nil
+		return txn, nil
 	}
 	value, err := proto.MarshalOptions{Deterministic: true}.Marshal(want)
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "the record of this node can not be encoded")
+		return nil, fault.Wrap(fault.Internal, err, "the record of this node can not be encoded")
 	}
-	_, err = r.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{
-		Shard:  record.ShardSystem,
-		Then:   []record.TxnOp{{Type: record.TxnPut, Key: NodeKey(r.cfg.Node), Value: value}},
-		Writer: record.Writer{Time: time.Now().UnixNano(), Actor: "node " + r.cfg.Node, Message: "this node's addresses and feature level"},
-	}})
-	return err
+	txn.Then = []record.TxnOp{{Type: record.TxnPut, Key: NodeKey(r.cfg.Node), Value: value}}
+	return txn, nil
 }
 
 // again does something until it succeeds; false when ctx ends first. The reason is logged when it is a new one.

@@ -90,6 +90,7 @@ type Region struct {
 	log     *slog.Logger
 	wire    *wire.Wire
 	members *Members
+	check   historyCheck
 	parts   atomic.Pointer[parts] // set when Run has opened the folder
 	ready   chan struct{}
 	level   uint32                          // the feature level that this node tells; a test may play another version
@@ -129,7 +130,9 @@ func New(cfg Config) (*Region, error) {
 		return nil, err
 	}
 	r := &Region{cfg: cfg, log: cfg.Log, wire: w, ready: make(chan struct{}), level: record.FeatureLevel}
-	r.members = newMembers(r)
+	r.members, r.check.r = newMembers(r), r
+	w.CompareHistories(&r.check)
+	w.Handle(wire.MethodStarted, r.check.serveStarted)
 	w.Handle(wire.MethodHold, r.hold)
 	w.Handle(wire.MethodLevel, r.tellLevel)
 	if err := r.measure(cfg.Meter); err != nil {
@@ -231,7 +234,8 @@ func (r *Region) Run(ctx context.Context) error {
 func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) (*parts, error) {
 	folder, err := node.OpenFolder(ctx, node.FolderConfig{
 		Dir: r.cfg.DataDir, Region: r.cfg.Region, Node: r.cfg.Node, Members: slices.Collect(maps.Keys(r.cfg.Members)),
-		RegionID: r.cfg.ID, Bootstrap: r.cfg.Bootstrap, Standby: r.cfg.Standby, Dev: r.cfg.Dev, Probe: r.probe, AnswerProbes: answerProbes, Log: r.log,
+		RegionID: r.cfg.ID, Bootstrap: r.cfg.Bootstrap, Standby: r.cfg.Standby, Dev: r.cfg.Dev, Log: r.log,
+		Probe: r.probe, AnswerProbes: answerProbes, Announce: r.check.beginning.Store,
 	})
 	if err != nil {
 		return nil, err

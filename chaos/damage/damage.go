@@ -54,7 +54,7 @@ func kindOf(path string) Kind {
 	switch {
 	case name == "LOCK" || strings.HasPrefix(name, "marker."):
 		return ""
-	case path == "identity.json":
+	case path == "identity.json" || path == "history.json":
 		return Identity
 	case raft && strings.Contains(path, "snapshot"):
 		return Snapshot

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/region/roster"
 )
 
 // A node that lost its disk must not vote again as if it were new. An empty data folder does not tell the two apart, so this node
@@ -59,21 +60,34 @@ func (f *Folder) mayBegin(ctx context.Context, cfg FolderConfig) error {
 	if len(cfg.Members) == 1 || cfg.Probe == nil {
 		return nil
 	}
-	cfg.AnswerProbes(ProbeNew)
+	own := roster.History{Stage: roster.StageNew, Origin: 1, Founders: slices.Sorted(slices.Values(cfg.Members))}
+	cfg.beginProbing(ProbeNew, own)
 	var agreed time.Time // when a member first answered that this node is new
 	return probeUntil(ctx, cfg, func(answers []probed) (bool, error) {
 		if err := f.replaced(); err != nil {
 			return false, err
 		}
-		may, err := mayBeNew(cfg, answers)
+		may, known := mayBeNew(cfg, answers)
+		wait, other := checkFounders(cfg, own, answers)
+		if err := cmp.Or(known, other); err != nil || wait {
+			return false, err
+		}
 		if !may || !slices.ContainsFunc(answers, func(a probed) bool { return a.result == ProbeFailed }) {
-			return may, err
+			return may, nil
 		}
 		if agreed.IsZero() {
 			agreed = time.Now()
 		}
 		return time.Since(agreed) >= lateAfter, nil
 	})
+}
+
+// beginProbing has this node answer the probes of the others.
+func (cfg *FolderConfig) beginProbing(says ProbeResult, own roster.History) {
+	if cfg.Announce != nil {
+		cfg.Announce(&own)
+	}
+	cfg.AnswerProbes(says)
 }
 
 // replaced refuses to go on when the folder is another one than was locked: a disk that was mounted late may have the node's data.
@@ -131,11 +145,11 @@ func mayBeNew(cfg FolderConfig, answers []probed) (may bool, err error) {
 
 // mayGoOn refuses a member that was restored from a backup while the others went on. The members of a restored region start
 // together, so members that do not answer are not waited for.
-func mayGoOn(ctx context.Context, cfg FolderConfig) error {
+func mayGoOn(ctx context.Context, cfg FolderConfig, own roster.History) error {
 	if cfg.Probe == nil {
 		return nil
 	}
-	cfg.AnswerProbes(ProbeRestored)
+	cfg.beginProbing(ProbeRestored, own)
 	return probeUntil(ctx, cfg, func(answers []probed) (bool, error) {
 		decided := true
 		for _, a := range answers {
@@ -144,7 +158,8 @@ func mayGoOn(ctx context.Context, cfg FolderConfig) error {
 			}
 			decided = decided && a.result != ProbeStarting
 		}
-		return decided, nil
+		wait, err := checkFounders(cfg, own, answers)
+		return decided && !wait && err == nil, err
 	})
 }
 

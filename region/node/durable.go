@@ -25,6 +25,22 @@ type durable struct {
 	term, last, commit uint64
 	// removal is the index of the newest entry that removes a replica, removed that replica.
 	removal, removed uint64
+	// committed is the highest commit index that was written, synced or not.
+	committed uint64
+}
+
+// loaded notes the Raft state that the log had at the start.
+func (d *durable) loaded(s pb.State) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.term, d.committed = max(d.term, s.Term), max(d.committed, s.Commit)
+}
+
+// position returns the term of this replica, and an index up to which its log is committed.
+func (d *durable) position() (term, committed uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.term, d.committed
 }
 
 // saved notes an update that the log has written. Tan syncs those with entries, a snapshot or a new term.
@@ -32,6 +48,9 @@ func (d *durable) saved(u *pb.Update) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.term, d.last = max(d.term, u.Term), max(d.last, u.Commit) // what is committed is in the log or its snapshot
+	if pb.IsEmptySnapshot(u.Snapshot) {                         // otherwise readers still see the entries that it replaces
+		d.committed = max(d.committed, u.Commit)
+	}
 	if n := len(u.EntriesToSave); n > 0 {
 		if u.EntriesToSave[0].Index <= d.removal {
 			d.removal, d.removed = 0, 0 // overwritten
@@ -78,8 +97,8 @@ func (d *durable) filter(messages []pb.Message) []pb.Message {
 	return messages
 }
 
-// guardedFactory makes the transport of a node: what it sends passes durable, and a snapshot that can not be stored stops the node
-// with an error where Dragonboat would panic.
+// guardedFactory makes the transport of a node: what it sends passes durable, what it receives passes incoming, and a snapshot
+// that can not be stored stops the node with an error where Dragonboat would panic.
 type guardedFactory struct {
 	config.TransportFactory
 	n *Node
@@ -87,7 +106,12 @@ type guardedFactory struct {
 
 // Create is called by Dragonboat when its host starts.
 func (f guardedFactory) Create(cfg config.NodeHostConfig, batch raftio.MessageHandler, store raftio.ChunkHandler) raftio.ITransport {
-	return guardedTransport{f.TransportFactory.Create(cfg, batch, func(c pb.Chunk) bool {
+	checked := func(b pb.MessageBatch) {
+		if f.n.incoming.admit(&b) {
+			batch(b)
+		}
+	}
+	return guardedTransport{f.TransportFactory.Create(cfg, checked, func(c pb.Chunk) bool {
 		defer func() {
 			if cause := recover(); cause != nil {
 				f.n.Fail(fault.New(fault.Exhausted, "the region's state can not be stored in %s: %v", cfg.NodeHostDir, cause).

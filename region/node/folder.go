@@ -53,7 +53,9 @@ type FolderConfig struct {
 	// the others, with ProbeNew or ProbeRestored, or all would wait for each other.
 	Probe        func(ctx context.Context, member string) (ProbeResult, error)
 	AnswerProbes func(ProbeResult)
-	Log          *slog.Logger
+	// Announce, if set, is called before AnswerProbes with what this node tells the others meanwhile.
+	Announce func(*roster.History)
+	Log      *slog.Logger
 }
 
 // identity is what identity.json holds.
@@ -91,8 +93,9 @@ func (id identity) sum() (string, error) {
 
 // Folder is a data folder that this process has locked.
 type Folder struct {
-	dir  string
-	lock *os.File
+	dir     string
+	lock    *os.File
+	history *HistoryFile
 
 	mu sync.Mutex
 	id identity
@@ -146,13 +149,12 @@ func (f *Folder) open(ctx context.Context, cfg FolderConfig) error {
 			return err
 		}
 		if f.id.Restored > 0 && f.id.Boot == restoreBoot {
-			if err := mayGoOn(ctx, cfg); err != nil {
+			if err := mayGoOn(ctx, cfg, f.newHistoryFile().Describe()); err != nil {
 				return err
 			}
 		}
 	}
-	f.id.Boot++
-	return f.save()
+	return f.countStart()
 }
 
 func parseIdentity(dir string, data []byte) (identity, error) {
@@ -224,6 +226,9 @@ func holdsOnly(dir string, names ...string) error {
 		return folderFault(dir, err)
 	}
 	names = append(names, lockName, keysName, "lost+found")
+	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == historyName }); i >= 0 {
+		entries = slices.Concat(entries[:i], entries[i+1:], entries[i:i+1]) // name the log or the state first
+	}
 	for _, e := range entries {
 		if !slices.Contains(names, e.Name()) {
 			return fault.New(fault.Conflict, "data folder %s holds %q but no %s: it is not a node's", dir, e.Name(), identityName).

@@ -4,10 +4,15 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/lni/dragonboat/v4/logger"
+
+	"supercluster/internal/fault"
 )
 
 // Dragonboat has one logger factory for the whole process, which can be set once. Its loggers write to raftLogger, that of the node
@@ -44,10 +49,56 @@ func (l raftLog) Warningf(format string, args ...any) { l.write(slog.LevelDebug,
 // Errorf logs at the info level: it is mostly a failed connection, for which region/wire logs a warning.
 func (l raftLog) Errorf(format string, args ...any) { l.write(slog.LevelInfo, format, args) }
 
-// Panicf must not return.
+// Panicf must not return. Dragonboat calls it on its own goroutines, where nobody can recover, when
+// its log or snapshots are inconsistent. So the node fails with advice, and the goroutine blocks
+// until the process ends.
 func (l raftLog) Panicf(format string, args ...any) {
-	l.write(slog.LevelError, format, args)
-	panic(fmt.Sprintf(format, args...))
+	cause := fmt.Sprintf(format, args...)
+	n := runningNodes.only()
+	if n == nil {
+		l.write(slog.LevelError, format, args)
+		panic(cause)
+	}
+	l.write(slog.LevelDebug, format, args)
+	cause, _, _ = strings.Cut(cause, "\n") // a stack trace may follow
+	dir := n.cfg.Folder.RaftDir()
+	if strings.Contains(cause, syscall.ENOSPC.Error()) {
+		n.Fail(fault.New(fault.Exhausted, "the Raft log in %s can not be written: %s", dir, cause).
+			WithHint("make room on the disk, then start the node again"))
+	} else {
+		n.Fail(fault.New(fault.Corrupt, "the Raft log in %s can not be used%s: %s", dir, emptyLogs(dir), cause).WithHint(replaceHint))
+	}
+	select {}
+}
+
+// runningNodes are the nodes of this process whose replica runs. Only tests have more than one.
+var runningNodes nodeSet
+
+type nodeSet struct {
+	mu    sync.Mutex
+	nodes []*Node
+}
+
+func (s *nodeSet) add(n *Node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.nodes = append(s.nodes, n)
+}
+
+func (s *nodeSet) remove(n *Node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.nodes = slices.DeleteFunc(s.nodes, func(other *Node) bool { return other == n })
+}
+
+// only returns the node if there is exactly one.
+func (s *nodeSet) only() *Node {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.nodes) != 1 {
+		return nil
+	}
+	return s.nodes[0]
 }
 
 func (l raftLog) write(level slog.Level, format string, args []any) {

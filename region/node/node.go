@@ -41,14 +41,15 @@ type Config struct {
 
 // Node is one replica of the Raft group. It starts nothing before Run.
 type Node struct {
-	cfg     Config
-	leader  *leaderCell
-	metrics *metrics
-	grouper *grouper
-	reads   *reads
-	host    *dragonboat.NodeHost
-	tan     *tanLog
-	running chan struct{} // closed when the replica was started
+	cfg      Config
+	leader   *leaderCell
+	metrics  *metrics
+	grouper  *grouper
+	reads    *reads
+	host     *dragonboat.NodeHost
+	tan      *tanLog
+	incoming incoming
+	running  chan struct{} // closed when the replica was started
 
 	hostMu   sync.RWMutex // held for reading by useHost
 	hostOpen bool
@@ -76,6 +77,7 @@ func New(cfg Config) (*Node, error) {
 	n.reads = newReads(n.leader, m)
 	n.tan = newTanLog(n.Fail)
 	n.tan.parting = cfg.Folder.Roster().LeavesAlone(cfg.Folder.Replica())
+	n.incoming = incoming{dir: cfg.Folder.dir, replica: cfg.Folder.Replica(), durable: &n.tan.durable, fail: n.Fail}
 	return n, nil
 }
 
@@ -125,6 +127,7 @@ func (n *Node) Run(ctx context.Context) error {
 		return err
 	}
 	routeRaftLog(n.cfg.Log)
+	defer runningNodes.remove(n)
 	if err := n.begin(); err != nil {
 		return err
 	}
@@ -241,10 +244,16 @@ func (n *Node) start() (err error) {
 	machine := func(uint64, uint64) sm.IOnDiskStateMachine {
 		return &guard{IOnDiskStateMachine: n.cfg.Machine, tan: n.tan, replica: n.cfg.Folder.Replica(), fail: n.Fail}
 	}
-	if err := host.StartOnDiskReplica(replicas, n.cfg.Folder.self().Joined(), machine, n.groupConfig()); err != nil {
+	runningNodes.add(n)
+	var log dragonboat.ReadonlyLogReader
+	if err = host.StartOnDiskReplica(replicas, n.cfg.Folder.self().Joined(), machine, n.groupConfig()); err == nil {
+		log, err = host.GetLogReader(shard)
+	}
+	if err != nil {
 		host.Close()
 		return startFault(n.cfg.Folder.RaftDir(), err)
 	}
+	n.incoming.watch(log)
 	return n.cfg.Folder.begun()
 }
 

@@ -1,5 +1,5 @@
 // Package roster has the rules by which the members of a region change: the list of members, join tokens, what is refused, and the
-// next step that brings the Raft group closer to the list.
+// next step that brings the Raft group closer to the list. It also says when two nodes have different histories.
 //
 // It is pure: the time, random bytes and what is known of other nodes are arguments. It never decides who votes; the membership
 // of the Raft group does.

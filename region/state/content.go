@@ -10,12 +10,17 @@ import (
 // Content returns the hash of the region's content: everything that a restore brings back unchanged and that servers
 // do not change just by starting and running. It is equal for a backup and for every node of the restored region
 // until the next write. It leaves out the log position and proposers, alarms, fence and incarnation, the position of
-// each channel, the records that nodes write about themselves when they start, and the history of the system shard,
-// which mentions them.
+// each channel, the records that nodes write about themselves when they start, the history id, and the history of
+// the system shard, which mentions them.
 func Content(r Reader) (sum [32]byte, err error) {
 	h := NewContentHasher()
 	err = scan(r, nil, replicated(), h.Add)
 	return h.Sum(), err
+}
+
+// HistoryKey is the key of the record with the id of the region's history, which a restore renews.
+func HistoryKey() record.Key {
+	return record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: "history"}
 }
 
 // ContentHasher computes the content hash of a state whose rows are added one by one.
@@ -31,6 +36,8 @@ func NewContentHasher() *ContentHasher {
 	c := &ContentHasher{rows: &Hasher{h: sha256.New()}}
 	from, to := record.RangeBounds(record.Range{Shard: record.ShardSystem, Kind: record.KindNode, Scope: record.ScopeRegion})
 	c.leave(from, to)
+	history := record.AppendVersionPrefix(nil, HistoryKey())
+	c.leave(history, record.PrefixSuccessor(bytes.Clone(history)))
 	c.leave(record.AppendTransactionKey(nil, record.ShardSystem, 0), record.AppendTransactionKey(nil, record.ShardSystem+1, 0))
 	c.leave(record.AppendCountersKey(nil, 0, 0), record.AppendCountersKey(nil, 1, 0)) // the counters without a tenant, for system records
 	for _, space := range []record.Space{

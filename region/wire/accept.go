@@ -22,6 +22,7 @@ func (w *Wire) serve(ctx context.Context, accepted *inboundConn) {
 	}
 	members := w.peers.Load()
 	h, err := w.receiveHello(ctx, conn, members)
+	conn, err = w.answerHistory(ctx, conn, h, err)
 	l := members.links[h.from]
 	if err != nil {
 		w.metrics.refused(ctx)
@@ -75,7 +76,7 @@ func (w *Wire) receiveHello(ctx context.Context, conn net.Conn, members *peers) 
 	if err != nil {
 		return hello{}, err
 	}
-	answer := welcome{region: w.cfg.Region}
+	answer := welcome{region: w.cfg.Region, offersHistory: w.offersHistory(h)}
 	refusal := w.checkHello(h, members)
 	l, lasting := members.links[h.from], h.kind != KindProbe && h.kind != KindGuest
 	if refusal == nil && h.kind != KindGuest && !members.noFounder(h) {
@@ -125,7 +126,7 @@ func (w *Wire) checkHello(h hello, members *peers) *fault.Error {
 	case h.to != w.cfg.Node:
 		return fault.New(fault.Denied, "this is node %q, not %q: check the addresses of members", w.cfg.Node, h.to)
 	case l == nil:
-		return fault.New(fault.Denied, "%q is not another member of region %q", h.from, w.cfg.Region)
+		return fault.New(fault.Denied, "%q "+noMemberText+" %q", h.from, w.cfg.Region)
 	case h.kind < KindRaft || h.kind > KindProbe:
 		return fault.New(fault.Unsupported, "connection kind %d is not known to this version", h.kind)
 	case h.kind != KindProbe && h.fromReplica != l.at.Replica:

@@ -32,6 +32,7 @@ const (
 	MethodChange      uint8 = 21 // region: a change of members or of the feature level, to the node that leads
 	MethodJoin        uint8 = 22 // region, of guests: use a join token
 	MethodRoster      uint8 = 23 // region, of guests: the list of members
+	MethodStarted     uint8 = 24 // region: the node has caught up, and tells its history
 )
 
 const (

@@ -89,6 +89,9 @@ func (w *Wire) handshake(ctx context.Context, raw net.Conn, node string, at Peer
 	if err != nil {
 		return nil, answer, err
 	}
+	if err := w.askHistory(ctx, conn, node, kind, &answer); err != nil {
+		return nil, answer, err
+	}
 	if answer.refusal != "" {
 		return nil, answer, fault.New(answer.kind, "node %q refused the connection: %s", node, answer.refusal)
 	}

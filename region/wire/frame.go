@@ -26,6 +26,7 @@ const (
 	frameEnd      frameType = 5 // the last frame of a snapshot connection; the receiver answers with the same
 	frameRequest  frameType = 6
 	frameResponse frameType = 7
+	frameHistory  frameType = 8 // after a welcome that offers it, from the dialer first
 )
 
 // Limits of payloads.

@@ -32,7 +32,16 @@ type welcome struct {
 	regionID [16]byte
 	// probe is about the node that dialed; only for KindProbe.
 	probe ProbeAnswer
+	// offersHistory: the node compares histories. history is what it has told in the next frame.
+	offersHistory bool
+	history       string
 }
+
+// Flags for offersHistory, in the byte that earlier versions do not read in each case.
+const (
+	offerAccepted = 4 // beside the bits of the probe
+	offerRefused  = 2 // in place of Known
+)
 
 func (h *hello) encode() []byte {
 	b := append([]byte(nil), helloMagic...)
@@ -73,6 +82,11 @@ func (w *welcome) encode() []byte {
 	if w.probe.Known {
 		b[2] = 1
 	}
+	if w.offersHistory && w.refusal == "" {
+		b[1] |= offerAccepted
+	} else if w.offersHistory {
+		b[2] = offerRefused
+	}
 	b = append(b, w.regionID[:]...)
 	b = appendText(b, w.region)
 	return appendText(b, w.refusal)
@@ -84,13 +98,14 @@ func decodeWelcome(b []byte) (welcome, error) {
 	if v := d.u8(); v != protocol {
 		return w, fault.New(fault.Unsupported, "protocol version %d, this node speaks %d", v, protocol)
 	}
-	kind := d.u8()
-	w.probe.Known = d.u8() == 1
+	kind, known := d.u8(), d.u8()
+	w.probe.Known = known == 1
 	copy(w.regionID[:], d.take(16))
 	w.region, w.refusal = d.text(), d.text()
 	if w.refusal != "" {
-		w.kind = fault.Kind(kind)
+		w.kind, w.offersHistory = fault.Kind(kind), known == offerRefused
 	} else {
+		w.offersHistory = kind&offerAccepted != 0
 		w.probe.Unsure, w.probe.Restored = kind&probeUnsure != 0, kind&probeRestored != 0
 	}
 	return w, d.done()

@@ -1,6 +1,11 @@
 package wire
 
-import "context"
+import (
+	"context"
+	"strings"
+
+	"supercluster/internal/fault"
+)
 
 // ProbeAnswer is what a member answers about another one that is about to begin on an empty data folder. The zero answer: the member is
 // new itself, or its region has never seen the node.
@@ -31,12 +36,28 @@ func (a ProbeAnswer) bits() (b byte) {
 
 // Probe asks a member whether its region has seen this node.
 func (w *Wire) Probe(ctx context.Context, member string) (ProbeAnswer, error) {
+	answer, _, err := w.ProbeHistory(ctx, member)
+	return answer, err
+}
+
+// ProbeHistory is Probe, and also returns the member's history as in Meeting, even if the member
+// rejects the probe.
+func (w *Wire) ProbeHistory(ctx context.Context, member string) (ProbeAnswer, []byte, error) {
 	conn, welcome, err := w.dial(ctx, member, KindProbe)
 	if err != nil {
-		return ProbeAnswer{}, err
+		return ProbeAnswer{}, welcome.told(), err
 	}
 	conn.Close()
-	return welcome.probe, nil
+	return welcome.probe, welcome.told(), nil
+}
+
+// noMemberText is the same in all versions, and the only way in which earlier ones tell this reason.
+const noMemberText = "is not another member of region"
+
+// NoMember reports whether a node of a region with this name rejected a connection because this
+// node is not among its members.
+func NoMember(err error) bool {
+	return fault.Is(err, fault.Denied) && strings.Contains(err.Error(), noMemberText)
 }
 
 // AnswerProbes sets who answers the probes of other nodes; until then the answer is the zero one.

@@ -13,6 +13,9 @@ import (
 // proxies have certificates of the same CA, so a node's must be valid for its host in members, as when it is dialed. Without TLS the
 // port is on loopback only, and the name is not verified.
 func verifyNode(conn net.Conn, node, address string) *fault.Error {
+	if p, ok := conn.(*peeked); ok {
+		conn = p.Conn
+	}
 	t, ok := conn.(*tls.Conn)
 	if !ok {
 		return nil

@@ -62,12 +62,13 @@ type Handler func(ctx context.Context, from string, payload []byte) ([]byte, err
 
 // Wire is one node's end of all connections of its region.
 type Wire struct {
-	cfg      Config
-	log      *slog.Logger
-	metrics  metrics
-	listener net.Listener
-	handlers [256]Handler
-	guests   func(context.Context, Guest) ([]byte, error)
+	cfg       Config
+	log       *slog.Logger
+	metrics   metrics
+	listener  net.Listener
+	handlers  [256]Handler
+	guests    func(context.Context, Guest) ([]byte, error)
+	histories Histories
 
 	peers    atomic.Pointer[peers]
 	region   atomic.Pointer[regionState]

@@ -1,0 +1,205 @@
+package region
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"supercluster/internal/fault"
+	"supercluster/region/node"
+	"supercluster/region/roster"
+	"supercluster/region/wire"
+)
+
+const (
+	// stateWait is how long a new connection waits for this node's state to open.
+	stateWait = time.Second
+	statePoll = 5 * time.Millisecond
+	// announceWait is how long a node that is about to be ready waits for the others to note that.
+	announceWait = 500 * time.Millisecond
+
+	historiesHint = "see docs/runbook.md, \"Nodes have different histories\""
+)
+
+// historyCheck keeps nodes with different histories from connecting (ADR 0035).
+type historyCheck struct {
+	r *Region
+	// beginning describes the node while it asks the others whether it may begin.
+	beginning atomic.Pointer[roster.History]
+}
+
+func (c *historyCheck) describe() roster.History {
+	p := c.r.parts.Load()
+	if p == nil {
+		if h := c.beginning.Load(); h != nil {
+			return *h
+		}
+		return roster.History{Stage: roster.StageNew} // it is about to end
+	}
+	h := p.folder.History().Describe()
+	h.Serving = c.wasReady() && p.node.Leaderless() == 0
+	return h
+}
+
+func (c *historyCheck) wasReady() bool {
+	select {
+	case <-c.r.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// Own implements wire.Histories.
+func (c *historyCheck) Own() []byte { return encode(c.describe()) }
+
+// Check implements wire.Histories.
+func (c *historyCheck) Check(ctx context.Context, m wire.Meeting) error {
+	p := c.r.parts.Load()
+	if p == nil {
+		return errStarting
+	}
+	own, theirs := c.describe(), roster.History{}
+	if m.History == nil {
+		return c.checkEarlierVersion(ctx, p, m, &own)
+	}
+	if err := decode(m.History, &theirs); err != nil {
+		return err
+	}
+	if theirs.Replica == 0 {
+		return fault.New(fault.Unavailable, "node %q waits for another member to say that it may begin", m.Node)
+	}
+	if own.Differs(&theirs) {
+		return c.otherHistory(ctx, p, m, &own, &theirs)
+	}
+	if m.Kind == wire.KindGuest {
+		return nil
+	}
+	if err := c.checkMemory(ctx, p, m.Node, &own, &theirs); err != nil || m.Refused {
+		return err
+	}
+	if own.Stage == roster.StageNew && m.Dialed {
+		if err := p.folder.History().Bind(theirs.HistoryID); err != nil {
+			return err
+		}
+	}
+	// With a full disk the node loses only this means to recognize an old copy.
+	_ = p.folder.History().Meet(&theirs, p.folder.Roster())
+	return nil
+}
+
+// announce tells the members that this node has caught up. The others learn it when they connect.
+func (c *historyCheck) announce(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, announceWait)
+	defer cancel()
+	var calls sync.WaitGroup
+	for _, name := range c.r.wire.Alive() {
+		if name != c.r.cfg.Node {
+			calls.Go(func() { _, _ = c.r.wire.Call(ctx, name, wire.MethodStarted, c.Own()) })
+		}
+	}
+	calls.Wait()
+}
+
+// serveStarted answers announce.
+func (c *historyCheck) serveStarted(ctx context.Context, from string, history []byte) ([]byte, error) {
+	return nil, c.Check(ctx, wire.Meeting{Node: from, Kind: wire.KindNode, KnowsRegion: true, History: history})
+}
+
+// otherHistory rejects a node with another history. If both regions serve, and this one was founded
+// later with the other node on its list of founders, this node ends: its first start would have
+// been rejected had the other node answered then.
+func (c *historyCheck) otherHistory(ctx context.Context, p *parts, m wire.Meeting, own, theirs *roster.History) error {
+	region, self := c.r.cfg.Region, c.r.cfg.Node
+	if m.Dialed && m.Kind != wire.KindGuest && theirs.Serving && theirs.Since < own.Since && slices.Contains(own.Founders, m.Node) {
+		if seen, err := p.awaitKnows(ctx, m.Node); err == nil && !seen {
+			c.r.members.end(fault.New(fault.Conflict, "region %q already existed when this node founded it a second time: node %q serves the older one", region, m.Node).
+				WithHint("keep the nodes of this second region stopped; to add one to the older region, move its data folder away and use `supercluster join`"))
+		}
+	}
+	why := "one of them was in the region before and has forgotten it, because its disk was lost or restored"
+	switch {
+	case own.OtherFounders(theirs):
+		why = "their founders are " + strings.Join(own.Founders, ", ") + " and " + strings.Join(theirs.Founders, ", ")
+	case own.Origin != theirs.Origin:
+		why = "they were not restored from the same backup with the same members"
+	}
+	return fault.New(fault.Denied, "nodes %q and %q have different histories of region %q: %s", self, m.Node, region, why).WithHint(historiesHint)
+}
+
+// checkMemory rejects a connection if one of the nodes has lost what it had acknowledged, or if the
+// other one was in a region of this name before this history began.
+func (c *historyCheck) checkMemory(ctx context.Context, p *parts, name string, own, theirs *roster.History) error {
+	switch {
+	case own.Stage == roster.StageNew:
+		return nil // only the other node can tell
+	case theirs.Stage == roster.StageNew:
+		seen, err := p.awaitKnows(ctx, name)
+		if _, met := own.LastMet(theirs.Replica); met || seen {
+			return fault.New(fault.Denied, "node %q was in region %q before, and has forgotten it: its disk was lost, or restored a second time", name, c.r.cfg.Region).
+				WithHint("stop node %s and bring its data folder back", name)
+		}
+		return err
+	case own.Forgot(theirs):
+		err := fault.New(fault.Corrupt, "data folder %s is older than what this node acknowledged: node %q has seen a later start of it", c.r.cfg.DataDir, name).
+			WithHint(node.OlderFolderHint)
+		// If a majority of old copies already serves, it is the other node that stays out.
+		if theirs.Serving || !c.wasReady() {
+			c.r.members.end(err)
+		}
+		return err
+	case theirs.Forgot(own):
+		return fault.New(fault.Denied, "the data folder of node %q is older than what that node acknowledged", name).
+			WithHint("bring back its newest folder, or use `supercluster members replace %s`", name)
+	case theirs.Stage == roster.StageUpgraded && theirs.ID == "":
+		return c.checkVeteran(ctx, p, name, own)
+	}
+	return nil
+}
+
+// checkEarlierVersion checks a node whose version does not tell its history.
+func (c *historyCheck) checkEarlierVersion(ctx context.Context, p *parts, m wire.Meeting, own *roster.History) error {
+	switch {
+	case m.Kind == wire.KindGuest || own.Stage == roster.StageNew:
+		return nil
+	case !m.KnowsRegion:
+		return c.checkMemory(ctx, p, m.Node, own, &roster.History{Stage: roster.StageNew})
+	case p.folder.Restored() > 0:
+		return nil // a restored node knows the region's id before it has ever run
+	}
+	return c.checkVeteran(ctx, p, m.Node, own)
+}
+
+// checkVeteran checks a node that has been ready under an earlier version, and has no history id.
+// A founder writes its record when it is first ready, so if this history lacks the record, that was
+// in another history. An upgraded folder never rejects a node for this: it may just be behind.
+func (c *historyCheck) checkVeteran(ctx context.Context, p *parts, name string, own *roster.History) error {
+	member := p.folder.Roster().Named(name)
+	if own.Stage != roster.StageUsed || member == nil || member.Joined() {
+		return nil
+	}
+	if seen, err := p.awaitKnows(ctx, name); seen || err != nil {
+		return err
+	}
+	return fault.New(fault.Denied, "nodes %q and %q have different histories of region %q: %s was in the region before, and the region has forgotten it",
+		c.r.cfg.Node, name, c.r.cfg.Region, name).WithHint(historiesHint)
+}
+
+// awaitKnows is knows for a node that may still be opening its state.
+func (p *parts) awaitKnows(ctx context.Context, name string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, stateWait)
+	defer cancel()
+	for {
+		if seen, err := p.knows(name); err == nil {
+			return seen, nil
+		}
+		select {
+		case <-ctx.Done():
+			return false, errStarting
+		case <-time.After(statePoll):
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package region
+
+import (
+	"context"
+	"crypto/rand"
+	"time"
+
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/region/roster"
+	"supercluster/region/state"
+)
+
+// historyRecord is the value of the record at state.HistoryKey.
+type historyRecord struct {
+	roster.HistoryID
+	// Origin is that of the roster, so the record in a backup does not count after a restore.
+	Origin uint64 `json:"origin"`
+}
+
+// storedHistory returns the history id in the state, which is empty if there is none, and the
+// revision of its record.
+func (p *parts) storedHistory() (roster.HistoryID, uint64, error) {
+	var rec historyRecord
+	revision, err := p.readJSON(state.HistoryKey(), &rec)
+	if err != nil || rec.Origin != p.folder.Roster().Origin {
+		return roster.HistoryID{}, revision, err
+	}
+	return rec.HistoryID, revision, nil
+}
+
+// learnHistory stores the region's history id in the data folder, and proposes one if there is none.
+// The first proposal wins. With patient unset it gives up while the region refuses growth, so that
+// a low disk does not keep an upgraded node from becoming ready. An error ends the node.
+func (r *Region) learnHistory(ctx context.Context, p *parts, patient bool) (fatal error) {
+	r.again(ctx, "learning the region's history id", func(ctx context.Context) error {
+		for {
+			id, revision, err := p.storedHistory()
+			if err != nil {
+				return err
+			}
+			// This comes before the proposal: a node whose record exists must not count as new.
+			if fatal = p.folder.History().CaughtUp(id); fatal != nil || id.ID != "" {
+				return nil
+			}
+			if err := r.proposeHistory(ctx, p, revision); fault.Is(err, fault.Exhausted) && !patient {
+				return nil
+			} else if err != nil {
+				return err
+			}
+		}
+	})
+	return fatal
+}
+
+// proposeHistory writes a new history id, unless the record has changed since a revision. The
+// node's own record goes into the same transaction.
+func (r *Region) proposeHistory(ctx context.Context, p *parts, revision uint64) error {
+	rec := historyRecord{HistoryID: roster.HistoryID{ID: rand.Text()}, Origin: p.folder.Roster().Origin}
+	if own := p.folder.History().Describe(); own.Stage == roster.StageUsed && !p.hasOlderNode(r.level) {
+		rec.Since = time.Now().UnixNano()
+	}
+	txn, err := r.nodeTxn(p)
+	if err != nil {
+		return err
+	}
+	txn.Compare = []record.Compare{{Key: state.HistoryKey(), Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: revision}}
+	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: state.HistoryKey(), Value: encode(rec)})
+	if _, err := r.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn}); err != nil {
+		return err
+	}
+	return p.node.Linearize(ctx)
+}
+
+// hasOlderNode reports whether a member last ran a version below a feature level. The region may
+// then be much older than its history id.
+func (p *parts) hasOlderNode(level uint32) bool {
+	for _, m := range p.folder.Roster().Members {
+		if said := p.saidLevel(m.Name, m.Replica); said != 0 && said < level {
+			return true
+		}
+	}
+	return false
+}

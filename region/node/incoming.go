@@ -1,0 +1,85 @@
+package node
+
+import (
+	"sync/atomic"
+
+	"github.com/lni/dragonboat/v4"
+	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"supercluster/internal/fault"
+)
+
+// incoming checks Raft messages for proof that a log has lost entries that it had synced, as when
+// a disk image is put back. Dragonboat would panic, or go on with a different state.
+type incoming struct {
+	dir     string
+	replica uint64
+	durable *durable
+	fail    func(error)
+	log     atomic.Pointer[dragonboat.ReadonlyLogReader] // nil until the replica runs
+}
+
+// watch starts the checks, with the log of the running replica.
+func (in *incoming) watch(log dragonboat.ReadonlyLogReader) {
+	state, _ := log.NodeState()
+	in.durable.loaded(state)
+	in.log.Store(&log)
+}
+
+// admit reports whether a batch may reach Dragonboat. If it proves a loss, the replica fails.
+func (in *incoming) admit(batch *pb.MessageBatch) bool {
+	log := in.log.Load()
+	if log == nil {
+		return false // the sender repeats it
+	}
+	for i := range batch.Requests {
+		m := &batch.Requests[i]
+		var err error
+		switch {
+		case m.To != in.replica:
+		case m.Type == pb.Heartbeat:
+			err = in.checkHeartbeat(*log, m)
+		case m.Type == pb.Replicate:
+			err = in.checkEntries(*log, m)
+		}
+		if err != nil {
+			in.fail(err)
+			return false
+		}
+	}
+	return true
+}
+
+// checkHeartbeat relies on the commit index of a heartbeat being at most the last entry that this
+// replica has acknowledged, which it does only after a sync.
+func (in *incoming) checkHeartbeat(log dragonboat.ReadonlyLogReader, m *pb.Message) error {
+	if _, committed := in.durable.position(); m.Commit <= committed {
+		return nil
+	}
+	if _, last := log.GetRange(); m.Commit > last {
+		return fault.New(fault.Corrupt, "data folder %s is older than what this node acknowledged: its log ends at entry %d, and the leader knows that it had entry %d",
+			in.dir, last, m.Commit).WithHint(OlderFolderHint)
+	}
+	return nil
+}
+
+// checkEntries relies on the current leader having every committed entry. Raft itself does not
+// compare entries below the commit index.
+func (in *incoming) checkEntries(log dragonboat.ReadonlyLogReader, m *pb.Message) error {
+	term, committed := in.durable.position()
+	if m.Term < term || m.LogIndex >= committed {
+		return nil
+	}
+	index, theirs := m.LogIndex, m.LogTerm
+	if n := min(uint64(len(m.Entries)), committed-m.LogIndex); n > 0 {
+		index, theirs = m.Entries[n-1].Index, m.Entries[n-1].Term
+	}
+	if own, err := log.Term(index); err != nil || own == 0 || own == theirs {
+		return nil // an entry that was compacted cannot be compared
+	}
+	return fault.New(fault.Corrupt, "the leader lacks entry %d, which this node has committed: the data folders of other nodes are older than what they acknowledged", index).
+		WithHint("keep data folder %s, which has writes that the others have lost, and see docs/runbook.md, \"Nodes have different histories\"", in.dir)
+}
+
+// OlderFolderHint is the advice for a node whose data folder is older than what it acknowledged.
+const OlderFolderHint = "if a copy or disk image was put back, bring back the newest folder; otherwise " + replaceHint
