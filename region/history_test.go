@@ -206,6 +206,10 @@ func TestHistoryID_TwoDisksLost(t *testing.T) {
 	if got := c.nodes["n2"].get(t, "k", record.LevelLinearizable); got != "after" {
 		t.Errorf("n2 reads %q", got)
 	}
+	// The way out that the runbook gives.
+	c.stop("n3")
+	c.wipe("n3")
+	c.up("n3")
 }
 
 func TestHistoryID_Restores(t *testing.T) {
@@ -235,6 +239,13 @@ func TestHistoryID_Restores(t *testing.T) {
 	c.restore(first, "n3")
 	c.start("n3", false)
 	c.ends("n3", "other founders", "same members")
+
+	delete(c.lists, "n3")
+	c.restore(first, "n3")
+	c.up("n3")
+	if got := c.nodes["n3"].get(t, "k", record.LevelLinearizable); got != "after" {
+		t.Errorf("n3 reads %q", got)
+	}
 }
 
 func TestFounders_LongerList(t *testing.T) {
