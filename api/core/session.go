@@ -102,24 +102,35 @@ func consistencyOf(o *pb.ReadOptions) pb.Consistency {
 // Level makes this node show what a read asks for, and gives the level at which the store is read then. classes are those
 // of the channels that bring what is read from other regions.
 func (r *Reads) Level(ctx context.Context, o *pb.ReadOptions, unspecified record.Level, classes ...record.Class) (record.Level, error) {
-	switch consistencyOf(o) {
-	case pb.Consistency_CONSISTENCY_LOCAL:
-		return record.LevelLocal, nil
-	case pb.Consistency_CONSISTENCY_LINEARIZABLE, pb.Consistency_CONSISTENCY_HOME:
-		return record.LevelLinearizable, nil
-	case pb.Consistency_CONSISTENCY_SESSION:
-		return record.LevelLocal, r.awaitSession(ctx, o, classes)
-	case pb.Consistency_CONSISTENCY_BOUNDED:
+	c := consistencyOf(o)
+	if c == pb.Consistency_CONSISTENCY_SESSION || o.GetSession() != "" && c != pb.Consistency_CONSISTENCY_HOME {
+		if err := r.awaitSession(ctx, o, classes); err != nil {
+			return record.LevelLocal, err
+		}
+	}
+	if isBounded(o) {
 		if o.GetMaxAge().AsDuration() <= 0 {
 			return 0, fault.Field("read.max_age", "is needed for a bounded read, and more than 0")
 		}
 		if r.cfg.Region.Freshness().AgeNanos > int64(o.GetMaxAge().AsDuration()) {
 			return record.LevelLinearizable, nil // one question to the region makes it younger
 		}
+	}
+	switch c {
+	case pb.Consistency_CONSISTENCY_LOCAL, pb.Consistency_CONSISTENCY_SESSION, pb.Consistency_CONSISTENCY_BOUNDED:
 		return record.LevelLocal, nil
+	case pb.Consistency_CONSISTENCY_LINEARIZABLE, pb.Consistency_CONSISTENCY_HOME:
+		return record.LevelLinearizable, nil
 	default:
 		return unspecified, nil
 	}
+}
+
+// isBounded reports whether a read limits the age of what it shows. max_age counts at every level
+// but home, which shows no copy.
+func isBounded(o *pb.ReadOptions) bool {
+	c := consistencyOf(o)
+	return c == pb.Consistency_CONSISTENCY_BOUNDED || o.GetMaxAge().AsDuration() != 0 && c != pb.Consistency_CONSISTENCY_HOME
 }
 
 // awaitSession waits until this node shows what the tokens of a read stand for.
@@ -241,7 +252,7 @@ func (t Touched) home(h federation.Home) {
 
 // Bounded fails a bounded read whose answer shows a copy that is older than it may be. show tells whose records it shows.
 func (r *Reading) Bounded(o *pb.ReadOptions, show func(t Touched)) error {
-	if consistencyOf(o) != pb.Consistency_CONSISTENCY_BOUNDED {
+	if !isBounded(o) {
 		return nil
 	}
 	all, limit := Touched{reading: r, regions: map[[16]byte]struct{}{}}, o.GetMaxAge().AsDuration()

@@ -109,7 +109,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -121,7 +121,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: page_size
@@ -179,7 +179,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -191,7 +191,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: page_size
@@ -268,7 +268,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -280,7 +280,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
             responses:
@@ -432,7 +432,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -444,7 +444,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: region
@@ -1088,7 +1088,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -1100,7 +1100,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: region
@@ -1371,7 +1371,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -1383,7 +1383,17 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  schema:
+                    type: string
+                - name: page_size
+                  in: query
+                  description: With a page size the answer is one page, which also ends at 3 MiB. Without one, an answer of more than 3 MiB is rejected.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
                   schema:
                     type: string
             responses:
@@ -1547,7 +1557,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -1559,7 +1569,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
             responses:
@@ -1665,7 +1675,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -1677,7 +1687,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: page_size
@@ -1736,7 +1746,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -1748,7 +1758,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: page_size
@@ -1830,7 +1840,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -1842,7 +1852,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: page_size
@@ -1893,7 +1903,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -1905,7 +1915,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
             responses:
@@ -2027,7 +2037,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -2039,7 +2049,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: page_size
@@ -2090,7 +2100,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -2102,7 +2112,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: page_size
@@ -2249,7 +2259,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -2261,7 +2271,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: page_size
@@ -2390,7 +2400,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -2402,7 +2412,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: page_size
@@ -2540,7 +2550,7 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -2552,7 +2562,7 @@ paths:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
                   schema:
                     type: string
                 - name: page_size
@@ -5213,6 +5223,8 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/ResourceVersion'
+                next_page_token:
+                    type: string
         ListResourcesResponse:
             type: object
             properties:
@@ -6010,13 +6022,13 @@ components:
                 max_age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                    description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
                 forward:
                     type: boolean
                     description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
                 session:
                     type: string
-                    description: 'SESSION: the `session_token` of an answer, or several separated by commas.'
+                    description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
             description: ReadOptions name the read level of a request.
         Redirect:
             type: object

@@ -106,6 +106,11 @@ func TestBounded_JudgesTheAgeOfBeforeTheRead(t *testing.T) {
 			_, err := a.config.GetConfig(t.Context(), &pb.GetConfigRequest{Name: "dc2/x", Read: bound})
 			return err
 		},
+		"beside another level": func() error {
+			read := &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL, MaxAge: bound.GetMaxAge()}
+			_, err := a.config.GetConfig(t.Context(), &pb.GetConfigRequest{Name: "dc2/x", Read: read})
+			return err
+		},
 		"list": func() error {
 			_, err := a.config.ListConfigs(t.Context(), &pb.ListConfigsRequest{Prefix: "dc2/", Read: bound})
 			return err

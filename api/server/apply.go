@@ -52,6 +52,7 @@ func (r resourceService) CheckResources(ctx context.Context, req *pb.CheckResour
 	if err := c.rehearse(ctx, steps); err != nil {
 		return nil, err
 	}
+	c.warnOfFormats(ctx)
 	for i, x := range items {
 		// A denial comes last, so that a reader can validate files.
 		if c.results[i].GetError() == nil {
@@ -178,6 +179,15 @@ func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) err
 	}
 	c.s.warnOfItems(draft.View(), accepted)
 	return nil
+}
+
+// warnOfFormats warns of config entries of this region that would lose their format.
+func (c *documentCheck) warnOfFormats(ctx context.Context) {
+	for i, x := range c.items {
+		if entry, ok := x.Message.(*pb.Config); ok && c.homes[i].Region == "" && c.results[i].GetError() == nil {
+			c.results[i].Warnings = append(c.results[i].Warnings, c.s.droppedFormat(ctx, x.Ref, entry.GetFormat())...)
+		}
+	}
 }
 
 // placement validates a placement, which depends on the federation rather than on the view.

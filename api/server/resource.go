@@ -147,22 +147,26 @@ func (r resourceService) ListResourceHistory(ctx context.Context, req *pb.ListRe
 	if err != nil {
 		return nil, err
 	}
-	v, header, versions, err := r.s.core.Records.Versions(ctx, &callFrom(ctx).Caller, ref, int(req.GetLimit()), req.GetRead())
+	h, err := r.s.history(ctx, ref, req)
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.ListResourceHistoryResponse{Header: header}
+	resp := &pb.ListResourceHistoryResponse{Header: h.header}
 	left := maxAnswer
-	for i := range versions {
-		answer, err := r.answer(v, ref, &versions[i])
+	for i := range h.versions {
+		answer, err := r.answer(h.reading, ref, &h.versions[i])
 		if err != nil {
 			return nil, err
 		}
-		if left -= proto.Size(answer); left < 0 {
-			return nil, fault.New(fault.TooLarge, "the versions of %s have more than %s together", ref, fault.Size(maxAnswer)).
-				WithHint("ask for fewer with limit")
+		left -= proto.Size(answer)
+		if resp.NextPageToken = h.endsBefore(i, left); resp.GetNextPageToken() != "" {
+			break
 		}
-		resp.Versions = append(resp.Versions, &pb.ResourceVersion{Resource: answer, Deleted: versions[i].Deleted})
+		if left < 0 {
+			return nil, fault.New(fault.TooLarge, "the versions of %s have more than %s together", ref, fault.Size(maxAnswer)).
+				WithHint("ask for pages with page_size, or for fewer with limit")
+		}
+		resp.Versions = append(resp.Versions, &pb.ResourceVersion{Resource: answer, Deleted: h.versions[i].Deleted})
 	}
 	return resp, nil
 }

@@ -88,6 +88,9 @@ func (a *App) exportSuperseded(r *pb.ListSupersededResponse) error {
 	if r.GetTotal() > uint64(len(r.GetRecords())) {
 		return fault.New(fault.TooLarge, "%d records are too much for one answer", r.GetTotal()).WithHint("name a longer prefix")
 	}
+	if r.GetTotal() == 0 {
+		a.remark("warning: there is no superseded record to export")
+	}
 	for _, s := range r.GetRecords() {
 		kind, m, _, _ := unwrapped(s.GetKept())
 		text, err := described(kind, m)

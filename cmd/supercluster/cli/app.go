@@ -69,7 +69,7 @@ servers, separated by commas, are tried in turn.
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.PersistentPreRunE = a.checkFlags
-	root.PersistentPostRunE = func(*cobra.Command, []string) error { return a.OutputError() }
+	root.PersistentPostRunE = a.finish
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
@@ -87,15 +87,25 @@ servers, separated by commas, are tried in turn.
 	add(root, groupRecords, append(a.resourceCommands(), a.applyCommand())...)
 	add(root, groupConfig, a.configCommand(), a.schemaCommand(), a.txnCommand(), a.tenantCommand(), a.namespaceCommand(), a.placementCommand())
 	add(root, groupOperate, a.statusCommand(), a.membersCommand(), a.upgradeCommand(), a.backupCommand(), a.federationCommand(), a.contextCommand(), a.versionCommand())
+	addBuiltins(root)
+	return root
+}
+
+// addBuiltins adds the commands that cobra brings.
+func addBuiltins(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {
 			c.GroupID = groupOperate
 			c.Example = "  source <(supercluster completion bash)"
+			c.Args, c.RunE = unknownCommand, root.RunE
 		}
 	}
 	root.SetHelpCommandGroupID(groupOperate)
-	return root
+	root.InitDefaultHelpCmd()
+	if help, _, err := root.Find([]string{"help"}); err == nil {
+		help.Args = knownTopic
+	}
 }
 
 // The groups of the root's help.

@@ -81,6 +81,9 @@ func (a *App) explain(cmd *cobra.Command, q *pb.ExplainRequest, service string, 
 	return a.call(cmd, func(ctx context.Context, c *client) error {
 		q.Tenant, q.Namespace, q.Service, q.Read = c.tenant, c.namespace, service, c.read
 		r, err := c.registry.Explain(ctx, q)
+		if err == nil {
+			err = a.checkExplained(q, r)
+		}
 		if err != nil {
 			return err
 		}

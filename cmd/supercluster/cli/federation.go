@@ -287,6 +287,7 @@ Classes: control, config, services, endpoints, summaries. Kinds in selectors: se
 			if err != nil {
 				return err
 			}
+			a.warnOfSelector(ctx, c, channel.GetSelector())
 			return a.print(r, func(t *table) {
 				x := r.GetChannel()
 				t.note("channel %d, %s of class %s: selects %s, for %s", x.GetId(), x.GetName(), x.GetClass(),

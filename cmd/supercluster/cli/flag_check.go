@@ -15,7 +15,7 @@ import (
 
 // checkFlags runs before every command. It rejects flags that the command would ignore, and values
 // that it would take for "not given" or for something else.
-func (a *App) checkFlags(cmd *cobra.Command, _ []string) error {
+func (a *App) checkFlags(cmd *cobra.Command, args []string) error {
 	var err error
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if err == nil {
@@ -39,7 +39,7 @@ func (a *App) checkFlags(cmd *cobra.Command, _ []string) error {
 	if err := checkOutput(a.flags.output); err != nil {
 		return err
 	}
-	return a.checkScope(cmd)
+	return a.checkScope(cmd, args)
 }
 
 // zeroHints lists the flags for which 0 would mean "not given", each with what to write instead.

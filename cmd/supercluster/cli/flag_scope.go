@@ -35,7 +35,7 @@ func inGroup(cmd *cobra.Command, names ...string) bool {
 
 // checkScope handles inherited flags that a command does not use. Those that say where to work get
 // a warning and not an error, because wrapper scripts pass them to every command.
-func (a *App) checkScope(cmd *cobra.Command) error {
+func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 	if !inGroup(cmd, readCommands...) {
 		if err := rejectFlags(cmd, "has no effect on `"+cmd.CommandPath()+"`", "level", "max-age", "session"); err != nil {
 			return err
@@ -48,14 +48,18 @@ func (a *App) checkScope(cmd *cobra.Command) error {
 		}
 	}
 	var unused []string
+	kind := ""
+	if len(args) > 0 && inGroup(cmd, "get", "put", "delete", "history", "diff", "rollback") {
+		kind = calledKind(args[0])
+	}
 	switch {
 	case inGroup(cmd, localCommands...):
 		unused = []string{"server", "context", "tenant", "namespace"}
 	case inGroup(cmd, "context add"):
 		unused = []string{"context"}
-	case inGroup(cmd, regionCommands...):
+	case inGroup(cmd, regionCommands...), kind == "tenant", kind == "backup-schedule":
 		unused = []string{"tenant", "namespace"}
-	case inGroup(cmd, tenantCommands...):
+	case inGroup(cmd, tenantCommands...), kind == "namespace":
 		unused = []string{"namespace"}
 	}
 	for _, name := range unused {

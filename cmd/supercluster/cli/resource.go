@@ -2,10 +2,8 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
-	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -158,6 +156,11 @@ the file too, if they are the same. ` + "`apply`" + ` writes many at once.` + ki
 			if err != nil {
 				return err
 			}
+			if ref, err := registry.ResourceRef(in); err == nil {
+				if err := checkFilePlace(cmd, ref.Tenant, ref.Namespace); err != nil {
+					return err
+				}
+			}
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err
@@ -241,150 +244,6 @@ func (a *App) resourceDeleteCommand() *cobra.Command {
 			}
 			return a.print(r, func(t *table) {
 				t.note("%s %s deleted, revision %s", calledKind(args[0]), args[1], writtenAt(r.GetHeader()))
-			})
-		})
-	}
-	return cmd
-}
-
-func (c *client) resourceHistory(ctx context.Context, kind, name string, limit uint32) (all []*pb.ResourceVersion, h *pb.ReadHeader, err error) {
-	all, err = historyPages(limit, func(limit uint32, token string) ([]*pb.ResourceVersion, string, error) {
-		r, err := c.resources.ListResourceHistory(ctx, &pb.ListResourceHistoryRequest{
-			Kind: kind, Tenant: c.tenant, Namespace: c.namespace, Name: name, Limit: limit, Read: c.read,
-		})
-		h = r.GetHeader()
-		return r.GetVersions(), "", err
-	})
-	return all, h, err
-}
-
-func (a *App) resourceHistoryCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "history KIND NAME", Short: "List the kept versions of a resource: who changed it, when and why",
-		Long:    "List the kept versions of a resource, newest first: who changed it, when and why. The last 32 are kept." + kindHelp(),
-		Example: "  supercluster history route shop\n  supercluster history service web -o yaml", Args: args(2, 2),
-	}
-	limit := cmd.Flags().Uint32("limit", 0, "at most this many; 0 is all that are kept")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
-			all, _, err := c.resourceHistory(ctx, args[0], args[1], *limit)
-			if err != nil {
-				return err
-			}
-			return printList(a, all, func(t *table) {
-				t.header = []string{"REVISION", "VERSION", "CHANGE", "TIME", "AUTHOR", "MESSAGE"}
-				for _, v := range all {
-					row, change := resourceRow(v.GetResource()), "put"
-					if v.GetDeleted() {
-						change = "delete"
-					}
-					t.add(row[1], row[2], change, row[3], row[4], row[5])
-				}
-			})
-		})
-	}
-	return cmd
-}
-
-func (a *App) resourceDiffCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "diff KIND NAME [FROM [TO]]", Short: "Show what changed between two revisions of a resource (default: by the last write)",
-		Long:    "Show what changed between two revisions of a resource. Without revisions: by the last write." + kindHelp(),
-		Example: "  supercluster diff route shop\n  supercluster diff route shop 12 15", Args: args(2, 4),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var revisions [2]uint64
-			for i, text := range args[2:] {
-				var err error
-				if revisions[i], err = parseRevision(text); err != nil {
-					return err
-				}
-			}
-			return a.call(cmd, func(ctx context.Context, c *client) error {
-				versions, h, err := c.resourceHistory(ctx, args[0], args[1], diffLimit(revisions))
-				if err == nil && len(versions) > 0 {
-					if newest := registry.ResourceRecord(versions[0].GetResource()); newest != nil {
-						err = checkPast(h, newest.GetSource().GetRegion(), revisions)
-					}
-				}
-				if err != nil {
-					return err
-				}
-				return a.diffResource(calledKind(args[0])+" "+args[1], versions, revisions[0], revisions[1])
-			})
-		},
-	}
-}
-
-// diffResource prints what changed from one version to another; 0 stands for the one before the newest, and the newest.
-func (a *App) diffResource(name string, versions []*pb.ResourceVersion, from, to uint64) error {
-	at := func(revision uint64) (int, error) {
-		for i, v := range versions {
-			if _, _, _, is := unwrapped(v.GetResource()); revision == 0 || is <= revision {
-				return i, nil
-			}
-		}
-		return 0, fault.New(fault.NotFound, "%s has no kept version at revision %d", name, revision).
-			WithHint("`supercluster history %s` lists them", name)
-	}
-	after, err := at(to)
-	if err != nil {
-		return err
-	}
-	before := after + 1
-	if from != 0 {
-		if before, err = at(from); err != nil {
-			return err
-		}
-	}
-	oldName, oldText, err := a.versionText(name, versions, before)
-	if err != nil {
-		return err
-	}
-	newName, newText, err := a.versionText(name, versions, after)
-	if err != nil {
-		return err
-	}
-	return a.printDiff(oldName, newName, diff.Diff(oldName, oldText, newName, newText))
-}
-
-// versionText gives a version with the name that a diff shows; one behind the last is nothing.
-func (a *App) versionText(name string, versions []*pb.ResourceVersion, i int) (string, []byte, error) {
-	if i >= len(versions) {
-		return "/dev/null", nil, nil
-	}
-	kind, m, _, revision := unwrapped(versions[i].GetResource())
-	if versions[i].GetDeleted() {
-		return fmt.Sprintf("%s@%d (deleted)", name, revision), nil, nil
-	}
-	text, err := described(kind, m)
-	return fmt.Sprintf("%s@%d", name, revision), text, err
-}
-
-func (a *App) resourceRollbackCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "rollback KIND NAME REVISION", Short: "Write what a resource was at an older revision as a new one",
-		Long:    "Write what a resource was at an older revision as a new one, also when it was deleted since. `history` lists the revisions." + kindHelp(),
-		Example: "  supercluster rollback route shop 12 -m 'the new host was wrong'", Args: args(3, 3),
-	}
-	expect, message, force := revisionFlag(cmd), messageFlag(cmd), forceFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		to, err := parseRevision(args[2])
-		if err != nil {
-			return err
-		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
-			options, err := c.write(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := c.resources.RollbackResource(ctx, &pb.RollbackResourceRequest{
-				Kind: args[0], Tenant: c.tenant, Namespace: c.namespace, Name: args[1], ToRevision: to, ExpectRevision: *expect, Options: options, Force: *force,
-			})
-			if err != nil {
-				return err
-			}
-			return a.print(r, func(t *table) {
-				t.note("%s %s: what it was at revision %d is revision %s now", calledKind(args[0]), args[1], to, writtenAt(r.GetHeader()))
 			})
 		})
 	}

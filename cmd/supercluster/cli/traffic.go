@@ -45,37 +45,14 @@ Envoys report every 5 s what they handled, if ` + "`proxy bootstrap`" + ` of thi
 				return nil, err
 			}
 			if len(r.GetTraffic()) == 0 {
-				if err := c.checkPlace(ctx); err != nil {
-					return nil, err
+				if e, ok := fault.As(c.checkPlace(ctx, c.tenant)); ok {
+					a.remark("warning: %s", e.Message)
 				}
 			}
 			return nil, printList(a, r.GetTraffic(), func(t *table) { trafficTable(t, kind, r.GetTraffic()) })
 		})
 	}
 	return cmd
-}
-
-// checkPlace fails if the tenant or namespace of the flags does not exist. A namespace without a
-// tenant selects from all tenants, and is looked for in each.
-func (c *client) checkPlace(ctx context.Context) error {
-	if c.tenant == "" && c.namespace == "" {
-		return nil
-	}
-	tenants := []*pb.Tenant{{Name: c.tenant}}
-	if c.tenant == "" {
-		r, err := c.tenants.ListTenants(ctx, &pb.ListTenantsRequest{PageSize: pageSize})
-		if tenants = r.GetTenants(); err != nil || r.GetNextPageToken() != "" {
-			return nil
-		}
-	}
-	var missing error
-	for _, t := range tenants {
-		_, missing = c.registry.ListRoutes(ctx, &pb.ListRoutesRequest{Tenant: t.GetName(), Namespace: c.namespace, PageSize: 1})
-		if !fault.Is(missing, fault.NotFound) {
-			return nil
-		}
-	}
-	return missing
 }
 
 func trafficTable(t *table, by pb.TrafficBy, all []*pb.Traffic) {

@@ -54,12 +54,8 @@ A transaction whose comparisons do not hold runs "else" and is no error.`,
 }
 
 func (a *App) txn(cmd *cobra.Command, request *pb.TxnRequest, message string) error {
-	for _, both := range [][2]string{
-		{"tenant", request.GetTenant()}, {"namespace", request.GetNamespace()}, {requestFlag, request.GetOptions().GetRequestId()},
-	} {
-		if flag := cmd.Flag(both[0]); flag.Changed && both[1] != "" && flag.Value.String() != both[1] {
-			return fault.Field("--"+both[0], "is %q, but the file says %q", flag.Value.String(), both[1]).WithHint("leave one of them out")
-		}
+	if err := cmp.Or(checkFilePlace(cmd, request.GetTenant(), request.GetNamespace()), agrees(cmd, requestFlag, request.GetOptions().GetRequestId())); err != nil {
+		return err
 	}
 	return a.call(cmd, func(ctx context.Context, c *client) error {
 		if id := request.GetOptions().GetRequestId(); id != "" && !c.request.given {

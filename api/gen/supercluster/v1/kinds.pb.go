@@ -1486,8 +1486,11 @@ type ListResourceHistoryRequest struct {
 	Namespace string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	// At most this many; 0 is all that are kept.
-	Limit         uint32       `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
-	Read          *ReadOptions `protobuf:"bytes,6,opt,name=read,proto3" json:"read,omitempty"`
+	Limit uint32       `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	Read  *ReadOptions `protobuf:"bytes,6,opt,name=read,proto3" json:"read,omitempty"`
+	// With a page size the answer is one page, which also ends at 3 MiB. Without one, an answer of more than 3 MiB is rejected.
+	PageSize      uint32 `protobuf:"varint,7,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	PageToken     string `protobuf:"bytes,8,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1564,6 +1567,20 @@ func (x *ListResourceHistoryRequest) GetRead() *ReadOptions {
 	return nil
 }
 
+func (x *ListResourceHistoryRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListResourceHistoryRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ResourceVersion is one kept version.
 type ResourceVersion struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1622,6 +1639,7 @@ type ListResourceHistoryResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Versions      []*ResourceVersion     `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
+	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1668,6 +1686,13 @@ func (x *ListResourceHistoryResponse) GetVersions() []*ResourceVersion {
 		return x.Versions
 	}
 	return nil
+}
+
+func (x *ListResourceHistoryResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 type RollbackResourceRequest struct {
@@ -2119,7 +2144,7 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x14\n" +
 	"\x05force\x18\a \x01(\bR\x05force\"N\n" +
 	"\x16DeleteResourceResponse\x124\n" +
-	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\xf5\x01\n" +
+	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\xc5\x02\n" +
 	"\x1aListResourceHistoryRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -2127,13 +2152,17 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x04name\x18\x04 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x04R\x04name\x12\x1e\n" +
 	"\x05limit\x18\x05 \x01(\rB\b\xbaH\x05*\x03\x18\xe8\aR\x05limit\x120\n" +
-	"\x04read\x18\x06 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\"b\n" +
+	"\x04read\x18\x06 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
+	"\tpage_size\x18\a \x01(\rB\b\xbaH\x05*\x03\x18\x88'R\bpageSize\x12'\n" +
+	"\n" +
+	"page_token\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"b\n" +
 	"\x0fResourceVersion\x125\n" +
 	"\bresource\x18\x01 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\x12\x18\n" +
-	"\adeleted\x18\x02 \x01(\bR\adeleted\"\x90\x01\n" +
+	"\adeleted\x18\x02 \x01(\bR\adeleted\"\xb8\x01\n" +
 	"\x1bListResourceHistoryResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12<\n" +
-	"\bversions\x18\x02 \x03(\v2 .supercluster.v1.ResourceVersionR\bversions\"\xc2\x02\n" +
+	"\bversions\x18\x02 \x03(\v2 .supercluster.v1.ResourceVersionR\bversions\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xc2\x02\n" +
 	"\x17RollbackResourceRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +

@@ -88,11 +88,11 @@ func (Consistency) EnumDescriptor() ([]byte, []int) {
 type ReadOptions struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Consistency Consistency            `protobuf:"varint,1,opt,name=consistency,proto3,enum=supercluster.v1.Consistency" json:"consistency,omitempty"`
-	// BOUNDED: how old the copy of each region whose records the answer shows may be, and what this node has of its own.
+	// BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.
 	MaxAge *durationpb.Duration `protobuf:"bytes,2,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"`
 	// BOUNDED: when a copy is older, ask the home of the records instead of failing.
 	Forward bool `protobuf:"varint,3,opt,name=forward,proto3" json:"forward,omitempty"`
-	// SESSION: the `session_token` of an answer, or several separated by commas.
+	// SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.
 	Session       string `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
