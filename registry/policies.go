@@ -81,10 +81,10 @@ func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 	}
 	if k.Kind == record.KindRoute {
 		s.changes.route(p.key.Route(k.Name))
-		for _, at := range destinationsOf(old) {
+		for _, at := range routeIndexes(old) {
 			p.targets.Delete(at)
 		}
-		for _, at := range destinationsOf(now) {
+		for _, at := range routeIndexes(now) {
 			p.targets.Set(at, struct{}{})
 		}
 	}

@@ -191,3 +191,21 @@ func TestApplyResources_CredentialsStayDistinct(t *testing.T) {
 	_, err = h.apply(t, consumer("d", "1"))
 	wantFault(t, err, fault.Invalid, "documents[0].consumer.keys[0]")
 }
+
+func TestRoutesOnHosts_FollowsWrites(t *testing.T) {
+	h := newHarness(t)
+	on := func(hosts ...string) (names []string) {
+		for r := range h.views.View().RoutesOnHosts(registry.NamespaceOf("", ""), hosts) {
+			names = append(names, r.GetName())
+		}
+		return names
+	}
+	for _, r := range [][2]string{{"b", "x.example"}, {"a", "y.example"}, {"c", "x.example"}, {"c", "x.example.org"}} {
+		if _, err := h.apply(t, documentOf(routeResource(r[0], r[1]))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := on("X.example", "y.example", "x.example"); !slices.Equal(got, []string{"a", "b"}) {
+		t.Errorf("got %q", got)
+	}
+}

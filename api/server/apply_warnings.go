@@ -41,3 +41,12 @@ func (s *Server) warnOfItems(v *registry.View, items []acceptedItem) {
 		}
 	}
 }
+
+// overlapsOf returns the overlaps of one route. Only a redirect needs the routes of other hosts.
+func overlapsOf(v *registry.View, m *pb.Route) ir.Overlaps {
+	in := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
+	if m.GetRedirect() != nil {
+		return ir.OverlapsOf([]*pb.Route{m}, routesOf(v, in))
+	}
+	return ir.OverlapsOf([]*pb.Route{m}, v.RoutesOnHosts(in, m.GetHosts()))
+}

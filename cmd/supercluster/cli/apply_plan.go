@@ -41,7 +41,7 @@ func (r *applyRun) plan(ctx context.Context, all []applied) ([]applyStep, error)
 		x, err := documentOf(part.documents, err)
 		e, _ := fault.As(err)
 		cannot := unknownMethod(err) || fault.Is(err, fault.Denied) && e.Field == ""
-		if !cannot && (!r.dry || !fault.KindOf(err).Retryable()) {
+		if !cannot && (!r.dry || !fault.KindOf(err).Retryable() && !fault.Is(err, fault.Deadline)) {
 			return nil, r.stopped(err, x)
 		}
 		if !cannot {
