@@ -177,7 +177,7 @@ func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) err
 			}
 		}
 	}
-	c.s.warnOfItems(draft.View(), accepted)
+	c.s.warnOfItems(ctx, draft.View(), accepted)
 	return nil
 }
 

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"context"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/xds/ir"
@@ -17,7 +19,7 @@ type acceptedItem struct {
 
 // warnOfItems gives items the warnings of their writes, for the view that has all of them. It reads
 // the routes of a namespace once, not once for each route.
-func (s *Server) warnOfItems(v *registry.View, items []acceptedItem) {
+func (s *Server) warnOfItems(ctx context.Context, v *registry.View, items []acceptedItem) {
 	routes := map[registry.NamespaceKey][]*pb.Route{}
 	for _, x := range items {
 		if r, ok := x.Message.(*pb.Route); ok {
@@ -28,14 +30,17 @@ func (s *Server) warnOfItems(v *registry.View, items []acceptedItem) {
 	for in, some := range routes {
 		overlaps[in] = ir.OverlapsOf(some, routesOf(v, in))
 	}
+	ofVersions := s.versionWarner(ctx, v)
 	for _, x := range items {
 		switch m := x.Message.(type) {
 		case *pb.Instance:
+			continue
 		case *pb.Route:
 			x.result.Warnings = s.routeWarnings(v, m, overlaps[x.NamespaceKey])
 		default:
 			x.result.Warnings = s.warningsOf(v, x.Resource())
 		}
+		x.result.Warnings = append(x.result.Warnings, ofVersions(x.Resource())...)
 		if x.rollsOut && v.WrittenAt(x.Ref) == 0 {
 			x.result.Warnings = append(x.result.Warnings, firstRolloutWarning)
 		}
