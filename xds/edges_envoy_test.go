@@ -49,6 +49,8 @@ func TestEnvoy_RoutesAndPolicies(t *testing.T) {
 		{"mirror host", testMirrorHost},
 		{"sticky routes", testStickyRoutes},
 		{"sticky splits", testStickySplits},
+		{"compression", testCompression},
+		{"compressed streams", testCompressedStreams},
 		{"CORS", testCORSEverywhere},
 		{"transforms of a split", testSplitTransforms},
 		{"another namespace", testPoliciesOfABackendsNamespace},
@@ -142,6 +144,8 @@ func testRedirectPorts(t *testing.T, s *edgeSite) {
 	}
 	s.sync(t)
 	for _, c := range []struct{ host, path, want string }{
+		{"a.ports:8080", "/tls?a=:1", "https://a.ports/tls?a=:1"},
+		{"[::1]:8080", "/tls", "https://[::1]/tls"},
 		{"a.ports", "/tls", "https://a.ports/tls"},
 		{"[::1]", "/tls", "https://[::1]/tls"},
 		{"a.ports:8080", "/port", "https://a.ports:8443/port"},

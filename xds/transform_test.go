@@ -206,7 +206,7 @@ func TestEnvoy_Transforms(t *testing.T) {
 		for _, tt := range []struct{ path, accepts, kind, body, want string }{
 			{"/compress", "gzip, deflate, br, zstd", "text/html", long, "[zstd] [Accept-Encoding]"},
 			{"/compress", "gzip, deflate, br", "text/html", long, "[br] [Accept-Encoding]"},
-			{"/compress", "gzip, br;q=0", "text/html", long, "[] [Accept-Encoding]"},
+			{"/compress", "gzip, br;q=0", "text/html", long, "[gzip] [Accept-Encoding]"},
 			{"/compress", "gzip, zstd; q=0.001", "text/html", long, "[zstd] [Accept-Encoding]"},
 			{"/compress", "identity", "text/html", long, "[] [Accept-Encoding]"},
 			{"/compress", "gzip", "text/html", long[:1023], "[] []"},

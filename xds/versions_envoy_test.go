@@ -192,16 +192,16 @@ func TestEnvoy_EveryVersion(t *testing.T) {
 		if local, global := e.passes("/local"), e.passes("/global"); local != 3 || global != either(3, 10) {
 			t.Errorf("%d requests pass the local rate, %d the global one", local, global)
 		}
-		for path, want := range map[string]bool{"/zip": true, "/small": !old} {
-			if res, _ := e.exchange("GET", path, "", "accept-encoding: gzip"); (res.Header.Get("content-encoding") == "gzip") != want {
-				t.Errorf("%s: compressed is not %t", path, want)
+		for _, path := range []string{"/zip", "/small"} {
+			if res, _ := e.exchange("GET", path, "", "accept-encoding: gzip"); res.Header.Get("content-encoding") != "gzip" {
+				t.Errorf("%s is not compressed", path)
 			}
 		}
-		for _, record := range []string{"access far", "access key", "waf waf", "limit local", "transform zip", "route plain"} {
+		for _, record := range []string{"access far", "access key", "waf waf", "limit local", "transform zip", "transform small", "route plain"} {
 			eventually(t, record+" is applied", s.isApplied(t, record))
 		}
 		for record, feature := range map[string]string{
-			"access token": "`jwt`", "limit global": "scope: global", "limit narrow": "`bandwidth`", "transform small": "`compress`",
+			"access token": "`jwt`", "limit global": "scope: global", "limit narrow": "`bandwidth`",
 			"telemetry text": "access log",
 		} {
 			inStatus := strings.Contains(s.says(), record+": ")

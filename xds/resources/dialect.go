@@ -13,7 +13,6 @@ import (
 	matchingv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/matching/v3"
 	bandwidthv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/bandwidth_share/v3"
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
-	compressorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/compressor/v3"
 	chainv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/filter_chain/v3"
 	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
 	localv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/local_ratelimit/v3"
@@ -27,8 +26,8 @@ import (
 // Dialect is the form of configuration that a group of Envoys understands. Resources are built for
 // NewestEnvoy, the zero value, and then translated.
 //
-// Before 1.40 a route cannot instantiate the filters for tokens, global rates, bandwidth and
-// compression. Before 1.39 there is no filter_chain filter, set_metadata has no configuration for
+// Before 1.40 a route cannot instantiate the filters for tokens, global rates and bandwidth.
+// Before 1.39 there is no filter_chain filter, set_metadata has no configuration for
 // routes, and composite filters take their matcher through ExtensionWithMatcher.
 type Dialect struct {
 	// Minor is the minor version of Envoy if that is older than NewestEnvoy. All versions before
@@ -66,8 +65,11 @@ func linkName(chain string, n int) string { return chain + "-" + strconv.Itoa(n)
 
 // manager translates the filters of a listener.
 func (d Dialect) manager(m *hcmv3.HttpConnectionManager) error {
-	if !d.before(39) {
+	if !d.before(40) {
 		return nil
+	}
+	if err := listContentTypes(m.GetHttpFilters()); err != nil || !d.before(39) {
+		return err
 	}
 	var all []*hcmv3.HttpFilter
 	for _, f := range m.GetHttpFilters() {
@@ -232,8 +234,6 @@ func (t *translation) instantiates(filter *anypb.Any) bool {
 		t.lacks(FeatureGlobalRates, filter.UnmarshalTo(&rates) != nil || rates.GetFailureModeDeny())
 	case filter.MessageIs(&bandwidthv3.BandwidthShare{}):
 		t.lacks(FeatureBandwidth, false)
-	case filter.MessageIs(&compressorv3.Compressor{}):
-		t.lacks(FeatureCompressOptions, false)
 	default:
 		return true
 	}

@@ -29,7 +29,6 @@ const (
 	FeatureManyChecks
 	FeatureGlobalRates
 	FeatureBandwidth
-	FeatureCompressOptions
 	FeatureLogText
 	FeatureHTTP3Clients
 	FeatureRetryAfter
@@ -46,7 +45,6 @@ var features = []struct {
 	{FeatureManyChecks, 39, "a route with more than 32 access checks", "it returns 503"},
 	{FeatureGlobalRates, 40, "a rate with `scope: global`", "it is not enforced, and with `on_error: deny` the routes return 503"},
 	{FeatureBandwidth, 40, "`bandwidth`", "it is not enforced"},
-	{FeatureCompressOptions, 40, "`compress` with `types` or `min_size`", "responses are not compressed"},
 	{FeatureLogText, 40, "an access log with `otlp`, or in a text format with fields of the request", "that log is not written"},
 	{FeatureHTTP3Clients, 40, "`http3` on a listener with `clients`", "the listener serves only HTTP/1.1 and HTTP/2"},
 	{FeatureRetryAfter, 40, "the `retry-after` header of a local rate", "the rate is enforced, and its 429 responses lack the header"},
@@ -94,9 +92,6 @@ func FeaturesOf(record proto.Message) Features {
 	case *pb.Limit:
 		rates := len(p.GetRates()) > 0
 		return when(rates && isGlobal(p), FeatureGlobalRates) | when(rates && !isGlobal(p), FeatureRetryAfter) | when(p.GetBandwidth() != nil, FeatureBandwidth)
-	case *pb.Transform:
-		c := p.GetCompress()
-		return when(c != nil && (c.MinSize != nil || len(c.GetTypes()) > 0), FeatureCompressOptions)
 	case *pb.Telemetry:
 		return when(needsStringFunctions(p.GetAccessLog()), FeatureLogText)
 	case *pb.Gateway:

@@ -23,16 +23,16 @@ type httpFilter struct {
 	name string
 	// idle is the configuration in the listener.
 	idle proto.Message
-	// of returns the configuration for a route; nil leaves the filter disabled. Without the function the virtual host configures it.
+	// of returns the configuration for a route; nil leaves the filter disabled. Without the function the virtual host or the route configures it.
 	of func(p ir.Policies) (proto.Message, error)
 	// grpc: gRPC clients know it, too.
 	grpc bool
 }
 
-// httpFilters are in the order in which requests pass them.
-var httpFilters = []httpFilter{
-	{compressName, compressIdle(), compressOf, false}, // outside of all that changes bodies, or they pass compressed and unchanged
-	{corsName, &corsv3.Cors{}, corsOf, false},         // before what refuses requests: preflights have no credentials
+// httpFilters are in the order in which requests pass them. Compression is outside of all that
+// changes bodies, or they would pass compressed and unchanged.
+var httpFilters = append(compressFilters(), []httpFilter{
+	{corsName, &corsv3.Cors{}, corsOf, false}, // before what refuses requests: preflights have no credentials
 	{ratesName, &setmetadatav3.Config{}, ratesOf, false},
 	{limitName, &localv3.LocalRateLimit{StatPrefix: limitName}, nil, false}, // before what costs more
 	{accessName, &chainv3.FilterChainConfig{}, accessOf, false},
@@ -42,7 +42,8 @@ var httpFilters = []httpFilter{
 	{extProcName, &compositev3.Composite{}, extProcOf, false},
 	{headersName, &headersv3.HeaderMutation{}, headersOf, false},
 	{faultName, &faultv3.HTTPFault{}, faultOf, true},
-}
+	{redirectName, scriptFilter(redirectScript), nil, false},
+}...)
 
 const faultName = "envoy.filters.http.fault"
 

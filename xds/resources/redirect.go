@@ -8,6 +8,28 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 )
 
+const redirectName = "redirect"
+
+// redirectScript removes the port from the host if a redirect changes the scheme. Envoy removes only
+// 80 and 443, and would send TLS to any other plain port. Its settings can remove the port for a
+// whole listener, but not for a route.
+const redirectScript = `function envoy_on_request(handle)
+  local headers = handle:headers()
+  if (headers:get("x-forwarded-proto") or ""):lower() ~= handle:filterContext():get("scheme") then
+    headers:replace(":authority", (headers:get(":authority"):gsub(":%d*$", "")))
+  end
+end
+`
+
+// dropPort enables redirectScript for an entry that redirects to a scheme without naming a host or port.
+func dropPort(out *routev3.Route) error {
+	to := out.GetRedirect()
+	if to.GetSchemeRedirect() == "" || to.GetHostRedirect() != "" || to.GetPortRedirect() != 0 {
+		return nil
+	}
+	return enableScript(out, redirectName, map[string]any{"scheme": to.GetSchemeRedirect()})
+}
+
 // redirectToHTTPS makes a listener send every request to the first https listener of the gateway.
 func (w gatewayListener) redirectToHTTPS(m *hcmv3.HttpConnectionManager) error {
 	to := &routev3.RedirectAction{SchemeRewriteSpecifier: &routev3.RedirectAction_HttpsRedirect{HttpsRedirect: true}}

@@ -57,6 +57,9 @@ func routeEntries(r ir.Route, retry retries, has func(cluster string) bool) ([]*
 	}
 	observeRoute(out, r)
 	if out.GetRoute() == nil {
+		if err := dropPort(out); err != nil {
+			return nil, err
+		}
 		return directEntries(out, r)
 	}
 	var all []*routev3.Route

@@ -12,49 +12,138 @@ filter_chains:
         idle_timeout: 600s
       http_filters:
       - disabled: true
+        name: compress.type
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+          clear_route_cache: false
+          default_source_code:
+            inline_string: |
+              function envoy_on_request(handle)
+                local accepts = handle:headers():get("accept-encoding")
+                if accepts and accepts ~= accepts:lower() then handle:headers():replace("accept-encoding", accepts:lower()) end
+              end
+              function envoy_on_response(handle)
+                local headers = handle:headers()
+                local marked, kind = (headers:get("content-type") or ""):match("^coding/%a+(;?)(.*)$")
+                if marked == ";" then headers:replace("content-type", kind) elseif marked then headers:remove("content-type") end
+              end
+      - disabled: true
+        name: compress.zstd
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
+          compressor_library:
+            name: zstd
+            typed_config:
+              '@type': type.googleapis.com/envoy.extensions.compression.zstd.compressor.v3.Zstd
+          response_direction_config:
+            common_config:
+              content_type_matcher:
+              - exact: coding/zstd
+              min_content_length: 1
+      - disabled: true
+        name: compress.br
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
+          compressor_library:
+            name: br
+            typed_config:
+              '@type': type.googleapis.com/envoy.extensions.compression.brotli.compressor.v3.Brotli
+          response_direction_config:
+            common_config:
+              content_type_matcher:
+              - exact: coding/br
+              min_content_length: 1
+      - disabled: true
+        name: compress.gzip
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
+          compressor_library:
+            name: gzip
+            typed_config:
+              '@type': type.googleapis.com/envoy.extensions.compression.gzip.compressor.v3.Gzip
+          response_direction_config:
+            common_config:
+              content_type_matcher:
+              - exact: coding/gzip
+              min_content_length: 1
+      - disabled: true
         name: compress
         typed_config:
-          '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.Composite
-          named_filter_chains:
-            br:
-              typed_config:
-              - name: br
-                typed_config:
-                  '@type': type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
-                  compressor_library:
-                    name: br
-                    typed_config:
-                      '@type': type.googleapis.com/envoy.extensions.compression.brotli.compressor.v3.Brotli
-                  response_direction_config:
-                    common_config:
-                      min_content_length: 1024
-                    weaken_etag_on_compress: true
-            gzip:
-              typed_config:
-              - name: gzip
-                typed_config:
-                  '@type': type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
-                  compressor_library:
-                    name: gzip
-                    typed_config:
-                      '@type': type.googleapis.com/envoy.extensions.compression.gzip.compressor.v3.Gzip
-                  response_direction_config:
-                    common_config:
-                      min_content_length: 1024
-                    weaken_etag_on_compress: true
-            zstd:
-              typed_config:
-              - name: zstd
-                typed_config:
-                  '@type': type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
-                  compressor_library:
-                    name: zstd
-                    typed_config:
-                      '@type': type.googleapis.com/envoy.extensions.compression.zstd.compressor.v3.Zstd
-                  response_direction_config:
-                    common_config:
-                      min_content_length: 1024
-                    weaken_etag_on_compress: true
+          '@type': type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+          clear_route_cache: false
+          default_source_code:
+            inline_string: |
+              -- Chooses the content coding of a response. transform_compress.go describes how the choice reaches the compressors.
+
+              local default_types = {
+                "text/*", "*/*+json", "*/*+xml", "application/json", "application/x-json", "application/x-ndjson", "application/xml",
+                "application/javascript", "application/x-javascript", "application/ecmascript",
+              }
+
+              -- accepted returns those of some codings that an accept-encoding header allows, separated by spaces.
+              local function accepted(codings, header)
+                local weights, all = {}, {}
+                for item in header:gmatch("[^,]+") do
+                  weights[item:match("[^%s;]+") or ""] = tonumber(item:match(";%s*q%s*=%s*([%d.]+)") or "1") or 0
+                end
+                for _, coding in ipairs(codings) do
+                  if (weights[coding] or weights["*"] or 0) > 0 then all[#all + 1] = coding end
+                end
+                return table.concat(all, " ")
+              end
+
+              -- listed reports whether a content type is among some types. gRPC has its own compression.
+              local function listed(kind, types)
+                local main, sub = kind:lower():match("^%s*([^%s;/]+)/([^%s;,]+)")
+                if not main or main == "application" and (sub == "grpc" or sub:find("^grpc%+")) then return false end
+                local suffix = "*" .. (sub:match("%+[^+]+$") or "")
+                for _, t in ipairs(types) do
+                  local m, s = t:match("^(.-)/(.*)$")
+                  if (m == main or m == "*") and (s == sub or s == "*" or s == suffix) then return true end
+                end
+                return false
+              end
+
+              local function add_vary(headers)
+                local vary = headers:get("vary")
+                if not vary then
+                  headers:add("vary", "Accept-Encoding")
+                elseif not vary:lower():find("accept-encoding", 1, true) then
+                  headers:replace("vary", vary .. ", Accept-Encoding")
+                end
+              end
+
+              -- choose returns the coding of a response, or nil.
+              local function choose(handle, headers, kind)
+                local context, status, length = handle:filterContext(), headers:get(":status"), tonumber(headers:get("content-length") or "")
+                if headers:get("content-encoding") or (headers:get("cache-control") or ""):lower():find("no-transform", 1, true) then return end
+                if status == "304" and not kind then return add_vary(headers) end -- it replaces the stored vary header
+                if status == "101" or status == "204" or not kind or not listed(kind, context:get("types") or default_types) then return end
+                if status == "206" or status == "304" then return add_vary(headers) end -- a range counts the bytes of the uncompressed content
+                if length and length < context:get("min_size") then return end
+                add_vary(headers)
+                local request = handle:streamInfo():dynamicMetadata():get("compress")
+                for coding in (request and request.accepted or ""):gmatch("%a+") do
+                  if length or coding ~= "zstd" then return coding end
+                end
+              end
+
+              function envoy_on_request(handle)
+                local codings = accepted(handle:filterContext():get("with"), handle:headers():get("accept-encoding") or "")
+                handle:streamInfo():dynamicMetadata():set("compress", "accepted", codings)
+              end
+
+              function envoy_on_response(handle)
+                local headers = handle:headers()
+                local kind = headers:get("content-type")
+                local coding = choose(handle, headers, kind)
+                headers:replace("content-type", "coding/" .. (coding or "none") .. (kind and ";" .. kind or ""))
+                if not coding then return end
+                -- These headers describe the uncompressed bytes.
+                for _, name in ipairs({"accept-ranges", "content-md5", "digest", "content-digest", "repr-digest"}) do headers:remove(name) end
+                local etag = headers:get("etag")
+                if etag and not etag:find("^[Ww]/") then headers:replace("etag", "W/" .. etag) end
+              end
       - disabled: true
         name: envoy.filters.http.cors
         typed_config:
@@ -99,6 +188,19 @@ filter_chains:
         name: envoy.filters.http.fault
         typed_config:
           '@type': type.googleapis.com/envoy.extensions.filters.http.fault.v3.HTTPFault
+      - disabled: true
+        name: redirect
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+          clear_route_cache: false
+          default_source_code:
+            inline_string: |
+              function envoy_on_request(handle)
+                local headers = handle:headers()
+                if (headers:get("x-forwarded-proto") or ""):lower() ~= handle:filterContext():get("scheme") then
+                  headers:replace(":authority", (headers:get(":authority"):gsub(":%d*$", "")))
+                end
+              end
       - name: envoy.filters.http.router
         typed_config:
           '@type': type.googleapis.com/envoy.extensions.filters.http.router.v3.Router

@@ -31,125 +31,28 @@ virtual_hosts:
     stat_prefix: all
     typed_per_filter_config:
       compress:
-        '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.CompositePerRoute
-        matcher:
-          matcher_list:
-            matchers:
-            - on_match:
-                action:
-                  name: run
-                  typed_config:
-                    '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.ExecuteFilterAction
-                    typed_config:
-                      name: filter
-                      typed_config:
-                        '@type': type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
-                        compressor_library:
-                          name: zstd
-                          typed_config:
-                            '@type': type.googleapis.com/envoy.extensions.compression.zstd.compressor.v3.Zstd
-                        response_direction_config:
-                          common_config:
-                            content_type_matcher:
-                            - ignore_case: true
-                              prefix: text/
-                            - exact: application/json
-                              ignore_case: true
-                            min_content_length: 1024
-                          weaken_etag_on_compress: true
-              predicate:
-                single_predicate:
-                  input:
-                    name: accept-encoding
-                    typed_config:
-                      '@type': type.googleapis.com/envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                      header_name: accept-encoding
-                  value_match:
-                    contains: zstd
-            - on_match:
-                action:
-                  name: run
-                  typed_config:
-                    '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.ExecuteFilterAction
-                    typed_config:
-                      name: filter
-                      typed_config:
-                        '@type': type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
-                        compressor_library:
-                          name: br
-                          typed_config:
-                            '@type': type.googleapis.com/envoy.extensions.compression.brotli.compressor.v3.Brotli
-                        response_direction_config:
-                          common_config:
-                            content_type_matcher:
-                            - ignore_case: true
-                              prefix: text/
-                            - exact: application/json
-                              ignore_case: true
-                            min_content_length: 1024
-                          weaken_etag_on_compress: true
-              predicate:
-                single_predicate:
-                  input:
-                    name: accept-encoding
-                    typed_config:
-                      '@type': type.googleapis.com/envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                      header_name: accept-encoding
-                  value_match:
-                    contains: br
-            - on_match:
-                action:
-                  name: run
-                  typed_config:
-                    '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.ExecuteFilterAction
-                    typed_config:
-                      name: filter
-                      typed_config:
-                        '@type': type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
-                        compressor_library:
-                          name: gzip
-                          typed_config:
-                            '@type': type.googleapis.com/envoy.extensions.compression.gzip.compressor.v3.Gzip
-                        response_direction_config:
-                          common_config:
-                            content_type_matcher:
-                            - ignore_case: true
-                              prefix: text/
-                            - exact: application/json
-                              ignore_case: true
-                            min_content_length: 1024
-                          weaken_etag_on_compress: true
-              predicate:
-                single_predicate:
-                  input:
-                    name: accept-encoding
-                    typed_config:
-                      '@type': type.googleapis.com/envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                      header_name: accept-encoding
-                  value_match:
-                    contains: gzip
-          on_no_match:
-            action:
-              name: run
-              typed_config:
-                '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.ExecuteFilterAction
-                typed_config:
-                  name: filter
-                  typed_config:
-                    '@type': type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
-                    compressor_library:
-                      name: zstd
-                      typed_config:
-                        '@type': type.googleapis.com/envoy.extensions.compression.zstd.compressor.v3.Zstd
-                    response_direction_config:
-                      common_config:
-                        content_type_matcher:
-                        - ignore_case: true
-                          prefix: text/
-                        - exact: application/json
-                          ignore_case: true
-                        min_content_length: 1024
-                      weaken_etag_on_compress: true
+        '@type': type.googleapis.com/envoy.extensions.filters.http.lua.v3.LuaPerRoute
+        filter_context:
+          min_size: 1024
+          types:
+          - text/*
+          - application/json
+          with:
+          - zstd
+          - br
+          - gzip
+      compress.br:
+        '@type': type.googleapis.com/envoy.config.route.v3.FilterConfig
+        config: {}
+      compress.gzip:
+        '@type': type.googleapis.com/envoy.config.route.v3.FilterConfig
+        config: {}
+      compress.type:
+        '@type': type.googleapis.com/envoy.config.route.v3.FilterConfig
+        config: {}
+      compress.zstd:
+        '@type': type.googleapis.com/envoy.config.route.v3.FilterConfig
+        config: {}
       envoy.filters.http.cors:
         '@type': type.googleapis.com/envoy.extensions.filters.http.cors.v3.CorsPolicy
         allow_credentials: true
