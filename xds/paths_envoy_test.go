@@ -57,10 +57,10 @@ func statusAsWritten(t *testing.T, address, host, path string) int {
 }
 
 const (
-	officeOnly = `allow {clients: "10.0.0.0/8"}`
-	onceAnHour = `rates {requests: 1 per {seconds: 3600}}`
-	unhurried  = `timeout {seconds: 30}`
-	injectedPath  = "/?q=%27+OR+%271%27%3D%271"
+	officeOnly   = `allow {clients: "10.0.0.0/8"}`
+	onceAnHour   = `rates {requests: 1 per {seconds: 3600}}`
+	unhurried    = `timeout {seconds: 30}`
+	injectedPath = "/?q=%27+OR+%271%27%3D%271"
 )
 
 // Access, waf and limit policies hold for routes of other namespaces, for splits and mirrors, and

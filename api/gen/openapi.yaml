@@ -3881,16 +3881,31 @@ components:
             properties:
                 header:
                     $ref: '#/components/schemas/WriteHeader'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Policies that are left without a target.
         DeleteRouteResponse:
             type: object
             properties:
                 header:
                     $ref: '#/components/schemas/WriteHeader'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Policies that are left without a target.
         DeleteServiceResponse:
             type: object
             properties:
                 header:
                     $ref: '#/components/schemas/WriteHeader'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Policies that are left without a target.
         DeleteTenantResponse:
             type: object
             properties:
@@ -5748,6 +5763,11 @@ components:
             properties:
                 channel:
                     $ref: '#/components/schemas/Channel'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Policies that do not reach a region to which their targets go.
         PutConfigRequest:
             type: object
             properties:
@@ -5787,7 +5807,12 @@ components:
                     description: None shows everything.
         PutImportResponse:
             type: object
-            properties: {}
+            properties:
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Policies that the selector hides, although it shows their targets.
         PutPlacementRequest:
             type: object
             properties:
@@ -5801,6 +5826,11 @@ components:
             properties:
                 placement:
                     $ref: '#/components/schemas/Placement'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Policies that do not reach a region to which their targets go.
         PutResourceRequest:
             type: object
             properties:
@@ -6437,6 +6467,11 @@ components:
                     $ref: '#/components/schemas/WriteHeader'
                 resource:
                     $ref: '#/components/schemas/Resource'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: As in PutResourceResponse.
         Rollout:
             type: object
             properties:

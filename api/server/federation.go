@@ -129,7 +129,7 @@ func (f federationService) PutChannel(ctx context.Context, req *pb.PutChannelReq
 	if err != nil {
 		return nil, err
 	}
-	return &pb.PutChannelResponse{Channel: channel}, nil
+	return &pb.PutChannelResponse{Channel: channel, Warnings: f.s.channelWarnings()}, nil
 }
 
 func (f federationService) PutImport(ctx context.Context, req *pb.PutImportRequest) (*pb.PutImportResponse, error) {
@@ -143,7 +143,7 @@ func (f federationService) PutImport(ctx context.Context, req *pb.PutImportReque
 	if err := fed.Import(ctx, req.GetRegion(), req.GetSelector(), f.s.core.Writes.Of(ctx, &c.Caller, nil).Writer); err != nil {
 		return nil, err
 	}
-	return &pb.PutImportResponse{}, nil
+	return &pb.PutImportResponse{Warnings: importWarnings(req.GetRegion(), req.GetSelector())}, nil
 }
 
 func (f federationService) CreateInvitation(ctx context.Context, req *pb.CreateInvitationRequest) (*pb.CreateInvitationResponse, error) {

@@ -108,7 +108,7 @@ func (f federationService) PutPlacement(ctx context.Context, req *pb.PutPlacemen
 			made = p
 		}
 	}
-	return &pb.PutPlacementResponse{Placement: made}, nil
+	return &pb.PutPlacementResponse{Placement: made, Warnings: f.s.warningsOf(f.s.cfg.Views.View(), registry.ResourceOf(ref.Kind, made))}, nil
 }
 
 func (f federationService) DeletePlacement(ctx context.Context, req *pb.DeletePlacementRequest) (*pb.DeletePlacementResponse, error) {

@@ -101,7 +101,7 @@ func (r registryService) PutService(ctx context.Context, req *pb.PutServiceReque
 	ref := registry.RefTo(record.KindService, in.GetTenant(), in.GetNamespace(), in.GetName())
 	header, answer, err := resourceService{s: r.s}.put(ctx, ref, &pb.Resource{Value: &pb.Resource_Service{Service: in}},
 		registry.Condition{ExpectRevision: req.GetExpectRevision()}, req.GetOptions(), false)
-	return &pb.PutServiceResponse{Header: header, Service: answer.GetService(), Warnings: warningsOf(r.s.cfg.Views.View(), answer)}, err
+	return &pb.PutServiceResponse{Header: header, Service: answer.GetService(), Warnings: r.s.warningsOf(r.s.cfg.Views.View(), answer)}, err
 }
 
 func (r registryService) GetService(ctx context.Context, req *pb.GetServiceRequest) (*pb.GetServiceResponse, error) {
@@ -179,7 +179,10 @@ func (r registryService) ListServices(ctx context.Context, req *pb.ListServicesR
 func (r registryService) DeleteService(ctx context.Context, req *pb.DeleteServiceRequest) (*pb.DeleteServiceResponse, error) {
 	ref := registry.RefTo(record.KindService, req.GetTenant(), req.GetNamespace(), req.GetName())
 	header, err := resourceService{s: r.s}.delete(ctx, ref, req.GetExpectRevision(), req.GetOptions(), false)
-	return &pb.DeleteServiceResponse{Header: header}, err
+	if err != nil {
+		return nil, err
+	}
+	return &pb.DeleteServiceResponse{Header: header, Warnings: r.s.leftBehind(ref)}, nil
 }
 
 func (r registryService) ListInstances(ctx context.Context, req *pb.ListInstancesRequest) (*pb.ListInstancesResponse, error) {

@@ -37,7 +37,7 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 		return nil, err
 	}
 	v := r.s.cfg.Views.View()
-	resp := &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: append(dropped, warningsOf(v, answer)...)}
+	resp := &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: append(dropped, r.s.warningsOf(v, answer)...)}
 	resp.Warnings = append(resp.Warnings, r.s.scheduleWarnings(ctx, answer.GetBackupSchedule())...)
 	resp.Warnings = append(resp.Warnings, r.s.versionWarner(ctx, v)(answer)...)
 	resp.RollingOut = !cond.AtOnce && registry.WantsRollout(answer) && registry.ResourceRecord(answer).GetMeta() == nil // it is not stored yet
@@ -125,7 +125,10 @@ func (r resourceService) DeleteResource(ctx context.Context, req *pb.DeleteResou
 		return nil, err
 	}
 	header, err := r.delete(ctx, ref, req.GetExpectRevision(), req.GetOptions(), req.GetForce())
-	return &pb.DeleteResourceResponse{Header: header}, err
+	if err != nil {
+		return nil, err
+	}
+	return &pb.DeleteResourceResponse{Header: header, Warnings: r.s.leftBehind(ref)}, nil
 }
 
 func (r resourceService) delete(ctx context.Context, ref registry.Ref, expect uint64, o *pb.WriteOptions, force bool) (*pb.WriteHeader, error) {
@@ -181,7 +184,10 @@ func (r resourceService) RollbackResource(ctx context.Context, req *pb.RollbackR
 		return nil, err
 	}
 	header, answer, err := r.put(ctx, ref, in, registry.Condition{ExpectRevision: req.GetExpectRevision(), AtOnce: true}, req.GetOptions(), req.GetForce())
-	return &pb.RollbackResourceResponse{Header: header, Resource: answer}, err
+	if err != nil {
+		return nil, err
+	}
+	return &pb.RollbackResourceResponse{Header: header, Resource: answer, Warnings: r.s.warningsOf(r.s.cfg.Views.View(), answer)}, nil
 }
 
 // version gives a kept version of a record as it was written, to whoever may write that again.

@@ -20,7 +20,7 @@ func (r registryService) PutRoute(ctx context.Context, req *pb.PutRouteRequest) 
 	if err != nil {
 		return nil, err
 	}
-	return &pb.PutRouteResponse{Header: header, Route: answer.GetRoute(), Warnings: warningsOf(r.s.cfg.Views.View(), answer)}, nil
+	return &pb.PutRouteResponse{Header: header, Route: answer.GetRoute(), Warnings: r.s.warningsOf(r.s.cfg.Views.View(), answer)}, nil
 }
 
 // routesOf lists the routes of a namespace by name.
@@ -90,5 +90,8 @@ func (r registryService) ListRoutes(ctx context.Context, req *pb.ListRoutesReque
 func (r registryService) DeleteRoute(ctx context.Context, req *pb.DeleteRouteRequest) (*pb.DeleteRouteResponse, error) {
 	ref := registry.RefTo(record.KindRoute, req.GetTenant(), req.GetNamespace(), req.GetName())
 	header, err := resourceService{s: r.s}.delete(ctx, ref, req.GetExpectRevision(), req.GetOptions(), false)
-	return &pb.DeleteRouteResponse{Header: header}, err
+	if err != nil {
+		return nil, err
+	}
+	return &pb.DeleteRouteResponse{Header: header, Warnings: r.s.leftBehind(ref)}, nil
 }

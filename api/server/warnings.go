@@ -29,11 +29,6 @@ func (s *Server) routeWarnings(v *registry.View, m *pb.Route, overlaps ir.Overla
 		overlaps.Unguarded(v, m), overlaps.LoginWarnings(v, m), ir.GapWarnings(v, m), s.regionWarnings(v, registry.ResourceOf(record.KindRoute, m)))
 }
 
-// warningsOf returns the warnings that the view alone gives.
-func warningsOf(v *registry.View, answer *pb.Resource) []string {
-	return new(Server).warningsOf(v, answer)
-}
-
 // leftBehind names the policies whose target has been deleted.
 func (s *Server) leftBehind(deleted registry.Ref) []string {
 	return ir.LeftBehind(s.cfg.Views.View(), deleted)

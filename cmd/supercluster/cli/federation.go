@@ -288,6 +288,7 @@ Classes: control, config, services, endpoints, summaries. Kinds in selectors: se
 				return err
 			}
 			a.warnOfSelector(ctx, c, channel.GetSelector())
+			a.warn("channel", channel.GetName(), r.GetWarnings())
 			return a.print(r, func(t *table) {
 				x := r.GetChannel()
 				t.note("channel %d, %s of class %s: selects %s, for %s", x.GetId(), x.GetName(), x.GetClass(),
@@ -327,6 +328,7 @@ without asking the region. Without --select everything is shown.`,
 			if err != nil {
 				return err
 			}
+			a.warn("region", args[0], r.GetWarnings())
 			return a.print(r, func(t *table) { t.note("of region %s is shown: %s", args[0], selectorText(terms)) })
 		})
 	}

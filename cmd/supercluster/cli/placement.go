@@ -38,6 +38,7 @@ func (a *App) place(cmd *cobra.Command, p *pb.Placement, force, adopt bool) erro
 		if err != nil {
 			return err
 		}
+		a.warn("namespace", p.GetNamespace(), r.GetWarnings())
 		return a.print(r, func(t *table) {
 			t.note("%s", homeText(r.GetPlacement()))
 			t.note("Say the same in the other regions: each goes by its own placements, and `supercluster federation status` shows where they differ.")

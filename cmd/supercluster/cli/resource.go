@@ -242,6 +242,7 @@ func (a *App) resourceDeleteCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.warn(calledKind(args[0]), args[1], r.GetWarnings())
 			return a.print(r, func(t *table) {
 				t.note("%s %s deleted, revision %s", calledKind(args[0]), args[1], writtenAt(r.GetHeader()))
 			})

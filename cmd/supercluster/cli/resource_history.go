@@ -148,6 +148,7 @@ func (a *App) resourceRollbackCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.warn(calledKind(args[0]), args[1], r.GetWarnings())
 			return a.print(r, func(t *table) {
 				t.note("%s %s: what it was at revision %d is revision %s now", calledKind(args[0]), args[1], to, writtenAt(r.GetHeader()))
 			})

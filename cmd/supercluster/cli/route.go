@@ -99,6 +99,7 @@ func (a *App) routeDeleteCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.warnRoute(args[0], r.GetWarnings())
 			return a.print(r, func(t *table) { t.note("route %s deleted", args[0]) })
 		})
 	}

@@ -237,6 +237,7 @@ func (a *App) serviceDeleteCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.warn("service", args[0], r.GetWarnings())
 			return a.print(r, func(t *table) { t.note("definition of service %s deleted", args[0]) })
 		})
 	}

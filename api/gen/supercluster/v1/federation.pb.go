@@ -1764,8 +1764,10 @@ func (x *PutChannelRequest) GetChannel() *Channel {
 }
 
 type PutChannelResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Channel       *Channel               `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Channel *Channel               `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	// Policies that do not reach a region to which their targets go.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1803,6 +1805,13 @@ func (*PutChannelResponse) Descriptor() ([]byte, []int) {
 func (x *PutChannelResponse) GetChannel() *Channel {
 	if x != nil {
 		return x.Channel
+	}
+	return nil
+}
+
+func (x *PutChannelResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -2058,7 +2067,9 @@ func (x *PutImportRequest) GetSelector() []*Term {
 }
 
 type PutImportResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Policies that the selector hides, although it shows their targets.
+	Warnings      []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2091,6 +2102,13 @@ func (x *PutImportResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use PutImportResponse.ProtoReflect.Descriptor instead.
 func (*PutImportResponse) Descriptor() ([]byte, []int) {
 	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *PutImportResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type ListQuarantineRequest struct {
@@ -3244,8 +3262,10 @@ func (x *PutPlacementRequest) GetForce() bool {
 }
 
 type PutPlacementResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Placement     *Placement             `protobuf:"bytes,1,opt,name=placement,proto3" json:"placement,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Placement *Placement             `protobuf:"bytes,1,opt,name=placement,proto3" json:"placement,omitempty"`
+	// Policies that do not reach a region to which their targets go.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3283,6 +3303,13 @@ func (*PutPlacementResponse) Descriptor() ([]byte, []int) {
 func (x *PutPlacementResponse) GetPlacement() *Placement {
 	if x != nil {
 		return x.Placement
+	}
+	return nil
+}
+
+func (x *PutPlacementResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -3894,9 +3921,10 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x14ListChannelsResponse\x12:\n" +
 	"\bchannels\x18\x01 \x03(\v2\x1e.supercluster.v1.ChannelStatusR\bchannels\"O\n" +
 	"\x11PutChannelRequest\x12:\n" +
-	"\achannel\x18\x01 \x01(\v2\x18.supercluster.v1.ChannelB\x06\xbaH\x03\xc8\x01\x01R\achannel\"H\n" +
+	"\achannel\x18\x01 \x01(\v2\x18.supercluster.v1.ChannelB\x06\xbaH\x03\xc8\x01\x01R\achannel\"d\n" +
 	"\x12PutChannelResponse\x122\n" +
-	"\achannel\x18\x01 \x01(\v2\x18.supercluster.v1.ChannelR\achannel\"D\n" +
+	"\achannel\x18\x01 \x01(\v2\x18.supercluster.v1.ChannelR\achannel\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"D\n" +
 	"\rVerifyRequest\x123\n" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\xd4\x01\n" +
 	"\fVerifyResult\x12\x16\n" +
@@ -3913,8 +3941,9 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x05equal\x18\x02 \x01(\bR\x05equal\"q\n" +
 	"\x10PutImportRequest\x12\x1f\n" +
 	"\x06region\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x10\x01R\x06region\x12<\n" +
-	"\bselector\x18\x02 \x03(\v2\x15.supercluster.v1.TermB\t\xbaH\x06\x92\x01\x03\x10\x80\x02R\bselector\"\x13\n" +
-	"\x11PutImportResponse\"9\n" +
+	"\bselector\x18\x02 \x03(\v2\x15.supercluster.v1.TermB\t\xbaH\x06\x92\x01\x03\x10\x80\x02R\bselector\"/\n" +
+	"\x11PutImportResponse\x12\x1a\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"9\n" +
 	"\x15ListQuarantineRequest\x12 \n" +
 	"\x05limit\x18\x01 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\x05limit\"\xbf\x01\n" +
@@ -3986,9 +4015,10 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"m\n" +
 	"\x13PutPlacementRequest\x12@\n" +
 	"\tplacement\x18\x01 \x01(\v2\x1a.supercluster.v1.PlacementB\x06\xbaH\x03\xc8\x01\x01R\tplacement\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"P\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"l\n" +
 	"\x14PutPlacementResponse\x128\n" +
-	"\tplacement\x18\x01 \x01(\v2\x1a.supercluster.v1.PlacementR\tplacement\"\x85\x01\n" +
+	"\tplacement\x18\x01 \x01(\v2\x1a.supercluster.v1.PlacementR\tplacement\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x85\x01\n" +
 	"\x16DeletePlacementRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1f\n" +

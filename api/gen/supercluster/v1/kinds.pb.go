@@ -1436,8 +1436,10 @@ func (x *DeleteResourceRequest) GetForce() bool {
 }
 
 type DeleteResourceResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Policies that are left without a target.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1475,6 +1477,13 @@ func (*DeleteResourceResponse) Descriptor() ([]byte, []int) {
 func (x *DeleteResourceResponse) GetHeader() *WriteHeader {
 	if x != nil {
 		return x.Header
+	}
+	return nil
+}
+
+func (x *DeleteResourceResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -1798,9 +1807,11 @@ func (x *RollbackResourceRequest) GetForce() bool {
 }
 
 type RollbackResourceResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Resource      *Resource              `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Header   *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Resource *Resource              `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
+	// As in PutResourceResponse.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1845,6 +1856,13 @@ func (x *RollbackResourceResponse) GetHeader() *WriteHeader {
 func (x *RollbackResourceResponse) GetResource() *Resource {
 	if x != nil {
 		return x.Resource
+	}
+	return nil
+}
+
+func (x *RollbackResourceResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -2142,9 +2160,10 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x04R\x04name\x12'\n" +
 	"\x0fexpect_revision\x18\x05 \x01(\x04R\x0eexpectRevision\x127\n" +
 	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x14\n" +
-	"\x05force\x18\a \x01(\bR\x05force\"N\n" +
+	"\x05force\x18\a \x01(\bR\x05force\"j\n" +
 	"\x16DeleteResourceResponse\x124\n" +
-	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\xc5\x02\n" +
+	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xc5\x02\n" +
 	"\x1aListResourceHistoryRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -2173,10 +2192,11 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"toRevision\x12'\n" +
 	"\x0fexpect_revision\x18\x06 \x01(\x04R\x0eexpectRevision\x127\n" +
 	"\aoptions\x18\a \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x14\n" +
-	"\x05force\x18\b \x01(\bR\x05force\"\x87\x01\n" +
+	"\x05force\x18\b \x01(\bR\x05force\"\xa3\x01\n" +
 	"\x18RollbackResourceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x125\n" +
-	"\bresource\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\"\xa7\x02\n" +
+	"\bresource\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xa7\x02\n" +
 	"\x15WatchResourcesRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
