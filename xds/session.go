@@ -110,7 +110,7 @@ func (s *session) anyDue() bool {
 	due := len(s.unknownTypes) > 0
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
-		due = due || sub.requested && !sub.pending && (sub.upserts() || !sub.gone.empty() || sub.typ == resources.Secret && s.slots.unsettled)
+		due = due || sub.requested && !sub.pending && (sub.upserts() || !sub.gone.empty() || sub.typ == resources.Secret && s.slots.busy())
 	}
 	return due
 }

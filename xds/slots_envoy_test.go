@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quic-go/quic-go/http3"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testca"
 	"supercluster/secrets/envelope"
@@ -90,8 +92,12 @@ func echoSocket(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func runGateway(t *testing.T, s *running) *envoy {
-	return runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"}, "--drain-time-s", "0")
+func runGateway(t *testing.T, servers ...*running) *envoy {
+	o := resources.EnvoyBootstrapOptions{ID: "edge-1", Region: "dc1", Gateway: "edge"}
+	for _, s := range servers {
+		o.Servers = append(o.Servers, s.address)
+	}
+	return runEnvoyWith(t, o, "--drain-time-s", "0")
 }
 
 // No change of certificates or forwarded hosts ends the connections to another host, and no change
@@ -135,6 +141,12 @@ func TestEnvoy_GatewayChangesKeepConnections(t *testing.T) {
 		use := func(c certificates) { web.Certificates, stream.Certificates = c, c }
 		use(certificates{shop, blog})
 		change("a further certificate", servesTLS(ca, port, "blog.example"))
+		eventually(t, "the further certificate over HTTP/3", func() bool {
+			tr := &http3.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool(), ServerName: "blog.example"}}
+			defer tr.Close()
+			res, err := (&http.Client{Transport: tr}).Get(fmt.Sprint("https://127.0.0.1:", port))
+			return err == nil && res.Body.Close() == nil
+		})
 		use(certificates{file, blog, shop})
 		change("a file in front", servesTLS(ca, port, "file.example"))
 		use(certificates{shop, file})
@@ -181,9 +193,17 @@ func TestEnvoy_WrongCertificateHarmsNoOther(t *testing.T) {
 	r.route(t, "web", "*", "/", "web")
 	port, watched, late := freePort(t), t.TempDir(), t.TempDir()
 	l := httpsListener("web", port, mismatchedFiles(late, ca, "wrong.example"), issuedFiles(t.TempDir(), ca, "first.example"), issuedFiles(watched, ca, "rots.example"))
+	all := l.Certificates
+	l.Certificates = []*pb.ServedCertificate{filesOf(late, "missing.example")}
 	r.gateway(t, l)
 	s := start(t, r, func(c *Config) { c.Limits.Retry = time.Hour })
 	runGateway(t, s)
+	eventually(t, "the rejection of a missing file", s.isRejected(t, "gateway edge", "missing.example.pem"))
+	if _, _, err := fetch(gatewayClient(nil), "http://HOST/", "shop.example", port); err == nil {
+		t.Error("a listener without a certificate serves plain text")
+	}
+	l.Certificates = all
+	r.gateway(t, l)
 	hosts := []string{"first.example"}
 	add := func(host string) {
 		t.Helper()
@@ -213,4 +233,26 @@ func TestEnvoy_WrongCertificateHarmsNoOther(t *testing.T) {
 	r.gateway(t, l)
 	eventually(t, "the gateway is applied", s.isApplied(t, "gateway edge"))
 	eventually(t, "a removed certificate is gone", func() bool { return !servesTLS(ca, port, "fourth.example")() })
+}
+
+// Another server learns from a proxy which certificates it has, and removes those that are gone.
+func TestEnvoy_CertificatesAfterFailover(t *testing.T) {
+	envoyBinary(t)
+	r, ca, dir, port := newRegistry(t), testca.New(), t.TempDir(), freePort(t)
+	r.register(t, "web", runHandler(t, echoSocket))
+	r.route(t, "web", "*", "/", "web")
+	shop := issuedFiles(dir, ca, "shop.example")
+	r.gateway(t, httpsListener("web", port, shop, issuedFiles(dir, ca, "blog.example")))
+	first, ahead := start(t, r), newRegistry(t)
+	ahead.view, ahead.revision = r.view, r.revision
+	ahead.gateway(t, httpsListener("web", port, shop))
+	second := start(t, ahead, func(c *Config) { c.Synced = first.isClosed })
+	runGateway(t, first, second)
+	socket := holdConnection(t, ca, port, "blog.example", true)
+	first.stop()
+	eventually(t, "the certificate is gone", func() bool { return !servesTLS(ca, port, "blog.example")() })
+	eventually(t, "the gateway is applied", second.isApplied(t, "gateway edge"))
+	eventually(t, "the other certificate", servesTLS(ca, port, "shop.example"))
+	socket("the failover")
+	requireNoNacks(t, second)
 }

@@ -23,6 +23,7 @@ type slotStream struct {
 	// unsettled is set if there may be something to send. The publisher sets it too, under the lock
 	// of the cache.
 	unsettled bool
+	queue     []string // the listeners whose slots have yet to be compared since then
 	// pending is the set that the response in flight is for, and sent its offer. That has no
 	// certificate if the response reports empty slots.
 	pending *slotSet
@@ -84,18 +85,23 @@ func (st *slotStream) entries(listener string) []*entry {
 // next returns the next response, or nil. Empty slots are reported last, since a new listener opens
 // its port once all its slots are answered.
 func (st *slotStream) next(sub *subscription, now time.Time) *response {
-	if !st.unsettled {
-		return nil
+	if st.unsettled {
+		st.queue, st.unsettled = sortedKeys(st.sets), false
 	}
-	for _, listener := range sortedKeys(st.sets) {
+	for ; len(st.queue) > 0; st.queue = st.queue[1:] {
+		listener := st.queue[0]
 		set, entries := st.sets[listener], st.entries(listener)
+		if set == nil {
+			continue
+		}
 		maps.DeleteFunc(set.rejected, func(name string, _ rejectedCertificate) bool {
 			return !slices.ContainsFunc(entries, func(e *entry) bool { return e.name == name && e.exists })
 		})
 		var c content
 		o, ok := set.next(set.wanted(entries))
 		if ok {
-			r, err := resources.InSlot(resources.SlotName(listener, o.slot), o.res.message, o.version, sub.distinctTime(now))
+			distinct := now.Add(time.Duration(sub.nonce) * time.Millisecond) // also for two offers within a millisecond
+			r, err := resources.InSlot(resources.SlotName(listener, o.slot), o.res.message, o.version, distinct)
 			if err != nil {
 				continue // it was valid under its own name
 			}
@@ -106,14 +112,11 @@ func (st *slotStream) next(sub *subscription, now time.Time) *response {
 		st.pending, st.sent = set, o
 		return st.session.sent(sub, c, now)
 	}
-	st.unsettled = false
 	return nil
 }
 
-// distinctTime returns a time that differs from all earlier results by at least a millisecond.
-func (sub *subscription) distinctTime(now time.Time) time.Time {
-	return now.Add(time.Duration(sub.nonce) * time.Millisecond)
-}
+// busy reports whether next may have something to send.
+func (st *slotStream) busy() bool { return st.unsettled || len(st.queue) > 0 }
 
 // answerEmpty returns the empty slots that the proxy still waits for.
 func (set *slotSet) answerEmpty() (names []string) {
@@ -129,7 +132,7 @@ func (set *slotSet) answerEmpty() (names []string) {
 // answer processes the answer to the response in flight.
 func (st *slotStream) answer(sub *subscription, rejected bool, text string, now time.Time) {
 	s, set, o := st.session, st.pending, st.sent
-	st.pending, st.sent, st.unsettled = nil, offer{}, true
+	st.pending, st.sent = nil, offer{}
 	if rejected && o.res != nil {
 		before, repairing := set.rejected[o.name], len(set.repairs) > 0
 		sub.pending = false
