@@ -60,8 +60,11 @@ type slotSet struct {
 	slots    [resources.Slots]slot
 	rejected map[string]rejectedCertificate
 	// repairs are offered before all else, until the proxy accepts one.
-	repairs    []offer
+	repairs []offer
+	// repairedAt and repaired are the time and the certificates of the last repair. Rejected ones are
+	// offered again after a repair, which these keep from becoming a loop.
 	repairedAt time.Time
+	repaired   []slotContent
 }
 
 // wanted returns the version of each certificate that the proxy should have: the newest, or the
@@ -156,16 +159,22 @@ func (set *slotSet) next(wanted []certificate) (offer, bool) {
 }
 
 // accept notes that the proxy has loaded an offer.
-func (set *slotSet) accept(o offer, now time.Time, retry time.Duration) {
+func (set *slotSet) accept(o offer, entries []*entry, now time.Time, retry time.Duration) {
 	set.slots[o.slot].slotContent, set.slots[o.slot].stale = o.slotContent, false
 	if set.rejected[o.name].version == o.version {
 		delete(set.rejected, o.name)
 	}
-	if len(set.repairs) > 0 && now.Sub(set.repairedAt) >= retry {
-		set.repairedAt = now
+	if len(set.repairs) == 0 {
+		return
+	}
+	var all []slotContent
+	for _, e := range entries {
+		all = append(all, certificateOf(e.name, e.res).slotContent)
+	}
+	if set.repairs = nil; now.Sub(set.repairedAt) >= retry || !slices.Equal(all, set.repaired) {
+		set.repairedAt, set.repaired = now, all
 		clear(set.rejected) // some were rejected for the fault of another
 	}
-	set.repairs = nil
 }
 
 // reject notes that the proxy rejects an offer.

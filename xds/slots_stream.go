@@ -147,7 +147,7 @@ func (st *slotStream) answer(sub *subscription, rejected bool, text string, now 
 	if o.res == nil {
 		return
 	}
-	set.accept(o, now, s.limits.Retry)
+	set.accept(o, st.entries(set.listener), now, s.limits.Retry)
 	if e := s.tenant.tables[resources.Secret].entries[o.name]; e != nil && e.res == o.res {
 		e.good.Store(o.res)
 	}

@@ -43,7 +43,7 @@ func (m *slotModel) settle(t *rapid.T, entries []*entry) {
 			m.set.reject(o, &rejection{at: m.now}, entries)
 			continue
 		}
-		m.set.accept(o, m.now, time.Second)
+		m.set.accept(o, entries, m.now, time.Second)
 		for n, name := range m.given {
 			m.active[n] = name
 		}
