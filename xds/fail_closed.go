@@ -22,6 +22,8 @@ type enforcement struct {
 	// in flight, and the fallbacks among the former. Proxies with the same hosts share the first two.
 	inside, sendingInside map[string]*encoded
 	settled               map[resourceKey]fallback
+	// awaitsInside is set from sending protected hosts that way until they or a fallback are accepted.
+	awaitsInside bool
 }
 
 type resourceKey struct {
@@ -83,7 +85,7 @@ func (f *enforcement) accept(k resourceKey) {
 
 // acceptInside does so for all hosts of a route configuration.
 func (f *enforcement) acceptInside() {
-	f.inside, f.settled = f.sendingInside, map[resourceKey]fallback{}
+	f.inside, f.settled, f.awaitsInside = f.sendingInside, map[resourceKey]fallback{}, false
 	for k, x := range f.fallbacks {
 		if k.typ == resources.VirtualHost {
 			f.settled[k] = *x
@@ -133,6 +135,7 @@ func (s *session) failClosed(sub *subscription, e sentEntry, why *rejection) {
 	switch f := &s.enforced; {
 	case sub.typ == resources.Route && s.inside:
 		again = s.failClosedInside(why)
+		f.awaitsInside = again
 	case !f.exposes(sub.typ, e):
 	case sub.typ == resources.VirtualHost:
 		again = f.stepBack(sub.typ, e, resources.SkipExpressions, why)

@@ -82,7 +82,7 @@ func TestGateway_Policies(t *testing.T) {
 	}
 	r.policy(t, forGateway(&pb.Transform{Lua: "function envoy_on_request(h) end"}, "edge"))
 	b.publish()
-	edge.expectAcked("host [" + host + "]")
+	edge.expectAcked("host [" + hostName("*") + " " + host + "]") // the transform also covers requests without a route
 	if got := b.applied([]*driver{edge, inner, plain}, "transform edge", "route web"); got != "1/1, 3/3" {
 		t.Errorf("%s clients have it", got)
 	}

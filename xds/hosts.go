@@ -36,6 +36,9 @@ func (s *session) moveHosts(hosts *subscription) bool {
 	if !hosts.upserts() && hosts.gone.empty() {
 		return false
 	}
+	if routes := &s.subscriptions[resources.Route]; s.enforced.awaitsInside && (routes.pending || routes.upserts()) {
+		return false // fallbacks are chosen by the answer, and the change must be tried in full after them
+	}
 	hosts.dirty.clear()
 	hosts.forced.clear()
 	hosts.gone.clear()
@@ -166,7 +169,7 @@ func (s *session) formOf(t resources.Type, e *entry) *encoded {
 		return s.listenerFor(e)
 	case t == resources.Route && s.inside && s.wildcards[t].has(e):
 		routes := s.routesInside()
-		s.enforced.sendingInside = routes.hosts
+		s.enforced.sendingInside, s.enforced.awaitsInside = routes.hosts, routes.marks.Security != 0
 		return routes
 	case t == resources.Secret:
 		return s.secretFor(e)
@@ -204,12 +207,13 @@ func (s *session) routesInside() *encoded {
 		return shared
 	}
 	messages, hosts := make([][]byte, len(set.members)), make(map[string]*encoded, len(set.members))
+	security := uint64(0)
 	for n, host := range set.members {
 		form := s.hostFor(host)
-		messages[n], hosts[host.name] = form.message, form
+		messages[n], hosts[host.name], security = form.message, form, security|form.marks.Security
 	}
 	made := encodedOf(s.hosts.RoutesWith(messages))
-	made.hosts = hosts
+	made.hosts, made.marks.Security = hosts, security
 	if whole {
 		set.inside.Store(made)
 	}
