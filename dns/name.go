@@ -146,7 +146,7 @@ func parseService(q *query, depth int, namespace string, short bool) subject {
 	case depth == 2 && label(0) == "_tcp":
 		s.service, s.group = label(1), true
 	case depth == 3 && rfc && (label(1) == "_tcp" || label(1) == "_udp"):
-		s.service, s.port = label(2), label(0)[1:]
+		s.service, s.port, s.tag = label(2), label(0)[1:], label(0)+"."+label(1)
 	default:
 		labels := make([]string, depth-1)
 		for i := range labels {

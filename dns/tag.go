@@ -35,8 +35,12 @@ func (s subject) withTag(sv *registry.ServiceView) (subject, bool) {
 	if s.tag == "" {
 		return s, true
 	}
+	_, hasPort := sv.Protocol(s.port)
 	switch match := matchTag(sv, s.tag); {
+	case s.port != "" && hasPort: // `_sip._udp.<service>` names a port, or else a tag
+		s.tag = ""
 	case match == tagFound:
+		s.port = ""
 	case s.protocol:
 		s.tag = ""
 	case match == tagParent, s.tag == "_udp":

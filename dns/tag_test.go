@@ -14,7 +14,7 @@ func TestTagsAndProtocols(t *testing.T) {
 	s.register(
 		&pb.Instance{Service: "store", Id: "a", Address: "10.0.0.1", Port: 80, Tags: []string{"Reader", "V2.4.0"}},
 		&pb.Instance{Service: "store", Id: "b", Address: "10.0.0.2", Port: 80, Tags: []string{"reader"}},
-		&pb.Instance{Service: "mixed", Id: "a", Address: "10.0.0.1", Port: 80, Tags: []string{"udp"}},
+		&pb.Instance{Service: "mixed", Id: "a", Address: "10.0.0.1", Port: 80, Tags: []string{"udp", "_sip._udp"}},
 		&pb.Instance{Service: "mixed", Id: "b", Address: "10.0.0.2", Port: 80},
 	)
 	s.service(&pb.Service{Name: "store", Ports: []*pb.Port{{Name: "stats", Port: 8125}}})
@@ -36,6 +36,7 @@ func TestTagsAndProtocols(t *testing.T) {
 		"_udp.store.service":                     0,
 		"_none._udp.store.service":               missing,
 		"udp.store.service":                      missing,
+		"_sip._udp.mixed.service":                1,
 		"_mixed._udp":                            1, // a tag named udp still selects instances
 	} {
 		got := ask(t, r, question(name+".sc.internal.", mdns.TypeSRV), viaTCP)

@@ -115,7 +115,10 @@ func chainOf(text string) (chain []*x509.Certificate, err error) {
 			return nil, fault.Field(field, "contains a private key").WithHint("write that into `key`, which no answer shows")
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
-		if block.Type != "CERTIFICATE" || err != nil {
+		if block.Type == "CERTIFICATE" && err != nil {
+			return nil, fault.Field(field, "contains a certificate that does not parse: certificate %d: %v", len(chain)+1, err)
+		}
+		if block.Type != "CERTIFICATE" {
 			return nil, fault.Field(field, "contains a block %s that is no certificate", shown(block.Type)).WithHint(hint)
 		}
 		chain = append(chain, c)

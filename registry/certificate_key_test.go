@@ -56,6 +56,16 @@ func TestCertificate_ThatEnvoyCannotServe(t *testing.T) {
 	}
 }
 
+// `openssl ecparam -genkey` writes the curve before the key, and HAProxy keeps the certificate there.
+func TestCertificate_KeyAfterOtherBlocks(t *testing.T) {
+	leaf, key := texts(t)
+	for _, before := range []string{"-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n", leaf} {
+		if err := normalCertificate(&pb.TLSCertificate{Chain: leaf, Key: before + key}); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func TestPEM_AsEditorsSaveIt(t *testing.T) {
 	leaf, key := texts(t)
 	issuer, _ := texts(t)
