@@ -34,13 +34,22 @@ func (p *parts) storedHistory() (roster.HistoryID, uint64, error) {
 // a low disk does not keep an upgraded node from becoming ready. An error ends the node.
 func (r *Region) learnHistory(ctx context.Context, p *parts, patient bool) (fatal error) {
 	r.again(ctx, "learning the region's history id", func(ctx context.Context) error {
-		for {
+		for reread := false; ; reread = true {
 			id, revision, err := p.storedHistory()
 			if err != nil {
 				return err
 			}
 			// This comes before the proposal: a node whose record exists must not count as new.
-			if fatal = p.folder.History().CaughtUp(id); fatal != nil || id.ID != "" {
+			fatal = p.folder.History().CaughtUp(id)
+			if fault.Is(fatal, fault.Conflict) && id.ID == "" && !reread {
+				// A member may have told this node the id before the node applied the entry with it.
+				fatal = nil
+				if err := p.node.Linearize(ctx); err != nil {
+					return err
+				}
+				continue
+			}
+			if fatal != nil || id.ID != "" {
 				return nil
 			}
 			if err := r.proposeHistory(ctx, p, revision); fault.Is(err, fault.Exhausted) && !patient {

@@ -32,6 +32,9 @@ func (s *Server) Proxies() []*pb.Proxy {
 	return proxies
 }
 
+// ProxyCount returns the number of connected clients.
+func (s *Server) ProxyCount() int { return len(s.snapshot()) }
+
 func (st *stream) proxy(now time.Time) *pb.Proxy {
 	s := st.session.Load()
 	protocol := "sotw"

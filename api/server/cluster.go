@@ -32,7 +32,7 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 		Revision: st.Positions.Data, CompactedRevision: st.Compacted.Data, PurgedRevision: st.Purged.Data,
 		Age: durationpb.New(st.Age), Keys: st.Keys, Bytes: st.Bytes,
 		Started: timestamppb.New(k.s.started), Dev: k.s.cfg.Dev,
-		Proxies: uint32(len(proxyService{s: k.s}.ownProxies())), FeatureLevel: st.FeatureLevel, Backup: k.s.backups.status(),
+		Proxies: uint32(proxyService{s: k.s}.ownCount()), FeatureLevel: st.FeatureLevel, Backup: k.s.backups.status(),
 		Certificates: k.certificates(), VersionLevel: st.VersionLevel, NodesBehind: st.Behind, ManualFinish: st.ManualFinish,
 	}
 	resp.Secrets = k.secretsStatus(ctx)

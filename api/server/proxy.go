@@ -83,6 +83,14 @@ func (p proxyService) ownProxies() []*pb.Proxy {
 	return p.s.cfg.Proxies.Proxies()
 }
 
+// ownCount counts the proxies of this node, without computing their warnings if that is possible.
+func (p proxyService) ownCount() int {
+	if counter, ok := p.s.cfg.Proxies.(interface{ ProxyCount() int }); ok {
+		return counter.ProxyCount()
+	}
+	return len(p.ownProxies())
+}
+
 // allProxies lists the proxies of every node that answers, in one order on every node.
 func (p proxyService) allProxies(ctx context.Context) []*pb.Proxy {
 	all := slices.Clone(p.ownProxies())
