@@ -16,7 +16,7 @@ import (
 // clients or on all paths.
 func (s *Server) warningsOf(v *registry.View, answer *pb.Resource) []string {
 	if m := answer.GetRoute(); m != nil {
-		return s.routeWarnings(v, m, ir.OverlapsOf([]*pb.Route{m}, routesOf(v, registry.NamespaceOf(m.GetTenant(), m.GetNamespace()))))
+		return s.routeWarnings(v, m, overlapsOf(v, m))
 	}
 	return slices.Concat(ownWarnings(v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
 		ir.GapWarnings(v, registry.ResourceRecord(answer)), s.regionWarnings(v, answer))
