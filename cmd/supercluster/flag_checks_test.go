@@ -38,8 +38,6 @@ func TestFlags_HonouredOrRejected(t *testing.T) {
 		{"config get a --max-age 0", "--max-age: must be more than 0"},
 		{"rollout status --wait -1s", "--wait: must not be negative"},
 		{"lookup web --tag a --tag b", "--tag: is given twice"},
-		{"lookup web --tag=", "--tag: is empty"},
-		{"config delete a --namespace=", "--namespace: is empty"},
 		{"config put a b --request-id=", "--request-id: is empty"},
 		{"federation channel put a --class config --audience=", "--audience: is empty"},
 		{"config put a -1", "put -- before"},
@@ -48,8 +46,6 @@ func TestFlags_HonouredOrRejected(t *testing.T) {
 		{"config put a --verbose-output", "put -- before"},
 		{"config put a ---", "put -- before"},
 		{"region cost set dc2 -5ms", "put -- before"},
-		{"config put a b --level local", "--level: has no effect on `supercluster config put`"},
-		{"status --max-age 1s", "--max-age: has no effect"},
 		{"tls issue n1 --ca ca.pem", "--ca: is for connecting to a server"},
 		{"config get a --watch --revision 3", "cannot be used together"},
 		{"rollout status --watch --wait 1s", "cannot be used together"},
@@ -86,6 +82,24 @@ func TestFlags_HonouredOrRejected(t *testing.T) {
 	}
 	if text, _ := fails(t, "version", "-n", "shop"); text != "warning: --namespace has no effect on `supercluster version`\n" {
 		t.Errorf("an unused namespace: %q", text)
+	}
+}
+
+// Scripts that pass the same flags to every command, or variables that are unset, keep working.
+func TestFlags_OfWrapperScriptsGetAWarning(t *testing.T) {
+	t.Setenv("SUPERCLUSTER_SERVER", nowhere)
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	for args, want := range map[string]string{
+		"lookup web --tag=":            "warning: --tag is empty",
+		"config delete a --namespace=": "warning: --namespace is empty",
+		"config get a --session=":      "warning: --session is empty",
+		"config put a b --level local": "warning: --level has no effect on `supercluster config put`",
+		"status --max-age 1s":          "warning: --max-age has no effect",
+	} {
+		// Exit code 6: the command went on to call the server.
+		if text, code := fails(t, append([]string{"--timeout", "10ms"}, strings.Fields(args)...)...); code != 6 || !strings.Contains(text, want) {
+			t.Errorf("%s: exit %d, %q, want %q", args, code, text, want)
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ func (a *App) checkFlags(cmd *cobra.Command, args []string) error {
 	var err error
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if err == nil {
-			err = checkValue(cmd, f)
+			err = a.checkValue(cmd, f)
 		}
 	})
 	if err != nil {
@@ -65,9 +65,13 @@ const leaveOut = "leave the flag out for its default"
 // mayBeEmpty lists the flags for which the empty string is a value like any other.
 var mayBeEmpty = []string{"message", "description", "output-text", "prefix", "zone", "plan", "metrics", "check-send", "check-expect"}
 
+// neverEmpty lists the flags whose empty value would drop a safeguard or name no file. For other
+// flags it gets a warning, because scripts pass variables that may be unset.
+var neverEmpty = []string{"request-id", "out", "file"}
+
 // checkValue checks the value of a flag that was given. A flag also takes 0 or the empty string if
 // its help says what that means ("0 is ...", "empty ...").
-func checkValue(cmd *cobra.Command, f *pflag.Flag) error {
+func (a *App) checkValue(cmd *cobra.Command, f *pflag.Flag) error {
 	name, text := "--"+f.Name, f.Value.String()
 	switch f.Value.Type() {
 	case "int", "int32", "int64", "uint32", "uint64", "duration":
@@ -82,7 +86,10 @@ func checkValue(cmd *cobra.Command, f *pflag.Flag) error {
 		}
 	case "string":
 		if text == "" && !slices.Contains(mayBeEmpty, f.Name) && !strings.Contains(f.Usage, "empty") && !isConfigKey(cmd, f) {
-			return fault.Field(name, "is empty").WithHint("give a value, or leave the flag out")
+			if slices.Contains(neverEmpty, f.Name) {
+				return fault.Field(name, "is empty").WithHint("give a value, or leave the flag out")
+			}
+			a.remark("warning: %s is empty", name)
 		}
 		return checkPathFlag(cmd, f)
 	case "stringSlice":

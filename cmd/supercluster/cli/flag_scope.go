@@ -33,14 +33,9 @@ func inGroup(cmd *cobra.Command, names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return path == name || strings.HasPrefix(path, name+" ") })
 }
 
-// checkScope handles inherited flags that a command does not use. Those that say where to work get
-// a warning and not an error, because wrapper scripts pass them to every command.
+// checkScope handles inherited flags that a command does not use. They get a warning and not an
+// error, because wrapper scripts pass them to every command.
 func (a *App) checkScope(cmd *cobra.Command, args []string) error {
-	if !inGroup(cmd, readCommands...) {
-		if err := rejectFlags(cmd, "has no effect on `"+cmd.CommandPath()+"`", "level", "max-age", "session"); err != nil {
-			return err
-		}
-	}
 	if inGroup(cmd, "tls") {
 		why := "is for connecting to a server; `supercluster tls` finds its CA in the directory of --from or --out"
 		if err := rejectFlags(cmd, why, "ca", "cert", "key"); err != nil {
@@ -61,6 +56,9 @@ func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 		unused = []string{"tenant", "namespace"}
 	case inGroup(cmd, tenantCommands...), kind == "namespace":
 		unused = []string{"namespace"}
+	}
+	if !inGroup(cmd, readCommands...) {
+		unused = append(unused, "level", "max-age", "session")
 	}
 	for _, name := range unused {
 		if flagSet(cmd, name) {
