@@ -68,7 +68,7 @@ const (
 func TestEnvoy_GuardsHoldOnEveryRoute(t *testing.T) {
 	envoyBinary(t)
 	r := newRegistry(t)
-	r.authenticator(t, auth.Config{})
+	r.authenticator(t, auth.Config{}, aliceOf("default"), aliceOf("bank"))
 	r.firewall(t, waf.Config{})
 	web := runBackend(t, "web")
 	r.register(t, "web", web.port)
@@ -119,6 +119,9 @@ func TestEnvoy_GuardsHoldOnEveryRoute(t *testing.T) {
 	})
 	t.Run("a mirror", func(t *testing.T) { mirrorsAreGuarded(t, r, e) })
 	t.Run("spellings", func(t *testing.T) { spellingsAreGuarded(t, r, e) })
+	t.Run("spellings beside a regex", func(t *testing.T) { spellingsBesideARegex(t, r, e) })
+	t.Run("preflights", func(t *testing.T) { preflightsReachTheirRoute(t, r, e) })
+	t.Run("the owner's identity", func(t *testing.T) { ownersChooseTheIdentity(t, r, e) })
 	requireNoNacks(t, s)
 }
 

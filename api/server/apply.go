@@ -177,8 +177,7 @@ func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) err
 			}
 		}
 	}
-	c.s.warnOfItems(ctx, draft.View(), accepted)
-	return nil
+	return c.s.warnOfItems(ctx, draft.View(), accepted)
 }
 
 // warnOfFormats warns of config entries of this region that would lose their format.

@@ -19,7 +19,7 @@ type acceptedItem struct {
 
 // warnOfItems gives items the warnings of their writes, for the view that has all of them. It reads
 // the routes of a namespace once, not once for each route.
-func (s *Server) warnOfItems(ctx context.Context, v *registry.View, items []acceptedItem) {
+func (s *Server) warnOfItems(ctx context.Context, v *registry.View, items []acceptedItem) error {
 	routes := map[registry.NamespaceKey][]*pb.Route{}
 	for _, x := range items {
 		if r, ok := x.Message.(*pb.Route); ok {
@@ -32,6 +32,9 @@ func (s *Server) warnOfItems(ctx context.Context, v *registry.View, items []acce
 	}
 	ofVersions := s.versionWarner(ctx, v)
 	for _, x := range items {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		switch m := x.Message.(type) {
 		case *pb.Instance:
 			continue
@@ -45,6 +48,7 @@ func (s *Server) warnOfItems(ctx context.Context, v *registry.View, items []acce
 			x.result.Warnings = append(x.result.Warnings, firstRolloutWarning)
 		}
 	}
+	return nil
 }
 
 // overlapsOf returns the overlaps of one route. Only a redirect needs the routes of other hosts.

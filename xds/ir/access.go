@@ -93,7 +93,7 @@ func PathWarnings(v *registry.View, in registry.NamespaceKey, q Request, all ite
 		case s.Pattern == AmbiguousPath && h.PathDecidesAccess():
 			return []string{"proxies answer 400 instead: a service may read this path as that of a route with an access policy; `literal_paths: true` there allows it"}
 		default:
-			return []string{"proxies answer 400 instead: a service may read this path as that of a route with a policy of its own"}
+			return []string{"proxies answer 400 instead: a service may read this path as that of a route with a policy of its own; an access policy with `literal_paths: true` there allows it"}
 		}
 	}
 	return nil

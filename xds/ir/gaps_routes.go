@@ -31,7 +31,7 @@ func routeGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all [
 			}
 		}
 	}
-	return slices.Concat(all, weakenedGaps(v, r, from), callGaps(v, r, from), copyGaps(v, r, from))
+	return slices.Concat(all, weakenedGaps(v, r, from), identityGaps(v, r, from), callGaps(v, r, from), copyGaps(v, r, from))
 }
 
 // copyGaps returns the transform for the requests of a mirror's service. Envoy runs no filters for
@@ -51,21 +51,45 @@ func copyGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) []gap {
 		r.GetName(), inOther(in, from), to.GetService(), Described(p, from))}}
 }
 
-// weakenedGaps returns the waf policies of services that a route of another namespace overrides.
+// weakenedGaps returns the waf policies of services that a route of another namespace overrides,
+// and those of their namespaces that override the route's rule sets.
 func weakenedGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all []gap) {
-	at, in := &Mesh{}, registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
+	in := registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
 	for _, targets := range destinations(in, r, nil) {
 		service := foreignService(targets)
 		if service < 0 {
 			continue
 		}
+		all = append(all, unloadedSets(v, targets, fmt.Sprintf("route %q%s", r.GetName(), inOther(in, from)), from)...)
 		p, ok := v.TrafficPolicyFor(record.KindWAF, targets[service])
-		if ok && !atLeastAsStrict(at.routed(v, targets).WAF, at.firewall(v, ownersTargets(targets))) {
-			all = append(all, gap{p, fmt.Sprintf("the waf policies that apply to route %q%s weaken %s: to prevent that, give namespace %q a waf policy",
-				r.GetName(), inOther(in, from), Described(p, from), p.Target.Namespace)})
+		if !ok {
+			continue
+		}
+		if where, weaker := weakenedAt(v, in, targets); weaker {
+			all = append(all, gap{p, fmt.Sprintf("the waf policies that apply to route %q%s%s weaken %s: to prevent that, give namespace %q a waf policy",
+				r.GetName(), inOther(in, from), where, Described(p, from), p.Target.Namespace)})
 		}
 	}
 	return all
+}
+
+// weakenedAt reports whether the firewall for some targets is weaker than the owner's. If that is
+// so only at a gateway of the route's namespace, where names it.
+func weakenedAt(v *registry.View, in registry.NamespaceKey, targets []registry.TargetKey) (where string, weaker bool) {
+	at := &Mesh{}
+	weak := func(targets []registry.TargetKey) bool {
+		return !atLeastAsStrict(at.routed(v, targets).WAF, at.ownersWAF(v, targets))
+	}
+	if weak(targets) {
+		return "", true
+	}
+	for g := range v.Gateways(in.Tenant, in.Namespace) {
+		gateway := in.Target(pb.TargetKind_TARGET_KIND_GATEWAY, g.Message.GetName())
+		if _, ok := v.TrafficPolicyFor(record.KindWAF, gateway); ok && weak(slices.Insert(slices.Clone(targets), len(general(in)), gateway)) {
+			return fmt.Sprintf(" at gateway %q", gateway.Name), true
+		}
+	}
+	return "", false
 }
 
 func hasPathRules(p registry.TrafficPolicy) bool {
@@ -73,8 +97,8 @@ func hasPathRules(p registry.TrafficPolicy) bool {
 	return slices.ContainsFunc(a.GetAllow(), func(r *pb.AccessRule) bool { return len(r.GetPaths()) > 0 })
 }
 
-// overriddenGaps returns the warnings for a waf policy of a route or namespace that weakens the
-// policy of a service in another namespace.
+// overriddenGaps returns the warnings for a waf policy of a route, gateway or namespace that
+// weakens the policy of a service in another namespace.
 func overriddenGaps(v *registry.View, p *registry.PolicyView) (all []gap) {
 	in := p.Target.NamespaceKey
 	note := func(r *pb.Route) {
@@ -84,7 +108,7 @@ func overriddenGaps(v *registry.View, p *registry.PolicyView) (all []gap) {
 	}
 	if rv, ok := v.Route(in.Tenant, in.Namespace, p.Target.Name); ok && p.Target.Kind == pb.TargetKind_TARGET_KIND_ROUTE {
 		note(rv.Route)
-	} else if p.Target.Kind == pb.TargetKind_TARGET_KIND_NAMESPACE {
+	} else if p.Target.Kind == pb.TargetKind_TARGET_KIND_NAMESPACE || p.Target.Kind == pb.TargetKind_TARGET_KIND_GATEWAY {
 		for rv := range v.Routes(in.Tenant, in.Namespace) {
 			note(rv.Route)
 		}

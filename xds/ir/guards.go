@@ -49,14 +49,20 @@ func guardTargets(targets []registry.TargetKey) []registry.TargetKey {
 }
 
 // ownersTargets returns the targets that the requests of a route would have if the route were in
-// the namespace of its service and had no policies itself.
+// the namespace of its service and had no policies itself. A gateway of another namespace is not
+// among them.
 func ownersTargets(targets []registry.TargetKey) []registry.TargetKey {
 	at := foreignService(targets)
 	if at < 0 {
 		return targets
 	}
 	owner := general(targets[at].NamespaceKey)
-	return append(owner, targets[len(owner):at+1]...)
+	for _, t := range targets[len(owner) : at+1] {
+		if t.NamespaceKey == targets[at].NamespaceKey {
+			owner = append(owner, t)
+		}
+	}
+	return owner
 }
 
 // ownersFirewall reports whether the namespace of a foreign service has a waf policy.
@@ -78,10 +84,13 @@ func (m *Mesh) routed(v *registry.View, targets []registry.TargetKey) Policies {
 	}
 	guards := guardTargets(targets)
 	p.Access, p.Limit = access(v, guards), limits(v, guards)
+	if p.Access != nil {
+		p.Owner = targets[foreignService(targets)].NamespaceKey
+	}
 	owner := m.policies(v, guards...) // these merge with the policies of the service's namespace
 	p.Fault, p.Resilience, p.Transform = owner.Fault, owner.Resilience, owner.Transform
 	if ownersFirewall(v, targets) {
-		p.WAF = stricter(p.WAF, m.firewall(v, ownersTargets(targets)))
+		p.WAF = stricter(p.WAF, m.ownersWAF(v, targets))
 	}
 	return p
 }
@@ -115,7 +124,7 @@ func (m *Mesh) mirrorBlockers(v *registry.View, in registry.NamespaceKey, r *pb.
 	}
 	targets := targetsOf(in, to.GetNamespace(), to.GetService(), r, gateway)
 	return slices.DeleteFunc(serviceGuards(v, targets), func(p *registry.PolicyView) bool {
-		firewall := m.firewall(v, ownersTargets(targets))
+		firewall := m.ownersWAF(v, targets)
 		return !slices.ContainsFunc(destinations(in, r, gateway), func(d []registry.TargetKey) bool {
 			return !m.routed(v, d).include(p.Policy, firewall)
 		})

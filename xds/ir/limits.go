@@ -33,10 +33,16 @@ func isForTenant(p *pb.Limit, tenant string) bool {
 
 // CostIn returns how many requests one counts as in the rates of a policy. The most special cost holds, unless a more general policy has locked it.
 // That of another tenant does not, or one tenant could use up what a gateway allows all.
+// A route of another namespace cannot lower the cost in the rates of a service or its namespace.
 func CostIn(all *pb.LimitLevels, p *pb.Limit) uint32 {
+	return max(costBy(all, func(level *pb.Limit) bool { return level.GetTenant() == p.GetTenant() }), ownersCost(all, p))
+}
+
+// costBy returns the cost that some of the levels give.
+func costBy(all *pb.LimitLevels, counts func(*pb.Limit) bool) uint32 {
 	cost := uint32(1)
 	for _, level := range all.GetLevels() {
-		if level.GetTenant() != p.GetTenant() {
+		if !counts(level) {
 			continue
 		}
 		if level.GetCost() > 0 {

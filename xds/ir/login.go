@@ -2,7 +2,6 @@ package ir
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -28,33 +27,63 @@ func CredentialWarnings(v *registry.View, p *pb.Access) (all []string) {
 		return Bounded(all)
 	}
 	l := login{p, registry.TargetOf(p), v}
+	hosts := l.hosts()
 	for ns := range v.Namespaces(p.GetTenant()) {
 		in := registry.NamespaceOf(p.GetTenant(), ns.GetName())
-		if kind := l.target.Kind; ns.GetName() == p.GetNamespace() || kind != pb.TargetKind_TARGET_KIND_ROUTE && !l.isForGateway() {
-			table := routesByHost(v, in)
-			for _, host := range slices.Sorted(maps.Keys(table)) {
-				all = append(all, l.warnings(in, host, table)...)
-			}
+		for _, host := range slices.Compact(slices.Sorted(slices.Values(hosts[in]))) {
+			all = append(all, l.warnings(in, host)...)
 		}
 	}
 	return Bounded(all)
+}
+
+// hosts returns the hosts on which the login may apply, by namespace. For a route these are only
+// the hosts that it names.
+func (l login) hosts() map[registry.NamespaceKey][]string {
+	all, own := map[registry.NamespaceKey][]string{}, l.target.NamespaceKey
+	add := func(rv *registry.RouteView) {
+		in := registry.NamespaceOf(rv.Route.GetTenant(), rv.Route.GetNamespace())
+		for _, host := range rv.Route.GetHosts() {
+			all[in] = append(all[in], strings.ToLower(host))
+		}
+	}
+	switch l.target.Kind {
+	case pb.TargetKind_TARGET_KIND_ROUTE:
+		if rv, ok := l.view.Route(own.Tenant, own.Namespace, l.target.Name); ok {
+			add(rv)
+		}
+		return all
+	case pb.TargetKind_TARGET_KIND_SERVICE:
+		wildcard := false // other hosts inherit such a route
+		for _, rv := range l.view.RoutesTo(own, l.target.Name) {
+			add(rv)
+			wildcard = wildcard || slices.ContainsFunc(rv.Route.GetHosts(), func(host string) bool { return strings.HasPrefix(host, "*") })
+		}
+		if !wildcard {
+			return all
+		}
+	}
+	for ns := range l.view.Namespaces(own.Tenant) {
+		if ns.GetName() == own.Namespace || !l.isForGateway() {
+			for rv := range l.view.Routes(own.Tenant, ns.GetName()) {
+				add(rv)
+			}
+		}
+	}
+	return all
 }
 
 // LoginWarnings names the logins that cannot end on the hosts of a route: those that apply to the
 // route, and those of the routes that it takes requests from.
 func (v Overlaps) LoginWarnings(view *registry.View, r *pb.Route) (all []string) {
 	in := registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
-	var table map[string][]*pb.Route
 	for _, host := range r.GetHosts() {
 		host = strings.ToLower(host)
 		for _, l := range loginsOf(view, in, append(v.above(host, r), r)) {
 			if !slices.ContainsFunc(l.paths(), func(p loginPath) bool { return l.obstacle(in, p.path, firstMatch(v[host], p.path)) != "" }) {
 				continue
 			}
-			if table == nil {
-				table = routesByHost(view, in)
-			}
-			for _, text := range l.warnings(in, host, table) {
+			for _, text := range l.warnings(in, host) {
 				all = append(all, fmt.Sprintf("access %q: %s", l.GetName(), text))
 			}
 		}
@@ -101,16 +130,6 @@ func sharesOf(in registry.NamespaceKey, r *pb.Route) (all [][]registry.TargetKey
 		return [][]registry.TargetKey{guardTargets(TargetsOf(in, r))}
 	}
 	return all
-}
-
-func routesByHost(v *registry.View, in registry.NamespaceKey) map[string][]*pb.Route {
-	table := map[string][]*pb.Route{}
-	for rv := range v.Routes(in.Tenant, in.Namespace) {
-		for _, host := range rv.Route.GetHosts() {
-			table[strings.ToLower(host)] = append(table[strings.ToLower(host)], rv.Route)
-		}
-	}
-	return table
 }
 
 func (l login) isForGateway() bool { return l.target.Kind == pb.TargetKind_TARGET_KIND_GATEWAY }
@@ -171,11 +190,12 @@ func mayGet(rules []*pb.AccessRule, path string) bool {
 }
 
 // warnings says which paths of the login do not reach it on a host where it applies.
-func (l login) warnings(in registry.NamespaceKey, host string, table map[string][]*pb.Route) (all []string) {
-	routes := slices.Clone(table[host])
+func (l login) warnings(in registry.NamespaceKey, host string) (all []string) {
+	own := slices.Collect(l.view.RoutesOnHosts(in, []string{host}))
+	routes := slices.Clone(own)
 	for wider := host; wider != "*"; {
 		wider = registry.WiderHost(wider)
-		routes = append(routes, table[wider]...)
+		routes = slices.AppendSeq(routes, l.view.RoutesOnHosts(in, []string{wider}))
 	}
 	first := func(path string) *pb.Route {
 		if matching := Matching(Request{Host: host, Method: "GET", Path: path}, slices.Values(routes)); len(matching) > 0 {
@@ -185,7 +205,7 @@ func (l login) warnings(in registry.NamespaceKey, host string, table map[string]
 	}
 	if !slices.ContainsFunc(routes, func(r *pb.Route) bool { // a route of a wider host may be hidden
 		some, _ := l.appliesTo(in, r)
-		return some && (slices.Contains(table[host], r) || first(wantedRoutes(r)[0].Prefix) == r)
+		return some && (slices.Contains(own, r) || first(wantedRoutes(r)[0].Prefix) == r)
 	}) {
 		return nil
 	}

@@ -28,12 +28,14 @@ type Policies struct {
 	ExtProc, Firewall string
 	// Proxies is the tenant of the gateway whose proxies get them; empty: that of the policies.
 	Proxies string
+	// Owner is the namespace of the service if that is not the route's and there are access policies.
+	Owner registry.NamespaceKey
 }
 
 // Same reports whether two are equal.
 func (p Policies) Same(o Policies) bool {
 	return sameMessage(p.Fault, o.Fault) && sameMessage(p.Resilience, o.Resilience) && sameMessage(p.Transform, o.Transform) && sameMessage(p.WAF, o.WAF) && sameMessage(p.Limit, o.Limit) && sameMessage(p.Access, o.Access) &&
-		sameMessage(p.Telemetry, o.Telemetry)
+		sameMessage(p.Telemetry, o.Telemetry) && p.Owner == o.Owner
 }
 
 // sameMessage compares immutable messages. Views share those that did not change.

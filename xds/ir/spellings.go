@@ -44,18 +44,28 @@ func (h Host) Spellings() (all []Spelling) {
 		return nil
 	}
 	peers := peersOf(h.Routes)
-	ambiguous, dots, seen := h.PathDecidesAccess(), false, map[string]bool{}
+	stems, dots, seen := map[string]bool{}, false, map[string]bool{}
+	if h.PathDecidesAccess() {
+		stems[""] = true
+	}
 	for _, r := range h.Routes {
 		if seen[r.Name] {
 			continue
 		}
 		seen[r.Name] = true
-		shares, regex := peers.of(r)
+		shares, literal := peers.share(r), r.hasLiteralPaths()
 		filtered := shares && (r.hasOwnLimit() || r.hasOwnFirewall() && blocks(r.Policies.WAF))
-		slashes := filtered || peers.several && slices.ContainsFunc(r.Policies.Access.GetLevels(), guardsPaths)
-		ambiguous = ambiguous || filtered && regex // what an expression matches has no other form to look for
-		dots = dots || slashes || shares && r.hasOwnFirewall() && peers.blocking
-		if r.Compare == CompareRegex || !slashes && !(peers.several && r.hasOwnAccess()) {
+		slashes := filtered && !literal || peers.several && slices.ContainsFunc(r.Policies.Access.GetLevels(), guardsPaths)
+		dots = dots || slashes || shares && !literal && r.hasOwnFirewall() && peers.blocking
+		if filtered && !literal {
+			for _, stem := range peers.contested(r) {
+				stems[stem] = true
+			}
+			if r.Compare == CompareRegex {
+				r = asPrefix(r)
+			}
+		}
+		if r.Compare == CompareRegex || !filtered && !(peers.several && r.hasOwnAccess()) {
 			continue
 		}
 		if pattern := loosely(r, slashes); pattern != "" {
@@ -65,10 +75,7 @@ func (h Host) Spellings() (all []Spelling) {
 	if dots {
 		all = slices.Insert(all, 0, Spelling{Pattern: hiddenDots, Word: "."})
 	}
-	if ambiguous {
-		all = slices.Insert(all, 0, Spelling{Pattern: AmbiguousPath})
-	}
-	return all
+	return append(ambiguousBelow(stems), all...)
 }
 
 var notAWord = regexp.MustCompile(`%[0-9a-fA-F]{2}|[^a-zA-Z0-9._~-]`)
@@ -97,15 +104,27 @@ func (r Route) hasOwnLimit() bool { return slices.ContainsFunc(r.Policies.Limit.
 
 func (r Route) hasOwnFirewall() bool { return forRoute(r.Policies.WAF) }
 
+// hasLiteralPaths reports whether an access policy says that the services of a route read paths as
+// the proxy does. That of a gateway cannot know.
+func (r Route) hasLiteralPaths() bool {
+	literal := func(p Policies) bool {
+		return slices.ContainsFunc(p.Access.GetLevels(), func(level *pb.Access) bool {
+			return level.GetLiteralPaths() && level.GetTarget().GetKind() != pb.TargetKind_TARGET_KIND_GATEWAY
+		})
+	}
+	return literal(r.Policies) || len(r.Backends) > 0 && !slices.ContainsFunc(r.Backends, func(b Backend) bool { return !literal(b.Policies) })
+}
+
 // peers tells which routes of a host lead to the same service.
 type peers struct {
-	shared, regex map[string]bool // by service: several routes lead to it; one has an expression
-	several       bool            // the host has several routes
-	blocking      bool            // a firewall rejects attacks on some route
+	shared   map[string]bool     // by service: several routes lead to it
+	stems    map[string][]string // by service: those of the regex routes that lead to it
+	several  bool                // the host has several routes
+	blocking bool                // a firewall rejects attacks on some route
 }
 
 func peersOf(routes []Route) peers {
-	p, first := peers{shared: map[string]bool{}, regex: map[string]bool{}}, map[string]string{}
+	p, first := peers{shared: map[string]bool{}, stems: map[string][]string{}}, map[string]string{}
 	for _, r := range routes {
 		p.several = p.several || r.Name != routes[0].Name
 		p.blocking = p.blocking || blocks(r.Policies.WAF) || slices.ContainsFunc(r.Backends, func(b Backend) bool { return blocks(b.Policies.WAF) })
@@ -115,19 +134,17 @@ func peersOf(routes []Route) peers {
 			} else if name != r.Name {
 				p.shared[service] = true
 			}
-			p.regex[service] = p.regex[service] || r.Compare == CompareRegex
+			if r.Compare == CompareRegex {
+				p.stems[service] = append(p.stems[service], stemOf(r))
+			}
 		}
 	}
 	return p
 }
 
-// of reports whether another route leads to a service of a route, and whether one of the routes
-// to such a service has an expression.
-func (p peers) of(r Route) (shares, regex bool) {
-	for _, service := range r.services() {
-		shares, regex = shares || p.shared[service], regex || p.shared[service] && p.regex[service]
-	}
-	return shares, regex
+// share reports whether another route leads to a service of a route.
+func (p peers) share(r Route) bool {
+	return slices.ContainsFunc(r.services(), func(service string) bool { return p.shared[service] })
 }
 
 // services returns the names of the services that get requests or copies, without namespaces.

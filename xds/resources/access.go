@@ -85,11 +85,18 @@ func countedIdentity(p ir.Policies, tenant string) identity {
 // accessOf returns the filters that let requests in, policy by policy.
 func accessOf(p ir.Policies) (proto.Message, error) {
 	var filters []proto.Message
-	var id identity
+	var id, owners identity
 	levels := p.AccessLevels()
 	for n, level := range levels {
 		id = id.after(level, n)
-		more, err := levelFilters(p, levels, n, id)
+		if p.OwnerTrusts(level) {
+			owners = owners.with(level, id)
+		}
+		trusted := id
+		if p.OfOwner(level) {
+			trusted = owners
+		}
+		more, err := levelFilters(p, levels, n, id, trusted)
 		if err != nil {
 			return nil, err
 		}
@@ -99,7 +106,8 @@ func accessOf(p ir.Policies) (proto.Message, error) {
 }
 
 // levelFilters returns the filters of the policy at position n: credentials, then rules, then the external service.
-func levelFilters(p ir.Policies, levels []*pb.Access, n int, id identity) (all []proto.Message, err error) {
+// id is the nearest identity, and trusted the one that counts for this policy.
+func levelFilters(p ir.Policies, levels []*pb.Access, n int, id, trusted identity) (all []proto.Message, err error) {
 	level := levels[n]
 	var stale []string // of the client, or of an earlier policy
 	if n == 0 || registry.TakesClaims(level) {
@@ -120,11 +128,11 @@ func levelFilters(p ir.Policies, levels []*pb.Access, n int, id identity) (all [
 		all = append(all, ask)
 	}
 	if len(level.GetAllow()) > 0 {
-		all = append(all, allowing(level, id))
+		all = append(all, allowing(level, trusted))
 	}
 	if x := level.GetExternal(); x != nil {
 		_, forged := takenHeaders(x)
-		all = append(appendRemoval(all, forged), authorizing(x, p.ExternalCluster(level)))
+		all = append(appendRemoval(all, append(forged, id.headersBeyond(trusted)...)), authorizing(x, p.ExternalCluster(level)))
 	}
 	return all, nil
 }

@@ -39,7 +39,7 @@ func ratesIn(of ir.Policies, global bool) []rate {
 		for _, r := range p.GetRates() {
 			x := ruleOf(all, p, cmp.Or(r.GetBurst(), r.GetRequests()), r.GetKey())
 			x.Requests, x.Per, x.Plans = r.GetRequests(), r.GetPer().AsDuration(), r.GetPlans()
-			rates = append(rates, rate{x, r.GetKey(), min(ir.CostIn(all, p), x.Burst), countedIdentity(of, p.GetTenant())})
+			rates = append(rates, rate{x, r.GetKey(), min(ir.CostIn(all, p), x.Burst), countedBy(of, p)})
 		}
 	}
 	return rates

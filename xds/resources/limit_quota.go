@@ -111,7 +111,7 @@ func connectionLimits(of ir.Policies) []proto.Message {
 			value += "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%;"
 		}
 		if slices.Contains(c.GetKey(), registry.KeyConsumer) {
-			value += "%DYNAMIC_METADATA(" + authMetadata + ":" + countedIdentity(of, p.GetTenant()).consumer + ")%"
+			value += "%DYNAMIC_METADATA(" + authMetadata + ":" + countedBy(of, p).consumer + ")%"
 		}
 		servers.InitialMetadata = append(servers.InitialMetadata, &corev3.HeaderValue{Key: rule.Metadata + strconv.Itoa(len(servers.InitialMetadata)), Value: value})
 	}

@@ -93,9 +93,11 @@ func preflight(out *routev3.Route, r ir.Route) *routev3.Route {
 		methods = literally(strings.Join(all, "|"))
 	}
 	asked := proto.CloneOf(out)
-	asked.Match.Headers = []*routev3.HeaderMatcher{
-		header(":method", exactly("OPTIONS")), header("origin", pattern(".+")), header("access-control-request-method", pattern(methods)),
+	if r.Rule != nil { // a preflight lacks the route's method and headers; other entries keep their conditions
+		asked.Match.Headers = nil
 	}
+	asked.Match.Headers = append(asked.Match.Headers,
+		header(":method", exactly("OPTIONS")), header("origin", pattern(".+")), header("access-control-request-method", pattern(methods)))
 	return asked
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/base64"
 	"slices"
-	"time"
 
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -23,8 +22,7 @@ import (
 )
 
 const (
-	wafName    = "waf"
-	wafTimeout = time.Second
+	wafName = "waf"
 	// maxMetadataValue is Envoy's limit for a configured header value, in bytes.
 	maxMetadataValue = 16 << 10
 )
@@ -67,7 +65,7 @@ func asking(of ir.Policies, body bool) (*xdsmatcherv3.Matcher_OnMatch, error) {
 	}
 	limit := p.GetTimeout()
 	if limit == nil {
-		limit = durationpb.New(wafTimeout)
+		limit = durationpb.New(ir.DefaultWAFTimeout)
 	}
 	detects := p.GetMode() == pb.WafMode_WAF_MODE_DETECT
 	service := authorizationService(cmp.Or(of.Firewall, ir.WAFCluster(p)), retryOnSafe, limit)

@@ -1,0 +1,122 @@
+package ir
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// write stores resources that are given in the text format, and returns the last record.
+func (f *fixture) write(texts ...string) (last any) {
+	f.t.Helper()
+	for _, text := range texts {
+		in := &pb.Resource{}
+		if err := prototext.Unmarshal([]byte(strings.ReplaceAll(text, "kind: ", "kind: TARGET_KIND_")), in); err != nil {
+			f.t.Fatalf("%s: %v", text, err)
+		}
+		op, stored, err := registry.PutResourceOp(f.view, in, registry.Condition{}, registry.Write{})
+		f.do(op, err)
+		last = stored
+	}
+	return last
+}
+
+const (
+	routeToProd = `route {name: "r" hosts: "a.example" backends {service: "ledger" namespace: "prod"}}`
+	onProd      = `name: "prod" namespace: "prod" target {kind: NAMESPACE} `
+	onLedger    = `name: "ledger" namespace: "prod" target {kind: SERVICE name: "ledger"} `
+	onTenant    = `name: "tenant" target {kind: TENANT} `
+	onDefault   = `name: "default" target {kind: NAMESPACE} `
+	onGateway   = `name: "edge" target {kind: GATEWAY name: "edge"} `
+	onRoute     = `name: "r" target {kind: ROUTE name: "r"} `
+)
+
+// toProd returns the policies of routeToProd at the gateway "edge" of a namespace.
+func (f *fixture) toProd(gateway registry.NamespaceKey) Policies {
+	r := f.write(routeToProd).(*pb.Route)
+	return (&Mesh{}).routed(f.view, TargetsOf(registry.NamespaceOf("", ""), r, gateway.Target(pb.TargetKind_TARGET_KIND_GATEWAY, "edge")))
+}
+
+func TestRouted_KeepsTheOwnersFirewall(t *testing.T) {
+	const allow, usual = `on_error: ON_ERROR_ALLOW `, "blocks true, exceptions 0, at waf, sets [], 0s"
+	for _, tt := range []struct{ owner, other, gatewayIn, want string }{
+		{"", onGateway + `mode: WAF_MODE_DETECT`, "", usual},
+		{"", onGateway + `exceptions {rule: 942100 path: "/a"}`, "", usual},
+		{"", onGateway + `service: "lax"`, "", usual},
+		{"", onGateway + `namespace: "prod" mode: WAF_MODE_DETECT`, "prod", "blocks false"},
+		{"", onRoute + `rule_sets: "lax"`, "", usual},
+		{`rule_sets: "own"`, onRoute + `rule_sets: ["own", "lax"]`, "", "sets [own]"},
+		{allow, onRoute + allow + `timeout {nanos: 10000000}`, "", usual},
+		{allow, onRoute + allow + `paranoia: 2 service: "lax" timeout {nanos: 10000000}`, "", usual},
+		{allow + `timeout {seconds: 5}`, onRoute + allow, "", ", 5s"},
+		{allow, onRoute + allow + `timeout {seconds: 2}`, "", ", 2s"},
+	} {
+		f := newFixture(t)
+		f.write("waf {"+onProd+tt.owner+"}", "waf {"+tt.other+"}")
+		if got := wafText(f.toProd(registry.NamespaceOf("", tt.gatewayIn)).WAF); !strings.Contains(got, tt.want) {
+			t.Errorf("{%s} and {%s}: %s, want %s", tt.owner, tt.other, got, tt.want)
+		}
+	}
+}
+
+func wafText(p *pb.Waf) string {
+	return fmt.Sprintf("blocks %t, exceptions %d, at %s, sets %v, %v", blocks(p), len(p.GetExceptions()), WAFCluster(p), p.GetRuleSets(), p.GetTimeout().AsDuration())
+}
+
+// The gateway of another tenant runs its own firewall, but cannot weaken the owner's policy.
+func TestRouted_FirewallOfASharedGateway(t *testing.T) {
+	f := newFixture(t)
+	f.put(record.Key{Kind: record.KindTenant, Name: "ops"}, 2, &pb.Tenant{Name: "ops"})
+	f.put(record.Key{Kind: record.KindNamespace, Tenant: 2, Name: "default"}, 1, &pb.Namespace{Name: "default"})
+	f.write("waf {"+onProd+`service: "own" rule_sets: "own"}`, "waf {"+onGateway+`tenant: "ops" mode: WAF_MODE_DETECT service: "shared" rule_sets: "shared"}`)
+	if got, want := wafText(f.toProd(registry.NamespaceOf("ops", "")).WAF), "blocks true, exceptions 0, at shared, sets [shared], 0s"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func TestCostIn_KeepsTheOwnersCost(t *testing.T) {
+	for other, want := range map[string]uint32{
+		onGateway + `cost: 1 locked: "cost"`: 5, onDefault + `cost: 1 locked: "cost"`: 5, onRoute + `cost: 1`: 5, onRoute + `cost: 7`: 7, onLedger + `cost: 2`: 2,
+	} {
+		f := newFixture(t)
+		owner := f.write("limit {"+other+"}", "limit {"+onProd+`cost: 5 rates {requests: 10}}`).(*pb.Limit)
+		if got := CostIn(f.toProd(registry.NamespaceOf("", "")).Limit, owner); got != want {
+			t.Errorf("with {%s} a request costs %d, want %d", other, got, want)
+		}
+	}
+}
+
+func TestGapWarnings_OfTheOwnersPolicies(t *testing.T) {
+	const (
+		admins, alice = `allow {claims {key: "role" value: "admin"}}}`, `allow {consumers: "alice"}}`
+		jwt, keys     = `jwt {issuer: "https://id.example"}}`, `api_key {}}`
+		gateway       = `gateway {name: "edge" listeners {name: "web" port: 80}}`
+	)
+	for _, tt := range []struct{ owner, other, want string }{
+		{"access {" + onLedger + admins, "access {" + onDefault + jwt, "that ask for claims match nobody"},
+		{"access {" + onProd + alice, "access {" + onDefault + keys, "that ask for consumers or plans match nobody"},
+		{"access {" + onProd + admins, "access {" + onLedger + jwt, "that ask for claims match nobody"},
+		{"access {" + onLedger + admins, "access {" + onTenant + jwt, ""},
+		{"access {" + onLedger + alice, "access {" + onProd + keys, ""},
+		{"waf {" + onLedger + "}", "waf {" + onGateway + "mode: WAF_MODE_DETECT}", `at gateway "edge" weaken waf "ledger"`},
+		{"waf {" + onProd + "}", "waf {" + onRoute + `rule_sets: "lax"}`, `the rule sets ["lax"] are not loaded`},
+	} {
+		f := newFixture(t)
+		other := f.write(gateway, tt.other)
+		written := []any{f.write(tt.owner), f.write(routeToProd)}
+		if _, ok := other.(*pb.Waf); ok {
+			written = append(written, other)
+		}
+		for _, m := range written {
+			if got := GapWarnings(f.view, m); len(got) != min(1, len(tt.want)) || !strings.Contains(strings.Join(got, ""), tt.want) {
+				t.Errorf("%s and %s, for %v: %q, want %q", tt.owner, tt.other, m, got, tt.want)
+			}
+		}
+	}
+}
