@@ -91,3 +91,13 @@ func (p *parts) hasOlderNode(level uint32) bool {
 	}
 	return false
 }
+
+// HistoryID returns the id of the region's history, which changes when the region is restored or
+// founded again. It is empty until this node has learned it.
+func (r *Region) HistoryID() string {
+	p := r.parts.Load()
+	if p == nil {
+		return ""
+	}
+	return p.folder.History().Describe().ID
+}

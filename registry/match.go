@@ -48,13 +48,15 @@ func plainHost(s string) string {
 	if rest, ok := strings.CutPrefix(s, "*."); ok {
 		wild, name = "*.", rest
 	}
-	if strings.ContainsFunc(name, func(r rune) bool { return r >= 0x80 }) {
+	if strings.ContainsFunc(name, func(r rune) bool { return r >= 0x80 }) && !strings.ContainsFunc(name, isQuote) {
 		if ascii, err := idna.Lookup.ToASCII(name); err == nil {
 			return wild + ascii
 		}
 	}
 	return s
 }
+
+func isQuote(r rune) bool { return unicode.Is(unicode.Quotation_Mark, r) }
 
 // host checks a host of a route: an exact name or address, `*` for all, or `*.` and a name.
 func host(field, s string) error {
@@ -68,6 +70,9 @@ func host(field, s string) error {
 		return nil
 	}
 	err := fault.Field(field, "%s is not a host name", shown(s))
+	if strings.ContainsFunc(s, isQuote) {
+		return err.WithHint("remove the quotation marks; typographic ones are part of the value in YAML")
+	}
 	if _, _, ok := strings.Cut(s, "://"); ok {
 		return err.WithHint("leave scheme and path out: a route has its path in prefix")
 	}

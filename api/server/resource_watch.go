@@ -19,18 +19,19 @@ func (r resourceService) WatchResources(req *pb.WatchResourcesRequest, stream gr
 	return r.s.core.Watches.Watch(ctx, &callFrom(ctx).Caller, &pb.WatchRequest{
 		Tenant: req.GetTenant(), Namespace: req.GetNamespace(), Kind: registry.KindOf(kind).Watch.Kind, Prefix: req.GetPrefix(),
 		FromRevision: req.GetFromRevision(), FromIncarnation: req.GetFromIncarnation(), Progress: req.GetProgress(),
-	}, resourceWatcher{stream})
+	}, resourceWatcher{stream, r.s})
 }
 
 // resourceWatcher is the client at the end of such a stream.
 type resourceWatcher struct {
 	grpc.ServerStreamingServer[pb.WatchResourcesResponse]
+	s *Server
 }
 
 func (w resourceWatcher) Stands() error { return w.SendHeader(nil) }
 
 func (w resourceWatcher) StandsAfter(revision, incarnation uint64) error {
-	return w.SendHeader(startHeader(revision, incarnation))
+	return w.SendHeader(w.s.startHeader(revision, incarnation))
 }
 
 func (w resourceWatcher) Send(m *pb.WatchResponse) error {

@@ -19,6 +19,7 @@ const (
 	headerNode        = "X-Supercluster-Node"
 	headerRevision    = "X-Supercluster-Revision"
 	headerIncarnation = "X-Supercluster-Incarnation"
+	headerHistory     = "X-Supercluster-History" // of watches only
 	headerAge         = "X-Supercluster-Age"
 
 	headerSources           = "X-Supercluster-Sources"

@@ -141,7 +141,7 @@ func (n *ndjson) Context() context.Context { return n.ctx }
 func (n *ndjson) SendHeader(md metadata.MD) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, name := range []string{headerRevision, headerIncarnation} {
+	for _, name := range []string{headerRevision, headerIncarnation, headerHistory} {
 		for _, value := range md.Get(name) {
 			n.w.Header().Set(name, value)
 		}

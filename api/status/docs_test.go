@@ -73,7 +73,7 @@ same id and is applied once; without one, read back to find out. The id stands f
 request says, and the answer has ` + "`header.duplicate`" + `.
 
 Every command that writes takes ` + "`--request-id`" + `. Without it the command makes one, and when the outcome is not known its error names it: run the same command again with
-it. ` + "`apply`" + ` gives each document an id that follows from this one and from the document, so that a retry writes what is missing and what was changed in the file.
+it. ` + "`apply`" + ` gives each transaction an id that follows from this one and from its documents, so that a retry writes the transactions that are missing and those in which a document changed.
 A region remembers the ids of a tenant for ten minutes, at most the last 100,000. A later retry is refused (` + "`idempotency-expired`" + `) if a command made the id; an id of your own counts as new then.
 
 The ` + "`X-Request-Id`" + ` header (metadata ` + "`x-request-id`" + ` over gRPC) ties a call to the

@@ -90,6 +90,9 @@ func unknownName(words []string) string {
 		return "there is no command " + words[at]
 	}
 	for _, word := range words {
+		if word == "--" { // only arguments follow
+			break
+		}
 		if problem := unknownFlag(c, word); problem != "" {
 			return problem
 		}

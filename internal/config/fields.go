@@ -123,7 +123,7 @@ func serviceFields() []Field {
 		text("dns.domain", "dns-domain", "Domain that DNS answers for.", func(s *Server) *string { return &s.DNS.Domain }),
 		list("dns.aliases", "dns-alias", "Further domains with the same names.", func(s *Server) *[]string { return &s.DNS.Aliases }),
 		duration("dns.ttl", "dns-ttl", "Time to live of answers, at most 1h; 0s makes clients ask each time.", func(s *Server) *time.Duration { return &s.DNS.TTL }),
-		number("dns.rate", "dns-rate", "UDP answers a second for one source; -1 is no limit.", func(s *Server) *int { return &s.DNS.Rate }),
+		number("dns.rate", "dns-rate", "UDP answers a second for one source; -1 is no limit, 0 the default.", func(s *Server) *int { return &s.DNS.Rate }),
 		list("dns.trusted", "dns-trusted", "Addresses and networks of resolvers that are exempt from dns.rate and from the truncation of large UDP responses.", func(s *Server) *[]string { return &s.DNS.Trusted }),
 		boolean("health.allow-link-local", "health-allow-link-local", "Let checks connect to link-local and metadata addresses.", func(s *Server) *bool { return &s.Health.AllowLinkLocal }),
 		boolean("federation.copies", "federation-copies", "Send each change to regions 20 ms round trip and further a second time, so that a lost packet costs no round trip.", func(s *Server) *bool { return &s.Federation.Copies }),

@@ -25,8 +25,12 @@ const cutOffEvery = 2 * time.Second
 // watch is first accepted.
 func (a *App) follow(ctx context.Context, c *client, request *pb.WatchRequest, started func(), fn func(*pb.WatchResponse) error) error {
 	o, began, running := outage{app: a, pool: c.pool}, time.Now(), false
+	var history string
 	opened := func(header metadata.MD) error {
 		o.over()
+		if err := sameHistory(&history, header); err != nil {
+			return err
+		}
 		resumed := running
 		if !resumed {
 			defer started()
@@ -53,6 +57,21 @@ func (a *App) follow(ctx context.Context, c *client, request *pb.WatchRequest, s
 			return err
 		}
 	}
+}
+
+// sameHistory records the history id in the header of a watch, and fails if it has changed: the
+// revisions of a restored region do not continue those that the watch has seen.
+func sameHistory(known *string, header metadata.MD) error {
+	id := strings.Join(header.Get("x-supercluster-history"), "")
+	if id == "" { // a server of an earlier version
+		return nil
+	}
+	if *known != "" && *known != id {
+		return fault.New(fault.Compacted, "the region was put back in time: it was restored, or started without its data").
+			WithHint("read the current state, then watch again")
+	}
+	*known = id
+	return nil
 }
 
 // followOnce reads one stream until it ends, and keeps the position of request up to date. opened

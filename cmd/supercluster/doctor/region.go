@@ -57,7 +57,8 @@ func (s *Survey) members(c *check) {
 			c.add(Warning, "let it finish before you stop a node: `supercluster members --watch`", "%s is %s: %s", n.Name(), role, n.Member.GetProgress())
 		}
 		if !n.Member.GetAlive() {
-			c.add(Failed, "start it and check its Raft port; if its disk is lost: supercluster members replace "+n.Name(),
+			c.add(Failed, "start it and check its Raft port; if its disk is lost: supercluster members replace "+n.Name()+
+				"; if a majority is lost: supercluster backup create --level local, then restore",
 				"%s is not heard at %s", n.Name(), n.Member.GetNode().GetRaftAddress())
 		}
 	}
