@@ -51,7 +51,7 @@ func (p *publication) share(s shared) bool {
 	if from == nil || !from.exists {
 		return p.drop(drop{s.typ, s.name})
 	}
-	res := &resources.Resource{Name: s.name, Version: from.res.version}
+	res := &resources.Resource{Name: s.name, Version: from.res.version, Missing: from.res.missing}
 	for _, secret := range from.secrets {
 		p.share(shared{resources.Secret, secret, s.from})
 		res.Secrets = append(res.Secrets, &resources.Resource{Name: secret})

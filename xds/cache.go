@@ -206,7 +206,8 @@ func (p *publication) put(put put) bool {
 	}
 	switch {
 	case e.exists && e.res.version == put.res.Version:
-		e.res.host = put.host
+		// A policy that the dialect leaves out changes these two, but not the bytes.
+		e.res.host, e.res.missing = put.host, put.res.Missing
 		return false
 	case e.exists:
 		table.hash -= entryHash(e)

@@ -16,7 +16,7 @@ type encoded struct {
 	sotw    mem.Buffer
 	message []byte
 	marks   resources.Marks
-	missing resources.Features
+	missing resources.Features  // guarded by the lock of the cache
 	zones   map[string]*encoded // forms for the clients of some zones
 	hosts   map[string]*encoded // the virtual hosts in a route configuration, by name
 	plain   *encoded            // a listener without logs and traces; nil if it has none

@@ -18,6 +18,7 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	rpcstatus "google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -214,6 +215,58 @@ func TestEnvoy_EveryVersion(t *testing.T) {
 		}
 		requireNoNacks(t, s)
 	})
+}
+
+// A feature that an older Envoy lacks can leave its configuration as it was. The status of a proxy
+// that is already connected follows the policy all the same.
+func TestEnvoy_ReportsFeaturesAddedWhileConnected(t *testing.T) {
+	t.Setenv("ENVOY_BIN", olderEnvoy(t, "1.39"))
+	r := newRegistry(t)
+	r.register(t, "web", runHandler(t, longText))
+	r.routing(t, "plain", &pb.Route{Service: "web"})
+	r.gateway(t, &pb.GatewayListener{Name: "web", Address: "127.0.0.1", Port: uint32(freePort(t)), Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP})
+	s := start(t, r)
+	runEnvoy(t, s.address)
+	runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-2", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})
+	eventually(t, "both proxies have the route", func() bool { return s.statusOf(t, "route plain").GetApplied() == 2 })
+	const onRoute = `target {kind: TARGET_KIND_ROUTE name: "plain"} `
+	for _, tt := range []struct{ kind, policy, feature string }{
+		{"limit", onRoute + globally + `rates {requests: 1` + hourly + `}`, "scope: global"},
+		{"limit", onRoute + `bandwidth {download: 10000000}`, "`bandwidth`"},
+		{"telemetry", `target {kind: TARGET_KIND_NAMESPACE} access_log {format: "combined"}`, "access log"},
+		{"access", onRoute + fmt.Sprintf(`jwt {issuer: "https://id.example" jwks: %q}`, newIssuer(t, "https://id.example").keys()), "`jwt`"},
+	} {
+		in, record := &pb.Resource{}, tt.kind+" late"
+		if err := prototext.Unmarshal(fmt.Appendf(nil, `%s {name: "late" %s}`, tt.kind, tt.policy), in); err != nil {
+			t.Fatal(err)
+		}
+		r.policy(t, in)
+		eventually(t, "both proxies lack "+tt.feature, func() bool {
+			x := s.statusOf(t, record)
+			return x.GetApplied() == 0 && len(x.GetRejections()) == 2 && strings.Count(s.says(), record+": ") == 2
+		})
+		if !s.isRejected(t, record, tt.feature)() {
+			t.Errorf("%s is not the reason in %v", tt.feature, s.statusOf(t, record))
+		}
+		r.forget(t, tt.kind, "", "late")
+		eventually(t, "no warning about "+tt.feature, func() bool { return s.isApplied(t, "route plain")() && strings.TrimSpace(s.says()) == "" })
+	}
+	requireNoNacks(t, s)
+}
+
+// The missing features follow each version of a listener with the same bytes, also in a table that
+// shares it.
+func TestCache_UpdatesMissingFeatures(t *testing.T) {
+	c, own, sharing := newCache(), newTenantResources(envoyClients), newTenantResources(envoyClients)
+	for _, want := range []resources.Features{0, resources.FeatureHTTP3Clients, resources.FeatureLogText, 0} {
+		c.publish(own, batch{puts: []put{{typ: resources.Listener, res: &resources.Resource{Name: "web", Version: 1, Missing: want}}}})
+		c.publish(sharing, batch{shared: []shared{{resources.Listener, "web", own}}})
+		for _, tr := range []*tenantResources{own, sharing} {
+			if got := tr.tables[resources.Listener].entries["web"].res.missing; got != want {
+				t.Errorf("missing features %b, want %b", got, want)
+			}
+		}
+	}
 }
 
 // An unsupported Envoy is told apart, and gets no protected route.
