@@ -47,7 +47,7 @@ type Config struct {
 // Event is a request that is refused or suspect.
 type Event struct {
 	Time              time.Time
-	Tenant, Namespace string // of the route
+	Tenant, Namespace string // where the event is listed
 	Policy            string
 	Refused           bool
 	Status            int

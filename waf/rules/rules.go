@@ -30,7 +30,7 @@ const (
 	// Metadata has the policy: the message in base64, with what is about rules alone. So the firewall needs to know no policies, and judges
 	// each request by the version that its proxy has.
 	Metadata = "supercluster-waf"
-	// NameMetadata has the tenant and namespace of the request and the name of the policy, with slashes between them.
+	// NameMetadata has the tenant and namespace that list the events and the name of the policy, with slashes between them.
 	NameMetadata = "supercluster-waf-name"
 	// CallMetadata is there for a call to a gRPC service, which comes without its body.
 	CallMetadata = "supercluster-waf-grpc"

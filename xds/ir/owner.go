@@ -46,6 +46,28 @@ func (m *Mesh) ownersWAF(v *registry.View, targets []registry.TargetKey) *pb.Waf
 	return p
 }
 
+// attributed is routed for proxies. If the most specific waf policy is the owner's, the merged
+// policy gets its namespace and name, so that the owner sees the firewall's events.
+func (m *Mesh) attributed(v *registry.View, targets []registry.TargetKey) Policies {
+	p, at := m.routed(v, targets), foreignService(targets)
+	if p.WAF == nil || at < 0 {
+		return p
+	}
+	owner := targets[at].NamespaceKey
+	for _, t := range slices.Backward(guardTargets(targets)) {
+		last, ok := v.TrafficPolicyFor(record.KindWAF, t)
+		if !ok {
+			continue
+		}
+		if t == targets[at] || t == namespaceTarget(owner) {
+			p.WAF = proto.CloneOf(p.WAF)
+			p.WAF.Tenant, p.WAF.Namespace, p.WAF.Name = owner.Tenant, owner.Namespace, last.Policy.GetName()
+		}
+		break
+	}
+	return p
+}
+
 // unloadedSets returns a gap if the owner's firewall replaces rule sets that the policies for a
 // route and its namespace name. route describes the route.
 func unloadedSets(v *registry.View, targets []registry.TargetKey, route string, from registry.NamespaceKey) []gap {

@@ -65,6 +65,34 @@ func TestRouted_KeepsTheOwnersFirewall(t *testing.T) {
 	}
 }
 
+func TestTreat_NamesTheOwnersFirewallInEvents(t *testing.T) {
+	for _, tt := range []struct {
+		policies []string
+		want     string
+	}{
+		{[]string{onLedger}, "default/prod/ledger"},
+		{[]string{onProd}, "default/prod/prod"},
+		{[]string{onProd, onLedger}, "default/prod/ledger"},
+		{[]string{onDefault, onLedger}, "default/prod/ledger"},
+		{[]string{onTenant, onProd}, "default/prod/prod"},
+		{[]string{onGateway, onProd}, "default/prod/prod"},
+		{[]string{onTenant}, "default/default/tenant"},
+		{[]string{onDefault}, "default/default/default"},
+		{[]string{onLedger, onRoute}, "default/default/r"},
+	} {
+		f, in := newFixture(t), registry.NamespaceOf("", "")
+		for _, p := range tt.policies {
+			f.write("waf {" + p + "}")
+		}
+		r := Route{Rule: f.write(routeToProd).(*pb.Route), Backends: make([]Backend, 1)}
+		(&Mesh{}).treat(f.view, in, &r, in.Target(pb.TargetKind_TARGET_KIND_GATEWAY, "edge"))
+		p := r.Backends[0].Policies.WAF
+		if got := p.GetTenant() + "/" + p.GetNamespace() + "/" + p.GetName(); got != tt.want {
+			t.Errorf("%q: events name %s, want %s", tt.policies, got, tt.want)
+		}
+	}
+}
+
 func wafText(p *pb.Waf) string {
 	return fmt.Sprintf("blocks %t, exceptions %d, at %s, sets %v, %v", blocks(p), len(p.GetExceptions()), WAFCluster(p), p.GetRuleSets(), p.GetTimeout().AsDuration())
 }

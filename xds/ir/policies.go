@@ -60,6 +60,7 @@ func (m *Mesh) policies(v *registry.View, targets ...registry.TargetKey) Policie
 }
 
 // firewall returns the merged policy, placed in the namespace of the requests: its events are listed there, whoever wrote it.
+// See attributed for the exception.
 func (m *Mesh) firewall(v *registry.View, targets []registry.TargetKey) *pb.Waf {
 	p, in := merged[*pb.Waf](m, v, record.KindWAF, targets), targets[len(targets)-1]
 	if p != nil && (p.GetTenant() != in.Tenant || p.GetNamespace() != in.Namespace) {

@@ -269,7 +269,7 @@ func (m *Mesh) routesOf(v *registry.View, rv *registry.RouteView, namespace stri
 // treat sets the mirror of a route and the policies of the route and its backends, for requests that come by a gateway also those for that.
 func (m *Mesh) treat(v *registry.View, in registry.NamespaceKey, route *Route, gateway ...registry.TargetKey) {
 	r := route.Rule
-	route.Policies, route.Filters = m.routed(v, TargetsOf(in, r, gateway...)), nil
+	route.Policies, route.Filters = m.attributed(v, TargetsOf(in, r, gateway...)), nil
 	if len(route.Backends) > 0 {
 		tries := route.Policies.Resilience
 		route.Policies = m.policies(v, targetsOf(in, "", "", r, gateway)...) // each backend has what changes or fails its requests
@@ -277,7 +277,7 @@ func (m *Mesh) treat(v *registry.View, in registry.NamespaceKey, route *Route, g
 	}
 	m.addFilter(route, route.Policies)
 	for n, b := range r.GetBackends() {
-		route.Backends[n].Policies = m.routed(v, targetsOf(in, b.GetNamespace(), b.GetService(), r, gateway))
+		route.Backends[n].Policies = m.attributed(v, targetsOf(in, b.GetNamespace(), b.GetService(), r, gateway))
 		m.addFilter(route, route.Backends[n].Policies)
 	}
 	if to := r.GetMirror(); to != nil {
