@@ -269,6 +269,9 @@ type guard struct {
 // Open opens the state machine.
 func (g *guard) Open(stop <-chan struct{}) (uint64, error) {
 	index, err := g.IOnDiskStateMachine.Open(stop)
+	if errors.Is(err, sm.ErrOpenStopped) { // the node stops before it has started, which is no failure
+		return 0, err
+	}
 	if err == nil {
 		err = g.reaches(index)
 	}
