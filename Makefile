@@ -9,7 +9,7 @@ FROM  ?= 1
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo build quick test test-all race lint generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
+.PHONY: help run demo build quick test test-all test-full race lint generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -35,6 +35,11 @@ test: tools build ## run the tests, with the race detector where little is compi
 test-all: test ## make test, then the race detector everywhere, all seeds, and upgrades from the released version
 	tools/test.sh all
 
+test-full: test-all ## make test-all, then packages and image (as root), the benchmark gate and chaos; run it before a release
+	$(MAKE) test-deploy
+	$(MAKE) bench BENCH=gate
+	$(MAKE) chaos
+
 race: ## run the tests of one package tree with the race detector: make race PKGS=./region/...
 	go test -race -count=1 -timeout 600s $(PKGS)
 
@@ -59,6 +64,8 @@ chaos: build tools ## three regions in one process under 20 plans of faults, the
 	go run -pgo=$(PGO) ./chaos leaders --binary bin/supercluster
 	test -x bin/supercluster-released || tools/released.sh bin/supercluster-released
 	go run -pgo=$(PGO) ./chaos members --binary bin/supercluster
+	test -x bin/supercluster-level5 || tools/released.sh bin/supercluster-level5 810831a
+	go run -pgo=$(PGO) ./chaos members --binary bin/supercluster --released bin/supercluster-level5
 	go run -pgo=$(PGO) ./chaos catch-up --binary bin/supercluster --records 100000
 	go run -pgo=$(PGO) ./chaos rates --binary bin/supercluster --rate 500 --window 8s
 

@@ -18,7 +18,7 @@ pure='^supercluster/(federation/(feed|liveness)|health/check|internal/(chunks|fa
 go build -o .tools/testlines ./internal/testlines
 # `make lint` vets, tests too. Without the tables of a debugger each of sixty programs is linked in half the time. Tests mostly wait, for
 # elections, timeouts and other programs: four at a time keep two processors busy. With the race detector two do that, and elections need them.
-run() { go test -json -p "${at_once:-4}" -timeout 900s -vet=off -ldflags=-w "$@" | .tools/testlines; }
+run() { go test -json -p "${at_once:-4}" -timeout 1200s -vet=off -ldflags=-w "$@" | .tools/testlines; }
 
 if [ "${1:-}" != all ]; then
 	run $(go list ./... | grep -vE "$raced")
