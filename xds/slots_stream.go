@@ -147,9 +147,26 @@ func (st *slotStream) answer(sub *subscription, rejected bool, text string, now 
 	if o.res == nil {
 		return
 	}
+	if set.slots[o.slot].slotContent != (slotContent{}) {
+		st.retryListener(set.listener)
+	}
 	set.accept(o, st.entries(set.listener), now, s.limits.Retry)
 	if e := s.tenant.tables[resources.Secret].entries[o.name]; e != nil && e.res == o.res {
 		e.good.Store(o.res)
+	}
+}
+
+// retryListener sends a listener again if the proxy rejected it because of a certificate. Envoy
+// rejects every change of a listener while one of its slots holds a bad one.
+func (st *slotStream) retryListener(name string) {
+	s := st.session
+	listeners := &s.subscriptions[resources.Listener]
+	e := s.tenant.tables[resources.Listener].entries[name]
+	if e == nil || !listeners.rejects(e) {
+		return
+	}
+	if why := listeners.rejected[e].text; strings.Contains(why, "private key") || strings.Contains(why, "certificate") {
+		s.force(listeners, e)
 	}
 }
 
