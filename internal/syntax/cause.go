@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Parsers report where they gave up, which is often neither the flaw nor its line. The functions here
@@ -135,11 +136,8 @@ var oddInYAML = regexp.MustCompile(`(?:^[ \t-]*|(?:^[ \t-]*|[{\[,] *)(?:[\w.-]+|
 
 func (s *source) oddCharacter() *Error {
 	if s.language != LanguageYAML {
-		for _, r := range s.after {
-			if text := describe(r); text != "" {
-				return &Error{Line: s.at + 1, Text: text}
-			}
-			break
+		if r, size := utf8.DecodeRuneInString(s.after); size > 0 && describe(r) != "" {
+			return &Error{Line: s.at + 1, Text: describe(r)}
 		}
 		return nil
 	}

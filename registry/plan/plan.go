@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"sort"
+	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
