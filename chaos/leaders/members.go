@@ -141,8 +141,8 @@ func (r *runner) command(ctx context.Context, args ...string) (string, error) {
 // upgradeAndBack upgrades all nodes with the feature level held, takes all back, and upgrades them for good.
 func (l *lifetime) upgradeAndBack(ctx context.Context) error {
 	var old *pb.GetStatusResponse
-	// A new region reaches the level of its version shortly after it starts. The first release reports neither.
-	if err := l.awaitNode(ctx, 0, func(s *pb.GetStatusResponse) bool { old = s; return s.GetFeatureLevel() == s.GetVersionLevel() }); err != nil {
+	// A new region reaches the level of its version shortly after it starts. The first release reports no such level.
+	if err := l.awaitNode(ctx, 0, func(s *pb.GetStatusResponse) bool { old = s; return s.GetFeatureLevel() >= s.GetVersionLevel() }); err != nil {
 		return err
 	}
 	for _, round := range []struct {
