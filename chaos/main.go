@@ -1,5 +1,5 @@
 // Command chaos plays one scene: regions under faults while clients write, read and send requests, and checks what they may notice.
-// Without a name it lists the scenes. It exits non-zero when a check fails. See docs/chaos.md.
+// Without a name it lists the scenes. It exits non-zero when a check fails. See docs/internals/chaos.md.
 package main
 
 import (

@@ -21,7 +21,7 @@ const (
 	// announceWait is how long a node that is about to be ready waits for the others to note that.
 	announceWait = 500 * time.Millisecond
 
-	historiesHint = "see docs/runbook.md, \"Nodes have different histories\""
+	historiesHint = "see docs/operations/runbook.md, \"Nodes have different histories\""
 )
 
 // historyCheck keeps nodes with different histories from connecting (ADR 0035).

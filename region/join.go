@@ -78,10 +78,10 @@ func (cfg *Config) fits(t *roster.Token) error {
 		return fault.New(fault.Conflict, "this node lacks the secrets.key of region %s, and could not read its certificates", t.Region).
 			WithHint("copy that file from another node, and name it in secrets.key")
 	case len(t.CAs) == 0 && cfg.ClientTLS != nil:
-		return fault.New(fault.Conflict, "region %s runs without TLS, and this node with it", t.Region).WithHint("all nodes need the same: docs/tls.md")
+		return fault.New(fault.Conflict, "region %s runs without TLS, and this node with it", t.Region).WithHint("all nodes need the same: docs/guides/tls.md")
 	case len(t.CAs) > 0 && !slices.ContainsFunc(t.CAs, func(ca string) bool { return slices.Contains(own, ca) }):
 		return fault.New(fault.Conflict, "the CA of region %s has the SHA-256 fingerprint %s, and tls.client-ca of this node does not have it", t.Region, t.CAs[0]).
-			WithHint("give this node the CA of the others, and a certificate of it: docs/tls.md")
+			WithHint("give this node the CA of the others, and a certificate of it: docs/guides/tls.md")
 	}
 	return nil
 }

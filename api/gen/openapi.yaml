@@ -6943,7 +6943,7 @@ components:
             properties:
                 kind:
                     type: string
-                    description: One word of the list in docs/errors.md. Programs decide by it.
+                    description: One word of the list in docs/reference/errors.md. Programs decide by it.
                 message:
                     type: string
                     description: What is wrong, for people.

@@ -29,7 +29,7 @@ func (f federationService) begin(ctx context.Context, r access.Request) (*call, 
 	}
 	if f.s.cfg.Federation == nil {
 		return c, nil, fault.New(fault.Unsupported, "region %q has no identity, so it exchanges nothing with others", f.s.cfg.RegionName).
-			WithHint("make one with `supercluster region init` and name it in the configuration, identity.dir; see docs/federation.md")
+			WithHint("make one with `supercluster region init` and name it in the configuration, identity.dir; see docs/guides/federation.md")
 	}
 	return c, f.s.cfg.Federation, nil
 }

@@ -183,7 +183,7 @@ func TestFederation_WithoutIdentity(t *testing.T) {
 			continue
 		}
 		_, err := h.unaries[r.method].call(h.unaries[r.method].impl, devContext(t), func(any) error { return nil }, nil)
-		if e := wantFault(t, err, fault.Unsupported, ""); !strings.Contains(e.Hint, "supercluster region init") || !strings.Contains(e.Hint, "docs/federation.md") {
+		if e := wantFault(t, err, fault.Unsupported, ""); !strings.Contains(e.Hint, "supercluster region init") || !strings.Contains(e.Hint, "docs/guides/federation.md") {
 			t.Errorf("%s: hint %q", r.method, e.Hint)
 		}
 	}

@@ -6,7 +6,7 @@
 //
 // Invariants:
 //
-//	I1 every kind has a row, and docs/errors.md lists them all (a test compares)
+//	I1 every kind has a row, and docs/reference/errors.md lists them all (a test compares)
 //	I2 FromGRPC(ToGRPC(err)) keeps kind, message, field, hint, revision and time to wait
 //	I3 no text of a wrapped or foreign error is in what ToGRPC or NewBody give
 //

@@ -10,11 +10,11 @@ import (
 	"supercluster/internal/fault"
 )
 
-var update = flag.Bool("update", false, "write docs/errors.md from the table")
+var update = flag.Bool("update", false, "write docs/reference/errors.md from the table")
 
-const docsPath = "../../docs/errors.md"
+const docsPath = "../../docs/reference/errors.md"
 
-// docs/errors.md is this table for people.
+// docs/reference/errors.md is this table for people.
 func TestDocs_ListEveryKind(t *testing.T) {
 	want := page()
 	if *update {
@@ -27,7 +27,7 @@ func TestDocs_ListEveryKind(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Error("docs/errors.md is not what the table says: go test ./api/status -update")
+		t.Error("docs/reference/errors.md is not what the table says: go test ./api/status -update")
 	}
 }
 

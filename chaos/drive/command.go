@@ -37,7 +37,7 @@ func (c *command) flags(f *flag.FlagSet) {
 	f.StringVar(&c.out, "out", "", "the folder for "+c.tier.Leaves+"; default: a temporary one, kept when a run does not pass")
 	f.BoolVar(&c.verbose, "v", false, "tell every report in full")
 	if len(c.tier.Focuses) > 0 {
-		f.StringVar(&c.focus, "focus", "", "run seeds of this one kind of fault: isolate, or one that ordinary seeds do not have; see docs/chaos.md")
+		f.StringVar(&c.focus, "focus", "", "run seeds of this one kind of fault: isolate, or one that ordinary seeds do not have; see docs/internals/chaos.md")
 	}
 }
 

@@ -26,7 +26,7 @@ const (
 	longestPause = 2 * time.Second
 )
 
-// lifetime is a run in which a region is upgraded and changes its members, by the commands of docs/upgrade.md and docs/members.md.
+// lifetime is a run in which a region is upgraded and changes its members, by the commands of docs/operations/upgrade.md and docs/operations/members.md.
 type lifetime struct {
 	runner
 	released string

@@ -14,7 +14,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 )
 
-var update = flag.Bool("update", false, "rewrite the generated part of docs/cli.md")
+var update = flag.Bool("update", false, "rewrite the generated part of docs/reference/cli.md")
 
 // tree is the whole command line as main makes it.
 func tree() *cobra.Command {
@@ -52,9 +52,9 @@ func TestHelp_EveryCommandHasAnExample(t *testing.T) {
 	})
 }
 
-// TestDocs keeps the list of commands in docs/cli.md equal to the commands.
+// TestDocs keeps the list of commands in docs/reference/cli.md equal to the commands.
 func TestDocs(t *testing.T) {
-	const path, begin, end = "../../docs/cli.md", "<!-- commands: begin -->\n", "<!-- commands: end -->\n"
+	const path, begin, end = "../../docs/reference/cli.md", "<!-- commands: begin -->\n", "<!-- commands: end -->\n"
 	var want strings.Builder
 	walk(tree(), func(c *cobra.Command) { describe(&want, c) })
 	doc, err := os.ReadFile(path)
@@ -82,7 +82,7 @@ func describe(b *strings.Builder, c *cobra.Command) {
 	case !c.HasParent():
 		fmt.Fprintf(b, "### Flags of every client command\n\n")
 	case c.Name() == "server":
-		fmt.Fprintf(b, "### `%s`\n\n%s. Its flags are the keys of [configuration.md](configuration.md), and:\n\n- `--bootstrap`: allow the first start, on an empty folder; a used one is started as without it\n- `--config` string: configuration file, YAML or JSON\n\n", use, c.Short)
+		fmt.Fprintf(b, "### `%s`\n\n%s. Its flags are the keys of [configuration.md](../configuration.md), and:\n\n- `--bootstrap`: allow the first start, on an empty folder; a used one is started as without it\n- `--config` string: configuration file, YAML or JSON\n\n", use, c.Short)
 		return
 	default:
 		fmt.Fprintf(b, "### `%s`\n\n%s.\n\n```\n%s\n```\n\n", use, strings.TrimSuffix(c.Short, "."), dedent(c.Example))

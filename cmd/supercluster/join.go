@@ -33,7 +33,7 @@ func joinCommand() *cobra.Command {
 without a vote, catches up, is promoted by itself, and goes on as ` + "`supercluster server`" + ` does, which starts it from then on.
 
 The configuration is that of a server, with an empty data folder; members needs only this node. After any interruption run
-the same command again. docs/members.md has the whole procedure.`,
+the same command again. docs/operations/members.md has the whole procedure.`,
 		Example: "  supercluster join TOKEN --config n4.yaml\n  supercluster join --token-file n4.token --config n4.yaml --no-start",
 		Args:    cli.Args(0, 1),
 	}

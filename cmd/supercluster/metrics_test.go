@@ -89,7 +89,7 @@ const metricsPage = `# Metrics
 ` + "`GET /metrics`" + ` of every server has these as Prometheus text, beside those of the Go runtime, of the process and of Dragonboat. One that has
 no value yet is left out. This page is made from what a server registers (` + "`go test ./cmd/supercluster -run TestMetrics -update`" + `).
 
-[alerts.yaml](alerts.yaml) has rules, [runbook.md](runbook.md) what to do when they fire. They want one job for each region with all its nodes as targets, and
+[alerts.yaml](alerts.yaml) has rules, [runbook.md](operations/runbook.md) what to do when they fire. They want one job for each region with all its nodes as targets, and
 no target labels named ` + "`region` or `node`" + `, which would rename those of the metrics. The instance label must
 stay the same when a node restarts; on Kubernetes, relabel it to the name of the pod, as the chart does:
 
@@ -142,6 +142,8 @@ func families(t *testing.T, tel *telemetry.Telemetry) (names []string) {
 func documents(t *testing.T) []string {
 	t.Helper()
 	pages, err := filepath.Glob("../../docs/*.md")
+	nested, _ := filepath.Glob("../../docs/*/*.md")
+	pages = append(pages, slices.DeleteFunc(nested, func(page string) bool { return strings.Contains(page, "/adr/") })...)
 	if err != nil || !slices.Contains(pages, "../../docs/metrics.md") {
 		t.Fatalf("the documents are %v (%v)", pages, err)
 	}

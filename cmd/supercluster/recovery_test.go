@@ -89,9 +89,9 @@ listen: {grpc: %s, http: %s, dns: %s, probe: %s, federation: %s, admin: 127.0.0.
 	}
 }
 
-// TestBackup_Page runs every command of docs/backup.md with three servers, a peer and a real S3 server.
+// TestBackup_Page runs every command of docs/operations/backup.md with three servers, a peer and a real S3 server.
 func TestBackup_Page(t *testing.T) {
-	page := pageCommands(t, "backup.md")
+	page := pageCommands(t, "operations/backup.md")
 	script, err := os.ReadFile("testdata/recovery/bucket.txtar")
 	for heading := range page {
 		if !strings.Contains(string(script), "\npage '"+heading+"'") {
@@ -105,5 +105,5 @@ func TestBackup_Folder(t *testing.T) { runRecovery(t, "folder.txtar", nil) }
 
 // TestAdopt_Runbook loses a home, adopts its names and brings it back, by the commands of the runbook.
 func TestAdopt_Runbook(t *testing.T) {
-	runRecovery(t, "adopt.txtar", pageCommands(t, "runbook-federation.md"))
+	runRecovery(t, "adopt.txtar", pageCommands(t, "operations/runbook-federation.md"))
 }

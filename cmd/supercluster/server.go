@@ -24,7 +24,7 @@ environment (SUPERCLUSTER_*), then flags; docs/configuration.md lists the keys.
 The first start of a node needs --bootstrap; on a folder that this node made it changes nothing, so it may stand in a unit file.
 With other members a first start waits until one of them answers that this node is new, and is refused when one knows it: a
 node that lost its disk must not vote again under its old name. Keep the flag out of the unit of a region of one node, which
-has nobody to ask. docs/running.md has units and the whole table. A further node of a region that exists begins with
+has nobody to ask. docs/operations/running.md has units and the whole table. A further node of a region that exists begins with
 ` + "`supercluster join`" + `.
 
 With identity.* the first start gives the region the id of those files; a region with another id is refused. They are

@@ -1,4 +1,4 @@
-# Three regions of one node each on this machine, to try federation. docs/install.md has the steps: prepare.sh, up, peer.sh.
+# Three regions of one node each on this machine, to try federation. docs/getting-started/install.md has the steps: prepare.sh, up, peer.sh.
 name: supercluster
 
 x-server: &server

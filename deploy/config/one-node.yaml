@@ -8,7 +8,7 @@ node: n1
 # A local SSD. Every write waits for its fsync.
 data-dir: /var/lib/supercluster
 
-# The nodes that found the region, with their Raft addresses. Three survive the loss of one; see docs/day-one.md.
+# The nodes that found the region, with their Raft addresses. Three survive the loss of one; see docs/getting-started/day-one.md.
 # A region that is to grow later needs tls, and an address here that other machines reach.
 members:
   n1: 127.0.0.1:8300
@@ -19,7 +19,7 @@ listen:
   grpc: 127.0.0.1:8502 # command line, proxies
   dns: 127.0.0.1:8600
 
-# With tls every caller needs a certificate of client-ca, and the name in it decides the role; see docs/tls.md.
+# With tls every caller needs a certificate of client-ca, and the name in it decides the role; see docs/guides/tls.md.
 #tls: {cert: /etc/supercluster/node.pem, key: /etc/supercluster/node.key, client-ca: /etc/supercluster/ca.pem}
 #operators: [ops]
 #readers: [prometheus]

@@ -4,7 +4,7 @@
 set -e
 [ -d /var/lib/supercluster ] || install -d -o supercluster -g supercluster -m 0700 /var/lib/supercluster
 case "$1:${2:-}" in
-configure: | 1:) echo "SuperCluster is installed and not started. Next: /usr/share/doc/supercluster/docs/install.md" ;;
+configure: | 1:) echo "SuperCluster is installed and not started. Next: /usr/share/doc/supercluster/docs/getting-started/install.md" ;;
 esac
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload

@@ -37,7 +37,7 @@ class Image(unittest.TestCase):
 
     def test_compose(self):
         at = folder()
-        sh(f"cp {ROOT}/deploy/compose/*.* .\n" + 2 * page("install.md", "compose-prepare"), at)
+        sh(f"cp {ROOT}/deploy/compose/*.* .\n" + 2 * page("getting-started/install.md", "compose-prepare"), at)
         services = json.loads(sh("docker-compose config --format json", at))["services"]
         for i, s in enumerate(services.values(), 1):
             mounts = [bind(v["source"], v["target"], v.get("read_only")) for v in s["volumes"]]
@@ -47,7 +47,7 @@ class Image(unittest.TestCase):
         sh(f"mount --bind {hosts(services)['source']} /etc/hosts")
         self.addCleanup(sh, "umount /etc/hosts")
         for _ in range(2):
-            self.assertIn("hello", sh(page("install.md", "compose"), at, **{name.upper(): name + ":8502" for name in services}))
+            self.assertIn("hello", sh(page("getting-started/install.md", "compose"), at, **{name.upper(): name + ":8502" for name in services}))
         until(lambda: sh("supercluster --context compose-us config get greeting --level local | grep hello", at))
         until(lambda: self.assertRegex(sh("supercluster --context compose-us doctor", at), "✓ peers +2 linked"))
 
@@ -74,7 +74,7 @@ class Image(unittest.TestCase):
     def test_chart_runs(self):
         at = folder()
         os.symlink(ROOT / "deploy", at / "deploy")
-        sh(page("install.md", "helm"), at)
+        sh(page("getting-started/install.md", "helm"), at)
         objects = {d["kind"]: d for d in yaml.safe_load_all((at / "sc.yaml").read_text())}
         spec = objects["StatefulSet"]["spec"]
         pod = spec["template"]["spec"]

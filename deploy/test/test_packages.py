@@ -25,9 +25,9 @@ class Packages(unittest.TestCase):
         machine.sh("! systemctl start supercluster")
         self.assertEqual("failed", machine.sh(unit("ActiveState")))
         # No retry: ready means that it serves.
-        said = machine.sh(page("install.md", "first") + "curl -fsS http://127.0.0.1:8500/readyz", "/root")
+        said = machine.sh(page("getting-started/install.md", "first") + "curl -fsS http://127.0.0.1:8500/readyz", "/root")
         self.assertIn("may not enter the working folder", said)
-        self.assertIn(sh("supercluster version"), machine.sh(page("install.md", "try")))
+        self.assertIn(sh("supercluster version"), machine.sh(page("getting-started/install.md", "try")))
         self.assertEqual("supercluster", machine.sh(f"stat -c %U /proc/$({unit('MainPID')})"))
         # The boot does not wait for a node that finds no majority, and a shutdown still stops it.
         target = "systemctl daemon-reload; systemctl show multi-user.target --value -p"
@@ -44,7 +44,7 @@ class Packages(unittest.TestCase):
 
     def test_deb(self):
         machine = boot(self, 1)
-        machine.sh(page("install.md", "deb"), "/dist")
+        machine.sh(page("getting-started/install.md", "deb"), "/dist")
         self.starts(machine)
         machine.sh("systemd-analyze security --offline=true --threshold=20 /usr/lib/systemd/system/supercluster.service")
         machine.sh("systemctl reload supercluster")
@@ -60,13 +60,13 @@ class Packages(unittest.TestCase):
         self.assertEqual(pid, machine.sh(unit("MainPID")))
         self.restarts(machine, f"kill -STOP {pid}")
         self.removes(machine, "dpkg --remove supercluster; test -e /etc/supercluster/server.yaml")
-        self.assertIn("is kept", machine.sh(page("install.md", "purge")))
+        self.assertIn("is kept", machine.sh(page("getting-started/install.md", "purge")))
         machine.sh("test ! -e /etc/supercluster; test -e /var/lib/supercluster/identity.json")
 
     def test_rpm(self):
         machine = boot(self, 1)
         # On Debian, rpm's database does not know that useradd is installed.
-        install = page("install.md", "rpm").strip() + " --nodeps"
+        install = page("getting-started/install.md", "rpm").strip() + " --nodeps"
         machine.sh(install, "/dist")
         self.starts(machine)
         self.restarts(machine, "cd /dist; " + install.replace("-U", "--reinstall"))  # runs the scripts of an upgrade
@@ -77,14 +77,14 @@ class Packages(unittest.TestCase):
         share.chmod(0o777)
         nodes = [boot(self, i, bind(desk, "/desk"), bind(share, "/var/backups/supercluster")) for i in (1, 2, 3)]
         for node in nodes:
-            node.sh(page("install.md", "deb"), "/dist")
+            node.sh(page("getting-started/install.md", "deb"), "/dist")
 
-        def typed(kind, name="day-one.md"):
+        def typed(kind, name="getting-started/day-one.md"):
             return nodes[0].sh(page(name, kind), "/desk")
 
         typed("keys")
         for i, node in enumerate(nodes, 1):
-            node.sh(page("day-one.md", "node"), f"/desk/n{i}")
+            node.sh(page("getting-started/day-one.md", "node"), f"/desk/n{i}")
             if i == 1:  # alone it is not ready
                 node.until(f"{unit('StatusText')} | grep waiting")
                 self.assertEqual("activating", node.sh(unit("ActiveState")))
@@ -97,7 +97,7 @@ class Packages(unittest.TestCase):
         report = typed("check")
         for want in "✓ members", "✓ ports", "✓ clock", "✓ certificates", "✓ backups", "support/node-n3/metrics.txt":
             self.assertIn(want, report)
-        self.assertIn("refused with exit code 2", typed("sizes", "limits.md"))
+        self.assertIn("refused with exit code 2", typed("sizes", "reference/limits.md"))
         nodes[0].sh("supercluster doctor --cert tls/prometheus.pem --key tls/prometheus.key", "/desk")
         nodes[2].sh("systemctl stop supercluster")
         self.assertEqual("success", nodes[2].sh(unit("Result")))

@@ -31,10 +31,10 @@ class Release(unittest.TestCase):
     def test_go_install(self):
         at = folder()
         # With the compiler settings of the release, nothing is compiled a second time. buildvcs=auto is Go's default.
-        sh(f"git clone -q {ROOT} {at}/clone; cd {at}/clone\n" + page("install.md", "source") + f"rm -rf {at}/clone",
+        sh(f"git clone -q {ROOT} {at}/clone; cd {at}/clone\n" + page("getting-started/install.md", "source") + f"rm -rf {at}/clone",
            GOBIN=str(at), CGO_ENABLED="0", GOFLAGS="-trimpath -buildvcs=auto -ldflags=-w")
         out = sh("""PATH=$PWD:$PATH; supercluster dev > log 2>&1 & trap 'kill %1; wait' EXIT
-            until grep '^ready in' log; do kill -0 %1; sleep 0.1; done\n""" + page("install.md", "try"), at)
+            until grep '^ready in' log; do kill -0 %1; sleep 0.1; done\n""" + page("getting-started/install.md", "try"), at)
         self.assertIn("commit " + sh("git rev-parse HEAD", ROOT), out)
         self.assertIn("9001", out)
 

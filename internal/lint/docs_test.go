@@ -2,6 +2,7 @@ package lint
 
 import (
 	"go/ast"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -16,12 +17,11 @@ var named = regexp.MustCompile("`([a-z][a-z/]*)`|\\b((?:Test|Benchmark|Fuzz)[A-Z
 func TestDocs_NameTestsThatExist(t *testing.T) {
 	tr, _ := loadAll(t)
 	tests := testsOf(tr)
-	pages, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("no documents: %v", err)
-	}
 	found := 0
-	for _, path := range pages {
+	for _, path := range manualPages(t) {
+		if filepath.Base(filepath.Dir(path)) == "adr" {
+			continue // a decision record describes the code of its time
+		}
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -110,3 +110,19 @@ func isPackage(name string, tests map[string][]string) bool {
 }
 
 func ends(path, name string) bool { return path == name || strings.HasSuffix(path, "/"+name) }
+
+// manualPages lists the Markdown files below docs.
+func manualPages(t *testing.T) []string {
+	t.Helper()
+	var pages []string
+	err := filepath.WalkDir(filepath.Join(root, "docs"), func(path string, _ fs.DirEntry, err error) error {
+		if filepath.Ext(path) == ".md" {
+			pages = append(pages, path)
+		}
+		return err
+	})
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no documents: %v", err)
+	}
+	return pages
+}

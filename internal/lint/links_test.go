@@ -17,8 +17,8 @@ var (
 
 // Every link of a document to a file or a heading leads somewhere, and so does the runbook of every alert rule.
 func TestDocs_LinksLeadSomewhere(t *testing.T) {
-	var pages []string
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/adr/*.md", "docs/alerts.yaml"} {
+	pages := manualPages(t)
+	for _, pattern := range []string{"*.md", "docs/alerts.yaml"} {
 		some, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil || len(some) == 0 {
 			t.Fatalf("no %s: %v", pattern, err)
@@ -47,7 +47,7 @@ func TestDocs_LinksLeadSomewhere(t *testing.T) {
 	if found < 60 {
 		t.Errorf("only %d links were found", found)
 	}
-	for _, wrong := range []string{"nothing.md", "docs/backup.md#nothing", "#nothing"} {
+	for _, wrong := range []string{"nothing.md", "docs/operations/backup.md#nothing", "#nothing"} {
 		if leads(filepath.Join(root, "README.md"), root, wrong) {
 			t.Errorf("%s is taken for a link", wrong)
 		}

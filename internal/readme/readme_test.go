@@ -80,7 +80,7 @@ func TestAPIGateway(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
-	typed(t, checkout(t, prepared(t, "curl", "python3")), os.Environ(), fmt.Sprintf(harness, "dev", commands(t, "docs/traffic.md", "gateway")),
+	typed(t, checkout(t, prepared(t, "curl", "python3")), os.Environ(), fmt.Sprintf(harness, "dev", commands(t, "docs/traffic/README.md", "gateway")),
 		"a wrong key: 401", "the free plan: 200 200 200 429", "an injection: 403", "limit api")
 }
 

@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// TestTLS types every command of docs/tls.md in an empty folder, with supercluster and Envoy on the path and no settings of an earlier day.
+// TestTLS types every command of docs/guides/tls.md in an empty folder, with supercluster and Envoy on the path and no settings of an earlier day.
 func TestTLS(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
 	abs, dir := prepared(t, "curl", "python3"), t.TempDir()
 	path := filepath.Join(abs, "bin") + ":" + filepath.Join(abs, ".tools", "bin") + ":" + os.Getenv("PATH")
-	page := func(kind string) string { return commands(t, "docs/tls.md", kind) }
+	page := func(kind string) string { return commands(t, "docs/guides/tls.md", kind) }
 	script := tlsBegin + page("quickstart") + page("renewal") + tlsReloaded + page("three") + page("grpc") + page("end") + tlsEnd
 	typed(t, dir, []string{"PATH=" + path, "HOME=" + t.TempDir()}, script,
 		"hello from web", "edge-1", "certificate tls/n1.pem until 20", "the configuration of node n1 in region dc1 is valid", "all has ended")

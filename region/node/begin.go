@@ -15,7 +15,7 @@ import (
 )
 
 // A node that lost its disk must not vote again as if it were new. An empty data folder does not tell the two apart, so this node
-// probes the other members before it begins on one. docs/running.md has a table of their answers and what follows.
+// probes the other members before it begins on one. docs/operations/running.md has a table of their answers and what follows.
 
 // ProbeResult is what a member answers about this node.
 type ProbeResult uint8

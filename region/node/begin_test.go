@@ -54,7 +54,7 @@ func many(n int, word ProbeResult, last ProbeResult) []ProbeResult {
 	return append(words, last)
 }
 
-// The table of docs/running.md: what an empty folder becomes after what the others say.
+// The table of docs/operations/running.md: what an empty folder becomes after what the others say.
 func TestFolder_BeginsOnceAnotherMemberAgrees(t *testing.T) {
 	const none = ProbeFailed
 	tests := []struct {

@@ -169,7 +169,7 @@ func (h *HistoryFile) CaughtUp(id roster.HistoryID) error {
 	err := h.update(func(s *storedHistory) bool {
 		if s.ID != "" && s.ID != id.ID {
 			other = fault.New(fault.Conflict, "data folder %s belongs to history %s, but the members that it now reaches have another one", h.dir, s.ID).
-				WithHint("the region was started a second time; stop its nodes and see docs/runbook.md, \"Nodes have different histories\"")
+				WithHint("the region was started a second time; stop its nodes and see docs/operations/runbook.md, \"Nodes have different histories\"")
 			return false
 		}
 		changed := s.HistoryID != id || !s.Ready

@@ -78,7 +78,7 @@ func (in *incoming) checkEntries(log dragonboat.ReadonlyLogReader, m *pb.Message
 		return nil // an entry that was compacted cannot be compared
 	}
 	return fault.New(fault.Corrupt, "the leader lacks entry %d, which this node has committed: the data folders of other nodes are older than what they acknowledged", index).
-		WithHint("keep data folder %s, which has writes that the others have lost, and see docs/runbook.md, \"Nodes have different histories\"", in.dir)
+		WithHint("keep data folder %s, which has writes that the others have lost, and see docs/operations/runbook.md, \"Nodes have different histories\"", in.dir)
 }
 
 // OlderFolderHint is the advice for a node whose data folder is older than what it acknowledged.

@@ -167,7 +167,7 @@ func keepsQuorum(what string, voters []Member, reports Reports) error {
 		nodes = strconv.Itoa(n) + " nodes"
 	}
 	return fault.New(kind, "%s needs a quorum of %d of %d voters: %s must be back first", what, len(voters)/2+1, len(voters), nodes).
-		WithHint("dead or behind: %s; docs/members.md says what to do about nodes that are lost", strings.Join(away, ", "))
+		WithHint("dead or behind: %s; docs/operations/members.md says what to do about nodes that are lost", strings.Join(away, ", "))
 }
 
 func (r *Roster) unknown(name string) error {

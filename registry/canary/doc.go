@@ -1,6 +1,6 @@
 // Package canary decides what becomes of a rollout: which proxies get the candidate, and whether a step passes, fails or has to wait.
 //
-// It owns the rules, which docs/rollout.md states for users. It reads no clock and writes nothing: package xds/rollouts brings the
+// It owns the rules, which docs/traffic/rollouts.md states for users. It reads no clock and writes nothing: package xds/rollouts brings the
 // samples and stores the decisions.
 //
 // Invariants:

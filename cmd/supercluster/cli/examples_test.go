@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// The records in docs/traffic.md can be applied as they stand there.
-func TestExamplesOfTraffic(t *testing.T) { checkExamples(t, "traffic.md") }
+// The records in docs/traffic/README.md can be applied as they stand there.
+func TestExamplesOfTraffic(t *testing.T) { checkExamples(t, "traffic/README.md") }
 
-func TestExamplesOfAuthentication(t *testing.T) { checkExamples(t, "authentication.md") }
+func TestExamplesOfAuthentication(t *testing.T) { checkExamples(t, "traffic/authentication.md") }
 
 func checkExamples(t *testing.T, page string) {
 	text, err := os.ReadFile("../../../docs/" + page)

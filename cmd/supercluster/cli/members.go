@@ -33,7 +33,7 @@ func (a *App) memberAddCommand() *cobra.Command {
 		Use: "add NODE", Short: "Make the token with which a further node joins", Args: args(1, 1),
 		Long: `Make the token with which a further node joins. Give it to ` + "`supercluster join`" + ` on the new machine within ten minutes.
 The node comes in without a vote, catches up, and is promoted by itself. A token works once; a new one for the same name
-revokes it. docs/members.md has the whole procedure.`,
+revokes it. docs/operations/members.md has the whole procedure.`,
 		Example: "  supercluster members add n4\n  supercluster members add n5 --role standby --out n5.token",
 	}
 	var flags inviteFlags
@@ -53,7 +53,7 @@ func (a *App) memberReplaceCommand() *cobra.Command {
 		Use: "replace NODE", Short: "Make the token with which a new machine takes the place of a dead node", Args: args(1, 1),
 		Long: `Make the token with which a new machine, or the same one with an empty data folder, takes the place of a dead node.
 After ` + "`supercluster join`" + ` there the region does the rest: the new node catches up without a vote, the dead one is removed,
-the new one is promoted. Both commands may be run again after any interruption. docs/members.md has the whole procedure.`,
+the new one is promoted. Both commands may be run again after any interruption. docs/operations/members.md has the whole procedure.`,
 		Example: "  supercluster members replace n2\n  supercluster members replace n2 --with n4 --out n4.token --wait 30m",
 	}
 	var flags inviteFlags

@@ -65,7 +65,7 @@ func exitCodes() string {
 	}
 	slices.Sort(codes)
 	var b strings.Builder
-	b.WriteString("Exit codes (docs/errors.md says what to do about each kind of error):\n  0    done\n")
+	b.WriteString("Exit codes (docs/reference/errors.md says what to do about each kind of error):\n  0    done\n")
 	for _, code := range codes {
 		fmt.Fprintf(&b, "  %-4d %s\n", code, strings.Join(kinds[code], ", "))
 	}

@@ -66,7 +66,7 @@ func (a *App) upgradeCheckCommand() *cobra.Command {
 		Use: "check [NODE]", Short: "Say whether the next node may be stopped, and which one it is", Args: args(0, 1),
 		Long: `Say whether the next node may be stopped, and which one it is: one that does not run the version of this program, the
 leader last. It may when all other nodes are up to date, they are a majority, and no member joins or leaves; the exit code
-is 0 then. Each node is asked at its own gRPC address, and may be of the version before. docs/upgrade.md has the procedure.`,
+is 0 then. Each node is asked at its own gRPC address, and may be of the version before. docs/operations/upgrade.md has the procedure.`,
 		Example: "  supercluster upgrade check\n  supercluster upgrade check n2 --wait 2m",
 	}
 	wait := cmd.Flags().Duration("wait", 0, "look again until the answer is yes, for this long at most")

@@ -23,7 +23,7 @@ func localRoom(c *check, dir string) {
 	}
 	free := float64(disk.Bavail) * float64(disk.Bsize)
 	if free < minRoom {
-		c.add(Warning, "enlarge the disk; docs/limits.md has sizes", "%s has only %s free", dir, gibibytes(free))
+		c.add(Warning, "enlarge the disk; docs/reference/limits.md has sizes", "%s has only %s free", dir, gibibytes(free))
 	}
 	c.pass("%s has %s free", dir, gibibytes(free))
 }

@@ -92,7 +92,7 @@ func (s *Survey) clock(c *check) {
 }
 
 func (s *Survey) room(c *check) {
-	const advice = "enlarge the disk or delete data; see docs/runbook.md"
+	const advice = "enlarge the disk or delete data; see docs/operations/runbook.md"
 	for _, alarm := range s.Status.GetAlarms() {
 		c.add(Failed, advice, "alarm %s", alarm)
 	}

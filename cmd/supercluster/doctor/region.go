@@ -46,7 +46,7 @@ func Region(s *Survey) []Finding {
 
 func (s *Survey) members(c *check) {
 	if s.Status.GetLeader() == "" {
-		c.add(Failed, "bring more than half of the voters back; see docs/runbook.md", "%s knows no leader and takes no writes", s.Status.GetNode())
+		c.add(Failed, "bring more than half of the voters back; see docs/operations/runbook.md", "%s knows no leader and takes no writes", s.Status.GetNode())
 	}
 	voters := 0
 	for _, n := range s.Nodes {
@@ -79,7 +79,7 @@ func (s *Survey) certificates(c *check) {
 			if cert.GetProblem() != "" {
 				c.add(Failed, "correct the files of tls.* before the node restarts", "%s refuses its new certificate: %s", n.Name(), cert.GetProblem())
 			}
-			const renew = "renew it; see docs/tls.md"
+			const renew = "renew it; see docs/guides/tls.md"
 			if end.Before(s.Now) {
 				c.add(Failed, renew, "the %s certificate of %s ended %s", cert.GetUse(), n.Name(), end.Format(time.RFC3339))
 			} else if cert.GetEndsSoon() {
@@ -95,7 +95,7 @@ func (s *Survey) certificates(c *check) {
 }
 
 func (s *Survey) peers(c *check) {
-	const status = "see `supercluster federation status` and docs/runbook-federation.md"
+	const status = "see `supercluster federation status` and docs/operations/runbook-federation.md"
 	if s.FederationErr != nil && !fault.Is(s.FederationErr, fault.Unsupported) { // Unsupported: the region has no identity
 		c.add(Skipped, status, "%v", s.FederationErr)
 	}
@@ -125,7 +125,7 @@ func (s *Survey) peers(c *check) {
 }
 
 func (s *Survey) backups(c *check) {
-	const status = "see `supercluster backup status` and docs/backup.md"
+	const status = "see `supercluster backup status` and docs/operations/backup.md"
 	if s.SchedulesErr != nil && !fault.Is(s.SchedulesErr, fault.Unsupported) { // Unsupported: a version without schedules
 		c.add(Skipped, status, "%v", s.SchedulesErr)
 	}
@@ -145,12 +145,12 @@ func (s *Survey) backups(c *check) {
 		}
 	}
 	if len(c.found) == 0 {
-		c.add(Warning, "apply a backup-schedule; see docs/backup.md", "no schedule, and no running node made a backup in %.0f hours", maxBackupAge.Hours())
+		c.add(Warning, "apply a backup-schedule; see docs/operations/backup.md", "no schedule, and no running node made a backup in %.0f hours", maxBackupAge.Hours())
 	}
 }
 
 func (s *Survey) versions(c *check) {
-	const upgrade = "go on with `supercluster upgrade check`; see docs/upgrade.md"
+	const upgrade = "go on with `supercluster upgrade check`; see docs/operations/upgrade.md"
 	nodes := map[string][]string{}
 	for _, n := range s.Nodes {
 		if n.Status != nil {

@@ -1,4 +1,4 @@
-# One of three nodes, each in a zone of its own. docs/day-one.md makes the files that are named here.
+# One of three nodes, each in a zone of its own. docs/getting-started/day-one.md makes the files that are named here.
 region: dc1
 node: n3
 data-dir: /var/lib/supercluster

@@ -1,4 +1,4 @@
-# The first node of region us; n2 and n3 differ in node, listen and tls. Peers are not configured but invited: docs/federation.md.
+# The first node of region us; n2 and n3 differ in node, listen and tls. Peers are not configured but invited: docs/guides/federation.md.
 region: us
 node: n1
 data-dir: /var/lib/supercluster

@@ -1,7 +1,7 @@
 {{- $labels := include "supercluster.labels" . }}
 {{- $domain := include "supercluster.domain" . }}
 {{- $identity := .Values.federation.identitySecret }}
-{{- $secrets := dict "tls" (required "tlsSecret is missing: see docs/install.md" .Values.tlsSecret) "key" .Values.keySecret "backup" .Values.backupSecret }}
+{{- $secrets := dict "tls" (required "tlsSecret is missing: see docs/getting-started/install.md" .Values.tlsSecret) "key" .Values.keySecret "backup" .Values.backupSecret }}
 {{- $confined := "{allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}" -}}
 apiVersion: apps/v1
 kind: StatefulSet
