@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"supercluster/federation/adoption"
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 )
 

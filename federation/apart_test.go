@@ -6,7 +6,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 )
 
 // Two living copies of a region in one incarnation, each heard by one region alone, which has a link of its own to what it

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 )
 
 // TestCredit_GoesOn: a channel with little credit has many times as much to say.

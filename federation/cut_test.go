@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 )
 
 // silence loses everything from and to a node, as if it had died without a word.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 )
 
 // A steady stream of changes over a far path that loses packets: what is lost, and all behind it, comes with the copies,

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/federation/progress"
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -25,7 +25,7 @@ import (
 	"supercluster/federation/link/shaper"
 	"supercluster/federation/local"
 	"supercluster/internal/fault"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

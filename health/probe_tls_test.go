@@ -15,7 +15,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 )
 
 func pemOf(c tls.Certificate) string {

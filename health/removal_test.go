@@ -7,7 +7,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 )
 
 // removable returns an instance that asks to be removed after a minute of being critical, and its address. Each has

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/limits/rule"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
 	"supercluster/region/wire"
 )

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 )
 
 func selfSigned[K crypto.Signer](key K, err error) string {

@@ -6,7 +6,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/internal/teststore"
+	"supercluster/internal/testutil/teststore"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -7,7 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 )
 

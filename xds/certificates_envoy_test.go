@@ -11,7 +11,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"

@@ -17,7 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 	"supercluster/registry"
 	"supercluster/waf"
 	"supercluster/xds/resources"

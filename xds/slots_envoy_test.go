@@ -14,7 +14,7 @@ import (
 	"github.com/quic-go/quic-go/http3"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 	"supercluster/secrets/envelope"
 	"supercluster/xds/resources"
 )

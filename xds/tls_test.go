@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 	"supercluster/registry"
 	"supercluster/xds/resources"
 )

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 )
 
 // Who reads slowly gets a whole answer, however long it takes and however late it begins; who stops reading is let go.

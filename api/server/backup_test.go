@@ -19,8 +19,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/backup"
 	"supercluster/registry/access"
 )

@@ -20,7 +20,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 	"supercluster/registry/access"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/measure"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // controlPlane is a control plane that one real Envoy follows.

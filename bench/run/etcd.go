@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // startEtcd starts n etcd members and gives their client addresses.

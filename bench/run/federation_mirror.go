@@ -17,7 +17,7 @@ import (
 	"supercluster/bench/measure"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // withMirror puts the lag of etcdctl make-mirror beside ours on the line of 40 ms. The mirror runs beside its

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/bench/measure"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // Names of floors.

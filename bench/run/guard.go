@@ -11,7 +11,7 @@ import (
 
 	"supercluster/bench/gate"
 	"supercluster/bench/measure"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // neverReached is the rate of all limits, in requests a second: what is measured is the counting.

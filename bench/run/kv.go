@@ -16,7 +16,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/measure"
 	"supercluster/bench/unary"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/measure"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"supercluster/bench/gate"
 	"supercluster/bench/measure"
-	"supercluster/internal/procs"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/testca"
 )
 
 // trafficJob is one way in which clients use a proxy.

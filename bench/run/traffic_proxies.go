@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // proxySetup is what every proxy is started with.

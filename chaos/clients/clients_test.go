@@ -18,7 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/clients/raw"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 const root = "../.."

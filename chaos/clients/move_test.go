@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // serversName is the one name of all servers.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // watcher is a real client that says who answers its calls, whenever that changes.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"supercluster/chaos/tally"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // Without dig the demo says so; where nothing may be skipped it fails.

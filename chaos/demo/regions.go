@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"supercluster/chaos/load"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // regions is the second act: an instance in each of three regions, and Envoy and a gRPC client in the first one.

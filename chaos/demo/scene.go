@@ -10,7 +10,7 @@ import (
 	"os"
 
 	"supercluster/chaos/tally"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // Scene plays the demo.

@@ -13,7 +13,7 @@ import (
 
 	"supercluster/chaos/load"
 	"supercluster/chaos/tally"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/wan"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // verifyFor is how long one verification waits for channels to come to where their source is.

@@ -15,7 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/drive"
 	"supercluster/chaos/schedule"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"

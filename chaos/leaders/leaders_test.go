@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // A short run of what `make chaos` does in full: real processes, the leader killed under a recorded history.

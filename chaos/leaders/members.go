@@ -16,7 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/insist"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
 )
 

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"supercluster/chaos/load"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
 )
 

@@ -15,7 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/history"
 	"supercluster/chaos/insist"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 const (

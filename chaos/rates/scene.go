@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"supercluster/chaos/tally"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 const (

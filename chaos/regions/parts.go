@@ -10,7 +10,7 @@ import (
 	"supercluster/chaos/drive"
 	"supercluster/chaos/load"
 	"supercluster/chaos/wan"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 const (

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"supercluster/internal/tests3"
+	"supercluster/internal/testutil/tests3"
 )
 
 // TestBackup_Locations gives every backup command directories, buckets, pipes and URLs.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 func envoyBinary() string { return procs.FindEnvoy("", "../..") }

@@ -17,7 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // regionClient is what a client of one region has.

@@ -16,7 +16,7 @@ import (
 
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // TestDev_LeavesNothingBehind runs dev in this process: after it ended no goroutine and no folder of it is left.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"supercluster/internal/procs"
-	"supercluster/internal/tests3"
+	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/tests3"
 )
 
 var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")

@@ -17,8 +17,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/disk"
-	"supercluster/internal/procs"
-	"supercluster/internal/tests3"
+	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/tests3"
 )
 
 // drill is a server that is backed up, lost and restored.

@@ -23,7 +23,7 @@ import (
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 	"supercluster/internal/tlsfiles"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 // Verifying reads everything that was imported, so one does it at a time, whoever asks; the others wait.

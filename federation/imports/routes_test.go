@@ -6,7 +6,7 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/local"
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 )
 
 // TestThroughput_Connections measures in virtual time how the throughput grows with the number of connections on a path

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 )
 
 // Region ids.

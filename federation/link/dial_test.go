@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 // hostAt returns a resolver that returns the same addresses for each host name.

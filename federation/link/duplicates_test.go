@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 // TestLag_Duplicates measures in virtual time how long messages take over a path that loses packets, sent once and sent

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 )
 
 // If the current server does not respond and another one of its region does, the link switches long before the idle

@@ -14,9 +14,9 @@ import (
 	"github.com/quic-go/quic-go/testutils/simnet"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/testca"
 )
 
 // refuse dials a server once. It returns the error that the dialing end sees, and whether the server called Accept.

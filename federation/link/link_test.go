@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 func TestConn_Messages(t *testing.T) {

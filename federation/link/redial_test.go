@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 // testLink is a link of the region west to the region east.

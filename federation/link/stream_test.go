@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 func noise(n int) []byte {

@@ -9,7 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/internal/fault"
-	"supercluster/internal/teststore"
+	"supercluster/internal/testutil/teststore"
 	"supercluster/region/record"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

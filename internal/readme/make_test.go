@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // `make run` works from a clean clone: it builds, serves on the default ports, says where and what to type next, and Ctrl-C ends it

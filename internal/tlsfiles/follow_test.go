@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 // followed is an Identity that runs in the virtual time of a bubble.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 )
 
 var now = time.Now().UTC().Truncate(time.Second)

@@ -19,7 +19,7 @@ import (
 	"filippo.io/age"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/tests3"
+	"supercluster/internal/testutil/tests3"
 )
 
 func must[T any](v T, err error) T {

@@ -10,7 +10,7 @@ import (
 	"filippo.io/age"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/tests3"
+	"supercluster/internal/testutil/tests3"
 )
 
 func written(t *testing.T, text string) string {

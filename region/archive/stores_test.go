@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/tests3"
+	"supercluster/internal/testutil/tests3"
 )
 
 type roundTripFunc func(*http.Request) (*http.Response, error)

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 // others are the members that n2 asks: what each says to one question after the other. The last word stays.

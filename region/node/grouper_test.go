@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 )
 

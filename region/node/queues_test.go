@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 )
 

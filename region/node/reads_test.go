@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 func newReadBench(t *testing.T, log *fakeLog) (*reads, *leaderCell) {

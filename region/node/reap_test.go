@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 )
 

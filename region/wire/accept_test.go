@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 )
 
 func TestHello_Refuses(t *testing.T) {

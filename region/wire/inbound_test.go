@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 )
 
 // silent holds many connections to an address on which it says nothing, and opens each again a moment after it was closed.

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/bubble"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 func TestIssuer_Leaf(t *testing.T) {

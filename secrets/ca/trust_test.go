@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 )
 
 // forge issues a certificate as the issuer would, but for a change.

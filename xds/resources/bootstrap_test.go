@@ -21,7 +21,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/testca"
+	"supercluster/internal/testutil/testca"
 )
 
 func edge() EnvoyBootstrapOptions {

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/bubble"
-	"supercluster/internal/teststore"
+	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/teststore"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

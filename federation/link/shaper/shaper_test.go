@@ -8,7 +8,7 @@ import (
 
 	"github.com/quic-go/quic-go/testutils/simnet"
 
-	"supercluster/internal/bubble"
+	"supercluster/internal/testutil/bubble"
 )
 
 func TestSocket_Order(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"supercluster/internal/procs"
+	"supercluster/internal/testutil/procs"
 )
 
 // The bucket and its credentials.
