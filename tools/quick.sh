@@ -37,8 +37,8 @@ if [ ${#files[@]} -gt 0 ]; then
   [ -z "$unformatted" ] || { echo "not formatted (gofumpt):"; echo "$unformatted"; exit 1; }
 fi
 [ ${#packages[@]} -eq 0 ] || "${tool[@]}" staticcheck "${packages[@]}"
-go test -count=1 ./internal/lint
-[ ${#packages[@]} -eq 0 ] || go test -json -short -timeout 100s "${packages[@]}" | go run ./internal/testlines
+go test -count=1 ./internal/dev/lint
+[ ${#packages[@]} -eq 0 ] || go test -json -short -timeout 100s "${packages[@]}" | go run ./internal/dev/testlines
 
 echo "left out, and run by make lint and make test-all: the race detector, tests that skip with -short, packages that only import what changed$(
   grep -q '^bench/' <<<"$changed" && echo ', the changes in bench/')"

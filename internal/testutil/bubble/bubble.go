@@ -6,7 +6,7 @@
 // about one of fifty runs of package health). With one processor the two cannot meet; races are found all the same,
 // since the detector goes by happens-before and not by what really ran at once.
 //
-// It is used by tests only, which never call synctest.Test themselves: internal/lint says so. A test that uses it must
+// It is used by tests only, which never call synctest.Test themselves: internal/dev/lint says so. A test that uses it must
 // not be parallel, since the number of processors belongs to the whole process.
 package bubble
 

@@ -5,5 +5,5 @@
 //
 // It owns floors.txt (the order of packages), exceptions.txt (sizes over the limit) and maporder.txt (loops over maps), each
 // exception with its reason. It reads source files, and types from the build cache, and is used by nobody: run it with
-// `go test ./internal/lint`.
+// `go test ./internal/dev/lint`.
 package lint

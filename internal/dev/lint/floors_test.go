@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-const root = "../.."
+const root = "../../.."
 
 // parsed is the tree that all tests read: to parse it again for each would be most of their time.
 var parsed = sync.OnceValues(func() (*tree, error) { return load(root) })
@@ -31,7 +31,7 @@ func TestFloors_EveryPackageHasARow(t *testing.T) {
 	tr, fl := loadAll(t)
 	for _, pkg := range tr.packages() {
 		if _, ok := fl.of(pkg); !ok {
-			t.Errorf("%s has no row in internal/lint/floors.txt: add one at its place in the order", pkg)
+			t.Errorf("%s has no row in internal/dev/lint/floors.txt: add one at its place in the order", pkg)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// loud begins the reason of a test that does not run; internal/lint sees to it.
+	// loud begins the reason of a test that does not run; internal/dev/lint sees to it.
 	loud = "SKIP: "
 	// maxKept bounds what is kept of the output of one test until its end is known: the newest.
 	maxKept = 1 << 20
