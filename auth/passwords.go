@@ -11,8 +11,8 @@ import (
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	"golang.org/x/crypto/bcrypt"
 
+	"supercluster/internal/fairqueue"
 	"supercluster/internal/fault"
-	"supercluster/internal/turns"
 	"supercluster/registry"
 )
 
@@ -22,11 +22,11 @@ const maxWaiting = 64
 // passwords bounds the work of bcrypt.
 type passwords struct {
 	key    []byte // for consumer.verified
-	places *turns.Places
+	places *fairqueue.Places
 }
 
 func newPasswords(atOnce int) *passwords {
-	return &passwords{key: []byte(rand.Text()), places: turns.New(atOnce, maxWaiting)}
+	return &passwords{key: []byte(rand.Text()), places: fairqueue.New(atOnce, maxWaiting)}
 }
 
 func (s *Server) byPassword(ctx context.Context, r *request) (*authv3.CheckResponse, error) {

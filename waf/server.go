@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
+	"supercluster/internal/fairqueue"
 	"supercluster/internal/fault"
-	"supercluster/internal/turns"
 	"supercluster/waf/engine"
 	"supercluster/waf/rules"
 )
@@ -63,7 +63,7 @@ type Server struct {
 
 	cfg     Config
 	engines engines
-	places  *turns.Places
+	places  *fairqueue.Places
 	judged  metric.Float64Histogram
 }
 
@@ -94,7 +94,7 @@ func New(cfg Config) (*Server, error) {
 		metric.WithExplicitBucketBoundaries(.0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1))
 	s := &Server{
 		cfg: cfg, judged: judged, engines: engines{files: cfg.Files, all: map[string]*made{}},
-		places: turns.New(cfg.AtOnce, cfg.Waiting),
+		places: fairqueue.New(cfg.AtOnce, cfg.Waiting),
 	}
 	_, _ = s.engines.of("") // compiles the core rules, for which the first requests would wait longer than their time-out
 	return s, err

@@ -1,5 +1,5 @@
-// Package turns shares a few processors among tenants whose clients can cause expensive work. It is safe for concurrent use.
-package turns
+// Package fairqueue shares a few processors among tenants whose clients can cause expensive work. It is safe for concurrent use.
+package fairqueue
 
 import (
 	"context"
