@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 
-	"supercluster/internal/owner"
+	"supercluster/internal/fileowner"
 )
 
 // Exposed warns of a private key that others than its server can read. A group may read a key that is root's or another user's:
@@ -15,7 +15,7 @@ func Exposed(keyPath string) (warnings []string) {
 		return nil // reading it says what is wrong
 	}
 	mode := info.Mode().Perm()
-	user, _, known := owner.Of(info)
+	user, _, known := fileowner.Of(info)
 	needless := known && user != 0 && user == os.Geteuid()
 	who := ""
 	switch {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/owner"
+	"supercluster/internal/fileowner"
 )
 
 // issuing makes a CA in a folder, and gives its files.
@@ -145,7 +145,7 @@ func TestWrite_ReplacesForTheSameReaders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if user, group, _ := owner.Of(info); user != 1234 || group != 4321 || info.Mode() != 0o640 {
+	if user, group, _ := fileowner.Of(info); user != 1234 || group != 4321 || info.Mode() != 0o640 {
 		t.Errorf("the new key has mode %v and belongs to %d:%d", info.Mode(), user, group)
 	}
 }

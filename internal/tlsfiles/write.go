@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/owner"
+	"supercluster/internal/fileowner"
 )
 
 // Write writes a certificate and its key, which only its owner can read, and makes the folder when there is none. Files
@@ -83,7 +83,7 @@ func inherit(part, path string, mode fs.FileMode) {
 	if err != nil {
 		return
 	}
-	if user, group, known := owner.Of(old); known && os.Chown(part, user, group) == nil {
+	if user, group, known := fileowner.Of(old); known && os.Chown(part, user, group) == nil {
 		_ = os.Chmod(part, mode|old.Mode().Perm()&0o040)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/owner"
+	"supercluster/internal/fileowner"
 )
 
 // The names of the files of an identity.
@@ -71,7 +71,7 @@ func ownersAlone(what, path string, info fs.FileInfo) error {
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
 		return fault.New(fault.Invalid, "%s %s has mode %04o: others can use it", what, path, mode).WithHint("chmod 600 %s", path)
 	}
-	if user, _, ok := owner.Of(info); ok && user != 0 && user != os.Geteuid() {
+	if user, _, ok := fileowner.Of(info); ok && user != 0 && user != os.Geteuid() {
 		return fault.New(fault.Invalid, "%s %s belongs to user %d, and this process is user %d", what, path, user, os.Geteuid()).
 			WithHint("chown %d %s", os.Geteuid(), path)
 	}

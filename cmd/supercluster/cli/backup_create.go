@@ -15,7 +15,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
-	"supercluster/internal/owner"
+	"supercluster/internal/fileowner"
 	"supercluster/region"
 	"supercluster/region/archive"
 )
@@ -122,7 +122,7 @@ func (a *App) stoppedNodeBackup(dir string, local bool) (backupProducer, error) 
 	}
 	// Opening the state writes files, which the server must be able to read afterwards.
 	if info, err := os.Stat(dir); err == nil {
-		if user, _, known := owner.Of(info); known && user != 0 && user != os.Geteuid() {
+		if user, _, known := fileowner.Of(info); known && user != 0 && user != os.Geteuid() {
 			return nil, fault.Field("--data-dir", "belongs to user %d", user).WithHint("run this command as the server's user")
 		}
 	}

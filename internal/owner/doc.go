@@ -1,2 +1,0 @@
-// Package owner tells whose a file is, on systems that know users and groups by number.
-package owner
