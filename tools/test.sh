@@ -9,10 +9,10 @@ export PATH="$PWD/.tools/bin:$PATH"
 export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 
 # For the race detector everything is compiled once more. These packages need neither Raft and its storage nor Envoy's API, which take the longest.
-raced='^supercluster/(chaos/(check|clients|disk|drive|federation|fleet|full|lan|power|wan)|dns|federation/link(/[a-z]+)?|health|internal/(bubble|lifecycle|procs|telemetry|tlsfiles)|region/wire|registry/live)$'
+raced='^supercluster/(chaos/(check|clients|disk|drive|federation|fleet|full|lan|power|wan)|dns|federation/link(/[a-z]+)?|health|internal/(lifecycle|telemetry|testutil/(bubble|procs)|tlsfiles)|region/wire|registry/live)$'
 
 # These start no goroutines, most by the rules of internal/dev/lint/floors.txt, or only read the source: the race detector finds nothing in them.
-pure='^supercluster/(federation/(feed|liveness)|health/check|internal/(chunks|fault|lint|pemtext|syntax|testlines)|region/(record|state)|limits/rule|waf/engine|region/roster|registry(/access|/plan)?|xds/(ir|resources))$'
+pure='^supercluster/(federation/(feed|liveness)|health/check|internal/(chunks|dev/(lint|testlines)|fault|pemtext|syntax)|region/(record|state)|limits/rule|waf/engine|region/roster|registry(/access|/plan)?|xds/(ir|resources))$'
 
 # A package that passes shows nobody why one of its tests did not run; testlines does.
 go build -o .tools/testlines ./internal/dev/testlines
