@@ -123,9 +123,6 @@ func newWAN(sites []string) (*WAN, error) {
 	return w, err
 }
 
-// Proxied reports whether only UDP to the public addresses is shaped.
-func (w *WAN) Proxied() bool { return w.proxy != nil }
-
 // route brings a packet that a site sent to the site that it is for.
 func (w *WAN) route(from, to int, b []byte) {
 	if twins := w.twins.Load(); twins != nil {
