@@ -29,7 +29,7 @@
 // Certificates are secrets, which a listener or cluster names and Envoy subscribes to: a renewed one changes neither. A client
 // gets only those that its own listeners and clusters name. One whose files are on the machine of the proxy is sent again from
 // time to time in other bytes, which makes Envoy read them again. A gateway's listener names a fixed
-// list of slots instead, into which each stream puts the certificates (slots.go).
+// list of slots instead, into which each stream puts the certificates (stream_slots.go).
 //
 // A client that rejects a cluster gets partial virtual hosts, without the routes to that cluster, and all other changes as soon
 // as every other client. Neither the publisher nor other streams wait for them. The cost is bounded for the whole server: those
@@ -43,6 +43,9 @@
 // The canaries of a rollout get their resources from a variant: a further publisher, whose views have the candidates instead of the stable
 // versions. A session moves between variants on its open stream, and is sent what differs.
 // Envoys older than the newest supported version have variants too, one for each resources.Dialect.
+//
+// Files are prefixed by their job: publish_ builds resources from views, cache_ stores them,
+// stream_ serves one client, and status_ reports on clients.
 //
 // Invariants:
 //
@@ -60,7 +63,7 @@
 //	I7 endpoints are never removed: a cluster without endpoints has an explicit empty assignment
 //	I8 a candidate is sent only to the canaries that the record of its rollout names
 //	I9 an Envoy that rejects a host or listener with other protection than it has is sent fallbacks
-//	   until it accepts one (fail_closed.go). Such a version is not held back. A protected host that
+//	   until it accepts one (stream_fail_closed.go). Such a version is not held back. A protected host that
 //	   is invalid is published as one that returns 503, an exception to I5
 //
 // A Server is safe for concurrent use. Locks are taken in the order session, cache. The publisher takes only the lock of the
