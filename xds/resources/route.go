@@ -8,9 +8,11 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	previousv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/retry/host/previous_hosts/v3"
 	prioritiesv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/retry/priority/previous_priorities/v3"
+	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/ir"
 )
 
@@ -150,4 +152,89 @@ func retryPolicy(on string, tiered bool) (*routev3.RetryPolicy, error) {
 		ConfigType: &routev3.RetryPolicy_RetryPriority_TypedConfig{TypedConfig: priorities},
 	}
 	return p, err
+}
+
+// unmatchedEntries returns the entries before and after the routes of a host. They respond to
+// requests that no route handles, so that a transform for all requests applies to them.
+func unmatchedEntries(host ir.Host) (first, last []*routev3.Route, err error) {
+	if host.Unmatched == nil {
+		return pathGuard(host), nil, nil
+	}
+	for _, guard := range pathGuard(host) {
+		entries, err := withoutRoute(guard, host.Unmatched)
+		if err != nil {
+			return nil, nil, err
+		}
+		first = append(first, entries...)
+	}
+	last, err = withoutRoute(&routev3.Route{Match: prefix("/"), Action: answering(404, "")}, host.Unmatched)
+	return first, last, err
+}
+
+// withoutRoute applies a transform to an entry that belongs to no route. Access policies do not
+// guard such an entry, so a script sees only the response.
+func withoutRoute(out *routev3.Route, t *pb.Transform) ([]*routev3.Route, error) {
+	r := ir.Route{Policies: ir.Policies{Transform: &pb.Transform{Response: t.GetResponse(), Cors: t.GetCors()}}}
+	if err := enable(out, r); err != nil {
+		return nil, err
+	}
+	if t.GetLua() != "" {
+		if err := enableScript(out, luaName, map[string]any{"response_lua": t.GetLua()}); err != nil {
+			return nil, err
+		}
+	}
+	return directEntries(out, r)
+}
+
+// enableScript enables a Lua filter of the listener for an entry.
+func enableScript(out *routev3.Route, filter string, context map[string]any) error {
+	config, err := scriptContext(context)
+	if err != nil {
+		return err
+	}
+	if out.TypedPerFilterConfig == nil {
+		out.TypedPerFilterConfig = map[string]*anypb.Any{}
+	}
+	out.TypedPerFilterConfig[filter], err = pack(config)
+	return err
+}
+
+// GRPCRoutes returns the route configuration for a gRPC client's target, which is the name of a cluster.
+func GRPCRoutes(c ir.Cluster, routes []ir.Route) (*Resource, error) {
+	vh := &routev3.VirtualHost{Name: c.Name, Domains: []string{"*"}}
+	for _, r := range routes {
+		if !ir.ForGRPC(r.Rule) {
+			continue
+		}
+		out, err := callRoute(r)
+		if err != nil {
+			return nil, err
+		}
+		vh.Routes = append(vh.Routes, out)
+	}
+	return encode(Route, c.Name, &routev3.RouteConfiguration{Name: c.Name, VirtualHosts: []*routev3.VirtualHost{vh}})
+}
+
+func callRoute(r ir.Route) (out *routev3.Route, err error) {
+	action := &routev3.RouteAction{ClusterSpecifier: &routev3.RouteAction_Cluster{Cluster: r.Target}}
+	out = &routev3.Route{Match: match(r), Action: &routev3.Route_Route{Route: action}}
+	if r.Prefix == "/" && r.Compare == ir.ComparePrefix {
+		out.Match.PathSpecifier = prefix("").GetPathSpecifier()
+	}
+	if len(r.Backends) > 0 {
+		all := &routev3.WeightedCluster{}
+		for _, b := range r.Backends {
+			filters, err := enabled(b.Policies, true)
+			if err != nil {
+				return nil, err
+			}
+			all.Clusters = append(all.Clusters, &routev3.WeightedCluster_ClusterWeight{
+				Name: b.Target, Weight: wrapperspb.UInt32(b.Weight), TypedPerFilterConfig: filters,
+			})
+		}
+		action.ClusterSpecifier = &routev3.RouteAction_WeightedClusters{WeightedClusters: all}
+	}
+	tryGRPC(action, r)
+	out.TypedPerFilterConfig, err = enabled(r.Policies, true)
+	return out, err
 }
