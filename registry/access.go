@@ -53,10 +53,10 @@ func NeedsAuthService(m *pb.Access) bool {
 
 func normalAccess(m *pb.Access) error {
 	if !TakesClaims(m) && !TakesConsumers(m) && m.GetExternal() == nil && len(m.GetAllow()) == 0 {
-		return fault.Field("access", "lets in everybody").WithHint("name credentials (jwt, api_key: {}, basic: {}, login), rules (allow) or a service (external)")
+		return fault.Field("access", "must specify at least one authentication or authorization method").WithHint("specify credentials (jwt, api_key: {}, basic: {}, login), rules (allow) or a service (external)")
 	}
 	if m.GetLogin() != nil && ProxyVerifies(m.GetJwt()) {
-		return fault.Field("access.jwt", "takes neither jwks nor keys.service beside login").WithHint("leave them out, or give keys.url")
+		return fault.Field("access.jwt", "jwks and keys.service cannot be combined with login").WithHint("remove them, or set keys.url")
 	}
 	if k := m.GetApiKey(); k != nil {
 		k.Header = cmp.Or(k.GetHeader(), "x-api-key")
@@ -65,7 +65,7 @@ func normalAccess(m *pb.Access) error {
 		}
 	}
 	if realm := m.GetBasic().GetRealm(); !unquoted(strings.ReplaceAll(realm, " ", "")) {
-		return fault.Field("access.basic.realm", "%s cannot stand in a header", shown(realm)).WithHint("use ASCII without quotes and backslashes")
+		return fault.Field("access.basic.realm", "%s contains characters that are not allowed in a header", shown(realm)).WithHint("use ASCII without quotes or backslashes")
 	}
 	for i, r := range m.GetAllow() {
 		if err := cmp.Or(normalAccessRule(indexed("access.allow", i), r), ruleConsumers(indexed("access.allow", i), r)); err != nil {
@@ -85,7 +85,7 @@ func checkAuthSize(m *pb.Access) error {
 		size += proto.Size(m.GetJwt())
 	}
 	if size > maxAuthCheck {
-		return fault.Field("access", "has %d bytes in jwt and login, the limit is %d: each request carries them to supercluster auth", size, maxAuthCheck).
+		return fault.Field("access", "jwt and login total %d bytes, the limit is %d because they are sent to supercluster auth with every request", size, maxAuthCheck).
 			WithHint("use fewer or shorter audiences and scopes")
 	}
 	return nil
@@ -99,7 +99,7 @@ func unquoted(text string) bool {
 // requestTarget checks a path that proxies send or compare as it is. It may be empty.
 func requestTarget(field, path string) error {
 	if path != "" && (path[0] != '/' || !unquoted(path) || strings.Contains(path, "#")) {
-		return fault.Field(field, "%s is no path", shown(path)).WithHint("begin with /, and escape what a URL cannot have")
+		return fault.Field(field, "%s is not a valid path", shown(path)).WithHint("start with / and percent-encode characters that are not allowed in a URL")
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func requestTarget(field, path string) error {
 func accessHeader(field string, name *string) error {
 	*name = strings.ToLower(*name)
 	if strings.HasPrefix(strings.ReplaceAll(*name, "_", "-"), "verified-") {
-		return fault.Field(field, "%s is reserved for what proxies verified", shown(*name)).WithHint("choose another header")
+		return fault.Field(field, "%s is reserved for identity headers that proxies set", shown(*name)).WithHint("choose another header")
 	}
 	return changedHeader(field, *name)
 }
@@ -123,13 +123,13 @@ func normalLogin(field string, l *pb.Login) error {
 	l.Callback, l.Logout = cmp.Or(l.GetCallback(), "/oauth2/callback"), cmp.Or(l.GetLogout(), DefaultLogout)
 	switch {
 	case !IsHTTPS(l.GetIssuer()):
-		return fault.Field(field+".issuer", "is no https URL").WithHint("write what stands before /.well-known/openid-configuration, such as https://id.example")
+		return fault.Field(field+".issuer", "must be an https URL").WithHint("specify the URL that precedes /.well-known/openid-configuration, such as https://id.example")
 	case l.GetClientId() == "":
-		return fault.Field(field+".client_id", "is missing").WithHint("register the application with the provider, which gives it one")
+		return fault.Field(field+".client_id", "is missing").WithHint("register the application with the provider to get a client ID")
 	case !unquoted(strings.Join(l.GetScopes(), "")):
-		return fault.Field(field+".scopes", "has one that is not a single word").WithHint("such as [email, profile]")
+		return fault.Field(field+".scopes", "each scope must be a single word").WithHint("for example, [email, profile]")
 	case l.GetCallback() == l.GetLogout() || strings.Contains(l.GetCallback()+l.GetLogout(), "?"):
-		return fault.Field(field+".callback", "and logout must be two paths without a query")
+		return fault.Field(field+".callback", "callback and logout must be different paths without a query string")
 	}
 	return cmp.Or(checkIssuer(field+".issuer", l.GetIssuer()), requestTarget(field+".callback", l.GetCallback()), requestTarget(field+".logout", l.GetLogout()),
 		duration(field+".session", &l.Session, 8*time.Hour, time.Minute, 30*24*time.Hour))
@@ -149,7 +149,7 @@ func normalExternal(field string, x *pb.ExternalAuthorization) error {
 			return err
 		}
 		if slices.Contains(x.GetSend(), x.Take[i]) {
-			return fault.Field(indexed(field+".take", i), "is in send too, but is removed before the service is asked").WithHint("use two headers")
+			return fault.Field(indexed(field+".take", i), "cannot also be listed in send, because it is removed before the service is called").WithHint("use two different headers")
 		}
 	}
 	return cmp.Or(destination(field, x.GetService(), "", x.GetPort()), requestTarget(field+".path", x.GetPath()),
@@ -170,20 +170,20 @@ func normalAccessRule(field string, r *pb.AccessRule) error {
 	for i, m := range r.GetMethods() {
 		r.Methods[i] = strings.ToUpper(m)
 		if !httpguts.ValidHeaderFieldName(m) {
-			return fault.Field(indexed(field+".methods", i), "%s is no method", shown(m))
+			return fault.Field(indexed(field+".methods", i), "%s is not a valid HTTP method", shown(m))
 		}
 	}
 	for i, p := range r.GetPaths() {
 		if !strings.HasPrefix(p, "/") {
-			return fault.Field(indexed(field+".paths", i), "%s does not begin with /", shown(p))
+			return fault.Field(indexed(field+".paths", i), "%s must start with /", shown(p))
 		}
 		if strings.ContainsAny(p, "*?#") {
-			return fault.Field(indexed(field+".paths", i), "%s has a pattern or a query", shown(p)).WithHint("a path stands for all below it: /items")
+			return fault.Field(indexed(field+".paths", i), "%s must not contain a wildcard or a query string", shown(p)).WithHint("a path such as /items also matches every path below it")
 		}
 	}
 	for _, claim := range sortedKeys(r.GetClaims()) {
 		if claim == "" || strings.HasPrefix(claim, ".") || strings.HasSuffix(claim, ".") || strings.Contains(claim, "..") {
-			return fault.Field(field+".claims", "%s is no name of a claim", shown(claim))
+			return fault.Field(field+".claims", "%s is not a valid claim name", shown(claim))
 		}
 		if r.GetClaims()[claim] == "" {
 			return fault.Field(field+".claims", "%s has no value", shown(claim))
@@ -194,7 +194,7 @@ func normalAccessRule(field string, r *pb.AccessRule) error {
 			continue
 		}
 		if _, err := netip.ParsePrefix(c); err != nil {
-			return fault.Field(indexed(field+".clients", i), "%s is no IP address or network", shown(c)).WithHint("such as 10.0.0.0/8")
+			return fault.Field(indexed(field+".clients", i), "%s is not a valid IP address or CIDR range", shown(c)).WithHint("for example, 10.0.0.0/8")
 		}
 	}
 	return nil

@@ -29,22 +29,22 @@ type jwk map[string]any
 func checkJWKS(field, text string) error {
 	keys, err := parseJWKS(text)
 	if err != nil {
-		return fault.Field(field, "is no JSON: %v", err)
+		return fault.Field(field, "is not valid JSON: %v", err)
 	}
 	for i, k := range keys {
 		if k["d"] != nil || k.text("kty") == "oct" {
-			return fault.Field(field, "has a private key").WithHint("take it out, and use another one: who can read this policy has it")
+			return fault.Field(field, "contains a private key").WithHint("remove the key and rotate it, because anyone who can read this policy can see it")
 		}
 		if !k.complete() {
-			return fault.Field(field, "has no public key of RSA, EC or OKP in keys[%d]", i).WithHint("copy the document from the issuer again")
+			return fault.Field(field, "keys[%d] is not a valid RSA, EC or OKP public key", i).WithHint("copy the document from the issuer again")
 		}
 	}
 	if len(keys) == 0 {
-		return fault.Field(field, "has no public key").WithHint(`such as {"keys": [{"kty": "RSA", "kid": "1", "n": "...", "e": "AQAB"}]}`)
+		return fault.Field(field, "contains no public key").WithHint(`for example, {"keys": [{"kty": "RSA", "kid": "1", "n": "...", "e": "AQAB"}]}`)
 	}
 	if skipped := SkippedKeys(text); len(skipped) == len(keys) {
-		return fault.Field(field, "has no key that Envoy can load: %s", skipped[0]).
-			WithHint("use a signing key of RSA, P-256, P-384, P-521 or Ed25519, exactly as the issuer publishes it")
+		return fault.Field(field, "contains no key that Envoy can load: %s", skipped[0]).
+			WithHint("use an RSA, P-256, P-384, P-521 or Ed25519 signing key, exactly as the issuer publishes it")
 	}
 	return nil
 }
@@ -116,9 +116,9 @@ func (k jwk) problem() string {
 	case k.text("kty") == "EC":
 		return k.ecProblem()
 	case k.text("crv") != "Ed25519":
-		return "has the unsupported curve " + shown(k.text("crv"))
+		return "uses the unsupported curve " + shown(k.text("crv"))
 	case alg != "" && alg != "EdDSA":
-		return fmt.Sprintf("has the alg %s instead of EdDSA", shown(alg))
+		return fmt.Sprintf("has alg %s instead of EdDSA", shown(alg))
 	case len(k.bytes("x")) != ed25519.PublicKeySize:
 		return fmt.Sprintf("has an x of %d bytes instead of %d", len(k.bytes("x")), ed25519.PublicKeySize)
 	}
@@ -129,11 +129,11 @@ func (k jwk) rsaProblem() string {
 	n, e := new(big.Int).SetBytes(k.bytes("n")), new(big.Int).SetBytes(k.bytes("e"))
 	switch alg := k.text("alg"); {
 	case alg != "" && !strings.HasPrefix(alg, "RS") && !strings.HasPrefix(alg, "PS"):
-		return fmt.Sprintf("has the alg %s, which is not for RSA signatures", shown(alg))
+		return fmt.Sprintf("has alg %s, which is not an RSA signature algorithm", shown(alg))
 	case !e.IsInt64() || e.Int64() != 3 && e.Int64() != 65537:
-		return "has an exponent other than 3 and 65537"
+		return "has an exponent other than 3 or 65537"
 	case n.BitLen() < minModulusBits || n.BitLen() > maxModulusBits:
-		return fmt.Sprintf("has a modulus of %d bits, not %d to %d", n.BitLen(), minModulusBits, maxModulusBits)
+		return fmt.Sprintf("has a modulus of %d bits, outside the range %d to %d", n.BitLen(), minModulusBits, maxModulusBits)
 	case n.Bit(0) == 0:
 		return "has an even modulus"
 	}
@@ -147,10 +147,10 @@ func (k jwk) ecProblem() string {
 		size  int
 	}{"P-256": {ecdh.P256(), "ES256", 32}, "P-384": {ecdh.P384(), "ES384", 48}, "P-521": {ecdh.P521(), "ES512", 66}}[k.text("crv")]
 	if !known {
-		return "has the unsupported curve " + shown(k.text("crv"))
+		return "uses the unsupported curve " + shown(k.text("crv"))
 	}
 	if alg := k.text("alg"); alg != "" && alg != c.alg {
-		return fmt.Sprintf("has the alg %s instead of %s", shown(alg), c.alg)
+		return fmt.Sprintf("has alg %s instead of %s", shown(alg), c.alg)
 	}
 	point := []byte{4} // uncompressed
 	for _, name := range []string{"x", "y"} {

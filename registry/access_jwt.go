@@ -20,7 +20,7 @@ const (
 )
 
 // OneTenantHint is the fix for an issuer that stands for several tenants.
-const OneTenantHint = "write the issuer of one tenant, such as https://login.microsoftonline.com/TENANT_ID/v2.0"
+const OneTenantHint = "specify the issuer of a single tenant, such as https://login.microsoftonline.com/TENANT_ID/v2.0"
 
 var (
 	multiTenantIssuer = regexp.MustCompile(`(?i)\{tenantid\}|^https://login\.microsoftonline\.(com|us)/(common|organizations|consumers)(/|$)`)
@@ -35,7 +35,7 @@ func normalJWT(field string, j *pb.Jwt) error {
 		return nil
 	}
 	if j.GetIssuer() == "" {
-		return fault.Field(field+".issuer", "is missing").WithHint("write the claim `iss` of the tokens, such as https://id.example")
+		return fault.Field(field+".issuer", "is missing").WithHint("specify the value of the tokens' `iss` claim, such as https://id.example")
 	}
 	if j.Header = strings.ToLower(j.GetHeader()); j.GetHeader() == "authorization" {
 		j.Header = ""
@@ -59,7 +59,7 @@ func normalJWT(field string, j *pb.Jwt) error {
 		j.Jwks = strings.TrimPrefix(j.GetJwks(), syntax.Mark) // pasted from a file
 		return checkJWKS(field+".jwks", j.GetJwks())
 	case !IsHTTPS(j.GetIssuer()):
-		return fault.Field(field+".issuer", "is no https URL, so its keys cannot be discovered").WithHint("write them into jwks, or say in keys where they are")
+		return fault.Field(field+".issuer", "must be an https URL for key discovery").WithHint("put the keys in jwks, or specify their location in keys")
 	}
 	return nil
 }
@@ -70,13 +70,13 @@ func normalKeyService(field string, k *pb.KeyService) error {
 	}
 	switch {
 	case k.GetUrl() == "" && k.GetHost() != "" && !isAuthority(k.GetHost()):
-		return fault.Field(field+".host", "%s is no host", shown(k.GetHost())).WithHint("such as id.example")
+		return fault.Field(field+".host", "%s is not a valid host", shown(k.GetHost())).WithHint("for example, id.example")
 	case k.GetUrl() == "":
 		return cmp.Or(destination(field, k.GetService(), "", k.GetPort()), requestTarget(field+".path", k.GetPath()))
 	case k.GetService()+k.GetPort()+k.GetPath()+k.GetHost() != "":
-		return fault.Field(field+".url", "excludes service, port, path and host").WithHint("name a URL or a service")
+		return fault.Field(field+".url", "cannot be combined with service, port, path or host").WithHint("specify either a URL or a service")
 	case !IsHTTPS(k.GetUrl()):
-		return fault.Field(field+".url", "is no https URL, or has a user in it").WithHint("register an issuer that speaks plain HTTP as a service, and name that")
+		return fault.Field(field+".url", "must be an https URL without credentials").WithHint("if the issuer uses plain HTTP, register it as a service and set keys.service")
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func IsHTTPS(text string) bool {
 // tokens name another issuer for each tenant.
 func checkIssuer(field, issuer string) error {
 	if multiTenantIssuer.MatchString(issuer) {
-		return fault.Field(field, "%s stands for several tenants, and a policy has exactly one issuer", shown(issuer)).WithHint(OneTenantHint)
+		return fault.Field(field, "%s is a multi-tenant issuer, but a policy requires exactly one issuer", shown(issuer)).WithHint(OneTenantHint)
 	}
 	return nil
 }

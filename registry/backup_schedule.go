@@ -71,10 +71,10 @@ func normalBackupSchedule(m proto.Message) (proto.Message, error) {
 func validBackupTarget(s *pb.BackupSchedule) error {
 	switch {
 	case !path.IsAbs(s.GetTo()) && !bucketURL.MatchString(s.GetTo()):
-		return fault.Field("backup_schedule.to", "is neither the absolute path of a folder nor s3://BUCKET/PREFIX").
-			WithHint("the S3 endpoint and the credentials belong in the environment of each node, or in its file backup.credentials")
+		return fault.Field("backup_schedule.to", "must be an absolute directory path or s3://BUCKET/PREFIX").
+			WithHint("set the S3 endpoint and credentials in each node's environment or in its backup.credentials file")
 	case path.IsAbs(s.GetTo()) && s.GetProfile() != "":
-		return fault.Field("backup_schedule.profile", "is for buckets, and the schedule names a folder")
+		return fault.Field("backup_schedule.profile", "is only valid for a bucket, but the destination is a directory")
 	}
 	return cmp.Or(text("backup_schedule.to", s.GetTo(), 512), text("backup_schedule.profile", s.GetProfile(), 63))
 }
@@ -83,17 +83,17 @@ func validBackupTimes(s *pb.BackupSchedule) error {
 	every, changes := s.GetEvery().AsDuration(), s.GetChangesEvery().AsDuration()
 	switch {
 	case every < time.Second || every > maxBackupEvery:
-		return fault.Field("backup_schedule.every", "is %s; it must be from 1s to %s", every, maxBackupEvery)
+		return fault.Field("backup_schedule.every", "is %s, but must be between 1s and %s", every, maxBackupEvery)
 	case s.GetKeep() > maxBackupsKept:
 		return fault.Field("backup_schedule.keep", "is %d; the limit is %d", s.GetKeep(), maxBackupsKept)
 	case changes == 0:
 		return nil
 	case changes < time.Second || changes > time.Hour:
-		return fault.Field("backup_schedule.changes_every", "is %s; it must be from 1s to 1h, or 0s for full backups only", changes)
+		return fault.Field("backup_schedule.changes_every", "is %s, but must be between 1s and 1h, or 0s for full backups only", changes)
 	}
 	if files := int64(every/changes) * int64(s.GetKeep()); files > maxChangeFiles {
-		return fault.Field("backup_schedule.changes_every", "would keep up to %d files of changes; the limit is %d", files, maxChangeFiles).
-			WithHint("raise changes_every, or lower every or keep")
+		return fault.Field("backup_schedule.changes_every", "would keep up to %d change files; the limit is %d", files, maxChangeFiles).
+			WithHint("increase changes_every, or decrease every or keep")
 	}
 	return nil
 }
@@ -101,16 +101,16 @@ func validBackupTimes(s *pb.BackupSchedule) error {
 // validRecipients never repeats a key in an error, since it may be a private one.
 func validRecipients(all []string) error {
 	if len(all) > maxRecipients {
-		return fault.Field("backup_schedule.recipients", "are %d; the limit is %d", len(all), maxRecipients)
+		return fault.Field("backup_schedule.recipients", "has %d recipients; the limit is %d", len(all), maxRecipients)
 	}
 	const postQuantum = "age1pq1"
 	for i, key := range all {
 		field := fmt.Sprintf("backup_schedule.recipients[%d]", i)
 		if _, err := age.ParseRecipients(strings.NewReader(key)); err != nil || strings.Contains(key, "\n") {
-			return fault.Field(field, "is no public key of age").WithHint("%s", recipientHint(key))
+			return fault.Field(field, "is not a valid age public key").WithHint("%s", recipientHint(key))
 		}
 		if strings.HasPrefix(key, postQuantum) != strings.HasPrefix(all[0], postQuantum) {
-			return fault.Field(field, "mixes post-quantum keys with others, which age refuses")
+			return fault.Field(field, "age does not support mixing post-quantum keys with other keys")
 		}
 	}
 	return nil
@@ -121,13 +121,13 @@ func recipientHint(key string) string {
 	foreign := strings.IndexFunc(key, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' })
 	switch {
 	case strings.Contains(strings.ToUpper(key), "AGE-SECRET-KEY-"):
-		return "this is the private key; write the public one, which begins with age1"
+		return "this is a private key; specify the public key, which starts with age1"
 	case strings.Contains(key, "age1") && foreign >= 0:
-		return fmt.Sprintf("it contains %#U; each element of the list is one key and nothing else", []rune(key[foreign:])[0])
+		return fmt.Sprintf("the value contains %#U; each list element must be exactly one key", []rune(key[foreign:])[0])
 	case strings.HasPrefix(key, "age1"):
-		return "it is cut off or mistyped, or needs a plugin"
+		return "the key is truncated or mistyped, or requires a plugin"
 	default:
-		return "it begins with age1; `supercluster backup keygen` and `age-keygen` make one"
+		return "a public key starts with age1; create one with `supercluster backup keygen` or `age-keygen`"
 	}
 }
 

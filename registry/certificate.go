@@ -104,7 +104,7 @@ func repairCertificate(m *pb.TLSCertificate) (err error) {
 
 // chainOf reads the certificates of a chain. There is at least one.
 func chainOf(text string) (chain []*x509.Certificate, err error) {
-	const field, hint = "certificate.chain", "write the certificates in PEM, that of the server first"
+	const field, hint = "certificate.chain", "provide the certificates in PEM format, with the server certificate first"
 	rest := []byte(text)
 	for {
 		var block *pem.Block
@@ -112,19 +112,19 @@ func chainOf(text string) (chain []*x509.Certificate, err error) {
 			break
 		}
 		if strings.HasSuffix(block.Type, "PRIVATE KEY") {
-			return nil, fault.Field(field, "contains a private key").WithHint("write that into `key`, which no answer shows")
+			return nil, fault.Field(field, "contains a private key").WithHint("put the private key in `key`, which is never returned in responses")
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if block.Type == "CERTIFICATE" && err != nil {
-			return nil, fault.Field(field, "contains a certificate that does not parse: certificate %d: %v", len(chain)+1, err)
+			return nil, fault.Field(field, "cannot parse certificate %d: %v", len(chain)+1, err)
 		}
 		if block.Type != "CERTIFICATE" {
-			return nil, fault.Field(field, "contains a block %s that is no certificate", shown(block.Type)).WithHint(hint)
+			return nil, fault.Field(field, "contains a %s block, which is not a certificate", shown(block.Type)).WithHint(hint)
 		}
 		chain = append(chain, c)
 	}
 	if len(chain) == 0 || bytes.Contains(rest, []byte("-----BEGIN")) {
-		return nil, fault.Field(field, "is not in PEM").WithHint(hint)
+		return nil, fault.Field(field, "is not in PEM format").WithHint(hint)
 	}
 	return chain, nil
 }
@@ -141,8 +141,8 @@ func certificateNames(c *x509.Certificate) []string {
 // sealKey encrypts the key of a certificate that is to be written, or takes the one that is there.
 func sealKey(v *View, m *pb.TLSCertificate, w Write) error {
 	if w.Secrets == nil {
-		return fault.New(fault.Unsupported, "this server has no key to encrypt private keys with").
-			WithHint("set secrets.key to a file with one, the same on every server of the region (`openssl rand -base64 32`), or give gateways the paths of files")
+		return fault.New(fault.Unsupported, "this server has no encryption key for private keys").
+			WithHint("set secrets.key to a key file that is identical on every server in the region (`openssl rand -base64 32`), or configure gateways with file paths")
 	}
 	at, _, err := v.resolve("certificate", m.GetTenant(), m.GetNamespace())
 	if err != nil {
@@ -156,13 +156,13 @@ func sealKey(v *View, m *pb.TLSCertificate, w Write) error {
 		return err
 	}
 	if end, now := chain[0].NotAfter, time.Unix(0, w.Writer.Time); now.After(end) {
-		return fault.Field("certificate.chain", "has expired on %s", end.UTC().Format(time.DateTime)).WithHint("write a renewed one")
+		return fault.Field("certificate.chain", "expired on %s", end.UTC().Format(time.DateTime)).WithHint("provide a renewed certificate")
 	}
 	if m.GetKey() == "" {
 		if m.GetSealed() == nil {
 			old, ok := v.Certificate(at, m.GetName())
 			if !ok {
-				return fault.Field("certificate.key", "is missing").WithHint("write the private key in PEM; later it may be left out, and stays as it is")
+				return fault.Field("certificate.key", "is missing").WithHint("provide the private key in PEM format; later updates can omit it to keep the stored key")
 			}
 			m.Sealed = old.Message.GetSealed()
 		}
@@ -171,7 +171,7 @@ func sealKey(v *View, m *pb.TLSCertificate, w Write) error {
 			return err
 		}
 		if err := fitsKey(m.GetChain(), key); err != nil {
-			return fault.Field("certificate.key", "is missing, and the one that is stored does not fit this chain").WithHint("write the private key too")
+			return fault.Field("certificate.key", "is missing, and the stored key does not match this chain").WithHint("provide the private key as well")
 		}
 		return nil
 	}
@@ -189,7 +189,7 @@ func OpenKey(k *envelope.Key, in NamespaceKey, m *pb.TLSCertificate) (string, er
 	key, err := k.Open(sealedFor(in, m), envelope.Sealed{Key: s.GetKey(), DataKey: s.GetDataKey(), Data: s.GetData()})
 	if err != nil {
 		why, _ := fault.As(err)
-		return "", fault.New(why.Kind, "the key of certificate %q does not open: %s", m.GetName(), why.Message).WithHint("%s", why.Hint)
+		return "", fault.New(why.Kind, "cannot decrypt the key of certificate %q: %s", m.GetName(), why.Message).WithHint("%s", why.Hint)
 	}
 	return string(key), nil
 }
@@ -231,10 +231,10 @@ const expiresSoon = 30 * 24 * time.Hour
 // CertificateWarnings says that a certificate ends soon.
 func CertificateWarnings(m *pb.TLSCertificate, now time.Time) []string {
 	if chain, err := chainOf(m.GetChain()); err == nil && now.Before(chain[0].NotBefore) {
-		return []string{"it is not valid before " + chain[0].NotBefore.UTC().Format(time.DateTime) + " UTC: clients reject it until then"}
+		return []string{"the certificate is not valid before " + chain[0].NotBefore.UTC().Format(time.DateTime) + " UTC: clients will reject it until then"}
 	}
 	if left := m.GetExpires().AsTime().Sub(now); left < expiresSoon {
-		return []string{"it ends on " + m.GetExpires().AsTime().Format(time.DateTime) + ": renew it"}
+		return []string{"the certificate expires on " + m.GetExpires().AsTime().Format(time.DateTime) + ": renew it"}
 	}
 	return nil
 }

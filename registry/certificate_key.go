@@ -21,7 +21,7 @@ const minRSABits = 2048
 func repairPEM(field, text string) (string, error) {
 	repaired, err := pemtext.Repair(text)
 	if err != nil {
-		return "", fault.Field(field, "is not in PEM: it %v", err)
+		return "", fault.Field(field, "is not in PEM format: it %v", err)
 	}
 	return repaired, nil
 }
@@ -33,23 +33,23 @@ func servable(c *x509.Certificate) error {
 	switch key := c.PublicKey.(type) {
 	case *rsa.PublicKey:
 		if key.N.BitLen() < minRSABits {
-			return fault.Field(field, "has an RSA key of %d bits, which Envoy does not load", key.N.BitLen()).WithHint(keys)
+			return fault.Field(field, "has an RSA key of %d bits, which Envoy cannot load", key.N.BitLen()).WithHint(keys)
 		}
 	case *ecdsa.PublicKey:
 		if curve := key.Params(); curve.BitSize < 256 {
-			return fault.Field(field, "has an ECDSA key on %s, which Envoy does not load", curve.Name).WithHint(keys)
+			return fault.Field(field, "has an ECDSA key on %s, which Envoy cannot load", curve.Name).WithHint(keys)
 		}
 	case ed25519.PublicKey:
 	default:
-		return fault.Field(field, "has a type of key that Envoy does not load").WithHint(keys)
+		return fault.Field(field, "has a key type that Envoy cannot load").WithHint(keys)
 	}
 	if c.Subject.CommonName == "" && len(c.DNSNames)+len(c.IPAddresses)+len(c.URIs)+len(c.EmailAddresses) == 0 {
-		return fault.Field(field, "has neither a common name nor a subject alternative name, so Envoy does not load it").
+		return fault.Field(field, "has neither a common name nor a subject alternative name, so Envoy cannot load it").
 			WithHint("issue a certificate for the hosts that it serves")
 	}
 	for _, extension := range c.Extensions {
 		if extension.Id.Equal(asn1.ObjectIdentifier{1, 3, 6, 1, 5, 5, 7, 1, 24}) { // TLS Feature, RFC 7633
-			return fault.Field(field, "requires OCSP stapling (Must-Staple), and Envoy does not load it without an OCSP response").
+			return fault.Field(field, "requires OCSP stapling (Must-Staple), and Envoy cannot load it without an OCSP response").
 				WithHint("issue a certificate without the Must-Staple extension")
 		}
 	}
@@ -63,15 +63,15 @@ func fitsKey(chain, key string) error {
 	for block, rest := pem.Decode([]byte(key)); block != nil; block, rest = pem.Decode(rest) {
 		switch {
 		case block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"):
-			return fault.Field(field, "is encrypted with a passphrase, which no proxy knows").
-				WithHint("`openssl pkey -in KEY -out PLAIN` takes it away; the region encrypts keys itself")
+			return fault.Field(field, "is encrypted with a passphrase, so proxies cannot use it").
+				WithHint("remove the passphrase with `openssl pkey -in KEY -out PLAIN`; the region encrypts keys before storing them")
 		case block.Type == "OPENSSH PRIVATE KEY":
-			return fault.Field(field, "is an SSH key").WithHint("write the private key that the certificate was issued for")
+			return fault.Field(field, "is an SSH key").WithHint("provide the private key that the certificate was issued for")
 		}
 		found = found || strings.HasSuffix(block.Type, "PRIVATE KEY")
 	}
 	if !found {
-		return fault.Field(field, "contains no private key in PEM").WithHint("write the contents of the key file, with its BEGIN and END lines")
+		return fault.Field(field, "contains no private key in PEM format").WithHint("provide the contents of the key file, including its BEGIN and END lines")
 	}
 	n := 1
 	for block, rest := pem.Decode([]byte(chain)); block != nil; block, rest = pem.Decode(rest) {
@@ -86,8 +86,8 @@ func fitsKey(chain, key string) error {
 		}
 		n++
 	}
-	return fault.Field(field, "does not fit the first certificate of `chain`, or is no private key in PEM").
-		WithHint("`openssl pkey -in KEY -pubout` and `openssl x509 -in CHAIN -noout -pubkey` print the same for a pair")
+	return fault.Field(field, "does not match the first certificate in `chain`, or is not a valid PEM private key").
+		WithHint("for a matching pair, `openssl pkey -in KEY -pubout` and `openssl x509 -in CHAIN -noout -pubkey` print the same public key")
 }
 
 // maxKeyTrials limits the certificates of a chain that a key is compared with, since each

@@ -56,12 +56,12 @@ func TestCertificate_Refused(t *testing.T) {
 		want       string
 	}{
 		"no key for secrets": {chain, key, nil, "set secrets.key"},
-		"expired":            {old, oldKey, ours, "has expired"},
-		"another key":        {chain, other, ours, "does not fit"},
+		"expired":            {old, oldKey, ours, "expired on"},
+		"another key":        {chain, other, ours, "does not match"},
 		"no key":             {chain, "", ours, "certificate.key: is missing"},
 		"passphrase":         {chain, strings.ReplaceAll(key, "PRIVATE KEY", "ENCRYPTED PRIVATE KEY"), ours, "openssl pkey -in KEY -out PLAIN"},
 		"old passphrase":     {chain, strings.Replace(key, "-----\n", "-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\n", 1), ours, "openssl pkey -in KEY -out PLAIN"},
-		"key in the chain":   {chain + key, key, ours, "write that into `key`"},
+		"key in the chain":   {chain + key, key, ours, "put the private key in `key`"},
 		"no chain":           {"", key, ours, "is not in PEM"},
 		"cut":                {chain + chain[:100], key, ours, "is not in PEM"},
 	} {

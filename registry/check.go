@@ -49,8 +49,8 @@ func normalChecks(field string, in []*pb.Check) ([]*pb.Check, error) {
 			return nil, err
 		}
 		if first, twice := at[n.GetId()]; twice {
-			return nil, fault.Field(indexed(field, i)+".id", "%q is the id of %s too", n.GetId(), indexed(field, first)).
-				WithHint("give each check an id of its own")
+			return nil, fault.Field(indexed(field, i)+".id", "%q is already the id of %s", n.GetId(), indexed(field, first)).
+				WithHint("use a unique id for each check")
 		}
 		at[n.GetId()] = i
 		out = append(out, n)
@@ -67,7 +67,7 @@ func normalCheck(field string, in *pb.Check) (*pb.Check, error) {
 		Tls: proto.CloneOf(in.GetTls()), Udp: proto.CloneOf(in.GetUdp()),
 	}
 	if _, known := pb.CheckType_name[int32(in.GetType())]; !known || in.GetType() == pb.CheckType_CHECK_TYPE_UNSPECIFIED {
-		return nil, fault.Field(field+".type", "%d is not a type of check", in.GetType()).
+		return nil, fault.Field(field+".type", "%d is not a valid check type", in.GetType()).
 			WithHint("use http, https, tcp, tls, udp, grpc or ttl")
 	}
 	if out.Id == "" {
@@ -100,8 +100,8 @@ func normalTTL(field string, c *pb.Check) error {
 		{"udp", c.GetUdp() != nil},
 	} {
 		if f.set {
-			return fault.Field(field+"."+f.name, "belongs to checks that probe").
-				WithHint("a ttl check has only `ttl`: it waits for heartbeats")
+			return fault.Field(field+"."+f.name, "is not valid for ttl checks").
+				WithHint("a ttl check waits for heartbeats and supports only `ttl`")
 		}
 	}
 	c.Rise, c.Fall = 1, 1
@@ -111,7 +111,7 @@ func normalTTL(field string, c *pb.Check) error {
 // normalProbe checks a check that probes.
 func normalProbe(field string, c *pb.Check) error {
 	if c.GetTtl() != nil {
-		return fault.Field(field+".ttl", "belongs to ttl checks").WithHint("use `interval`")
+		return fault.Field(field+".ttl", "is only valid for ttl checks").WithHint("use `interval`")
 	}
 	if err := duration(field+".interval", &c.Interval, DefaultInterval, minInterval, maxInterval); err != nil {
 		return err
@@ -148,20 +148,20 @@ func normalTarget(field string, c *pb.Check) error {
 	}
 	switch {
 	case http && !strings.HasPrefix(c.GetPath(), "/"):
-		return fault.Field(field+".path", "%s does not begin with `/`", shown(c.GetPath()))
+		return fault.Field(field+".path", "%s must start with `/`", shown(c.GetPath()))
 	case !http && c.GetType() != pb.CheckType_CHECK_TYPE_GRPC && c.GetPath() != "":
-		return fault.Field(field+".path", "belongs to http, https and grpc checks")
+		return fault.Field(field+".path", "is only valid for http, https and grpc checks")
 	case !http && c.GetHost() != "":
-		return fault.Field(field+".host", "belongs to http and https checks")
+		return fault.Field(field+".host", "is only valid for http and https checks")
 	}
 	if err := line(field+".path", c.GetPath(), maxPath); err != nil {
 		return err
 	}
 	if strings.ContainsFunc(c.GetPath(), unicode.IsSpace) {
-		return fault.Field(field+".path", "%s contains a space", shown(c.GetPath())).WithHint("write %%20")
+		return fault.Field(field+".path", "%s contains a space", shown(c.GetPath())).WithHint("encode a space as %%20")
 	}
 	if h := c.GetHost(); h != "" && !isHostPort(h) {
-		return fault.Field(field+".host", "%s is not a host, with or without a port", shown(h))
+		return fault.Field(field+".host", "%s is not a valid host or host:port", shown(h))
 	}
 	return nil
 }
@@ -174,12 +174,12 @@ func normalQuestion(field string, c *pb.Check) error {
 	tls := c.GetType() == pb.CheckType_CHECK_TYPE_HTTPS || c.GetType() == pb.CheckType_CHECK_TYPE_TLS
 	switch {
 	case c.GetTls() != nil && !tls:
-		return fault.Field(field+".tls", "belongs to https and tls checks")
+		return fault.Field(field+".tls", "is only valid for https and tls checks")
 	case c.GetUdp() != nil && c.GetType() != pb.CheckType_CHECK_TYPE_UDP:
-		return fault.Field(field+".udp", "belongs to udp checks")
+		return fault.Field(field+".udp", "is only valid for udp checks")
 	case c.GetTls().GetCertificate() != "" || c.GetTls().GetKey() != "":
-		return fault.Field(field+".tls.certificate", "checks have no client certificate").
-			WithHint("a tls check is passing where the server wants one")
+		return fault.Field(field+".tls.certificate", "checks do not support client certificates").
+			WithHint("a tls check passes even if the server requires a client certificate")
 	case c.GetTls() != nil:
 		return normalTLS(field+".tls", c.GetTls())
 	}
@@ -197,13 +197,13 @@ func validDatagram(field string, u *pb.UDPProbe) error {
 	raw, err := hex.DecodeString(u.GetSendHex())
 	switch {
 	case err != nil:
-		return fault.Field(field+".send_hex", "%s is not hex", shown(u.GetSendHex())).WithHint("write two digits for each byte, as in 00ff")
+		return fault.Field(field+".send_hex", "%s is not valid hex", shown(u.GetSendHex())).WithHint("use two digits for each byte, such as 00ff")
 	case len(raw) > maxDatagram:
 		return fault.Field(field+".send_hex", "has %d bytes, the limit is %d", len(raw), maxDatagram)
 	case len(raw) > 0 && u.GetSend() != "":
-		return fault.Field(field+".send_hex", "stands beside `send`: a check sends one datagram").WithHint("leave one of them out")
+		return fault.Field(field+".send_hex", "cannot be combined with `send`, because a check sends only one datagram").WithHint("remove one of them")
 	case u.GetOneWay() && u.GetExpect() != "":
-		return fault.Field(field+".one_way", "means that no answer is wanted, and `expect` wants one").WithHint("leave one of them out")
+		return fault.Field(field+".one_way", "cannot be combined with `expect`, which requires a response").WithHint("remove one of them")
 	}
 	return nil
 }
@@ -226,7 +226,7 @@ func streak(field string, n *uint32, fallback uint32) error {
 		*n = fallback
 	}
 	if *n > maxStreak {
-		return fault.Field(field, "%d is above %d", *n, maxStreak)
+		return fault.Field(field, "%d exceeds the maximum of %d", *n, maxStreak)
 	}
 	return nil
 }
@@ -238,13 +238,13 @@ func duration(field string, d **durationpb.Duration, fallback, least, most time.
 		return nil
 	}
 	if err := (*d).CheckValid(); err != nil {
-		return fault.Field(field, "is not a duration")
+		return fault.Field(field, "is not a valid duration")
 	}
 	switch got := (*d).AsDuration(); {
 	case got < least:
-		return fault.Field(field, "%v is below %v", got, least)
+		return fault.Field(field, "%v is below the minimum of %v", got, least)
 	case got > most:
-		return fault.Field(field, "%v is above %v", got, most)
+		return fault.Field(field, "%v exceeds the maximum of %v", got, most)
 	}
 	return nil
 }

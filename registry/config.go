@@ -23,7 +23,7 @@ type Condition struct {
 
 func (c Condition) check() error {
 	if c.CreateOnly && c.ExpectRevision != 0 {
-		return fault.Field("expect_revision", "contradicts create_only")
+		return fault.Field("expect_revision", "cannot be combined with create_only")
 	}
 	return nil
 }
@@ -168,19 +168,19 @@ func configCompare(field string, ids namespaceIDs, c *pb.Compare) (record.Compar
 	}
 	target, operator := int(c.GetTarget()), int(c.GetOperator())
 	if target <= 0 || target >= len(compareTargets) {
-		return record.Compare{}, fault.Field(field+".target", "%d is no part of an entry", target).
+		return record.Compare{}, fault.Field(field+".target", "%d is not a valid comparison target", target).
 			WithHint("use modify_revision, create_revision, version or value")
 	}
 	if operator < 0 || operator >= len(compareOperators) {
-		return record.Compare{}, fault.Field(field+".operator", "%d is not an operator", operator)
+		return record.Compare{}, fault.Field(field+".operator", "%d is not a valid operator", operator)
 	}
 	switch byValue := c.GetTarget() == pb.Compare_TARGET_VALUE; {
 	case byValue && c.GetNumber() != 0:
-		return record.Compare{}, fault.Field(field+".number", "is not compared when the target is value").
-			WithHint("give the text in `value`, or choose the target modify_revision, create_revision or version")
+		return record.Compare{}, fault.Field(field+".number", "cannot be used when the target is value").
+			WithHint("put the string in `value`, or set the target to modify_revision, create_revision or version")
 	case !byValue && len(c.GetValue()) > 0:
-		return record.Compare{}, fault.Field(field+".value", "is not compared when the target is a revision or the version").
-			WithHint("give it in `number`")
+		return record.Compare{}, fault.Field(field+".value", "cannot be used when the target is a revision or the version").
+			WithHint("use `number` instead")
 	}
 	return record.Compare{
 		Key: ids.key(record.KindConfig, c.GetName()), Target: compareTargets[target],
@@ -201,8 +201,8 @@ func configOps(field string, ids namespaceIDs, in []*pb.TxnOp) ([]record.TxnOp, 
 		}
 		if ro.Type != record.TxnGet {
 			if first, twice := changed[ro.Key.Name]; twice {
-				return nil, fault.Field(indexed(field, i), "changes %s, as %s does", shown(ro.Key.Name), indexed(field, first)).
-					WithHint("an entry changes at most once in a transaction")
+				return nil, fault.Field(indexed(field, i), "changes %s, which %s also changes", shown(ro.Key.Name), indexed(field, first)).
+					WithHint("a transaction can change each entry only once")
 			}
 			changed[ro.Key.Name] = i
 		}

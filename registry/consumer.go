@@ -79,18 +79,18 @@ func normalConsumer(m *pb.Consumer) error {
 		}
 	}
 	if strings.Contains(m.GetUsername(), ":") {
-		return fault.Field("consumer.username", "has a colon, which ends the name in basic authentication").WithHint("choose one without")
+		return fault.Field("consumer.username", "must not contain a colon, which separates the username from the password in basic authentication").WithHint("choose a username without a colon")
 	}
 	if err := line("consumer.username", m.GetUsername(), 256); err != nil || m.GetPasswordHash() == "" {
 		return err
 	}
-	const field, hint = "consumer.password_hash", "make one with `supercluster consumer password` or `htpasswd -nB`"
+	const field, hint = "consumer.password_hash", "create a hash with `supercluster consumer password` or `htpasswd -nB`"
 	parts := passwordHashForm.FindStringSubmatch(m.GetPasswordHash())
 	if parts == nil {
-		return fault.Field(field, "is no bcrypt hash").WithHint(hint)
+		return fault.Field(field, "is not a valid bcrypt hash").WithHint(hint)
 	}
 	if cost, _ := strconv.Atoi(parts[1]); cost < 4 || cost > MaxPasswordCost {
-		return fault.Field(field, "has the cost %d, not 4 to %d", cost, MaxPasswordCost).WithHint(hint)
+		return fault.Field(field, "has cost %d, but the cost must be between 4 and %d", cost, MaxPasswordCost).WithHint(hint)
 	}
 	return nil
 }
@@ -98,14 +98,14 @@ func normalConsumer(m *pb.Consumer) error {
 func checkConsumerKey(field string, k *pb.ConsumerKey, before []*pb.ConsumerKey) error {
 	switch {
 	case !keyHashForm.MatchString(k.GetHash()):
-		return fault.Field(field+".hash", "is not `sha256:` and 64 digits of 0-9 and a-f").
-			WithHint("`supercluster consumer key add` makes a key; `printf %%s KEY | sha256sum` prints the digits for one that you have")
+		return fault.Field(field+".hash", "must be `sha256:` followed by 64 lowercase hex digits").
+			WithHint("create a key with `supercluster consumer key add`, or hash an existing key with `printf %%s KEY | sha256sum`")
 	case k.GetHash() == HashKey(""):
-		return fault.Field(field+".hash", "is that of an empty key").WithHint("hash the key again")
+		return fault.Field(field+".hash", "is the hash of an empty key").WithHint("hash the key again")
 	case k.GetExpires() != nil && !k.GetExpires().IsValid():
-		return fault.Field(field+".expires", "is no time")
+		return fault.Field(field+".expires", "is not a valid timestamp")
 	case slices.ContainsFunc(before, func(o *pb.ConsumerKey) bool { return o.GetName() == k.GetName() || o.GetHash() == k.GetHash() }):
-		return fault.Field(field, "has the name or the hash of another key").WithHint("give each key a name of its own")
+		return fault.Field(field, "has the same name or hash as another key").WithHint("use a unique name for each key")
 	}
 	return label(field+".name", k.GetName())
 }
@@ -114,11 +114,11 @@ func checkConsumerKey(field string, k *pb.ConsumerKey, before []*pb.ConsumerKey)
 // takes the credentials for neither.
 func distinctConsumer(v *View, in NamespaceKey, m *pb.Consumer) error {
 	if other := otherHolder(v, in, usernameIndex(Username(m)), m); other != "" {
-		return fault.Field("consumer.username", "%s is that of consumer %q", shown(Username(m)), other).WithHint("choose another one")
+		return fault.Field("consumer.username", "%s is already used by consumer %q", shown(Username(m)), other).WithHint("choose another username")
 	}
 	for i, k := range m.GetKeys() {
 		if other := otherHolder(v, in, keyHashIndex(k.GetHash()), m); other != "" {
-			return fault.Field(indexed("consumer.keys", i), "is a key of consumer %q", other).WithHint("give each consumer its own")
+			return fault.Field(indexed("consumer.keys", i), "is already a key of consumer %q", other).WithHint("use a separate key for each consumer")
 		}
 	}
 	return nil
@@ -129,5 +129,5 @@ func ConsumerWarnings(m *pb.Consumer) []string {
 	if len(m.GetKeys()) > 0 || m.GetPasswordHash() != "" {
 		return nil
 	}
-	return []string{"it has no key and no password now: supercluster consumer key add " + m.GetName()}
+	return []string{"the consumer has no key or password; add a key: supercluster consumer key add " + m.GetName()}
 }

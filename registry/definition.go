@@ -49,7 +49,7 @@ func normalService(out *pb.Service) error {
 			return err
 		}
 		if first, twice := at[p.GetName()]; twice {
-			return fault.Field(field+".name", "%q is the name of %s too", p.GetName(), indexed("service.ports", first))
+			return fault.Field(field+".name", "%q is already the name of %s", p.GetName(), indexed("service.ports", first))
 		}
 		at[p.GetName()] = i
 		// 0 leaves the number to each instance.
@@ -70,7 +70,7 @@ func normalService(out *pb.Service) error {
 
 func protocol(field string, p pb.Protocol) error {
 	if _, ok := pb.Protocol_name[int32(p)]; !ok {
-		return fault.Field(field, "%d is not a protocol", p).WithHint("use http, http2, grpc or tcp")
+		return fault.Field(field, "%d is not a valid protocol", p).WithHint("use http, http2, grpc or tcp")
 	}
 	return nil
 }

@@ -149,11 +149,11 @@ func fitTransaction(items []Item) error {
 	for i, x := range items {
 		if !x.Transactional() {
 			return fault.Field(indexed("documents", i), "a %s cannot be part of a transaction", x.Kind.Name()).
-				WithHint("write it first, with PutResource")
+				WithHint("write it first with PutResource")
 		}
 		if used = used.with(x); !used.fits() {
-			return fault.New(fault.TooLarge, "only the first %d of %d documents fit one transaction", i, len(items)).
-				WithHint("CheckResources divides them into transactions")
+			return fault.New(fault.TooLarge, "only the first %d of %d documents fit in one transaction", i, len(items)).
+				WithHint("use CheckResources to split them into transactions")
 		}
 	}
 	return nil

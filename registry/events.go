@@ -16,7 +16,7 @@ func FillEvent(e *pb.Event, in NamespaceKey, r *record.Record) error {
 	}
 	if m := value(e, in, r); m != nil {
 		if err := proto.Unmarshal(r.Value, m); err != nil {
-			return fault.Wrap(fault.Corrupt, err, "the stored %s %q does not decode", e.GetKind(), r.Key.Name)
+			return fault.Wrap(fault.Corrupt, err, "cannot decode the stored %s %q", e.GetKind(), r.Key.Name)
 		}
 	}
 	return nil

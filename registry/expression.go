@@ -20,9 +20,9 @@ func expression(field, s string) error {
 	}
 	parsed, err := syntax.Parse(s, syntax.Perl)
 	if err != nil {
-		wrong := fault.Field(field, "%s is no regular expression (RE2): %s", shown(s), strings.TrimPrefix(err.Error(), "error parsing regexp: "))
+		wrong := fault.Field(field, "%s is not a valid regular expression (RE2): %s", shown(s), strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 		if strings.Contains(s, "(?=") || strings.Contains(s, "(?!") || strings.Contains(s, "(?<") {
-			return wrong.WithHint("RE2 looks neither ahead nor back: use two routes, the more exact one first")
+			return wrong.WithHint("RE2 does not support lookahead or lookbehind; use two routes, with the more specific route first")
 		}
 		return wrong
 	}

@@ -20,13 +20,13 @@ func normalFault(m *pb.Fault) error {
 	}
 	switch {
 	case m.GetStatus() != 0 && (m.GetStatus() < 400 || m.GetStatus() > 599):
-		return fault.Field("fault.status", "%d is no status of a failure", m.GetStatus()).WithHint("use 400 to 599")
+		return fault.Field("fault.status", "%d is not an HTTP error status", m.GetStatus()).WithHint("use 400 to 599")
 	case m.GetDelay() == nil && m.GetStatus() == 0:
-		return fault.Field("fault", "does nothing").WithHint("give a delay, a status or both")
+		return fault.Field("fault", "does not specify a fault to inject").WithHint("set delay, status or both")
 	case m.GetUntil() == nil:
-		return fault.Field("fault.until", "is missing").WithHint("say when it ends, such as %q", "2027-01-05T12:00:00Z")
+		return fault.Field("fault.until", "is missing").WithHint("specify when the fault expires, such as %q", "2027-01-05T12:00:00Z")
 	case m.GetUntil().CheckValid() != nil:
-		return fault.Field("fault.until", "is no time")
+		return fault.Field("fault.until", "is not a valid timestamp")
 	}
 	return nil
 }

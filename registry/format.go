@@ -54,7 +54,7 @@ func digestOf(message string, format pb.Format, value []byte) (string, error) {
 	if at >= 0 {
 		line, column := position(value, at)
 		return "", fault.Field(dotted(message, "value"), "is not valid UTF-8: line %d, column %d", line, column).
-			WithHint("values are text: save it as UTF-8, or encode binary data in base64")
+			WithHint("values must be text: save the value as UTF-8, or encode binary data in base64")
 	}
 	var (
 		canonical []byte
@@ -70,7 +70,7 @@ func digestOf(message string, format pb.Format, value []byte) (string, error) {
 	case pb.Format_FORMAT_TOML:
 		canonical, err = canonicalOf(parseTOML, value)
 	default:
-		return "", fault.Field(dotted(message, "format"), "%d is not a format", format).
+		return "", fault.Field(dotted(message, "format"), "%d is not a valid format", format).
 			WithHint("use json, yaml, toml or text")
 	}
 	if err != nil {
@@ -85,7 +85,7 @@ func digestOf(message string, format pb.Format, value []byte) (string, error) {
 func canonicalOf(parse func([]byte) (node, error), value []byte) (out []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			out, err = nil, fmt.Errorf("the parser gave up on it: %v", p)
+			out, err = nil, fmt.Errorf("the parser failed: %v", p)
 		}
 	}()
 	n, err := parse(bytes.TrimPrefix(value, []byte(syntax.Mark)))

@@ -115,7 +115,7 @@ func TestDigest_Refuses(t *testing.T) {
 		text   string
 		want   string
 	}{
-		{"format", 9, "", "9 is not a format (use json, yaml, toml or text)"},
+		{"format", 9, "", "9 is not a valid format (use json, yaml, toml or text)"},
 		{"not UTF-8", textFormat, "ok\nö\xff", "is not valid UTF-8: line 2, column 2"},
 		{"not UTF-8 in JSON", jsonFormat, "\"\xff\"", "is not valid UTF-8: line 1, column 2"},
 		{"UTF-16", textFormat, "\xff\xfea\x00", "is UTF-16 (save it as UTF-8)"},
@@ -124,43 +124,43 @@ func TestDigest_Refuses(t *testing.T) {
 		{"JSON comma", jsonFormat, "{\n \"a\": 1,\n}", "json: line 3, column 1: invalid character '}'"},
 		{"JSON tail", jsonFormat, "{} {}", "json: line 1, column 4"},
 		{"JSON number", jsonFormat, "[01]", "line 1, column 3"},
-		{"JSON twice", jsonFormat, "{\"a\":1,\n\"\\u0061\":2}", `line 2, column 9: the name "a" is there twice`},
-		{"JSON half pair", jsonFormat, `["\ud800"]`, "line 1, column 3: half a surrogate pair"},
-		{"JSON second half", jsonFormat, `["\\\udc00"]`, "line 1, column 5: half a surrogate pair"},
-		{"JSON two first halves", jsonFormat, `["\ud800\ud800"]`, "half a surrogate pair"},
-		{"JSON exponent", jsonFormat, "1e99999999", "the exponent of a number is beyond"},
-		{"JSON long exponent", jsonFormat, "1e" + strings.Repeat("9", 100000), "the exponent of a number is beyond"},
-		{"JSON deep", jsonFormat, deep("[", "", "]", 101), "line 1, column 102: nested deeper than 100"},
+		{"JSON twice", jsonFormat, "{\"a\":1,\n\"\\u0061\":2}", `line 2, column 9: duplicate key "a"`},
+		{"JSON half pair", jsonFormat, `["\ud800"]`, "line 1, column 3: unpaired surrogate"},
+		{"JSON second half", jsonFormat, `["\\\udc00"]`, "line 1, column 5: unpaired surrogate"},
+		{"JSON two first halves", jsonFormat, `["\ud800\ud800"]`, "unpaired surrogate"},
+		{"JSON exponent", jsonFormat, "1e99999999", "the exponent of a number exceeds"},
+		{"JSON long exponent", jsonFormat, "1e" + strings.Repeat("9", 100000), "the exponent of a number exceeds"},
+		{"JSON deep", jsonFormat, deep("[", "", "]", 101), "line 1, column 102: nested more than 100 levels deep"},
 		{"JSON very deep", jsonFormat, deep("[", "", "]", 500000), "exceeded max depth"},
 		{"YAML", yamlFormat, "a: 1\nb: [\n", "yaml: line 2"},
 		{"YAML first line", yamlFormat, "a: b: c", "yaml: line 1"},
 		{"YAML tab", yamlFormat, "a:\n\t- b", "yaml: line 2"},
-		{"YAML twice", yamlFormat, "a: 1\n\"a\": 2\n", `line 2, column 1: the key "a" is there twice`},
-		{"YAML tag", yamlFormat, "x:\n  a: !!int x", `line 2, column 6: "x" is not a int`},
+		{"YAML twice", yamlFormat, "a: 1\n\"a\": 2\n", `line 2, column 1: duplicate key "a"`},
+		{"YAML tag", yamlFormat, "x:\n  a: !!int x", `line 2, column 6: "x" is not a valid int`},
 		{"YAML unknown alias", yamlFormat, "a: *b", "unknown anchor"},
-		{"YAML of itself", yamlFormat, "a: &a [*a]", "alias of itself"},
-		{"YAML of itself twice", yamlFormat, "a: &a [*a, *a]", "alias of itself"},
-		{"YAML merges itself", yamlFormat, "a: &a {<<: *a}", "alias of itself"},
+		{"YAML of itself", yamlFormat, "a: &a [*a]", "an alias refers to itself"},
+		{"YAML of itself twice", yamlFormat, "a: &a [*a, *a]", "an alias refers to itself"},
+		{"YAML merges itself", yamlFormat, "a: &a {<<: *a}", "an alias refers to itself"},
 		{"YAML merge of a list", yamlFormat, "a: {<<: 1}", "only maps can be merged"},
-		{"YAML laughs", yamlFormat, laughs, "its aliases make it too large"},
-		{"YAML merge laughs", yamlFormat, merges, "its aliases make it too large"},
-		{"YAML empty laughs", yamlFormat, lists, "its aliases make it too large"},
-		{"YAML merges of lists", yamlFormat, listMerges, "its aliases make it too large"},
-		{"YAML long laugh", yamlFormat, "a: &a " + strings.Repeat("x", 100000) + "\nb: [" + strings.Repeat("*a,", 100) + "]", "its aliases make it too large"},
-		{"YAML deep", yamlFormat, deep("[", "", "]", 101), "nested deeper than 100"},
+		{"YAML laughs", yamlFormat, laughs, "aliases expand to too much data"},
+		{"YAML merge laughs", yamlFormat, merges, "aliases expand to too much data"},
+		{"YAML empty laughs", yamlFormat, lists, "aliases expand to too much data"},
+		{"YAML merges of lists", yamlFormat, listMerges, "aliases expand to too much data"},
+		{"YAML long laugh", yamlFormat, "a: &a " + strings.Repeat("x", 100000) + "\nb: [" + strings.Repeat("*a,", 100) + "]", "aliases expand to too much data"},
+		{"YAML deep", yamlFormat, deep("[", "", "]", 101), "nested more than 100 levels deep"},
 		{"YAML very deep", yamlFormat, deep("[", "", "]", 500000), "exceeded max depth"},
 		{"YAML deep block", yamlFormat, deep("- ", "x", "", 20000), "exceeded max depth"},
 		{"TOML", tomlFormat, "a = 1\nb = \n", "toml: line 2, column 5"},
 		{"TOML with a lone CR", tomlFormat, "a = \"\"\"x\r\r\ny\"\"\"", "toml: line 1"},
 		{"TOML twice", tomlFormat, "a = 1\na = 2\n", "toml: line 2"},
-		{"TOML deep", tomlFormat, "a = " + deep("[", "", "]", 101), "nested deeper than 100"},
-		{"TOML very deep", tomlFormat, "a = " + deep("[", "", "]", 500000), "nested deeper than 100"},
-		{"TOML deep tables", tomlFormat, "a = " + deep("{a=", "1", "}", 300000), "nested deeper than 100"},
-		{"TOML deep key", tomlFormat, strings.Repeat("a.", 200000) + "a = 1", "nested deeper than 100"},
-		{"TOML deep quoted key", tomlFormat, strings.Repeat("'a'.", 200000) + "a = 1", "nested deeper than 100"},
-		{"TOML deep header", tomlFormat, "[" + strings.Repeat("a.", 200000) + "a]", "nested deeper than 100"},
-		{"TOML deep after a string", tomlFormat, "b = \"\"\"x\\\"\"\"\"\"\na = " + deep("[", "", "]", 500000), "nested deeper than 100"},
-		{"TOML deep after a broken string", tomlFormat, "b = \"x\na = " + deep("[", "", "]", 500000), "nested deeper than 100"},
+		{"TOML deep", tomlFormat, "a = " + deep("[", "", "]", 101), "nested more than 100 levels deep"},
+		{"TOML very deep", tomlFormat, "a = " + deep("[", "", "]", 500000), "nested more than 100 levels deep"},
+		{"TOML deep tables", tomlFormat, "a = " + deep("{a=", "1", "}", 300000), "nested more than 100 levels deep"},
+		{"TOML deep key", tomlFormat, strings.Repeat("a.", 200000) + "a = 1", "nested more than 100 levels deep"},
+		{"TOML deep quoted key", tomlFormat, strings.Repeat("'a'.", 200000) + "a = 1", "nested more than 100 levels deep"},
+		{"TOML deep header", tomlFormat, "[" + strings.Repeat("a.", 200000) + "a]", "nested more than 100 levels deep"},
+		{"TOML deep after a string", tomlFormat, "b = \"\"\"x\\\"\"\"\"\"\na = " + deep("[", "", "]", 500000), "nested more than 100 levels deep"},
+		{"TOML deep after a broken string", tomlFormat, "b = \"x\na = " + deep("[", "", "]", 500000), "nested more than 100 levels deep"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -363,7 +363,7 @@ func FuzzDigest(f *testing.F) {
 			if !fault.Is(err, fault.Invalid) {
 				t.Fatalf("%v: %v", fault.KindOf(err), err)
 			}
-			if strings.Contains(err.Error(), "the parser gave up") {
+			if strings.Contains(err.Error(), "the parser failed") {
 				t.Fatalf("a parser panicked: %v", err)
 			}
 			return

@@ -26,7 +26,7 @@ func parseJSON(b []byte) (node, error) {
 	}
 	if offset, ok := syntax.LoneSurrogate(b); ok {
 		line, column := position(b, offset)
-		return node{}, at(line, column, "half a surrogate pair")
+		return node{}, at(line, column, "unpaired surrogate")
 	}
 	p := &jsonParser{text: b, dec: json.NewDecoder(bytes.NewReader(b))}
 	p.dec.UseNumber()
@@ -52,7 +52,7 @@ func (p *jsonParser) value(depth int) (node, error) {
 	switch t := token.(type) {
 	case json.Delim:
 		if depth >= maxDepth {
-			return node{}, p.fail("nested deeper than %d", maxDepth)
+			return node{}, p.fail("nested more than %d levels deep", maxDepth)
 		}
 		if t == '{' {
 			return p.object(depth + 1)
@@ -95,11 +95,11 @@ func (p *jsonParser) object(depth int) (node, error) {
 		}
 		name, ok := token.(string)
 		if !ok {
-			return node{}, p.fail("a name must be a string")
+			return node{}, p.fail("an object key must be a string")
 		}
 		key := stringText(name)
 		if _, twice := e.seen[key]; twice {
-			return node{}, p.fail("the name %s is there twice", shown(name))
+			return node{}, p.fail("duplicate key %s", shown(name))
 		}
 		value, err := p.value(depth)
 		if err != nil {
@@ -123,7 +123,7 @@ func numberText(s string) (string, error) {
 	exponent := new(big.Int)
 	if i := strings.IndexAny(s, "eE"); i >= 0 {
 		if len(s)-i > 20 {
-			return "", fmt.Errorf("the exponent of a number is beyond %d", maxExponent)
+			return "", fmt.Errorf("the exponent of a number exceeds %d", maxExponent)
 		}
 		exponent.SetString(strings.TrimPrefix(s[i+1:], "+"), 10)
 		s = s[:i]
@@ -137,7 +137,7 @@ func numberText(s string) (string, error) {
 	mantissa := strings.TrimRight(digits, "0")
 	exponent.Add(exponent, big.NewInt(int64(len(digits)-len(mantissa))))
 	if exponent.CmpAbs(big.NewInt(maxExponent)) > 0 {
-		return "", fmt.Errorf("the exponent of a number is beyond %d", maxExponent)
+		return "", fmt.Errorf("the exponent of a number exceeds %d", maxExponent)
 	}
 	return sign + mantissa + "e" + exponent.String(), nil
 }

@@ -70,7 +70,7 @@ func tomlScalar(v any) (string, error) {
 	case toml.LocalTime:
 		return "localtime" + stringText(v.String()), nil
 	default:
-		return "", fmt.Errorf("a value of the unknown type %T", v)
+		return "", fmt.Errorf("unsupported value type %T", v)
 	}
 }
 
@@ -95,7 +95,7 @@ func tomlDepth(b []byte) error {
 		}
 		if depth > maxDepth || parts > maxDepth {
 			line, column := position(b, i)
-			return at(line, column, "nested deeper than %d", maxDepth)
+			return at(line, column, "nested more than %d levels deep", maxDepth)
 		}
 	}
 	return nil

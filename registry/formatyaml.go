@@ -42,14 +42,14 @@ func (p *yamlParser) spend(y *yaml.Node, text string) error {
 	p.nodes--
 	p.bytes -= len(text) + 1
 	if p.nodes < 0 || p.bytes < 0 {
-		return yamlFail(y, "its aliases make it too large: they may add %d values and %d bytes", extraNodes, extraBytes)
+		return yamlFail(y, "aliases expand to too much data: they can add at most %d values and %d bytes", extraNodes, extraBytes)
 	}
 	return nil
 }
 
 func (p *yamlParser) value(y *yaml.Node, depth int) (node, error) {
 	if depth >= maxDepth && y.Kind != yaml.ScalarNode {
-		return node{}, yamlFail(y, "nested deeper than %d, or an alias of itself", maxDepth)
+		return node{}, yamlFail(y, "nested more than %d levels deep, or an alias refers to itself", maxDepth)
 	}
 	switch y.Kind {
 	case yaml.DocumentNode:
@@ -121,7 +121,7 @@ func (p *yamlParser) mapping(y *yaml.Node, depth int) (node, error) {
 			return node{}, err
 		}
 		if !e.add(string(key.append(nil)), value) {
-			return node{}, yamlFail(k, "the key %s is there twice", shown(k.Value))
+			return node{}, yamlFail(k, "duplicate key %s", shown(k.Value))
 		}
 	}
 	for _, m := range merged {
@@ -135,7 +135,7 @@ func (p *yamlParser) mapping(y *yaml.Node, depth int) (node, error) {
 // merge adds the fields of a map, or of each of a list of maps, that are not there yet.
 func (p *yamlParser) merge(e *entries, y *yaml.Node, depth int) error {
 	if depth >= maxDepth {
-		return yamlFail(y, "nested deeper than %d, or an alias of itself", maxDepth)
+		return yamlFail(y, "nested more than %d levels deep, or an alias refers to itself", maxDepth)
 	}
 	if err := p.spend(y, ""); err != nil {
 		return err
@@ -177,7 +177,7 @@ func yamlScalar(y *yaml.Node) (string, error) {
 	}
 	var v any
 	if err := y.Decode(&v); err != nil {
-		return "", yamlFail(y, "%s is not a %s", shown(y.Value), strings.TrimPrefix(tag, "!!"))
+		return "", yamlFail(y, "%s is not a valid %s", shown(y.Value), strings.TrimPrefix(tag, "!!"))
 	}
 	switch v := v.(type) {
 	case bool:
@@ -195,7 +195,7 @@ func yamlScalar(y *yaml.Node) (string, error) {
 	case string:
 		return tag + stringText(v), nil
 	default:
-		return "", yamlFail(y, "%s is not a %s", shown(y.Value), strings.TrimPrefix(tag, "!!"))
+		return "", yamlFail(y, "%s is not a valid %s", shown(y.Value), strings.TrimPrefix(tag, "!!"))
 	}
 }
 

@@ -54,7 +54,7 @@ func normalGateway(m *pb.Gateway) error {
 	const field = "gateway.listeners"
 	switch n := len(m.GetListeners()); {
 	case n == 0:
-		return fault.Field(field, "is empty").WithHint("such as listeners: [{name: web, port: 80, protocol: http}]")
+		return fault.Field(field, "is empty").WithHint("for example, listeners: [{name: web, port: 80, protocol: http}]")
 	case n > maxListeners:
 		return fault.Field(field, "has %d listeners, the limit is %d", n, maxListeners)
 	}
@@ -76,16 +76,16 @@ func normalGateway(m *pb.Gateway) error {
 			return err
 		}
 		if first, twice := names[l.GetName()]; twice {
-			return fault.Field(at+".name", "is that of %s too", indexed(field, first))
+			return fault.Field(at+".name", "is already used by %s", indexed(field, first))
 		}
 		names[l.GetName()] = i
 		if len(m.GetProxies()) == 0 && slices.ContainsFunc(l.GetCertificates(), func(c *pb.ServedCertificate) bool { return IsCertificateName(c.GetCertificate()) }) {
-			return fault.Field("gateway.proxies", "is empty, and whoever is this gateway gets the key of a certificate").
-				WithHint("list the proxies that may be it, by the names in their certificates: proxies: [edge-1]; `*` is every proxy of the namespace")
+			return fault.Field("gateway.proxies", "is required, because a proxy that acts as this gateway receives the private key of a certificate").
+				WithHint("list the allowed proxies by the names in their certificates, such as proxies: [edge-1]; `*` allows every proxy in the namespace")
 		}
 		for _, s := range socketsOf(l) {
 			if first, taken := sockets[s]; taken {
-				return fault.Field(at+".port", "%d is that of %s too", l.GetPort(), indexed(field, first))
+				return fault.Field(at+".port", "%d is already used by %s", l.GetPort(), indexed(field, first))
 			}
 			sockets[s] = i
 		}
@@ -107,11 +107,11 @@ func normalListener(field string, l *pb.GatewayListener) error {
 		return err
 	}
 	if l.GetPort() == 0 || l.GetPort() > 65535 {
-		return fault.Field(field+".port", "%d is no port", l.GetPort()).WithHint("use 1 to 65535")
+		return fault.Field(field+".port", "%d is not a valid port", l.GetPort()).WithHint("use 1 to 65535")
 	}
 	address, err := netip.ParseAddr(cmp.Or(l.GetAddress(), "0.0.0.0"))
 	if err != nil || address.Zone() != "" {
-		return fault.Field(field+".address", "%s is no IP address", shown(l.GetAddress())).WithHint("0.0.0.0 is all of IPv4, :: all of IPv6")
+		return fault.Field(field+".address", "%s is not a valid IP address", shown(l.GetAddress())).WithHint("use 0.0.0.0 for all IPv4 addresses or :: for all IPv6 addresses")
 	}
 	l.Address = address.String()
 	if l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UNSPECIFIED {
@@ -142,26 +142,26 @@ func fitsProtocol(field string, l *pb.GatewayListener) error {
 		set, fits bool
 		hint      string
 	}{
-		{"certificates", len(l.GetCertificates()) > 0, is(https, tls), "they are for https and tls"},
-		{"clients", l.GetClients() != nil, is(https, tls), "client certificates are for https and tls"},
-		{"http3", l.GetHttp3(), is(https), "HTTP/3 is for https"},
-		{"redirect_https", l.GetRedirectHttps(), is(http), "it is for http"},
-		{"trusted_hops", l.GetTrustedHops() != 0, is(http, https), "it is for http and https"},
-		{"forward", len(l.GetForward()) > 0, !is(http, https), "the routes of the namespace say where requests go"},
+		{"certificates", len(l.GetCertificates()) > 0, is(https, tls), "certificates require protocol https or tls"},
+		{"clients", l.GetClients() != nil, is(https, tls), "client certificates require protocol https or tls"},
+		{"http3", l.GetHttp3(), is(https), "HTTP/3 requires protocol https"},
+		{"redirect_https", l.GetRedirectHttps(), is(http), "redirect_https requires protocol http"},
+		{"trusted_hops", l.GetTrustedHops() != 0, is(http, https), "trusted_hops requires protocol http or https"},
+		{"forward", len(l.GetForward()) > 0, !is(http, https), "HTTP requests are forwarded by the routes of the namespace"},
 	} {
 		if s.set && !s.fits {
-			return fault.Field(field+"."+s.name, "is not taken for %s", name).WithHint("%s", s.hint)
+			return fault.Field(field+"."+s.name, "is not valid for protocol %s", name).WithHint("%s", s.hint)
 		}
 	}
 	switch {
 	case is(https, tls) && len(l.GetCertificates()) == 0:
-		return fault.Field(field+".certificates", "is empty").WithHint("certificates: [{certificate: /etc/envoy/tls.crt, key: /etc/envoy/tls.key}]")
+		return fault.Field(field+".certificates", "is empty").WithHint("for example, certificates: [{certificate: /etc/envoy/tls.crt, key: /etc/envoy/tls.key}]")
 	case !is(http, https) && len(l.GetForward()) == 0:
-		return fault.Field(field+".forward", "is empty").WithHint("say where connections go: forward: [{service: web}]")
+		return fault.Field(field+".forward", "is empty").WithHint("specify the service that receives the connections, such as forward: [{service: web}]")
 	case !is(passthrough, tls) && len(l.GetForward()) > 1:
-		return fault.Field(field+".forward", "has %d services, but %s tells no hosts apart", len(l.GetForward()), name).WithHint("name one, and use a port for each")
+		return fault.Field(field+".forward", "has %d services, but protocol %s cannot route by host", len(l.GetForward()), name).WithHint("use a separate listener and port for each service")
 	case l.GetTrustedHops() > 16:
-		return fault.Field(field+".trusted_hops", "%d is above 16", l.GetTrustedHops())
+		return fault.Field(field+".trusted_hops", "%d exceeds the maximum of 16", l.GetTrustedHops())
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func IsCertificateName(certificate string) bool { return isLabel(certificate) }
 
 func normalCertificates(field string, l *pb.GatewayListener) error {
 	if n := len(l.GetCertificates()); n > maxServed {
-		return fault.Field(field+".certificates", "has %d, the limit is %d", n, maxServed)
+		return fault.Field(field+".certificates", "has %d entries, the limit is %d", n, maxServed)
 	}
 	for i, c := range l.GetCertificates() {
 		at := indexed(field+".certificates", i)
@@ -180,8 +180,8 @@ func normalCertificates(field string, l *pb.GatewayListener) error {
 		}
 		if IsCertificateName(c.GetCertificate()) {
 			if c.GetKey() != "" {
-				return fault.Field(at+".key", "is not taken beside the certificate %q, which has its own", c.GetCertificate()).
-					WithHint("leave it out, or write the path of the certificate too, from `/`")
+				return fault.Field(at+".key", "cannot be combined with the stored certificate %q, which includes its key", c.GetCertificate()).
+					WithHint("remove key, or set certificate to an absolute file path")
 			}
 			continue
 		}
@@ -193,7 +193,7 @@ func normalCertificates(field string, l *pb.GatewayListener) error {
 	case l.GetClients() == nil:
 		return nil
 	case ca == "" || ca == SystemCA:
-		return fault.Field(field+".clients.ca", "is missing").WithHint("write the certificates of the authorities in PEM whose clients may connect")
+		return fault.Field(field+".clients.ca", "is missing").WithHint("provide the CA certificates that verify clients, in PEM format")
 	default:
 		return normalCA(field+".clients.ca", &l.Clients.Ca)
 	}
@@ -211,17 +211,17 @@ func forwardHosts(field string, hosts *[]string, taken map[string]string) error 
 			return err
 		}
 		if h == "*" || isAddress(h) {
-			return fault.Field(at, "%s is no name that clients of TLS ask for", shown(h)).WithHint("leave hosts out for every other host")
+			return fault.Field(at, "%s is not a valid TLS server name (SNI)", shown(h)).WithHint("omit hosts to match all remaining hosts")
 		}
 		if other, twice := taken[h]; twice {
-			return fault.Field(at, "%q is in %s too", h, other)
+			return fault.Field(at, "%q is already listed in %s", h, other)
 		}
 		taken[h] = field
 		(*hosts)[i] = h
 	}
 	if len(*hosts) == 0 {
 		if other, twice := taken[""]; twice {
-			return fault.Field(field+".hosts", "is empty, as in %s: only one is for every other host", other)
+			return fault.Field(field+".hosts", "is also empty in %s, but only one entry can match all remaining hosts", other)
 		}
 		taken[""] = field
 	}
@@ -230,7 +230,7 @@ func forwardHosts(field string, hosts *[]string, taken map[string]string) error 
 
 func normalForwards(field string, l *pb.GatewayListener) error {
 	if n := len(l.GetForward()); n > maxServed {
-		return fault.Field(field+".forward", "has %d, the limit is %d", n, maxServed)
+		return fault.Field(field+".forward", "has %d entries, the limit is %d", n, maxServed)
 	}
 	taken := map[string]string{}
 	for i, f := range l.GetForward() {

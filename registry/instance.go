@@ -146,7 +146,7 @@ func normalInstance(in *pb.Instance, k NamespaceKey) (*pb.Instance, error) {
 	}
 	const field = "instance.deregister_after"
 	if len(checks) == 0 {
-		return nil, fault.Field(field, "needs a check: an instance without one is never critical")
+		return nil, fault.Field(field, "requires a check, because an instance without checks never becomes critical")
 	}
 	return out, duration(field, &out.DeregisterAfter, 0, minDeregisterAfter, maxDeregisterAfter)
 }
@@ -181,7 +181,7 @@ func normalPlace(out *pb.Instance) error {
 		return err
 	}
 	if out.Weight > maxWeight {
-		return fault.Field("instance.weight", "%d is above %d", out.GetWeight(), maxWeight)
+		return fault.Field("instance.weight", "%d exceeds the maximum of %d", out.GetWeight(), maxWeight)
 	}
 	if out.Weight == 0 {
 		out.Weight = DefaultWeight
@@ -313,7 +313,7 @@ func CheckStatusOp(in *InstanceView, status *pb.CheckStatus, w Write) (record.Op
 		return record.Op{}, noCheck(in.Key.Service.Name, in.Key.ID, status.GetCheckId())
 	}
 	if h := status.GetHealth(); h < pb.Health_HEALTH_PASSING || h > pb.Health_HEALTH_CRITICAL {
-		return record.Op{}, fault.Field("health", "%d is not the health of a check", h)
+		return record.Op{}, fault.Field("health", "%d is not a valid health status for a check", h)
 	}
 	stored := proto.CloneOf(status)
 	stored.Output = clip(status.GetOutput(), MaxOutput)

@@ -42,8 +42,8 @@ func ItemsOf(documents []*pb.Document) ([]Item, error) {
 			return nil, fault.Field(indexed("documents", i), "has neither a resource nor an instance")
 		}
 		if other, twice := first[items[i].Ref]; twice {
-			return nil, fault.Field(indexed("documents", i), "writes %s, as %s does",
-				items[i].Ref, indexed("documents", other)).WithHint("keep one of them")
+			return nil, fault.Field(indexed("documents", i), "writes %s, which %s also writes",
+				items[i].Ref, indexed("documents", other)).WithHint("remove one of the documents")
 		}
 		first[items[i].Ref] = i
 	}

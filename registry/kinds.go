@@ -131,7 +131,7 @@ var kinds = [...]Kind{
 		Resource{},
 	},
 	record.KindCheckStatus: {
-		Words{"the status of check", "status of a check", "statuses of checks", nil},
+		Words{"the status of check", "check status", "check statuses", nil},
 		nil,
 		Shown{scopes{record.ScopeRegion, anyRegion}, (*step).setStatus, (*step).removeStatus},
 		nil,

@@ -36,14 +36,14 @@ const (
 
 func normalLimit(m *pb.Limit) error {
 	if len(m.GetRates()) == 0 && m.GetConnections() == nil && m.GetBandwidth() == nil && m.GetCost() == 0 {
-		return fault.Field("limit", "limits nothing").WithHint("give rates: [{requests: 100, per: 1s, key: [client]}], connections, bandwidth or a cost")
+		return fault.Field("limit", "does not specify anything to limit").WithHint("set rates: [{requests: 100, per: 1s, key: [client]}], connections, bandwidth or cost")
 	}
 	if len(m.GetTenants()) > 0 && m.GetTarget().GetKind() != pb.TargetKind_TARGET_KIND_GATEWAY {
-		return fault.Field("limit.tenants", "is taken for a gateway alone").WithHint("every other target has the requests of one tenant")
+		return fault.Field("limit.tenants", "is only valid when the target is a gateway").WithHint("other targets receive the requests of a single tenant")
 	}
 	global := m.GetScope() == pb.LimitScope_LIMIT_SCOPE_GLOBAL
 	if !global && (m.GetOnError() != 0 || m.GetTimeout() != nil || m.GetConnections() != nil) {
-		return fault.Field("limit.scope", "is local, and connections, on_error and timeout are about what the servers count").WithHint("write scope: global")
+		return fault.Field("limit.scope", "is local, but connections, on_error and timeout apply only to global limits").WithHint("set scope: global")
 	}
 	if global {
 		m.OnError = cmp.Or(m.GetOnError(), pb.OnError_ON_ERROR_ALLOW)
@@ -65,10 +65,10 @@ func normalRates(m *pb.Limit, global bool) error {
 			return err
 		}
 		if burst := cmp.Or(r.GetBurst(), r.GetRequests()); m.GetCost() > burst {
-			return fault.Field("limit.cost", "%d is more than the %d that %s allows at once", m.GetCost(), burst, at)
+			return fault.Field("limit.cost", "%d exceeds the burst of %d that %s allows", m.GetCost(), burst, at)
 		}
 		if first := slices.IndexFunc(m.GetRates()[:i], func(o *pb.Rate) bool { return proto.Equal(o, r) }); first >= 0 {
-			return fault.Field(at, "is the same as %s", indexed(field, first))
+			return fault.Field(at, "is a duplicate of %s", indexed(field, first))
 		}
 	}
 	return nil
@@ -76,7 +76,7 @@ func normalRates(m *pb.Limit, global bool) error {
 
 func normalRate(field string, r *pb.Rate, global bool) error {
 	if r.GetRequests() == 0 {
-		return fault.Field(field+".requests", "is missing").WithHint("to refuse all requests, give the route an answer")
+		return fault.Field(field+".requests", "is missing").WithHint("to reject all requests, set answer on the route")
 	}
 	if err := cmp.Or(
 		duration(field+".per", &r.Per, time.Second, RateStep, maxPer), eachLabel(field+".plans", r.GetPlans()),
@@ -85,11 +85,11 @@ func normalRate(field string, r *pb.Rate, global bool) error {
 		return err
 	}
 	if per := r.GetPer().AsDuration(); per%RateStep != 0 {
-		return fault.Field(field+".per", "%v is no multiple of %v", per, RateStep)
+		return fault.Field(field+".per", "%v must be a multiple of %v", per, RateStep)
 	}
 	identifies := func(key string) bool { return key == KeyConsumer || strings.HasPrefix(key, KeyClaim) }
 	if !global && (len(r.GetPlans()) > 0 || slices.ContainsFunc(r.GetKey(), identifies)) {
-		return fault.Field(field, "goes by who sends a request, and local rates are counted before that is known").WithHint("write scope: global")
+		return fault.Field(field, "depends on the caller's identity, but local rates are counted before authentication").WithHint("set scope: global")
 	}
 	return nil
 }
@@ -104,11 +104,11 @@ func normalConnections(c *pb.ConnectionLimit) error {
 func normalBandwidth(b *pb.Bandwidth) error {
 	const field = "limit.bandwidth"
 	if b != nil && b.GetUpload() == 0 && b.GetDownload() == 0 {
-		return fault.Field(field, "has neither upload nor download").WithHint("in bytes a second: {download: 1048576}")
+		return fault.Field(field, "requires upload, download or both").WithHint("specify bytes per second, such as {download: 1048576}")
 	}
 	for _, n := range []uint32{b.GetUpload(), b.GetDownload()} {
 		if n > 0 && n < 1024 {
-			return fault.Field(field, "%d is below 1024", n).WithHint("the unit is bytes a second")
+			return fault.Field(field, "%d is below the minimum of 1024", n).WithHint("the unit is bytes per second")
 		}
 	}
 	return normalKey(field+".key", b.GetKey(), KeyTenant, KeyRoute)
@@ -122,7 +122,7 @@ func normalKey(field string, key []string, words ...string) error {
 			word += ":"
 		}
 		if !slices.Contains(words, word) || hasName && !httpguts.ValidHeaderFieldName(name) || word == KeyClaim && slices.Contains(strings.Split(name, "."), "") {
-			return fault.Field(indexed(field, n), "%s is nothing to count by", shown(part)).
+			return fault.Field(indexed(field, n), "%s is not a valid limit key", shown(part)).
 				WithHint("use %s", strings.ReplaceAll(strings.Join(words, ", "), ":", ":NAME"))
 		}
 		if key[n] = word + name; word != KeyClaim {
@@ -151,7 +151,7 @@ func roomForLimit(v *View, in NamespaceKey, m TrafficPolicy) error {
 		}
 	}
 	if others >= maxLimits && forAll(m) {
-		return fault.Field("limit.target", "has %d limits already", others).WithHint("add rates to one of them, or delete one: supercluster get limit")
+		return fault.Field("limit.target", "already has %d limits, which is the maximum", others).WithHint("add rates to an existing limit, or delete one; list them: supercluster get limit")
 	}
 	return nil
 }

@@ -28,23 +28,23 @@ func TestPutLimit(t *testing.T) {
 		`rates {requests: 100 key: ["Client", "header: X-Api-Key"]}`:                "",
 		global + `rates {requests: 1 key: ["consumer", "claim:a.b"] plans: "gold"}`: "",
 		`cost: 5`:          "",
-		``:                 "limits nothing",
+		``:                 "does not specify anything to limit",
 		`rates {burst: 5}`: "limit.rates[0].requests",
 		`rates {requests: 1 per {nanos: 1000000}}`:        "limit.rates[0].per",
-		`rates {requests: 1 per {nanos: 150000000}}`:      "no multiple of 100ms",
+		`rates {requests: 1 per {nanos: 150000000}}`:      "must be a multiple of 100ms",
 		`rates {requests: 1 key: ["client", "cookie:a"]}`: "limit.rates[0].key[1]",
 		`rates {requests: 1 key: "header:a b"}`:           "limit.rates[0].key[0]",
 		global + `rates {requests: 1 key: "claim:a..b"}`:  "limit.rates[0].key[0]",
-		`rates {requests: 1 key: "consumer"}`:             "before that is known",
-		`rates {requests: 1 plans: "gold"}`:               "before that is known",
-		`rates {requests: 1} rates {requests: 1}`:         "is the same as",
+		`rates {requests: 1 key: "consumer"}`:             "counted before authentication",
+		`rates {requests: 1 plans: "gold"}`:               "counted before authentication",
+		`rates {requests: 1} rates {requests: 1}`:         "is a duplicate of",
 		`rates {requests: 4} cost: 5`:                     "limit.cost",
-		`rates {requests: 1} tenants: "acme"`:             "for a gateway alone",
+		`rates {requests: 1} tenants: "acme"`:             "only valid when the target is a gateway",
 		`rates {requests: 1} on_error: ON_ERROR_DENY`:     "limit.scope",
 		`connections {max: 5}`:                            "limit.scope",
 		global + `connections {}`:                         "limit.connections.max",
-		`bandwidth {}`:                                    "neither upload nor download",
-		`bandwidth {download: 10}`:                        "below 1024",
+		`bandwidth {}`:                                    "requires upload, download or both",
+		`bandwidth {download: 10}`:                        "below the minimum of 1024",
 		`bandwidth {download: 2048 key: "client"}`:        "limit.bandwidth.key[0]",
 		strings.Repeat(`rates {} `, 9):                    "the limit is 8",
 	} {
@@ -64,7 +64,7 @@ func TestPutLimit_SeveralForATarget(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := PutResourceOp(full, limitFrom(t, "more", "cost: 1"), Condition{}, Write{}); err == nil || !strings.Contains(err.Error(), "has 8 limits already") {
+	if _, _, err := PutResourceOp(full, limitFrom(t, "more", "cost: 1"), Condition{}, Write{}); err == nil || !strings.Contains(err.Error(), "already has 8 limits") {
 		t.Error(err)
 	}
 }

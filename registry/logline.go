@@ -31,7 +31,7 @@ type LogPart struct{ Text, Field string }
 
 // ParseLogLine reads a line with fields in braces. `{{` is a brace.
 func ParseLogLine(field, format string) ([]LogPart, error) {
-	const hint = "fields stand in braces: {client} \"{method} {path}\" {status}"
+	const hint = "enclose fields in braces: {client} \"{method} {path}\" {status}"
 	if err := line(field, format, maxLogLine); err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func ParseLogLine(field, format string) ([]LogPart, error) {
 		}
 		name, next, closed := strings.Cut(after, "}")
 		if !closed {
-			return nil, fault.Field(field, "has a brace that does not close").WithHint("a brace that means itself is `{{`")
+			return nil, fault.Field(field, "has an unclosed brace").WithHint("use `{{` for a literal brace")
 		}
 		name, err := logField(field, name)
 		if err != nil {
@@ -62,7 +62,7 @@ func ParseLogLine(field, format string) ([]LogPart, error) {
 		parts, rest = append(parts, LogPart{Field: name}), next
 	}
 	if len(parts) == 0 {
-		return nil, fault.Field(field, "%s has no field", shown(format)).WithHint(hint)
+		return nil, fault.Field(field, "%s contains no field", shown(format)).WithHint(hint)
 	}
 	if text.Len() > 0 {
 		parts = append(parts, LogPart{Text: text.String()})
@@ -79,7 +79,7 @@ func logField(field, name string) (string, error) {
 		}
 	}
 	if !slices.Contains(LogFields[:], name) {
-		return "", fault.Field(field, "there is no field {%s}", printableName(name)).WithHint("it takes %s, header:NAME and response:NAME", strings.Join(LogFields[:], ", "))
+		return "", fault.Field(field, "unknown field {%s}", printableName(name)).WithHint("supported fields are %s, header:NAME and response:NAME", strings.Join(LogFields[:], ", "))
 	}
 	return name, nil
 }
@@ -95,7 +95,7 @@ func normalLogFormat(field string, l *pb.AccessLog) error {
 		}
 	}
 	if n := len(l.GetFields()); n > maxChanges {
-		return fault.Field(field+".fields", "has %d, the limit is %d", n, maxChanges)
+		return fault.Field(field+".fields", "has %d entries, the limit is %d", n, maxChanges)
 	}
 	for _, name := range sortedKeys(l.GetFields()) {
 		if err := line(field+".fields", name, maxHost); err != nil {

@@ -22,10 +22,10 @@ func checkLua(field, script string) error {
 	}
 	if _, err := parse.Parse(strings.NewReader(script), "lua"); err != nil {
 		return fault.Field(field, "does not compile: %s", strings.Join(strings.Fields(strings.TrimPrefix(err.Error(), "lua ")), " ")).
-			WithHint("the language is Lua 5.1")
+			WithHint("scripts must be written in Lua 5.1")
 	}
 	if !strings.Contains(script, "envoy_on_request") && !strings.Contains(script, "envoy_on_response") {
-		return fault.Field(field, "has no function that is called").WithHint("define envoy_on_request(handle), envoy_on_response(handle) or both")
+		return fault.Field(field, "does not define a handler function").WithHint("define envoy_on_request(handle), envoy_on_response(handle) or both")
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 func normalHosts(out *pb.Route) error {
 	switch n := len(out.GetHosts()); {
 	case n == 0:
-		return fault.Field("route.hosts", "is empty").WithHint("name a host, or `*` for all")
+		return fault.Field("route.hosts", "is empty").WithHint("specify a host, or `*` for all hosts")
 	case n > maxHosts:
 		return fault.Field("route.hosts", "has %d hosts, the limit is %d", n, maxHosts)
 	}
@@ -29,7 +29,7 @@ func normalHosts(out *pb.Route) error {
 			return err
 		}
 		if first, twice := at[h]; twice {
-			return fault.Field(field, "%q is %s too", h, indexed("route.hosts", first))
+			return fault.Field(field, "%q is a duplicate of %s", h, indexed("route.hosts", first))
 		}
 		at[h] = i
 		out.Hosts[i] = h
@@ -61,7 +61,7 @@ func isQuote(r rune) bool { return unicode.Is(unicode.Quotation_Mark, r) }
 // host checks a host of a route: an exact name or address, `*` for all, or `*.` and a name.
 func host(field, s string) error {
 	if s == "" {
-		return fault.Field(field, "is empty").WithHint("name a host, or `*` for all")
+		return fault.Field(field, "is empty").WithHint("specify a host, or `*` for all hosts")
 	}
 	if err := line(field, s, maxHost); err != nil {
 		return err
@@ -69,17 +69,17 @@ func host(field, s string) error {
 	if s == "*" || isHost(strings.TrimPrefix(s, "*.")) || isAddress(s) {
 		return nil
 	}
-	err := fault.Field(field, "%s is not a host name", shown(s))
+	err := fault.Field(field, "%s is not a valid host name", shown(s))
 	if strings.ContainsFunc(s, isQuote) {
-		return err.WithHint("remove the quotation marks; typographic ones are part of the value in YAML")
+		return err.WithHint("remove the quotation marks; YAML treats typographic quotes as part of the value")
 	}
 	if _, _, ok := strings.Cut(s, "://"); ok {
-		return err.WithHint("leave scheme and path out: a route has its path in prefix")
+		return err.WithHint("remove the scheme and path; specify the path of a route in prefix")
 	}
 	if at := strings.LastIndexByte(s, ':'); at > 0 && (isHost(strings.TrimPrefix(s[:at], "*.")) || isAddress(s[:at])) {
-		return err.WithHint("leave the port out: a route is for every port of the proxy")
+		return err.WithHint("remove the port; a route applies to every port of the proxy")
 	}
-	return err.WithHint("use a name, `*` for all, or `*.example.org`")
+	return err.WithHint("use a host name, `*` for all hosts, or a wildcard such as `*.example.org`")
 }
 
 // isAddress reports whether s is an IPv6 address in brackets.
@@ -98,21 +98,21 @@ func CheckPrefix(field, s string) error {
 	}
 	switch {
 	case !strings.HasPrefix(s, "/"):
-		return fault.Field(field, "%s does not begin with `/`", shown(s))
+		return fault.Field(field, "%s must start with `/`", shown(s))
 	case strings.ContainsAny(s, "?# "):
-		return fault.Field(field, "%s contains `?`, `#` or a space", shown(s)).WithHint("only the path is compared; a space in it is %%20")
+		return fault.Field(field, "%s contains `?`, `#` or a space", shown(s)).WithHint("only the path is matched; encode a space as %%20")
 	case strings.Contains(s, "%00"):
-		return fault.Field(field, "%s contains %%00, which proxies refuse in a path", shown(s)).WithHint("write the prefix that stands before it")
+		return fault.Field(field, "%s contains %%00, which proxies reject in a path", shown(s)).WithHint("use the part of the path that precedes it")
 	}
 	if at := patternAt(s); at >= 0 {
-		return fault.Field(field, "%s has %q: a prefix is compared as it stands and is no pattern", shown(s), s[at:at+1]).
-			WithHint("write %q for it and all that is below it; the character itself is %%%02X", before(s, at), s[at])
+		return fault.Field(field, "%s contains %q, but a prefix is matched literally and cannot be a pattern", shown(s), s[at:at+1]).
+			WithHint("use %q to match that path and every path below it; encode the literal character as %%%02X", before(s, at), s[at])
 	}
 	plain := strings.NewReplacer("%2e", ".", "%2E", ".").Replace(s)
 	for segment := range strings.SplitSeq(plain, "/") {
 		if isDots(segment) {
-			return fault.Field(field, "%s has the segment %q, which proxies resolve before they compare", shown(s), segment).
-				WithHint("write %q", resolved(plain))
+			return fault.Field(field, "%s contains the segment %q, which proxies resolve before matching", shown(s), segment).
+				WithHint("use %q", resolved(plain))
 		}
 	}
 	return nil

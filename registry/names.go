@@ -81,11 +81,11 @@ func label(field, s string) error {
 	if isLabel(s) {
 		return nil
 	}
-	err := fault.Field(field, "%s is not a DNS label", shown(s))
+	err := fault.Field(field, "%s is not a valid DNS label", shown(s))
 	if lower := strings.ToLower(s); lower != s && isLabel(lower) {
-		return err.WithHint("upper case is not allowed: use %q", lower)
+		return err.WithHint("uppercase letters are not allowed: use %q", lower)
 	}
-	return err.WithHint("use at most %d lower-case letters, digits and hyphens, with a letter or digit at both ends", MaxLabel)
+	return err.WithHint("use at most %d lowercase letters, digits and hyphens, starting and ending with a letter or digit", MaxLabel)
 }
 
 func isLabel(s string) bool {
@@ -106,8 +106,8 @@ func unreservedLabel(field, s string) error {
 		return err
 	}
 	if slices.Contains(reserved[:], s) {
-		return fault.Field(field, "%q is a reserved word of DNS names", s).
-			WithHint("reserved are global, ns and service")
+		return fault.Field(field, "%q is reserved for use in DNS names", s).
+			WithHint("the reserved words are global, ns and service")
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func instanceID(field, s string) error {
 		}
 	}
 	if s == "." || strings.Contains(s, "..") {
-		return fault.Field(field, "%s is a path, not an id: no `.` alone and no `..`", shown(s))
+		return fault.Field(field, "%s is not a valid id: it cannot be `.` or contain `..`", shown(s))
 	}
 	return nil
 }
@@ -158,9 +158,9 @@ func configName(field, s string) error {
 		switch segment {
 		case "":
 			return fault.Field(field, "%s has an empty segment", shown(s)).
-				WithHint("no `/` at the ends and no `//`")
+				WithHint("remove any leading, trailing or repeated `/`")
 		case ".", "..":
-			return fault.Field(field, "%s has the segment %q", shown(s), segment)
+			return fault.Field(field, "%s must not contain the segment %q", shown(s), segment)
 		}
 	}
 	return nil
@@ -218,9 +218,9 @@ func metadata(field string, in map[string]string) error {
 func port(field string, n uint32) error {
 	switch {
 	case n == 0:
-		return fault.Field(field, "0 is not a port").WithHint("use 1 to 65535")
+		return fault.Field(field, "0 is not a valid port").WithHint("use 1 to 65535")
 	case n > 65535:
-		return fault.Field(field, "%d is above 65535", n)
+		return fault.Field(field, "%d exceeds the maximum of 65535", n)
 	}
 	return nil
 }
@@ -228,7 +228,7 @@ func port(field string, n uint32) error {
 // address checks the address of an instance and gives its canonical text.
 func address(field, s string) (netip.Addr, error) {
 	if s == "" {
-		return netip.Addr{}, fault.Field(field, "is empty").WithHint("give the IP address of the instance")
+		return netip.Addr{}, fault.Field(field, "is empty").WithHint("specify the IP address of the instance")
 	}
 	if err := line(field, s, maxHost); err != nil {
 		return netip.Addr{}, err
@@ -240,12 +240,12 @@ func address(field, s string) (netip.Addr, error) {
 	addr = addr.Unmap()
 	switch {
 	case addr.Zone() != "":
-		return netip.Addr{}, fault.Field(field, "%s has a zone, which means something on one host only", shown(s))
+		return netip.Addr{}, fault.Field(field, "%s has an IPv6 zone, which is only meaningful on one host", shown(s))
 	case addr.IsUnspecified():
-		return netip.Addr{}, fault.Field(field, "%s is no address that clients can reach", s).
-			WithHint("give the address of the instance, not the one it listens on")
+		return netip.Addr{}, fault.Field(field, "%s is not an address that clients can connect to", s).
+			WithHint("specify the address of the instance, not its bind address")
 	case addr.IsMulticast(), addr == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-		return netip.Addr{}, fault.Field(field, "%s is not the address of one host", s)
+		return netip.Addr{}, fault.Field(field, "%s is not a unicast address", s)
 	}
 	return addr, nil
 }
@@ -253,13 +253,13 @@ func address(field, s string) (netip.Addr, error) {
 // notAnAddress guesses what somebody meant who gave something else than an IP address.
 func notAnAddress(field, s string) error {
 	if _, err := netip.ParseAddrPort(s); err == nil {
-		return fault.Field(field, "%s has a port", shown(s)).WithHint("give the port in its own field")
+		return fault.Field(field, "%s includes a port", shown(s)).WithHint("specify the port in the port field")
 	}
 	if isHost(strings.ToLower(strings.TrimSuffix(s, "."))) {
 		return fault.Field(field, "%s is a host name", shown(s)).
-			WithHint("give the IP address: the registry resolves no names")
+			WithHint("specify an IP address; the registry does not resolve host names")
 	}
-	return fault.Field(field, "%s is not an IP address", shown(s))
+	return fault.Field(field, "%s is not a valid IP address", shown(s))
 }
 
 // isHost reports whether s is a host name in lower case; underscores are taken, as browsers do.

@@ -236,7 +236,7 @@ func TestCheckStatus_NeverResurrects(t *testing.T) {
 
 	s.register(t, in) // the same names again, another check
 	_, err = s.run(t, late)
-	wantFault(t, err, fault.Conflict, "", "was made again")
+	wantFault(t, err, fault.Conflict, "", "was recreated")
 	if i, _ := s.view.Instance(k); i.Health != pb.Health_HEALTH_CRITICAL {
 		t.Errorf("health %v: a result of the check before counts for the new one", i.Health)
 	}
@@ -364,7 +364,7 @@ func TestExpectRevision(t *testing.T) {
 		_, err = s.run(t, op)
 		return err
 	}
-	wantFault(t, put(7), fault.Conflict, "", `the definition of service "web" does not exist (expected was revision 7)`)
+	wantFault(t, put(7), fault.Conflict, "", `the definition of service "web" does not exist (expected revision 7)`)
 	wantFault(t, put(0), 0, "", "")
 	sv, _ := s.view.Service(k)
 	wantFault(t, put(sv.DefinitionMeta.ModifyRevision), 0, "", "")
@@ -443,7 +443,7 @@ func TestTenancy(t *testing.T) {
 	s.register(t, in)
 	del, _ := DeleteNamespaceOp(s.view, "acme", "shop", Write{})
 	_, err = s.run(t, del)
-	wantFault(t, err, fault.Conflict, "", `namespace "shop" of tenant "acme" is not empty (delete what is in it first)`)
+	wantFault(t, err, fault.Conflict, "", `namespace "shop" of tenant "acme" is not empty (delete its contents first)`)
 	drop, _ := DeleteTenantOp("acme", Write{})
 	_, err = s.run(t, drop)
 	wantFault(t, err, fault.Conflict, "", `tenant "acme" is not empty`)
@@ -615,7 +615,7 @@ func TestConfigTxn(t *testing.T) {
 		{"compare name", &pb.TxnRequest{Compare: []*pb.Compare{{Target: 1}}}, fault.Invalid, "compare[0].name", "is empty"},
 		{"compare target", &pb.TxnRequest{Compare: []*pb.Compare{{Name: "a"}}}, fault.Invalid, "compare[0].target", "no part"},
 		{"compare target above", &pb.TxnRequest{Compare: []*pb.Compare{{Name: "a", Target: 9}}}, fault.Invalid, "compare[0].target", "no part"},
-		{"compare operator", &pb.TxnRequest{Compare: []*pb.Compare{{Name: "a", Target: 1, Operator: -1}}}, fault.Invalid, "compare[0].operator", "not an operator"},
+		{"compare operator", &pb.TxnRequest{Compare: []*pb.Compare{{Name: "a", Target: 1, Operator: -1}}}, fault.Invalid, "compare[0].operator", "not a valid operator"},
 		{"no operation", &pb.TxnRequest{Then: []*pb.TxnOp{{}}}, fault.Invalid, "then[0]", "use put, get or delete"},
 		{"put name", &pb.TxnRequest{Else: []*pb.TxnOp{put("..", "")}}, fault.Invalid, "else[0].put.name", `segment ".."`},
 		{"put value", &pb.TxnRequest{Then: []*pb.TxnOp{put("a", "= 1")}}, fault.Invalid, "then[0].put.value", "is not valid toml: line 1"},

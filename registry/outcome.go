@@ -60,7 +60,7 @@ func unmet(txn *record.Txn, res record.Result) error {
 			return err
 		}
 	}
-	return fault.New(fault.Conflict, "the record changed meanwhile").WithHint("read it again, then retry")
+	return fault.New(fault.Conflict, "the record was modified concurrently").WithHint("read it again, then retry")
 }
 
 // unmetCompare judges one compare that this package makes; nil: it holds.
@@ -70,15 +70,15 @@ func unmetCompare(c record.Compare, now record.Record) error {
 		if now.ModifyRevision == 0 {
 			return nil
 		}
-		return fault.New(fault.Exists, "%s exists already", thing(c.Key)).WithRevision(now.ModifyRevision)
+		return fault.New(fault.Exists, "%s already exists", thing(c.Key)).WithRevision(now.ModifyRevision)
 	case now.ModifyRevision == 0:
 		return fault.New(fault.Conflict, "%s does not exist", thing(c.Key)).
-			WithHint("expected was revision %d", c.Number)
+			WithHint("expected revision %d", c.Number)
 	case c.Target == record.CompareCreateRevision && now.CreateRevision != c.Number:
-		return fault.New(fault.Conflict, "%s was made again at revision %d", thing(c.Key), now.CreateRevision).
+		return fault.New(fault.Conflict, "%s was recreated at revision %d", thing(c.Key), now.CreateRevision).
 			WithRevision(now.ModifyRevision)
 	case c.Target == record.CompareModifyRevision && now.ModifyRevision != c.Number:
-		return fault.New(fault.Conflict, "%s is at revision %d, expected was %d", thing(c.Key), now.ModifyRevision, c.Number).
+		return fault.New(fault.Conflict, "%s is at revision %d, expected %d", thing(c.Key), now.ModifyRevision, c.Number).
 			WithHint("read it again, then retry").WithRevision(now.ModifyRevision)
 	default:
 		return nil
@@ -95,7 +95,7 @@ func missing(k record.Key) error {
 
 func noDefinition(service string) error {
 	return fault.New(fault.NotFound, "service %q has no definition", service).
-		WithHint("its instances, if any, are deregistered one by one")
+		WithHint("to remove its instances, deregister them individually")
 }
 
 func noInstanceNamed(name string) error {
@@ -128,14 +128,14 @@ func tenancyFault(op record.Op, status record.Status) error {
 		return nil
 	}
 	what := fmt.Sprintf("tenant %q", t.Tenant)
-	hint := "delete its namespaces first, and what is in `default`"
+	hint := "first delete its namespaces and the contents of `default`"
 	if op.Type == record.OpCreateNamespace || op.Type == record.OpDeleteNamespace {
 		what = fmt.Sprintf("namespace %q of tenant %q", t.Namespace, t.Tenant)
-		hint = "delete what is in it first"
+		hint = "delete its contents first"
 	}
 	switch status {
 	case record.StatusExists:
-		return fault.New(fault.Exists, "%s exists already", what)
+		return fault.New(fault.Exists, "%s already exists", what)
 	case record.StatusNotFound:
 		return fault.New(fault.NotFound, "there is no %s", what)
 	case record.StatusNotEmpty:

@@ -36,7 +36,7 @@ func (v *View) tenantUID(tenant string) (uid [16]byte, err error) {
 	stored, _ := v.Tenant(tenant)
 	b, err := hex.DecodeString(stored.GetUid())
 	if err != nil || len(b) != len(uid) {
-		return uid, fault.New(fault.Unsupported, "tenant %q has no id that other regions know", tenant)
+		return uid, fault.New(fault.Unsupported, "tenant %q has no cross-region id", tenant)
 	}
 	return [16]byte(b), nil
 }
@@ -84,7 +84,7 @@ func PlacementOp(v *View, in *pb.Placement, removed bool, w Write) (record.Op, e
 func (v *View) homeNamed(name string) ([16]byte, error) {
 	const field = "placement.home"
 	if name == "" {
-		return [16]byte{}, fault.Field(field, "is missing: name the region that is to be the home")
+		return [16]byte{}, fault.Field(field, "is missing: specify the home region")
 	}
 	if id, err := hex.DecodeString(name); err == nil && len(id) == 16 {
 		return [16]byte(id), nil // Apply knows it, or refuses it
@@ -103,7 +103,7 @@ func (v *View) homeNamed(name string) ([16]byte, error) {
 
 func placementPrefix(field, name string) error {
 	if name == "" {
-		return fault.Field(field, "is empty").WithHint("the placement of a whole namespace is called %s", everyName)
+		return fault.Field(field, "is empty").WithHint("use %s for the placement of a whole namespace", everyName)
 	}
 	return text(field, name, maxPlacementPrefix)
 }
@@ -121,7 +121,7 @@ func normalPlacement(m proto.Message) (proto.Message, error) {
 	out := m.(*pb.Placement)
 	out.Prefix, out.Epoch, out.Meta = strings.TrimPrefix(out.GetPrefix(), everyName), 0, nil
 	if out.GetHome() == "" {
-		return nil, fault.Field("placement.home", "is missing: name the region that is to be the home")
+		return nil, fault.Field("placement.home", "is missing: specify the home region")
 	}
 	return out, text("placement.prefix", out.GetPrefix(), maxPlacementPrefix)
 }

@@ -216,7 +216,7 @@ func (w written) last(o written) written {
 // notHome says that an instance belongs to another region.
 func notHome(service, id, region string) error {
 	return fault.New(fault.NotHome, "instance %q of service %q belongs to region %q", id, service, region).
-		WithHint("change it there: this region only holds a copy")
+		WithHint("make the change in that region; this region only has a copy")
 }
 
 // NotHere tells that an instance which this region does not have is one of another region; nil: nobody has it.
@@ -239,8 +239,8 @@ func RegionName(field, s string) error {
 		return err
 	}
 	if slices.Contains(reservedRegions[:], s) {
-		return fault.Field(field, "%q is a reserved word of DNS names", s).
-			WithHint("reserved are addr, global, ns and service")
+		return fault.Field(field, "%q is reserved for use in DNS names", s).
+			WithHint("the reserved words are addr, global, ns and service")
 	}
 	return nil
 }
@@ -270,10 +270,10 @@ func PutRegionOp(in *pb.Region, alias uint32, w Write) (record.Op, error) {
 	}
 	id, ok := regionID(in.GetId())
 	if !ok {
-		return record.Op{}, fault.Field("region.id", "%s is not 32 lower-case hex digits", shown(in.GetId()))
+		return record.Op{}, fault.Field("region.id", "%s must be 32 lowercase hex digits", shown(in.GetId()))
 	}
 	if alias < record.ScopeRegion {
-		return record.Op{}, fault.Field("region.alias", "%d stands for no region", alias)
+		return record.Op{}, fault.Field("region.alias", "%d is not a valid region alias", alias)
 	}
 	value, err := RegionValue(in)
 	if err != nil {
@@ -305,7 +305,7 @@ func normalRegion(in *pb.Region) error {
 			return err
 		}
 		if !hasPort(s) {
-			return fault.Field(field, "%s is not host:port", shown(s))
+			return fault.Field(field, "%s must be in the form host:port", shown(s))
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 func SeveralRegions(field, name string, ids []string) *fault.Error {
 	ids = slices.Sorted(slices.Values(ids))
 	return fault.Field(field, "%q is the name of several regions: %s", name, strings.Join(ids, " and ")).
-		WithHint("name the region by its id; `supercluster region rename NAME` in one of them ends the confusion")
+		WithHint("specify the region by its id, or run `supercluster region rename NAME` in one of the regions to resolve the conflict")
 }
 
 // nameRanks give what a region may be called by. What an earlier one gives to any region is not taken by a later one: an old name never

@@ -16,7 +16,7 @@ const longest = time.Hour
 
 func normalResilience(m *pb.Resilience) error {
 	if m.GetBalance() == nil && m.GetRetry() == nil && m.GetTimeouts() == nil && m.GetBreaker() == nil && m.GetOutliers() == nil && m.GetBounds() == nil {
-		return fault.Field("resilience", "says nothing").WithHint("give balance, retry, timeouts, breaker, outliers or bounds")
+		return fault.Field("resilience", "has no settings").WithHint("set balance, retry, timeouts, breaker, outliers or bounds")
 	}
 	single := m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_ROUTE || m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_GATEWAY
 	if single {
@@ -34,12 +34,12 @@ func normalResilience(m *pb.Resilience) error {
 		return err
 	}
 	if proto.Size(m.GetBreaker()) > 0 && proto.Size(m.GetOutliers()) > 0 { // an empty one takes that of a more general policy away
-		return fault.Field("resilience.outliers", "does not go with a breaker, which takes single instances out, too").
-			WithHint("leave out the breaker, so that a part of the instances stays whatever they answer, or leave out these")
+		return fault.Field("resilience.outliers", "cannot be combined with breaker, which also ejects individual instances").
+			WithHint("remove breaker, so that some instances stay in service however they respond, or remove outliers")
 	}
 	if b := m.GetBreaker(); b.GetHalfOpen() != 0 {
-		return fault.Field("resilience.breaker.half_open", "is not possible: proxies cannot count the calls of a breaker that is half open").
-			WithHint("use probe: gradual, which lets a part of the requests through, and more of them the more succeed")
+		return fault.Field("resilience.breaker.half_open", "is not supported, because proxies cannot count calls while a breaker is half-open").
+			WithHint("use probe: gradual, which admits a share of the requests and increases it as they succeed")
 	}
 	if err := normalEjection("resilience.breaker", m.GetBreaker()); err != nil {
 		return err
@@ -60,8 +60,8 @@ func forSingleRequests(m *pb.Resilience) error {
 		{"retry.budget", m.GetRetry().GetBudget() != 0},
 	} {
 		if part.there {
-			return fault.Field("resilience."+part.name, "is not for a %s: all requests to a service share it", targetWord(m.GetTarget().GetKind())).
-				WithHint("put it into a policy for the service: target: {kind: service, name: ...}")
+			return fault.Field("resilience."+part.name, "is not valid for a %s, because all requests to a service share this setting", targetWord(m.GetTarget().GetKind())).
+				WithHint("move it to a policy for the service: target: {kind: service, name: ...}")
 		}
 	}
 	return nil
@@ -75,10 +75,10 @@ func normalBalance(b *pb.Balance, route bool) error {
 	hashes := b.GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_RING_HASH || b.GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_MAGLEV
 	switch h := b.GetHash(); {
 	case h == nil && hashes:
-		return fault.Field(field+".hash", "is missing").WithHint("say what keeps a user on one instance: hash: {header: x-user}, {cookie: sid} or {source: true}")
+		return fault.Field(field+".hash", "is missing").WithHint("specify the hash key for session affinity: hash: {header: x-user}, {cookie: sid} or {source: true}")
 	case h == nil:
 	case b.GetPolicy() != 0 && !hashes:
-		return fault.Field(field+".hash", "has no effect with this policy").WithHint("use ring_hash or maglev, or leave out the policy")
+		return fault.Field(field+".hash", "has no effect with this load balancing policy").WithHint("use ring_hash or maglev, or omit policy")
 	default:
 		if err := normalHash(field+".hash", h); err != nil {
 			return err
@@ -88,14 +88,14 @@ func normalBalance(b *pb.Balance, route bool) error {
 		return nil
 	}
 	if hashes || b.GetHash() != nil || b.GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_RANDOM {
-		return fault.Field(field+".slow_start", "is for round_robin and least_request")
+		return fault.Field(field+".slow_start", "is only valid for round_robin and least_request")
 	}
 	return duration(field+".slow_start", &b.SlowStart, 0, time.Second, longest)
 }
 
 func normalHash(field string, h *pb.Hash) error {
 	if h.GetHeader() == "" && h.GetCookie() == "" && !h.GetSource() {
-		return fault.Field(field, "names nothing").WithHint("give a header, a cookie or source: true")
+		return fault.Field(field, "does not specify a hash key").WithHint("set header, cookie or source: true")
 	}
 	if h.GetHeader() != "" {
 		if err := headerName(field+".header", h.GetHeader()); err != nil {
@@ -103,13 +103,13 @@ func normalHash(field string, h *pb.Hash) error {
 		}
 	}
 	if h.GetCookie() != "" && !httpguts.ValidHeaderFieldName(h.GetCookie()) { // both are tokens
-		return fault.Field(field+".cookie", "%s is no name of a cookie", shown(h.GetCookie())).WithHint("use letters, digits, hyphens and underscores")
+		return fault.Field(field+".cookie", "%s is not a valid cookie name", shown(h.GetCookie())).WithHint("use letters, digits, hyphens and underscores")
 	}
 	switch {
 	case h.GetTtl() == nil:
 		return nil
 	case h.GetCookie() == "":
-		return fault.Field(field+".ttl", "is how long a cookie lasts, and there is none")
+		return fault.Field(field+".ttl", "is the lifetime of a cookie and requires cookie")
 	default:
 		return duration(field+".ttl", &h.Ttl, 0, 0, 10*365*24*time.Hour)
 	}
@@ -122,11 +122,11 @@ func normalRetry(r *pb.Retry, limits *pb.Timeouts) error {
 	case r == nil:
 		return nil
 	case never && (len(r.GetOn()) > 0 || r.GetHedge() || r.GetAllMethods() || r.GetBudget() != 0 || r.GetBackoff() != nil):
-		return fault.Field(field+".attempts", "is 0, and the rest of retry says when").WithHint("leave out one of them")
+		return fault.Field(field+".attempts", "is 0, which disables retries, but other retry fields are set").WithHint("remove either attempts or the other fields")
 	case r.GetAllMethods() && len(r.GetOn()) == 0 && !r.GetHedge():
 		return fault.Field(field+".all_methods", "has no effect without on or hedge")
 	case r.GetHedge() && limits.GetTry().AsDuration() == 0:
-		return fault.Field("resilience.timeouts.try", "is missing").WithHint("hedging begins when an attempt has taken that long")
+		return fault.Field("resilience.timeouts.try", "is missing").WithHint("hedging starts when an attempt exceeds this timeout")
 	case r.GetBackoff() == nil:
 		return nil
 	default:

@@ -91,7 +91,7 @@ func ResourceKind(name string) (record.Kind, error) {
 			return record.Kind(k), nil
 		}
 	}
-	return 0, fault.Field("kind", "%s is no kind of resource", shown(name)).WithHint("use %s", strings.Join(ResourceKinds(), ", "))
+	return 0, fault.Field("kind", "%s is not a valid resource kind", shown(name)).WithHint("use %s", strings.Join(ResourceKinds(), ", "))
 }
 
 // IsResource reports whether the resource API has a kind.
@@ -114,7 +114,7 @@ func NameOf(k *record.Key) string {
 func ResourceRef(in *pb.Resource) (Ref, error) {
 	kind, m := resourceValue(in)
 	if kind == 0 {
-		return Ref{}, fault.Field("resource", "is of no kind").WithHint("set one of %s", strings.Join(ResourceKinds(), ", "))
+		return Ref{}, fault.Field("resource", "does not specify a kind").WithHint("set one of %s", strings.Join(ResourceKinds(), ", "))
 	}
 	text := func(field protoreflect.Name) string {
 		if f := m.Descriptor().Fields().ByName(field); f != nil && f.Kind() == protoreflect.StringKind {
@@ -307,7 +307,7 @@ func DeleteResourceOp(v *View, ref Ref, expect uint64, w Write) (record.Op, erro
 
 // unconditional refuses a condition for an operation that has none.
 func unconditional(k record.Kind) error {
-	return fault.Field("expect_revision", "is not taken for a %s", k.Name()).WithHint("leave it out")
+	return fault.Field("expect_revision", "is not supported for a %s", k.Name()).WithHint("remove it")
 }
 
 // ResourceAnswer gives a record as the resource API shows it; without a source as it is written. A deletion has only names, revisions and
@@ -324,12 +324,12 @@ func ResourceAnswer(v *View, in NamespaceKey, source *pb.Source, r *record.Recor
 	case show != nil:
 		m := show(v, in, r)
 		if m == nil {
-			return nil, fault.New(fault.Corrupt, "the stored %s does not decode", thing(r.Key))
+			return nil, fault.New(fault.Corrupt, "cannot decode the stored %s", thing(r.Key))
 		}
 		value = m.ProtoReflect()
 	case !r.Deleted:
 		if err := proto.Unmarshal(r.Value, value.Interface()); err != nil {
-			return nil, fault.Wrap(fault.Corrupt, err, "the stored %s does not decode", thing(r.Key))
+			return nil, fault.Wrap(fault.Corrupt, err, "cannot decode the stored %s", thing(r.Key))
 		}
 	}
 	set := func(name protoreflect.Name, v protoreflect.Value) {

@@ -49,15 +49,15 @@ func checkRollout(field string, r *pb.Rollout) error {
 	p, before := PlanOf(r), uint32(0)
 	for n, share := range p.Steps {
 		if share <= before || share > 100 {
-			return fault.Field(indexed(field+".steps", n), "is %d", share).WithHint("steps are rising shares of the proxies, 1 to 100 percent: [5, 50, 100]")
+			return fault.Field(indexed(field+".steps", n), "is %d", share).WithHint("steps must be increasing percentages of the proxies, from 1 to 100, such as [5, 50, 100]")
 		}
 		before = share
 	}
 	if p.Wait < time.Second || p.Wait > 24*time.Hour {
-		return fault.Field(field+".wait", "is %s", p.Wait).WithHint("give 1s to 24h")
+		return fault.Field(field+".wait", "is %s", p.Wait).WithHint("use 1s to 24h")
 	}
 	if !(p.MaxErrors >= 0 && p.MaxErrors <= 100) { // also NaN
-		return fault.Field(field+".max_errors", "is %g", p.MaxErrors).WithHint("give 0 to 100 percentage points")
+		return fault.Field(field+".max_errors", "is %g", p.MaxErrors).WithHint("use 0 to 100 percentage points")
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (r *RolloutView) Summary() string {
 	case step == 0:
 		return "no proxy has the new version yet"
 	default:
-		return fmt.Sprintf("step %d of %d gives the new version to %d of %d proxies", step, len(r.Plan().Steps), len(r.Record.GetCanaries()), r.Record.GetProgress().GetProxies())
+		return fmt.Sprintf("step %d of %d sends the new version to %d of %d proxies", step, len(r.Plan().Steps), len(r.Record.GetCanaries()), r.Record.GetProgress().GetProxies())
 	}
 }
 

@@ -43,7 +43,7 @@ func stage(v *View, t *record.Txn, atOnce bool) error {
 	key, value := t.Then[0].Key, t.Then[0].Value
 	p, ok := decodePolicy(key.Kind.Name(), value)
 	if !ok {
-		return fault.New(fault.Internal, "%s does not decode", thing(key))
+		return fault.New(fault.Internal, "cannot decode %s", thing(key))
 	}
 	in, _ := v.NamespaceNamed(key.Tenant, key.Namespace)
 	ref := Ref{in, key.Kind, key.Name}
@@ -53,13 +53,13 @@ func stage(v *View, t *record.Txn, atOnce bool) error {
 		return nil
 	}
 	if exists && stable.Target != in.targetOf(p.GetTarget()) {
-		return fault.Field(key.Kind.Name()+".target", "is %s now, and a rollout cannot change it", stable.Target).
-			WithHint("write a policy with another name for the new target, or this one with `supercluster apply --at-once`")
+		return fault.Field(key.Kind.Name()+".target", "is currently %s, and a rollout cannot change it", stable.Target).
+			WithHint("create a policy with a different name for the new target, or apply this policy with `supercluster apply --at-once`")
 	}
 	if last, ok := v.Rollout(ref); ok && !last.Promoted() && proto.Equal(last.Candidate.Policy, p) {
 		if !last.Running() {
 			return fault.New(fault.Conflict, "this version of %s was rolled back: %s", ref, last.Record.GetReason()).
-				WithHint("change it, or try it again: supercluster rollout retry %s %s", key.Kind.Name(), key.Name)
+				WithHint("change the policy, or retry the rollout: supercluster rollout retry %s %s", key.Kind.Name(), key.Name)
 		}
 		t.Then = []record.TxnOp{get(rolloutKey(key))} // the rollout goes on
 		return nil
@@ -136,8 +136,8 @@ func ControlRolloutOp(v *View, of Ref, action pb.RolloutAction, w Write) (record
 		guard(op.Txn, rolloutKey(key), r.ModifyRevision)
 		return op, nil
 	case r.Promoted() && !promote:
-		return record.Op{}, fault.New(fault.Conflict, "the new version of %s is promoted already", of).
-			WithHint("`supercluster history %s %s` lists earlier versions, and `supercluster rollback` brings one back", of.Kind.Name(), of.Name)
+		return record.Op{}, fault.New(fault.Conflict, "the new version of %s has already been promoted", of).
+			WithHint("`supercluster history %s %s` lists earlier versions, and `supercluster rollback` restores one", of.Kind.Name(), of.Name)
 	case r.Promoted(), stop && !r.Running(), !stop && !promote && r.Running():
 		return w.txn(key.Tenant, record.ShardData, nil, []record.TxnOp{get(rolloutKey(key))}, nil), nil
 	case stop:

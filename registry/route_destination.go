@@ -36,7 +36,7 @@ func oneOf(message string, parts ...named) error {
 		case first == "":
 			first = p.name
 		default:
-			return fault.Field(message+"."+p.name, "and %s exclude each other", first).WithHint("name one of them")
+			return fault.Field(message+"."+p.name, "cannot be combined with %s", first).WithHint("specify only one of them")
 		}
 	}
 	return nil
@@ -51,13 +51,13 @@ func normalDestination(out *pb.Route) error {
 		return err
 	}
 	if !slices.ContainsFunc(parts, func(p named) bool { return p.there }) {
-		return fault.Field("route.service", "is empty").WithHint("name the service that the requests go to, or backends, redirect or answer")
+		return fault.Field("route.service", "is empty").WithHint("specify the service that receives the requests, or set backends, redirect or answer")
 	}
 	if out.GetService() != "" {
 		return destination("route", out.GetService(), "", out.GetPort())
 	}
 	if out.GetPort() != "" {
-		return fault.Field("route.port", "is that of `service`, which is not there").WithHint("each of the backends has its own")
+		return fault.Field("route.port", "is only valid with `service`").WithHint("set the port on each backend")
 	}
 	if err := normalBackends(out); err != nil {
 		return err
@@ -103,16 +103,16 @@ func normalBackends(out *pb.Route) error {
 		}
 		k := place{b.GetService(), b.GetNamespace(), b.GetPort(), b.GetRegion()}
 		if first, twice := at[k]; twice {
-			return fault.Field(field, "is %s too", indexed("route.backends", first)).WithHint("add their weights")
+			return fault.Field(field, "is a duplicate of %s", indexed("route.backends", first)).WithHint("merge the entries and add up their weights")
 		}
 		at[k] = i
 		if b.GetWeight() > maxShare {
-			return fault.Field(field+".weight", "%d is above the limit %d", b.GetWeight(), maxShare)
+			return fault.Field(field+".weight", "%d exceeds the maximum of %d", b.GetWeight(), maxShare)
 		}
 		sum += WeightOf(b)
 	}
 	if len(all) > 0 && sum == 0 {
-		return fault.Field("route.backends", "have weights that sum to 0: nobody would get a request").WithHint("give one of them a weight above 0")
+		return fault.Field("route.backends", "the weights sum to 0, so no backend would receive requests").WithHint("set at least one weight above 0")
 	}
 	return nil
 }
@@ -131,17 +131,17 @@ func normalRedirect(out *pb.Route) error {
 	r.Scheme = strings.ToLower(r.GetScheme())
 	switch {
 	case proto.Size(r) == 0 || proto.Equal(r, &pb.Redirect{Status: r.GetStatus()}):
-		return fault.Field(field, "leads to the same address").WithHint("name a scheme, host, port, path or prefix")
+		return fault.Field(field, "redirects to the same URL").WithHint("specify a scheme, host, port, path or prefix")
 	case !slices.Contains([]string{"", "http", "https"}, r.GetScheme()):
-		return fault.Field(field+".scheme", "%s is neither http nor https", shown(r.GetScheme()))
+		return fault.Field(field+".scheme", "%s must be http or https", shown(r.GetScheme()))
 	case r.GetPort() > 65535:
-		return fault.Field(field+".port", "%d is no port", r.GetPort())
+		return fault.Field(field+".port", "%d is not a valid port", r.GetPort())
 	case !slices.Contains([]uint32{0, 301, 302, 303, 307, 308}, r.GetStatus()):
-		return fault.Field(field+".status", "%d is no status of a redirect", r.GetStatus()).WithHint("use 301, 302, 303, 307 or 308")
+		return fault.Field(field+".status", "%d is not a redirect status", r.GetStatus()).WithHint("use 301, 302, 303, 307 or 308")
 	}
 	if r.GetHost() != "" {
 		if r.Host = plainHost(r.GetHost()); strings.HasPrefix(r.GetHost(), "*") {
-			return fault.Field(field+".host", "%s is no host to go to", shown(r.GetHost())).WithHint("leave it out to keep the host")
+			return fault.Field(field+".host", "%s is not a valid redirect host", shown(r.GetHost())).WithHint("omit host to keep the host of the request")
 		}
 		if err := host(field+".host", r.GetHost()); err != nil {
 			return err
@@ -156,7 +156,7 @@ func newPath(field string, route *pb.Route, prefix, path string) error {
 		return err
 	}
 	if prefix != "" && (route.GetMatch().GetPath() != "" || route.GetMatch().GetRegex() != "") {
-		return fault.Field(field+".prefix", "stands for the prefix of the route, which has none").WithHint("use %s.path", field)
+		return fault.Field(field+".prefix", "replaces the prefix of the route, but the route does not match by prefix").WithHint("use %s.path", field)
 	}
 	for _, p := range []struct{ name, text string }{{"prefix", prefix}, {"path", path}} {
 		if p.text == "" {
@@ -166,7 +166,7 @@ func newPath(field string, route *pb.Route, prefix, path string) error {
 			return err
 		}
 		if !strings.HasPrefix(p.text, "/") || strings.ContainsAny(p.text, "?# "+noPath) {
-			return fault.Field(field+"."+p.name, "%s is no path", shown(p.text)).WithHint("begin with `/`; a space is %%20, and the query stays as it is")
+			return fault.Field(field+"."+p.name, "%s is not a valid path", shown(p.text)).WithHint("start with `/` and encode a space as %%20; the query string is preserved")
 		}
 	}
 	return nil
@@ -179,7 +179,7 @@ func normalRewrite(out *pb.Route) error {
 		return nil
 	}
 	if out.GetRedirect() != nil || out.GetAnswer() != nil {
-		return fault.Field(field, "is for requests that go to a service").WithHint("leave it out")
+		return fault.Field(field, "is only valid for routes that forward requests to a service").WithHint("remove it")
 	}
 	if err := oneOf(field, named{"prefix", r.GetPrefix() != ""}, named{"path", r.GetPath() != ""}, named{"regex", r.GetRegex() != ""}); err != nil {
 		return err
@@ -192,7 +192,7 @@ func normalRewrite(out *pb.Route) error {
 	}
 	if r.GetHost() != "" {
 		if r.Host = plainHost(r.GetHost()); strings.HasPrefix(r.GetHost(), "*") {
-			return fault.Field(field+".host", "%s is no host", shown(r.GetHost()))
+			return fault.Field(field+".host", "%s is not a valid host", shown(r.GetHost()))
 		}
 		if err := host(field+".host", r.GetHost()); err != nil {
 			return err
@@ -208,7 +208,7 @@ func normalRewrite(out *pb.Route) error {
 func substitution(field string, r *pb.Rewrite) error {
 	if r.GetRegex() == "" {
 		if r.GetSubstitution() != "" {
-			return fault.Field(field+".substitution", "stands for what `regex` matches, which is not there")
+			return fault.Field(field+".substitution", "requires `regex`")
 		}
 		return nil
 	}
@@ -221,7 +221,7 @@ func substitution(field string, r *pb.Rewrite) error {
 	}
 	if strings.ContainsAny(s, " #") {
 		return fault.Field(field+".substitution", "%s contains a space or `#`, which a request target cannot contain", shown(s)).
-			WithHint("write %%20 or %%23, and leave out NGINX flags such as `break`")
+			WithHint("use %%20 or %%23, and omit NGINX flags such as `break`")
 	}
 	groups := regexp.MustCompile(r.GetRegex()).NumSubexp()
 	for i := 0; i < len(s); i++ {
@@ -233,10 +233,10 @@ func substitution(field string, r *pb.Rewrite) error {
 			continue
 		}
 		if i == len(s) || s[i] < '0' || s[i] > '9' {
-			return fault.Field(field+".substitution", "%s has a `\\` without a number", shown(s)).WithHint("`\\1` is the first group; the character itself is `\\\\`")
+			return fault.Field(field+".substitution", "%s has a `\\` that is not followed by a group number", shown(s)).WithHint("use `\\1` for the first group and `\\\\` for a literal backslash")
 		}
 		if group := int(s[i] - '0'); group > groups {
-			return fault.Field(field+".substitution", "%s names group %d of %d", shown(s), group, groups)
+			return fault.Field(field+".substitution", "%s refers to group %d, but the number of groups is %d", shown(s), group, groups)
 		}
 	}
 	return nil
@@ -248,10 +248,10 @@ func normalMirror(out *pb.Route) error {
 		return nil
 	}
 	if out.GetRedirect() != nil || out.GetAnswer() != nil {
-		return fault.Field("route.mirror", "is for requests that go to a service").WithHint("leave it out")
+		return fault.Field("route.mirror", "is only valid for routes that forward requests to a service").WithHint("remove it")
 	}
 	if m.Percent != nil && !(m.GetPercent() >= 0 && m.GetPercent() <= 100) { // not a number either
-		return fault.Field("route.mirror.percent", "%v is not between 0 and 100", m.GetPercent())
+		return fault.Field("route.mirror.percent", "%v must be between 0 and 100", m.GetPercent())
 	}
 	return destination("route.mirror", m.GetService(), m.GetNamespace(), m.GetPort())
 }
@@ -262,15 +262,15 @@ func checkAnswer(a *pb.Answer) error {
 	case a == nil:
 		return nil
 	case a.GetStatus() < 200 || a.GetStatus() > 599:
-		return fault.Field(field+".status", "%d is no status of an answer", a.GetStatus()).WithHint("use 200 to 599")
+		return fault.Field(field+".status", "%d is not a valid response status", a.GetStatus()).WithHint("use 200 to 599")
 	case len(a.GetBody()) > maxAnswer:
-		return fault.Oversized(field+".body", "an answer", len(a.GetBody()), maxAnswer)
+		return fault.Oversized(field+".body", "a response body", len(a.GetBody()), maxAnswer)
 	}
 	if err := text(field+".body", a.GetBody(), maxAnswer); err != nil {
 		return err
 	}
 	if t := a.GetContentType(); t != "" && (len(t) > 255 || !httpguts.ValidHeaderFieldValue(t) || !strings.Contains(t, "/")) {
-		return fault.Field(field+".content_type", "%s is no type of content", shown(t)).WithHint("such as application/json")
+		return fault.Field(field+".content_type", "%s is not a valid content type", shown(t)).WithHint("for example, application/json")
 	}
 	return nil
 }
@@ -288,11 +288,11 @@ func normalTimeouts(field string, t *pb.Timeouts) error {
 			return err
 		}
 		if got := d.time.AsDuration(); got != 0 && got < time.Millisecond {
-			return fault.Field(field+"."+d.name, "%v is below 1ms", got)
+			return fault.Field(field+"."+d.name, "%v is below the minimum of 1ms", got)
 		}
 	}
 	if total, try := t.GetTotal().AsDuration(), t.GetTry().AsDuration(); total > 0 && try > total {
-		return fault.Field(field+".try", "%v is above the total of %v", try, total)
+		return fault.Field(field+".try", "%v exceeds the total timeout of %v", try, total)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func normalMatch(out *pb.Route) error {
 	}
 	if p := m.GetPrefix(); p != "" {
 		if out.GetPrefix() != "" && out.GetPrefix() != p {
-			return fault.Field("route.match.prefix", "%s is not the prefix %s of the route", shown(p), shown(out.GetPrefix())).WithHint("name one of them")
+			return fault.Field("route.match.prefix", "%s conflicts with the route's prefix %s", shown(p), shown(out.GetPrefix())).WithHint("specify only one of them")
 		}
 		out.Prefix, m.Prefix = p, ""
 	}
@@ -62,7 +62,7 @@ func normalMethods(m *pb.RouteMatch) error {
 	for i, method := range m.GetMethods() {
 		method = strings.ToUpper(method)
 		if len(method) > 32 || !httpguts.ValidHeaderFieldName(method) {
-			return fault.Field(indexed("route.match.methods", i), "%s is no method of HTTP", shown(method))
+			return fault.Field(indexed("route.match.methods", i), "%s is not a valid HTTP method", shown(method))
 		}
 		m.Methods[i] = method
 	}
@@ -100,7 +100,7 @@ func normalValues(m *pb.RouteMatch) error {
 				return err
 			}
 			if _, twice := plain[name]; twice {
-				return fault.Field(at, "stands there twice, in another letter case")
+				return fault.Field(at, "is listed twice with different capitalization")
 			}
 			check := valueOf
 			if part.patterns {
@@ -120,7 +120,7 @@ func normalValues(m *pb.RouteMatch) error {
 
 func matchedHeader(field, name string) error {
 	if name == "host" || name == ":authority" {
-		return fault.Field(field, "is no header to match").WithHint("name the host in hosts")
+		return fault.Field(field, "cannot be matched as a header").WithHint("specify the host in hosts")
 	}
 	return headerName(field, name)
 }
@@ -128,14 +128,14 @@ func matchedHeader(field, name string) error {
 // headerName checks the name of a header.
 func headerName(field, name string) error {
 	if len(name) > maxMetadataKey || !httpguts.ValidHeaderFieldName(name) {
-		return fault.Field(field, "%s is no name of a header", shown(name)).WithHint("use letters, digits and hyphens, such as x-beta")
+		return fault.Field(field, "%s is not a valid header name", shown(name)).WithHint("use letters, digits and hyphens, such as x-beta")
 	}
 	return nil
 }
 
 func parameter(field, name string) error {
 	if name == "" || strings.ContainsAny(name, "&=#") {
-		return fault.Field(field, "%s is no name of a parameter", shown(name)).WithHint("write what stands before the `=`, as the client escapes it")
+		return fault.Field(field, "%s is not a valid query parameter name", shown(name)).WithHint("specify the part before the `=`, encoded as the client sends it")
 	}
 	return line(field, name, maxMetadataKey)
 }
@@ -144,7 +144,7 @@ func valueOf(field, value string) error { return line(field, value, maxPath) }
 
 func somePattern(field, value string) error {
 	if value == "" {
-		return fault.Field(field, "is empty").WithHint("`.*` is for every value")
+		return fault.Field(field, "is empty").WithHint("use `.*` to match any value")
 	}
 	return expression(field, value)
 }

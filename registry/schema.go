@@ -39,7 +39,7 @@ func normalSchema(out *pb.Schema) error {
 		return fault.Oversized("schema.document", "a schema", n, MaxSchema)
 	}
 	if _, err := Digest(pb.Format_FORMAT_YAML, []byte(out.GetDocument())); err != nil { // it bounds aliases
-		return fault.Field("schema.document", "is no JSON Schema: %s", err)
+		return fault.Field("schema.document", "is not a valid JSON Schema: %s", err)
 	}
 	left := math.MaxInt // of the schema itself, which is small
 	_, _, err := compileSchema(out, &left)
@@ -53,7 +53,7 @@ const schemaAt = "schema://document/"
 type noLoader struct{}
 
 func (noLoader) Load(url string) (any, error) {
-	return nil, errors.New("it refers to " + url + ": a $ref stays within the document")
+	return nil, errors.New("the schema refers to " + url + ", but a $ref must point inside the document")
 }
 
 // steps counts down the work of judging; the library asks it wherever it holds a schema against a value.
@@ -92,7 +92,7 @@ func compileSchema(s *pb.Schema, left *int) (_ *jsonschema.Schema, choices int, 
 			}
 		}
 	}
-	return nil, 0, fault.Field("schema.document", "is no JSON Schema: %s", strings.NewReplacer(schemaAt+"#", "", schemaAt, "").Replace(plainly(err)))
+	return nil, 0, fault.Field("schema.document", "is not a valid JSON Schema: %s", strings.NewReplacer(schemaAt+"#", "", schemaAt, "").Replace(plainly(err)))
 }
 
 // plainly gives an error of the library in one line, the place in the document first. What an entry holds may be secret: it is not repeated,
@@ -108,9 +108,9 @@ func plainly(err error) string {
 	at := "at '/" + strings.Join(wrong.InstanceLocation, "/") + "': "
 	switch k := wrong.ErrorKind.(type) {
 	case *kind.Format:
-		return at + "is no valid " + k.Want
+		return at + "is not a valid " + k.Want
 	case *kind.RefCycle:
-		return at + "the schema refers to itself without end"
+		return at + "the schema has a circular reference"
 	case *kind.Pattern:
 		return at + "does not match pattern " + strconv.Quote(k.Want)
 	}
@@ -147,7 +147,7 @@ func Breaks(s *pb.Schema, format pb.Format, value []byte) (err error) {
 	return nil
 }
 
-var errTooLong = errors.New("it takes too long to judge")
+var errTooLong = errors.New("validation takes too long")
 
 // count gives how many values there are within a value, and how many of them stand in lists called enum.
 func count(tree any) (values, choices int) {
@@ -180,7 +180,7 @@ func (v *View) meetsSchemas(field string, in NamespaceKey, name string, format p
 			continue
 		}
 		if err := Breaks(s.Message, format, value); err != nil {
-			return fault.Field(dotted(field, "value"), "%s breaks schema %q: %s", shown(name), s.Message.GetName(), err).
+			return fault.Field(dotted(field, "value"), "%s violates schema %q: %s", shown(name), s.Message.GetName(), err).
 				WithHint("supercluster get schema %s", s.Message.GetName())
 		}
 	}
@@ -198,7 +198,7 @@ func jsonOf(format pb.Format, value []byte) (any, error) {
 			return nil, err
 		}
 		if len(documents) != 1 || len(documents[0].Content) != 1 {
-			return nil, fmt.Errorf("it holds %d documents of YAML: a schema is for one", len(documents))
+			return nil, fmt.Errorf("found %d YAML documents, but schema validation requires exactly one", len(documents))
 		}
 		return treeOf(documents[0].Content[0])
 	case pb.Format_FORMAT_TOML:

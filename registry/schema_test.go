@@ -31,10 +31,10 @@ func TestBreaks(t *testing.T) {
 		{limits, json, `{"limit": 0}`, "at '/limit': minimum: got 0, want 1"},
 		{limits, yaml, "limit: ten\n", "at '/limit': got string, want integer"},
 		{limits, toml, "limit = 1\nother = 2\n", "at '': additional properties 'other' not allowed"},
-		{limits, json, `{"limit": 1, "name": "x"}`, "at '/name': is no valid email"},
+		{limits, json, `{"limit": 1, "name": "x"}`, "at '/name': is not a valid email"},
 		{`{"pattern": "^a+$"}`, text, "secret", "at '/': does not match pattern \"^a+$\""},
 		{limits, text, "limit: 10", "at '': got string, want object"},
-		{limits, yaml, "limit: 1\n---\nlimit: 2\n", "2 documents"},
+		{limits, yaml, "limit: 1\n---\nlimit: 2\n", "2 YAML documents"},
 		{"type: object\nrequired: [a]\n", yaml, "a: 1", ""},
 		{"false", json, "1", "false schema"},
 		{"true", json, "1", ""},
@@ -45,9 +45,9 @@ func TestBreaks(t *testing.T) {
 		{`{"pattern": "^(a?){999}$"}`, text, strings.Repeat("a", 1<<20), "takes too long"},
 		{`{"pattern": "^[a-z0-9 ,.]+$"}`, text, strings.Repeat("a text, ", 1<<17), ""},
 		// A schema that refers to itself before it looks into the value says nothing about any.
-		{`{"$ref": "#"}`, json, "1", "refers to itself without end"},
-		{`{"allOf": [{"$ref": "#"}]}`, json, "1", "refers to itself without end"},
-		{`{"$dynamicRef": "#"}`, json, "1", "refers to itself without end"},
+		{`{"$ref": "#"}`, json, "1", "has a circular reference"},
+		{`{"allOf": [{"$ref": "#"}]}`, json, "1", "has a circular reference"},
+		{`{"$dynamicRef": "#"}`, json, "1", "has a circular reference"},
 		{`{"items": {"enum": [` + strings.Repeat(`"a", `, 5000) + `"b"]}}`, json, "[" + strings.Repeat(`"b", `, 5000) + `"b"]`, "takes too long"},
 	} {
 		err := registry.Breaks(&pb.Schema{Document: tt.schema}, tt.format, []byte(tt.value))
@@ -75,9 +75,9 @@ func TestSchema_Refused(t *testing.T) {
 	}
 	for document, want := range map[string]string{
 		`{"type": "objekt"}`:                 "/type",
-		`{"$ref": "` + web.URL + `/a.json"}`: "a $ref stays within the document",
-		`{"$ref": "file://` + file + `"}`:    "a $ref stays within the document",
-		`{"$ref": "other.json"}`:             "a $ref stays within the document",
+		`{"$ref": "` + web.URL + `/a.json"}`: "a $ref must point inside the document",
+		`{"$ref": "file://` + file + `"}`:    "a $ref must point inside the document",
+		`{"$ref": "other.json"}`:             "a $ref must point inside the document",
 		`{"$ref": "#/$defs/none"}`:           "none",
 		`{"pattern": "("}`:                   "pattern",
 		`{"type": `:                          "line 1: did not find",

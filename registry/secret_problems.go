@@ -43,12 +43,12 @@ func decryptionFailure(key *envelope.Key, in NamespaceKey, m *pb.TLSCertificate)
 	needed := m.GetSealed().GetKey()
 	switch {
 	case key == nil:
-		return fmt.Sprintf("there is no secrets.key; set it to the file with key %s", needed)
+		return fmt.Sprintf("secrets.key is not set; set it to the file with key %s", needed)
 	case key.ID() != needed:
-		return fmt.Sprintf("secrets.key holds key %s; set it to the file with key %s, or write the private key again", key.ID(), needed)
+		return fmt.Sprintf("secrets.key contains key %s; set it to the file with key %s, or upload the private key again", key.ID(), needed)
 	}
 	if _, err := OpenKey(key, in, m); err != nil {
-		return "secrets.key is the right one, but the stored data is damaged; write the private key again"
+		return "secrets.key is correct, but the stored data is corrupt; upload the private key again"
 	}
 	return ""
 }

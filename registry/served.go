@@ -54,14 +54,14 @@ func normalServes(m *pb.Gateway) error {
 	for i, s := range m.GetServes() {
 		at := indexed(field, i)
 		if s.GetTenant() == "" && s.GetNamespace() == "" {
-			return fault.Field(at, "names neither a tenant nor a namespace").WithHint("what no entry has is for the routes of namespace %q", own.Namespace)
+			return fault.Field(at, "requires a tenant or a namespace").WithHint("hosts that no entry lists are served by the routes of namespace %q", own.Namespace)
 		}
 		if err := cmp.Or(optionalLabel(at+".tenant", s.GetTenant()), optionalLabel(at+".namespace", s.GetNamespace())); err != nil {
 			return err
 		}
 		if servedBy(own, s).Tenant != own.Tenant && len(m.GetProxies()) == 0 {
-			return fault.Field("gateway.proxies", "is empty, and whoever is this gateway learns the instances of tenant %q", s.GetTenant()).
-				WithHint("list the proxies that may be it, by the names in their certificates: proxies: [edge-1]; `*` is every proxy of the namespace")
+			return fault.Field("gateway.proxies", "is required, because a proxy that acts as this gateway receives the instances of tenant %q", s.GetTenant()).
+				WithHint("list the allowed proxies by the names in their certificates, such as proxies: [edge-1]; `*` allows every proxy in the namespace")
 		}
 		if err := servedHosts(at+".hosts", s, taken); err != nil {
 			return err
@@ -79,11 +79,11 @@ func servedLogs(field string, own NamespaceKey, all []*pb.ServedHosts) error {
 		at, in := indexed(field, i)+".access_log", servedBy(own, s)
 		switch {
 		case in == own:
-			return fault.Field(at, "is for other namespaces than the gateway's").WithHint("write a telemetry policy for the gateway")
+			return fault.Field(at, "is only valid for namespaces other than the gateway's own").WithHint("create a telemetry policy for the gateway")
 		case logged[in]:
-			return fault.Field(at, "is the second one for namespace %q of tenant %q", in.Namespace, in.Tenant)
+			return fault.Field(at, "namespace %q of tenant %q already has an access log", in.Namespace, in.Tenant)
 		case len(logged) == maxServedLogs:
-			return fault.Field(at, "is one more than the %d that a gateway may have", maxServedLogs).WithHint("split the gateway's log by its field tenant in the collector")
+			return fault.Field(at, "exceeds the limit of %d access logs per gateway", maxServedLogs).WithHint("split the gateway's log by its tenant field in the collector")
 		}
 		logged[in] = true
 		if err := normalAccessLog(at, s.GetAccessLog()); err != nil {
@@ -103,7 +103,7 @@ func optionalLabel(field, s string) error {
 // servedHosts checks the hosts of an entry. taken has those of the entries before it.
 func servedHosts(field string, s *pb.ServedHosts, taken map[string]string) error {
 	if len(s.GetHosts()) == 0 {
-		return fault.Field(field, "is empty").WithHint("hosts: [shop.example, \"*.shop.example\"]")
+		return fault.Field(field, "is empty").WithHint("for example, hosts: [shop.example, \"*.shop.example\"]")
 	}
 	for n, h := range s.GetHosts() {
 		at := indexed(field, n)
@@ -112,10 +112,10 @@ func servedHosts(field string, s *pb.ServedHosts, taken map[string]string) error
 			return err
 		}
 		if other, twice := taken[h]; twice {
-			return fault.Field(at, "%q is %s too: a host belongs to one of them", h, other)
+			return fault.Field(at, "%q is a duplicate of %s: a host can belong to only one entry", h, other)
 		}
 		if taken[h] = at; len(taken) > maxServesHosts {
-			return fault.Field(field, "the entries have more than %d hosts together", maxServesHosts)
+			return fault.Field(field, "the entries have more than %d hosts in total", maxServesHosts)
 		}
 		s.Hosts[n] = h
 	}
@@ -206,7 +206,7 @@ func (v *View) NotServed(in NamespaceKey, hosts []string) []string {
 			}
 		}
 		if len(others) > 0 {
-			all = append(all, fmt.Sprintf("gateway %q of tenant %q does not serve it for %s, which belongs to another there", g.name, c.key.Tenant, strings.Join(others, ", ")))
+			all = append(all, fmt.Sprintf("gateway %q of tenant %q does not serve this route for %s, which it assigns to another namespace", g.name, c.key.Tenant, strings.Join(others, ", ")))
 		}
 		return true
 	})

@@ -16,10 +16,10 @@ func TestServes_Validation(t *testing.T) {
 		want   string
 	}{
 		{"good", []*pb.ServedHosts{{Tenant: "acme", Hosts: []string{"Acme.Example.", "*.acme.example"}}, {Namespace: "blog", Hosts: []string{"blog.example", "x.acme.example"}}}, ""},
-		{"nobody", []*pb.ServedHosts{{Hosts: []string{"a"}}}, "gateway.serves[0]: names neither a tenant nor a namespace"},
+		{"nobody", []*pb.ServedHosts{{Hosts: []string{"a"}}}, "gateway.serves[0]: requires a tenant or a namespace"},
 		{"no host", []*pb.ServedHosts{{Tenant: "acme"}}, "gateway.serves[0].hosts: is empty"},
-		{"no name", []*pb.ServedHosts{{Tenant: "acme", Hosts: []string{"a/b"}}}, "gateway.serves[0].hosts[0]: \"a/b\" is not a host name"},
-		{"twice", []*pb.ServedHosts{{Tenant: "acme", Hosts: []string{"a"}}, {Tenant: "beta", Hosts: []string{"b", "A"}}}, `gateway.serves[1].hosts[1]: "a" is gateway.serves[0].hosts[0] too`},
+		{"no name", []*pb.ServedHosts{{Tenant: "acme", Hosts: []string{"a/b"}}}, "gateway.serves[0].hosts[0]: \"a/b\" is not a valid host name"},
+		{"twice", []*pb.ServedHosts{{Tenant: "acme", Hosts: []string{"a"}}, {Tenant: "beta", Hosts: []string{"b", "A"}}}, `gateway.serves[1].hosts[1]: "a" is a duplicate of gateway.serves[0].hosts[0]`},
 		{"a bad tenant", []*pb.ServedHosts{{Tenant: "A", Hosts: []string{"a"}}}, "gateway.serves[0].tenant"},
 	} {
 		g := &pb.Gateway{Name: "edge", Proxies: []string{"edge-1"}, Serves: tt.serves, Listeners: []*pb.GatewayListener{{Name: "web", Port: 80}}}
@@ -32,7 +32,7 @@ func TestServes_Validation(t *testing.T) {
 			t.Errorf("%s: %s, want %s", tt.name, text, tt.want)
 		}
 		if g.Proxies = nil; tt.name == "good" {
-			if err := normalGateway(g); err == nil || !strings.Contains(err.Error(), `learns the instances of tenant "acme"`) {
+			if err := normalGateway(g); err == nil || !strings.Contains(err.Error(), `receives the instances of tenant "acme"`) {
 				t.Errorf("without proxies: %v", err)
 			}
 		}

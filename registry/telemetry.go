@@ -30,10 +30,10 @@ func forRequests(t *pb.Target) bool {
 
 func normalTelemetry(m *pb.Telemetry) error {
 	if m.GetAccessLog() == nil && m.GetTracing() == nil {
-		return fault.Field("telemetry", "says nothing").WithHint("give access_log or tracing")
+		return fault.Field("telemetry", "has no settings").WithHint("set access_log or tracing")
 	}
 	if len(m.GetLocked()) > 0 && m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_LISTENER {
-		return fault.Field("telemetry.locked", "is not for a listener: services and routes are the same for all listeners of a gateway").WithHint("lock it for the gateway")
+		return fault.Field("telemetry.locked", "is not valid for a listener, because all listeners of a gateway share the same services and routes").WithHint("lock the setting in a policy for the gateway")
 	}
 	if forRequests(m.GetTarget()) {
 		if err := telemetryOfRequests(m); err != nil {
@@ -64,8 +64,8 @@ func telemetryOfRequests(m *pb.Telemetry) error {
 		{"tracing.port", m.GetTracing().GetPort() != ""},
 	} {
 		if part.there {
-			return fault.Field("telemetry."+part.name, "is not for a %s: it stands in the listener, which does not know yet where a request goes", targetWord(m.GetTarget().GetKind())).
-				WithHint("put it into a policy for the gateway or the namespace; here `access_log: {}` logs nothing, and tracing takes percent")
+			return fault.Field("telemetry."+part.name, "is not valid for a %s, because the listener applies this setting before it routes a request", targetWord(m.GetTarget().GetKind())).
+				WithHint("move it to a policy for the gateway or the namespace; this target supports only `access_log: {}`, which disables logging, and tracing.percent")
 		}
 	}
 	return nil
@@ -85,7 +85,7 @@ func normalAccessLog(field string, l *pb.AccessLog) error {
 	}
 	only := l.GetOnly()
 	if s := only.GetStatus(); s != 0 && (s < 100 || s > 599) {
-		return fault.Field(field+".only.status", "%d is no HTTP status", s).WithHint("such as 500, which stands for those above it too")
+		return fault.Field(field+".only.status", "%d is not a valid HTTP status", s).WithHint("for example, 500 matches status 500 and above")
 	}
 	if only.GetSlower() != nil {
 		if err := duration(field+".only.slower", &only.Slower, 0, time.Millisecond, longest); err != nil {
@@ -96,7 +96,7 @@ func normalAccessLog(field string, l *pb.AccessLog) error {
 }
 
 func logFile(field, file string) error {
-	const hint = "use /dev/stdout, /dev/stderr, or a file below " + logFolder
+	const hint = "use /dev/stdout, /dev/stderr, or a file under " + logFolder
 	if err := line(field, file, maxPath); err != nil {
 		return err
 	}
@@ -104,14 +104,14 @@ func logFile(field, file string) error {
 	case file == "" || file == "/dev/stdout" || file == "/dev/stderr":
 		return nil
 	case !strings.HasPrefix(file, logFolder) || path.Clean(file) != file:
-		return fault.Field(field, "%s is no place for logs", shown(file)).WithHint(hint)
+		return fault.Field(field, "%s is not an allowed log destination", shown(file)).WithHint(hint)
 	}
 	return nil
 }
 
 func percentage(field string, p *float64) error {
 	if p != nil && !(*p >= 0 && *p <= 100) { // not a number either
-		return fault.Field(field, "%v is not between 0 and 100", *p)
+		return fault.Field(field, "%v must be between 0 and 100", *p)
 	}
 	return nil
 }

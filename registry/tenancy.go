@@ -44,7 +44,7 @@ func DeleteTenantOp(name string, w Write) (record.Op, error) {
 		return record.Op{}, err
 	}
 	if name == DefaultTenant {
-		return record.Op{}, fault.Field("name", "the tenant %q belongs to the region and stays", name)
+		return record.Op{}, fault.Field("name", "tenant %q is built in and cannot be deleted", name)
 	}
 	return w.tenancy(record.OpDeleteTenant, 0, record.Tenancy{Tenant: name}), nil
 }
@@ -90,7 +90,7 @@ func DeleteNamespaceOp(v *View, tenant, namespace string, w Write) (record.Op, e
 		return record.Op{}, err
 	}
 	if namespace == DefaultNamespace {
-		return record.Op{}, fault.Field("name", "the namespace %q belongs to its tenant and goes with it", namespace)
+		return record.Op{}, fault.Field("name", "namespace %q can only be deleted together with its tenant", namespace)
 	}
 	return w.tenancy(record.OpDeleteNamespace, t.GetId(),
 		record.Tenancy{Tenant: t.GetName(), Namespace: namespace}), nil
@@ -131,7 +131,7 @@ func PutNodeOp(in *pb.Node, w Write) (record.Op, error) {
 			return record.Op{}, err
 		}
 		if !hasPort(a.value) {
-			return record.Op{}, fault.Field(a.field, "%s is not host:port", shown(a.value))
+			return record.Op{}, fault.Field(a.field, "%s must be in the form host:port", shown(a.value))
 		}
 	}
 	value, err := encode(proto.CloneOf(in))

@@ -40,7 +40,7 @@ func putTenant(v *View, m proto.Message, c Condition, w Write) (record.Op, proto
 	old, exists := v.Tenant(in.GetName())
 	if !exists && c.ExpectRevision == 0 || c.CreateOnly {
 		if w.NewID == nil {
-			return record.Op{}, nil, fault.New(fault.Internal, "there is no id for the tenant")
+			return record.Op{}, nil, fault.New(fault.Internal, "cannot generate an id for the tenant")
 		}
 		op, _, err := CreateTenantOp(in, w.NewID(), w)
 		return op, nil, err

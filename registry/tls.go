@@ -23,11 +23,11 @@ const maxCA = 64 << 10
 func TLSText(t *pb.BackendTLS) string {
 	switch {
 	case t.GetInsecureSkipVerify():
-		return "over TLS with any certificate"
+		return "over TLS without certificate verification"
 	case t.GetCa() == SystemCA:
-		return "over TLS, verified for " + t.GetName() + " by the authorities that the machine trusts"
+		return "over TLS, verified for " + t.GetName() + " against the system's trusted CAs"
 	default:
-		return "over TLS, verified for " + t.GetName() + " by its own authorities"
+		return "over TLS, verified for " + t.GetName() + " against the service's own CAs"
 	}
 }
 
@@ -48,8 +48,8 @@ func defaultTLS(s *pb.Service) {
 func normalTLS(field string, t *pb.BackendTLS) error {
 	if t.GetInsecureSkipVerify() {
 		if t.GetCa() != "" || t.GetName() != "" {
-			return fault.Field(field+".insecure_skip_verify", "takes any certificate, so `ca` and `name` mean nothing").
-				WithHint("leave it out to verify certificates")
+			return fault.Field(field+".insecure_skip_verify", "accepts any certificate, so it cannot be combined with `ca` or `name`").
+				WithHint("remove it to verify certificates")
 		}
 	}
 	if err := normalCA(field+".ca", &t.Ca); err != nil {
@@ -64,7 +64,7 @@ func normalTLS(field string, t *pb.BackendTLS) error {
 		return err
 	}
 	if _, err := netip.ParseAddr(sni); err == nil {
-		return fault.Field(field+".sni", "%s is an address, and TLS sends only names", shown(sni)).WithHint("leave it out")
+		return fault.Field(field+".sni", "%s is an IP address, but SNI requires a host name", shown(sni)).WithHint("remove it")
 	}
 	t.Name, t.Sni = name, sni
 	return proxyFiles(field, t.GetCertificate(), t.GetKey())
@@ -82,7 +82,7 @@ func normalCA(field string, text *string) (err error) {
 
 // validCA checks the certificates of authorities.
 func validCA(field, text string) error {
-	const hint = "write the certificates in PEM, or `system` for the authorities that the machine of the client trusts"
+	const hint = "provide the certificates in PEM format, or use `system` for the CAs that the client's machine trusts"
 	if text == "" || text == SystemCA {
 		return nil
 	}
@@ -97,17 +97,17 @@ func validCA(field, text string) error {
 		}
 		switch _, err := x509.ParseCertificate(block.Bytes); {
 		case strings.HasSuffix(block.Type, "PRIVATE KEY"):
-			return fault.Field(field, "contains a private key, which does not belong here: everybody who may read the service can read it").
-				WithHint("write only certificates, and replace that key if others could see it")
+			return fault.Field(field, "must not contain a private key, because anyone who can read the service can read this field").
+				WithHint("provide only certificates, and rotate the key if others may have seen it")
 		case block.Type != "CERTIFICATE":
-			return fault.Field(field, "contains a block %q", block.Type).WithHint(hint)
+			return fault.Field(field, "contains an unexpected %q block", block.Type).WithHint(hint)
 		case err != nil:
-			return fault.Field(field, "contains a certificate that does not parse: %v", err).WithHint(hint)
+			return fault.Field(field, "contains a certificate that cannot be parsed: %v", err).WithHint(hint)
 		}
 	}
 	switch {
 	case bytes.Contains(rest, []byte("-----BEGIN")):
-		return fault.Field(field, "contains a block that is not PEM").WithHint(hint)
+		return fault.Field(field, "contains a block that is not valid PEM").WithHint(hint)
 	case !found:
 		return fault.Field(field, "contains no certificate").WithHint(hint)
 	}
@@ -121,27 +121,27 @@ func tlsName(field, s string) (string, error) {
 	}
 	name := strings.ToLower(strings.TrimSuffix(s, "."))
 	if s != "" && !isHost(name) {
-		return "", fault.Field(field, "%s is neither a host name nor an IP address", shown(s)).WithHint("write a name that the certificate has, without port and `*`")
+		return "", fault.Field(field, "%s is neither a host name nor an IP address", shown(s)).WithHint("specify a name from the certificate, without a port or `*`")
 	}
 	return name, nil
 }
 
-const proxyFileHint = "name a PEM file on the machine of each proxy, from `/`"
+const proxyFileHint = "specify the absolute path of a PEM file on each proxy's machine"
 
 // proxyFiles checks the paths of a certificate and its key. The files are on the machines of the proxies, so nobody can look here
 // whether they exist.
 func proxyFiles(field, certificate, key string) error {
 	for _, f := range [...]struct{ name, path, other string }{{".certificate", certificate, key}, {".key", key, certificate}} {
 		if strings.Contains(f.path, "-----BEGIN") { // not shown: it may be the key
-			return fault.Field(field+f.name, "is the content of a file, not its path").WithHint(proxyFileHint)
+			return fault.Field(field+f.name, "must be a file path, not the contents of the file").WithHint(proxyFileHint)
 		}
 		switch err := line(field+f.name, f.path, maxPath); {
 		case err != nil:
 			return err
 		case f.path == "" && f.other != "":
-			return fault.Field(field+f.name, "is missing").WithHint("both files are needed, `certificate` and `key`")
+			return fault.Field(field+f.name, "is missing").WithHint("`certificate` and `key` must be set together")
 		case f.path != "" && !path.IsAbs(f.path):
-			return fault.Field(field+f.name, "%s is not the path of a file", shown(f.path)).WithHint(proxyFileHint)
+			return fault.Field(field+f.name, "%s is not an absolute file path", shown(f.path)).WithHint(proxyFileHint)
 		}
 	}
 	return nil

@@ -29,16 +29,16 @@ func TestPutServiceOp_TLS(t *testing.T) {
 		{"nothing", &pb.BackendTLS{}, "", ""},
 		{"all", &pb.BackendTLS{Ca: "our CA\n" + good + good, Name: "::1", Sni: "a.example", Certificate: "/c.pem", Key: "/c.key"}, "", ""},
 		{"any certificate", &pb.BackendTLS{InsecureSkipVerify: true, Sni: "a.example"}, "", ""},
-		{"any certificate of a CA", &pb.BackendTLS{InsecureSkipVerify: true, Ca: good}, ".insecure_skip_verify", "leave it out to verify"},
+		{"any certificate of a CA", &pb.BackendTLS{InsecureSkipVerify: true, Ca: good}, ".insecure_skip_verify", "remove it to verify"},
 		{"a path as CA", &pb.BackendTLS{Ca: "/etc/ca.pem"}, ".ca", "contains no certificate"},
-		{"a key", &pb.BackendTLS{Ca: good + secret}, ".ca", "contains a private key"},
+		{"a key", &pb.BackendTLS{Ca: good + secret}, ".ca", "must not contain a private key"},
 		{"half a certificate", &pb.BackendTLS{Ca: good + good[:100]}, ".ca", "block 2 has no matching END line"},
-		{"no certificate inside", &pb.BackendTLS{Ca: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE"}))}, ".ca", "does not parse"},
+		{"no certificate inside", &pb.BackendTLS{Ca: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE"}))}, ".ca", "cannot be parsed"},
 		{"a pattern", &pb.BackendTLS{Name: "*.example"}, ".name", "neither a host name nor an IP address"},
-		{"an address to send", &pb.BackendTLS{Sni: "10.0.0.1"}, ".sni", "TLS sends only names"},
+		{"an address to send", &pb.BackendTLS{Sni: "10.0.0.1"}, ".sni", "SNI requires a host name"},
 		{"no key", &pb.BackendTLS{Certificate: "/c.pem"}, ".key", "is missing"},
-		{"a relative path", &pb.BackendTLS{Certificate: "c.pem", Key: "/c.key"}, ".certificate", "is not the path of a file"},
-		{"a key as its path", &pb.BackendTLS{Certificate: "/c.pem", Key: secret}, ".key", "is the content of a file, not its path"},
+		{"a relative path", &pb.BackendTLS{Certificate: "c.pem", Key: "/c.key"}, ".certificate", "is not an absolute file path"},
+		{"a key as its path", &pb.BackendTLS{Certificate: "/c.pem", Key: secret}, ".key", "must be a file path, not the contents of the file"},
 	} {
 		op, _, err := PutServiceOp(s.view, &pb.Service{Name: "web", Tls: tt.in}, 0, Write{})
 		wantFault(t, err, fault.Invalid, "service.tls"+tt.field, tt.text)

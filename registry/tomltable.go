@@ -49,7 +49,7 @@ func (t *tomlTable) header(e *unstable.Node) (*tomlTable, error) {
 		table, isTable := old.(*tomlTable)
 		switch {
 		case there && !isTable:
-			return nil, fmt.Errorf("key %s is a value already, and no table", name)
+			return nil, fmt.Errorf("key %s is already defined as a value, not a table", name)
 		case !key.IsLast():
 			if !there {
 				table = newTOMLTable(byLongerHeader)
@@ -62,7 +62,7 @@ func (t *tomlTable) header(e *unstable.Node) (*tomlTable, error) {
 				t.fields[name] = table
 			}
 			if table.made != byArrayHeader {
-				return nil, fmt.Errorf("table %s is there already, and no array of tables", name)
+				return nil, fmt.Errorf("table %s is already defined and is not an array of tables", name)
 			}
 			table.elements = append(table.elements, newTOMLTable(byHeader))
 			return table.open(), nil
@@ -71,7 +71,7 @@ func (t *tomlTable) header(e *unstable.Node) (*tomlTable, error) {
 			t.fields[name] = table
 			return table, nil
 		case table.made != byLongerHeader:
-			return nil, fmt.Errorf("table %s is there already", name)
+			return nil, fmt.Errorf("table %s is already defined", name)
 		default:
 			table.made = byHeader
 			return table, nil
@@ -96,7 +96,7 @@ func (t *tomlTable) set(e *unstable.Node) error {
 			table = newTOMLTable(byDottedKey)
 			t.fields[name] = table
 		case key.IsLast() || !isTable || table.made != byDottedKey:
-			return fmt.Errorf("key %s is there already", name)
+			return fmt.Errorf("key %s is already defined", name)
 		}
 		t = table
 	}
@@ -150,7 +150,7 @@ func tomlValue(v *unstable.Node) (node, error) {
 		// The parser leaves numbers and times to the decoder: it gets each alone.
 		var alone struct{ V any }
 		if err := toml.Unmarshal(append([]byte("v = "), v.Data...), &alone); err != nil {
-			return node{}, fmt.Errorf("%q is no value: %w", v.Data, err)
+			return node{}, fmt.Errorf("%q is not a valid value: %w", v.Data, err)
 		}
 		text, err := tomlScalar(alone.V)
 		return node{text: text}, err

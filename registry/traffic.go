@@ -166,7 +166,7 @@ func trafficKind[M TrafficPolicy](kind record.Kind, event pb.Kind, words Words, 
 		},
 		fits: func(v *View, in NamespaceKey, m M) error {
 			if m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_TENANT && in.Namespace != DefaultNamespace {
-				return fault.Field(kind.Name()+".target", "is the tenant, whose policies are in its namespace %q, not in %q", DefaultNamespace, in.Namespace)
+				return fault.Field(kind.Name()+".target", "a policy for the whole tenant must be in namespace %q, not in %q", DefaultNamespace, in.Namespace)
 			}
 			return onlyOne(v, kind, in, m)
 		},
@@ -183,8 +183,8 @@ func onlyOne(v *View, kind record.Kind, in NamespaceKey, m TrafficPolicy) error 
 	if !taken || first.Policy.GetName() == m.GetName() {
 		return nil
 	}
-	return fault.Field(kind.Name()+".target", "has the %s %q already", kind.Name(), first.Policy.GetName()).
-		WithHint("change that one, or delete it first: supercluster delete %s %s", kind.Name(), first.Policy.GetName())
+	return fault.Field(kind.Name()+".target", "already has the %s policy %q", kind.Name(), first.Policy.GetName()).
+		WithHint("update that policy, or delete it first: supercluster delete %s %s", kind.Name(), first.Policy.GetName())
 }
 
 // normalPolicy checks what all traffic policies have.
@@ -192,7 +192,7 @@ func normalPolicy(message string, m TrafficPolicy, targets []pb.TargetKind) erro
 	fields := m.ProtoReflect().Descriptor().Fields()
 	for n, name := range m.GetLocked() {
 		if f := fields.ByName(protoreflect.Name(name)); f == nil || f.Number() < FirstSetting || name == "locked" || name == "meta" || name == "source" || name == "rollout" {
-			return fault.Field(indexed(message+".locked", n), "%s is no setting of a %s", shown(name), message)
+			return fault.Field(indexed(message+".locked", n), "%s is not a setting of %s policies", shown(name), message)
 		}
 	}
 	return cmp.Or(policyTarget(message, m.GetTarget(), targets), checkRollout(message+".rollout", m.GetRollout()))
@@ -202,18 +202,18 @@ func policyTarget(message string, t *pb.Target, targets []pb.TargetKind) error {
 	field := message + ".target"
 	switch {
 	case t.GetKind() == pb.TargetKind_TARGET_KIND_UNSPECIFIED:
-		return fault.Field(field, "is missing").WithHint("say what it is for: target: {kind: service, name: web}, or a route, a gateway or the namespace")
+		return fault.Field(field, "is missing").WithHint("specify a service, route, gateway or namespace, such as target: {kind: service, name: web}")
 	case !slices.Contains(targets, t.GetKind()):
 		words := make([]string, len(targets))
 		for n, kind := range targets {
 			words[n] = targetWord(kind)
 		}
-		return fault.Field(field+".kind", "a %s is not for a %s", message, targetWord(t.GetKind())).WithHint("it takes %s", strings.Join(words, ", "))
+		return fault.Field(field+".kind", "%s policies cannot target a %s", message, targetWord(t.GetKind())).WithHint("supported targets are %s", strings.Join(words, ", "))
 	case t.GetKind() != pb.TargetKind_TARGET_KIND_LISTENER && t.GetGateway() != "":
-		return fault.Field(field+".gateway", "is taken for a listener alone").WithHint("for a whole gateway: target: {kind: gateway, name: %s}", t.GetGateway())
+		return fault.Field(field+".gateway", "is only valid when the target is a listener").WithHint("to target a whole gateway, use target: {kind: gateway, name: %s}", t.GetGateway())
 	case t.GetKind() == pb.TargetKind_TARGET_KIND_NAMESPACE || t.GetKind() == pb.TargetKind_TARGET_KIND_TENANT:
 		if t.GetName() != "" {
-			return fault.Field(field+".name", "is not taken for a %s", targetWord(t.GetKind())).WithHint("a policy is for the one that it is in")
+			return fault.Field(field+".name", "is not supported for a %s", targetWord(t.GetKind())).WithHint("the policy applies to the tenant or namespace that contains it")
 		}
 		return nil
 	case t.GetKind() == pb.TargetKind_TARGET_KIND_LISTENER:

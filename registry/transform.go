@@ -19,7 +19,7 @@ const (
 func normalTransform(m *pb.Transform) error {
 	const field = "transform"
 	if m.GetRequest() == nil && m.GetResponse() == nil && m.GetCors() == nil && m.GetCompress() == nil && m.GetLua() == "" && m.GetExtProc() == nil {
-		return fault.Field(field, "changes nothing").WithHint("give request, response, cors, compress, lua or ext_proc")
+		return fault.Field(field, "does not specify any changes").WithHint("set request, response, cors, compress, lua or ext_proc")
 	}
 	for _, part := range []struct {
 		name string
@@ -49,7 +49,7 @@ func normalTransform(m *pb.Transform) error {
 // checkBodyChange checks the changes of the fields of bodies.
 func checkBodyChange(field string, b *pb.BodyChange) error {
 	if n := max(len(b.GetDrop()), len(b.GetRename()), len(b.GetPick())); n > maxChanges {
-		return fault.Field(field, "names %d fields, the limit is %d", n, maxChanges)
+		return fault.Field(field, "lists %d fields, the limit is %d", n, maxChanges)
 	}
 	for i, path := range b.GetDrop() {
 		if err := bodyField(indexed(field+".drop", i), path); err != nil {
@@ -82,18 +82,18 @@ func bodyField(field, path string) error {
 	names, ok := FieldPath(path)
 	switch {
 	case path == "" || slices.Contains(names, ""):
-		return fault.Field(field, "%s has an empty name", shown(path)).WithHint("write the path from the top, such as account.name")
+		return fault.Field(field, "%s contains an empty name", shown(path)).WithHint("specify the path from the root, such as account.name")
 	case !ok:
-		return fault.Field(field, "%s has a backslash before a character that needs none", shown(path)).WithHint(`a backslash itself is \\, a dot within a name \.`)
+		return fault.Field(field, "%s contains an invalid backslash escape", shown(path)).WithHint(`use \\ for a literal backslash and \. for a dot within a name`)
 	case strings.HasPrefix(path, "$."):
-		return fault.Field(field, "%s is written for another tool", shown(path)).WithHint("write the path from the top, such as account.name")
+		return fault.Field(field, "%s uses JSONPath syntax, which is not supported", shown(path)).WithHint("specify the path from the root, such as account.name")
 	}
 	return nil
 }
 
 func bodyName(field, name string) error {
 	if name == "" {
-		return fault.Field(field, "has an empty new name")
+		return fault.Field(field, "the new name is empty")
 	}
 	return text(field, name, maxPath)
 }
@@ -132,7 +132,7 @@ func normalExtProc(field string, p *pb.ExtProc, begins bool) error {
 		return destination(field, p.GetService(), "", p.GetPort())
 	}
 	if begins || p.GetPort() != "" {
-		return fault.Field(field+".service", "is empty").WithHint("name the service that speaks ext_proc")
+		return fault.Field(field+".service", "is empty").WithHint("specify the service that implements ext_proc")
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ var kept = [...]string{"connection", "content-length", "keep-alive", "proxy-conn
 // normalHeaderChange checks changes of headers, and writes their names in small letters.
 func normalHeaderChange(field string, h *pb.HeaderChange) error {
 	if n := max(len(h.GetRemove()), len(h.GetSet()), len(h.GetAdd())); n > maxChanges {
-		return fault.Field(field, "names %d headers, the limit is %d", n, maxChanges)
+		return fault.Field(field, "lists %d headers, the limit is %d", n, maxChanges)
 	}
 	for i, name := range h.GetRemove() {
 		h.Remove[i] = strings.ToLower(name)
@@ -41,7 +41,7 @@ func normalHeaderChange(field string, h *pb.HeaderChange) error {
 				return err
 			}
 			if _, twice := plain[low]; twice {
-				return fault.Field(at, "stands there twice, in another letter case")
+				return fault.Field(at, "is listed twice with different capitalization")
 			}
 			if err := line(at, value, maxMetadataValue); err != nil {
 				return err
@@ -59,13 +59,13 @@ func normalHeaderChange(field string, h *pb.HeaderChange) error {
 func changedHeader(field, name string) error {
 	switch {
 	case name == "host" || name == ":authority":
-		return fault.Field(field, "is no header to change here").WithHint("a route changes the host: rewrite: {host: ...}")
+		return fault.Field(field, "cannot be changed as a header").WithHint("change the host in a route: rewrite: {host: ...}")
 	case name == ":path":
-		return fault.Field(field, "is no header to change here").WithHint("a route changes the path: rewrite: {prefix: ...}")
+		return fault.Field(field, "cannot be changed as a header").WithHint("change the path in a route: rewrite: {prefix: ...}")
 	case strings.HasPrefix(name, ":"):
-		return fault.Field(field, "is no header, but a part of the request or response itself")
+		return fault.Field(field, "is a pseudo-header and cannot be changed")
 	case slices.Contains(kept[:], name):
-		return fault.Field(field, "belongs to the connection, and the proxy writes it itself").WithHint("leave it out")
+		return fault.Field(field, "is a connection header that the proxy manages").WithHint("remove it")
 	}
 	return headerName(field, name)
 }
@@ -76,7 +76,7 @@ func normalCors(field string, c *pb.Cors, begins bool) error {
 		return nil
 	}
 	if begins && len(c.GetOrigins()) == 0 {
-		return fault.Field(field+".origins", "is empty").WithHint("name the origins whose pages may read responses, such as https://a.example")
+		return fault.Field(field+".origins", "is empty").WithHint("specify the origins that are allowed to read responses, such as https://a.example")
 	}
 	for i, s := range c.GetOrigins() {
 		got, err := webOrigin(indexed(field+".origins", i), s)
@@ -86,11 +86,11 @@ func normalCors(field string, c *pb.Cors, begins bool) error {
 		c.Origins[i] = got
 	}
 	if c.GetCredentials() && slices.Contains(c.GetOrigins(), "*") {
-		return fault.Field(field+".credentials", "with the origin `*` would let every page of the web act for a user who is logged in").WithHint("name the origins")
+		return fault.Field(field+".credentials", "cannot be combined with the origin `*`, which would let any website act on behalf of a logged-in user").WithHint("list the allowed origins explicitly")
 	}
 	for i, method := range c.GetMethods() {
 		if c.Methods[i] = strings.ToUpper(method); len(method) > 32 || !httpguts.ValidHeaderFieldName(method) {
-			return fault.Field(indexed(field+".methods", i), "%s is no method of HTTP", shown(method))
+			return fault.Field(indexed(field+".methods", i), "%s is not a valid HTTP method", shown(method))
 		}
 	}
 	for _, part := range []struct {
@@ -119,20 +119,20 @@ func webOrigin(field, s string) (string, error) {
 		return "", err
 	}
 	wrong := func(format string, args ...any) (string, error) {
-		return "", fault.Field(field, "%s is no origin", shown(s)).WithHint(format, args...)
+		return "", fault.Field(field, "%s is not a valid origin", shown(s)).WithHint(format, args...)
 	}
 	scheme, rest, ok := strings.Cut(strings.ToLower(s), "://")
 	if !ok || !isScheme(scheme) {
-		return wrong("write scheme and host, such as https://%s", strings.TrimSuffix(s, "/"))
+		return wrong("specify the scheme and host, such as https://%s", strings.TrimSuffix(s, "/"))
 	}
 	if at := strings.IndexAny(rest, "/?#"); at >= 0 {
-		return wrong("an origin has no path: %s://%s", scheme, rest[:at])
+		return wrong("an origin cannot have a path: use %s://%s", scheme, rest[:at])
 	}
 	name, port := rest, ""
 	if at := strings.LastIndexByte(rest, ':'); at > strings.LastIndexByte(rest, ']') {
 		name, port = rest[:at], rest[at:]
 		if !isPort(port[1:]) {
-			return wrong("%s is no port", shown(port[1:]))
+			return wrong("%s is not a valid port", shown(port[1:]))
 		}
 	}
 	if scheme == "https" && port == ":443" || scheme == "http" && port == ":80" {
@@ -140,7 +140,7 @@ func webOrigin(field, s string) (string, error) {
 	}
 	name = plainHost(name)
 	if name == "*" || !isHost(strings.TrimPrefix(name, "*.")) && !isAddress(name) {
-		return wrong("use a host, such as https://a.example, or https://*.b.example for all below it")
+		return wrong("use a host, such as https://a.example, or https://*.b.example for all of its subdomains")
 	}
 	return scheme + "://" + name + port, nil
 }
@@ -159,12 +159,12 @@ func normalCompress(field string, c *pb.Compress, begins bool) error {
 		return nil
 	}
 	if begins && len(c.GetWith()) == 0 {
-		return fault.Field(field+".with", "is empty").WithHint("name zstd, brotli, gzip or several of them, the best first")
+		return fault.Field(field+".with", "is empty").WithHint("specify one or more of zstd, brotli and gzip, in order of preference")
 	}
 	for i, t := range c.GetTypes() {
 		main, sub, _ := strings.Cut(strings.ToLower(t), "/")
 		if !httpguts.ValidHeaderFieldName(main) || !httpguts.ValidHeaderFieldName(sub) {
-			return fault.Field(indexed(field+".types", i), "%s is no type of content", shown(t)).WithHint("such as application/json, or text/* for all texts")
+			return fault.Field(indexed(field+".types", i), "%s is not a valid content type", shown(t)).WithHint("for example, application/json, or text/* for all text types")
 		}
 		c.Types[i] = main + "/" + sub
 	}

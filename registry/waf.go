@@ -35,7 +35,7 @@ func normalWAF(m *pb.Waf) error {
 	for i, method := range m.GetMethods() {
 		m.Methods[i] = strings.ToUpper(method)
 		if !httpguts.ValidHeaderFieldName(method) || strings.ContainsAny(method, "'%|") {
-			return fault.Field(indexed(field+".methods", i), "%s is no method", shown(method))
+			return fault.Field(indexed(field+".methods", i), "%s is not a valid HTTP method", shown(method))
 		}
 	}
 	for i, name := range m.GetRuleSets() {
@@ -47,7 +47,7 @@ func normalWAF(m *pb.Waf) error {
 	for i, r := range m.GetRules() {
 		at := indexed(field+".rules", i)
 		if first, twice := ids[r.GetId()]; twice {
-			return fault.Field(at+".id", "%d is that of %s too", r.GetId(), indexed(field+".rules", first))
+			return fault.Field(at+".id", "%d is already used by %s", r.GetId(), indexed(field+".rules", first))
 		}
 		ids[r.GetId()] = i
 		if err := normalWAFRule(at, r); err != nil {
@@ -60,15 +60,15 @@ func normalWAF(m *pb.Waf) error {
 		}
 	}
 	if n := proto.Size(m); n > maxFirewall {
-		return fault.Field(field, "has %d bytes, the limit is %d: each request carries it to the firewall", n, maxFirewall).
-			WithHint("put the rules into a file of SecRule directives, give that to `supercluster waf --rules`, and name it in rule_sets")
+		return fault.Field(field, "has %d bytes, the limit is %d because the policy is sent to the firewall with every request", n, maxFirewall).
+			WithHint("move the rules to a file of SecRule directives, pass the file to `supercluster waf --rules`, and list it in rule_sets")
 	}
 	return nil
 }
 
 func normalWAFRule(field string, r *pb.WafRule) error {
 	if r.GetId() == 0 || r.GetId() > 99_999 {
-		return fault.Field(field+".id", "%d is not in 1 to 99999", r.GetId()).WithHint("greater numbers are those of rule sets")
+		return fault.Field(field+".id", "%d must be between 1 and 99999", r.GetId()).WithHint("higher ids are reserved for rule sets")
 	}
 	if r.GetPattern() == "" {
 		return fault.Field(field+".pattern", "is missing")
@@ -77,8 +77,8 @@ func normalWAFRule(field string, r *pb.WafRule) error {
 		return err
 	}
 	if _, ok := rules.Place(r.GetIn()); !ok {
-		return fault.Field(field+".in", "%s is no place in a request", shown(r.GetIn())).
-			WithHint("use args, path, headers, cookies or body, or one of them: arg:NAME, header:NAME, cookie:NAME")
+		return fault.Field(field+".in", "%s is not a valid request location", shown(r.GetIn())).
+			WithHint("use args, path, headers, cookies or body, or select a single value with arg:NAME, header:NAME or cookie:NAME")
 	}
 	return nil
 }
@@ -86,15 +86,15 @@ func normalWAFRule(field string, r *pb.WafRule) error {
 func normalWAFException(field string, e *pb.WafException) error {
 	switch {
 	case e.GetRule() == 0 && e.GetTag() == "":
-		return fault.Field(field, "names no rule").WithHint("give rule, the number that `supercluster waf events` shows, or a tag such as attack-sqli")
+		return fault.Field(field, "requires a rule or a tag").WithHint("set rule to the id shown by `supercluster waf events`, or set a tag such as attack-sqli")
 	case e.GetRule() != 0 && e.GetTag() != "":
-		return fault.Field(field+".tag", "does not go with a rule").WithHint("write two exceptions")
+		return fault.Field(field+".tag", "cannot be combined with rule").WithHint("use two separate exceptions")
 	case e.GetTag() != "" && !rules.IsTag(e.GetTag()):
-		return fault.Field(field+".tag", "%s is no tag", shown(e.GetTag()))
+		return fault.Field(field+".tag", "%s is not a valid tag", shown(e.GetTag()))
 	case e.GetArg() != "" && !rules.IsName(e.GetArg()):
-		return fault.Field(field+".arg", "%s is no name of an argument", shown(e.GetArg())).WithHint("letters, digits and _ . - [ ]")
+		return fault.Field(field+".arg", "%s is not a valid argument name", shown(e.GetArg())).WithHint("use letters, digits and _ . - [ ]")
 	case e.GetPath() != "" && !strings.HasPrefix(e.GetPath(), "/"):
-		return fault.Field(field+".path", "%s does not begin with /", shown(e.GetPath()))
+		return fault.Field(field+".path", "%s must start with /", shown(e.GetPath()))
 	case e.GetPath() != "":
 		return line(field+".path", e.GetPath(), maxPath)
 	}

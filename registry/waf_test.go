@@ -35,7 +35,7 @@ func TestPutWAF(t *testing.T) {
 		{"no number", rule(&pb.WafRule{Pattern: `a`}), "waf.rules[0].id"},
 		{"a number twice", &pb.Waf{Rules: []*pb.WafRule{{Id: 1, Pattern: "a"}, {Id: 1, Pattern: "b"}}}, "waf.rules[1].id"},
 		{"an exception", except(&pb.WafException{Rule: 942100, Path: `/a"b`, Arg: "q[]"}), ""},
-		{"an exception from nothing", except(&pb.WafException{Path: "/a"}), "waf.exceptions[0]: names no rule"},
+		{"an exception from nothing", except(&pb.WafException{Path: "/a"}), "waf.exceptions[0]: requires a rule or a tag"},
 		{"an exception with two", except(&pb.WafException{Rule: 1, Tag: "attack-sqli"}), "waf.exceptions[0].tag"},
 		{"no tag", except(&pb.WafException{Tag: "a;ctl:ruleEngine=Off"}), "waf.exceptions[0].tag"},
 		{"no argument", except(&pb.WafException{Rule: 1, Arg: `a",deny"`}), "waf.exceptions[0].arg"},

@@ -100,7 +100,7 @@ func CheckWrite(m proto.Message) error {
 			}
 		}
 	}
-	return fault.New(fault.Invalid, "%s is no record that can be written", m.ProtoReflect().Descriptor().Name())
+	return fault.New(fault.Invalid, "%s is not a writable record type", m.ProtoReflect().Descriptor().Name())
 }
 
 func validTenant(m *pb.Tenant) error {

@@ -203,9 +203,9 @@ func allows(role Role, r Request) bool {
 func Decide(p Principal, r Request) Decision {
 	switch {
 	case !known(r):
-		return Decision{Reason: "nobody may " + string(r.Verb) + " " + r.about() + ": it is not known"}
+		return Decision{Reason: "nobody may " + string(r.Verb) + " " + r.about() + ": unknown verb or kind"}
 	case !p.within(&r):
-		return Decision{Reason: "its rights are for " + p.scope()}
+		return Decision{Reason: "its permissions are limited to " + p.scope()}
 	case allows(p.Role, r):
 		return Decision{Allow: true, Reason: p.Role.String()}
 	default:

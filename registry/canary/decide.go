@@ -142,7 +142,7 @@ func (s *step) failure() string {
 	case s.whole && !s.suspect.IsZero() && s.Now.Sub(s.suspect) >= confirmAfter:
 		return s.comparison()
 	case !s.deserted.IsZero() && s.Now.Sub(s.deserted) >= desertedAfter:
-		return fmt.Sprintf("all proxies with the new version have been disconnected for %s, or the policy no longer concerns them", desertedAfter)
+		return fmt.Sprintf("all proxies with the new version have been disconnected for %s, or the policy no longer applies to them", desertedAfter)
 	default:
 		return ""
 	}
@@ -152,13 +152,13 @@ func (s *step) failure() string {
 func (s *step) obstacle() string {
 	switch {
 	case len(s.Silent) > 0:
-		return "these nodes do not answer: " + strings.Join(s.Silent, ", ")
+		return "these nodes are not responding: " + strings.Join(s.Silent, ", ")
 	case s.fleet.latest.outage():
-		return fmt.Sprintf("there is an outage: %d of the last %d requests failed with the old version", s.fleet.latest.failed, s.fleet.latest.total())
+		return fmt.Sprintf("outage in progress: %d of the last %d requests failed with the old version", s.fleet.latest.failed, s.fleet.latest.total())
 	case !s.deserted.IsZero():
 		return "no proxy with the new version is connected"
 	case len(s.fleet.all) == 0 && s.plan.MinRequests > 0:
-		return "no Envoy is connected that the policy concerns"
+		return "the policy does not apply to any connected Envoy"
 	default:
 		return ""
 	}
@@ -173,16 +173,16 @@ func (s *step) lack() string {
 	}
 	switch {
 	case s.proven < s.plan.MinRequests:
-		return fmt.Sprintf("%d requests succeeded with the new version, and min_requests is %d", s.proven, s.plan.MinRequests)
+		return fmt.Sprintf("%d requests succeeded with the new version, but min_requests is %d", s.proven, s.plan.MinRequests)
 	case s.excess() > 0:
-		return s.comparison() + "; that may be chance, so more requests are needed"
+		return s.comparison() + "; the difference may be due to chance, so more requests are needed"
 	default:
 		return ""
 	}
 }
 
 func (s *step) comparison() string {
-	return fmt.Sprintf("%.1f %% of %d answers were errors with the new version (%d 4xx, %d 5xx), %.1f %% of %d with the old one, and max_errors is %g",
+	return fmt.Sprintf("%.1f%% of %d responses were errors with the new version (%d 4xx, %d 5xx), compared with %.1f%% of %d with the old version; max_errors is %g",
 		s.candidate.percent(), s.candidate.total(), s.candidate.refused, s.candidate.failed, s.baseline().percent(), s.baseline().total(), s.plan.MaxErrors)
 }
 

@@ -22,27 +22,27 @@ func (r *Runner) measure() (*meters, error) {
 		err error
 	)
 	if m.lag, err = r.cfg.Meter.Float64Histogram("supercluster.view.lag", metric.WithUnit("s"),
-		metric.WithDescription("Time from proposing a write to the view that shows it, clock differences between nodes included."),
+		metric.WithDescription("Time from proposing a write until it appears in the view, including clock skew between nodes."),
 	); err != nil {
 		return nil, err
 	}
 	if m.rebuilds, err = r.cfg.Meter.Int64Counter("supercluster.view.rebuilds",
-		metric.WithDescription("Times the view was rebuilt from the store, without the first load.")); err != nil {
+		metric.WithDescription("Number of times the view was rebuilt from the store, excluding the initial load.")); err != nil {
 		return nil, err
 	}
 	m.rebuilds.Add(context.Background(), 0)
 	instances, err := r.cfg.Meter.Int64ObservableGauge("supercluster.view.instances",
-		metric.WithDescription("Instances in the view."))
+		metric.WithDescription("Number of instances in the view."))
 	if err != nil {
 		return nil, err
 	}
 	undecodable, err := r.cfg.Meter.Int64ObservableGauge("supercluster.view.undecodable",
-		metric.WithDescription("Records that cannot be decoded and are kept out of the view."))
+		metric.WithDescription("Number of records that are excluded from the view because they cannot be decoded."))
 	if err != nil {
 		return nil, err
 	}
 	revision, err := r.cfg.Meter.Int64ObservableGauge("supercluster.view.revision",
-		metric.WithDescription("Revision of the data shard that the view shows."))
+		metric.WithDescription("Revision of the data shard that the view reflects."))
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ func (r *Runner) Run(ctx context.Context) error {
 		case err == nil:
 			continue // the source ended its stream without an error: load the view again
 		case kind == fault.Compacted:
-			r.cfg.Log.Info("the registry view fell behind the history that is kept; it is built anew", "reason", err)
+			r.cfg.Log.Info("the registry view fell behind the retained history; rebuilding it", "reason", err)
 		case kind.Retryable() || kind == fault.Deadline:
 			r.cfg.Log.Warn("the registry view cannot be loaded yet", "error", err, "retry", wait)
 		default:
@@ -94,7 +94,7 @@ func (r *Runner) advance(ctx context.Context, m *meters, commits []record.Commit
 		s.End()
 	}
 	if n := v.Undecodable(); n > old.Undecodable() {
-		r.cfg.Log.Warn("records that cannot be decoded are kept out of the registry view", "count", n)
+		r.cfg.Log.Warn("records that cannot be decoded are excluded from the registry view", "count", n)
 	}
 }
 

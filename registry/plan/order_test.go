@@ -55,7 +55,7 @@ func TestFor_RuleNamesStates(t *testing.T) {
 		instance{id: "b", address: "10.2.0.1", port: 80, scope: 2}, instance{id: "c", address: "10.2.0.2", port: 80, scope: 3})
 	r := &Reach{Island: true, Regions: []RegionReach{{ID: [16]byte{2}, State: StateSuspect}, {ID: [16]byte{3}, State: StateAway, Cost: 1}}}
 	p, _ := For(v, r, Client{}, Query{Service: web})
-	const want = `local: 1 of 1 instances in region "dc1"; then "dc9" 1 of 1 (suspect), "dc2" 1 of 1 (away); this region reaches no other, so it demotes none`
+	const want = `local: 1 of 1 instances in region "dc1"; then "dc9" 1 of 1 (suspect), "dc2" 1 of 1 (away); this region cannot reach any other region, so none is demoted`
 	if p.Rule != want || !p.Island {
 		t.Errorf("rule %s, want %s", p.Rule, want)
 	}

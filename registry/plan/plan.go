@@ -271,7 +271,7 @@ func (b *builder) distinct(in []Endpoint) []Endpoint {
 		case first.scope == e.Scope:
 			b.exclude(e, fmt.Sprintf("instance %q has the same address", first.instance))
 		default:
-			b.exclude(e, fmt.Sprintf("instance %q of region %q, which is nearer, has the same address", first.instance, first.region))
+			b.exclude(e, fmt.Sprintf("instance %q in the nearer region %q has the same address", first.instance, first.region))
 		}
 	}
 	return out
@@ -283,10 +283,10 @@ func (b *builder) nobody() {
 		return
 	}
 	if b.service.Definition.GetFailClosed() {
-		b.Rule += "; it is fail-closed: nobody gets requests"
+		b.Rule += "; the service is fail-closed, so no instance receives requests"
 		return
 	}
-	b.Rule += "; those last known get the requests, since it is not fail-closed"
+	b.Rule += "; the service is not fail-closed, so the last known instances receive requests"
 	b.lastKnown()
 }
 
@@ -335,11 +335,11 @@ func (b *builder) endpoint(i *registry.InstanceView, r *share) Excluded {
 	}}
 	switch {
 	case b.only != nil && b.only.Alias != r.scope:
-		x.Reason = fmt.Sprintf("it is in region %q, not in %q", r.region, b.only.Name)
+		x.Reason = fmt.Sprintf("the instance is in region %q, not in %q", r.region, b.only.Name)
 	case q.Tag != "" && !q.matchesTag(i):
-		x.Reason = fmt.Sprintf("it does not have the tag %q", q.Tag)
+		x.Reason = fmt.Sprintf("the instance does not have the tag %q", q.Tag)
 	case !hasPort:
-		x.Reason = fmt.Sprintf("it has no port %q", q.Port)
+		x.Reason = fmt.Sprintf("the instance has no port %q", q.Port)
 	case i.Health != pb.Health_HEALTH_PASSING && i.Health != pb.Health_HEALTH_WARNING:
 		x.Reason, x.Output = critical(i)
 		x.failing = !x.Endpoint.Draining && !slices.Contains(i.Status, nil)
@@ -358,7 +358,7 @@ func critical(i *registry.InstanceView) (reason, output string) {
 			return fmt.Sprintf("check %q is critical", c.GetId()), status.GetOutput()
 		}
 	}
-	return "it is critical", ""
+	return "the instance is critical", ""
 }
 
 // localities groups endpoints by zone: the client's own first, the others by name.

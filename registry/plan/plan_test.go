@@ -216,13 +216,13 @@ func TestFor_NothingThere(t *testing.T) {
 	}
 	sick := view(t, nil, instance{id: "a", address: "10.0.0.1", port: 80, health: health(down)})
 	p, ok = For(sick, nil, Client{}, Query{Service: web})
-	const nobody = `local: none of 1 instances in region "dc1" is healthy and stays; `
-	if !ok || len(p.Tiers) != 1 || !p.LastKnown() || p.Rule != nobody+"those last known get the requests, since it is not fail-closed" {
+	const nobody = `local: none of the 1 instances in region "dc1" is healthy and not draining; `
+	if !ok || len(p.Tiers) != 1 || !p.LastKnown() || p.Rule != nobody+"the service is not fail-closed, so the last known instances receive requests" {
 		t.Errorf("%v %+v", ok, p)
 	}
 	closed := view(t, &pb.Service{FailClosed: true}, instance{id: "a", address: "10.0.0.1", port: 80, health: health(down)})
 	p, ok = For(closed, nil, Client{}, Query{Service: web})
-	if !ok || len(p.Tiers) != 0 || len(p.Excluded) != 1 || p.LastKnown() || p.Rule != nobody+"it is fail-closed: nobody gets requests" {
+	if !ok || len(p.Tiers) != 0 || len(p.Excluded) != 1 || p.LastKnown() || p.Rule != nobody+"the service is fail-closed, so no instance receives requests" {
 		t.Errorf("fail-closed: %v %+v", ok, p)
 	}
 }

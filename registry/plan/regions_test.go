@@ -13,7 +13,7 @@ func TestFor_Regions(t *testing.T) {
 	twoDrains := instance{id: "d", address: "10.2.0.3", port: 80, weight: 10, scope: 3, draining: true}
 	nine := instance{id: "n", address: "10.9.0.1", port: 80, weight: 10, scope: 2} // dc9
 	stolen := instance{id: "x", address: "10.1.0.1", port: 80, weight: 10, scope: 3}
-	const lastKnown = "those last known get the requests, since it is not fail-closed"
+	const lastKnown = "the service is not fail-closed, so the last known instances receive requests"
 	const tierHere, tierTwo, tierNine = "dc1/z1*10: a=10.1.0.1:80*10", "dc2/z1*10: a=10.2.0.1:80*10", "dc9/*10: n=10.9.0.1:80*10"
 	tests := []struct {
 		name  string
@@ -37,7 +37,7 @@ func TestFor_Regions(t *testing.T) {
 			Query{},
 			[]string{
 				"tier 0", "  " + tierTwo, "tier 1", "  " + tierNine, `excluded a: check "http" is critical`,
-				`failover: none of 1 instances in region "dc1" is healthy and stays; "dc2" 1 of 1, "dc9" 1 of 1`,
+				`failover: none of the 1 instances in region "dc1" is healthy and not draining; "dc2" 1 of 1, "dc9" 1 of 1`,
 			},
 		},
 		{
@@ -52,7 +52,7 @@ func TestFor_Regions(t *testing.T) {
 			Query{},
 			[]string{
 				"tier 0 last known", "  " + tierHere, "tier 1 last known", "  dc2/*10: s=10.2.0.2:80*10", `excluded new: check "http": not checked yet`,
-				`local: none of 1 instances in region "dc1" is healthy and stays, nor elsewhere: "dc2" 0 of 2; ` + lastKnown,
+				`local: none of the 1 instances in region "dc1" is healthy and not draining, and no other region has one: "dc2" 0 of 2; ` + lastKnown,
 			},
 		},
 		{
@@ -78,7 +78,7 @@ func TestFor_Regions(t *testing.T) {
 			Query{Region: "dc1"},
 			[]string{
 				"tier 0 last known", "  " + tierHere, `excluded a: it is in region "dc2", not in "dc1"`,
-				`one region: none of 1 instances in region "dc1" is healthy and stays; ` + lastKnown,
+				`one region: none of the 1 instances in region "dc1" is healthy and not draining; ` + lastKnown,
 			},
 		},
 		{
@@ -101,7 +101,7 @@ func TestFor_Regions(t *testing.T) {
 			[]instance{here, stolen},
 			Query{},
 			[]string{
-				"tier 0", "  " + tierHere, `excluded x: instance "a" of region "dc1", which is nearer, has the same address`,
+				"tier 0", "  " + tierHere, `excluded x: instance "a" in the nearer region "dc1" has the same address`,
 				`local: 1 of 1 instances in region "dc1"; then "dc2" 0 of 1`,
 			},
 		},
@@ -110,8 +110,8 @@ func TestFor_Regions(t *testing.T) {
 			[]instance{sick, stolen},
 			Query{},
 			[]string{
-				"tier 0 last known", "  " + tierHere, `excluded x: instance "a" of region "dc1", which is nearer, has the same address`,
-				`local: none of 1 instances in region "dc1" is healthy and stays, nor elsewhere: "dc2" 0 of 1; ` + lastKnown,
+				"tier 0 last known", "  " + tierHere, `excluded x: instance "a" in the nearer region "dc1" has the same address`,
+				`local: none of the 1 instances in region "dc1" is healthy and not draining, and no other region has one: "dc2" 0 of 1; ` + lastKnown,
 			},
 		},
 		{

@@ -14,7 +14,7 @@ const ruleRegions = 8
 func (b *builder) rule() string {
 	text := b.regionsRule()
 	if b.Island && len(b.shares) > 1 {
-		text += "; this region reaches no other, so it demotes none"
+		text += "; this region cannot reach any other region, so none is demoted"
 	}
 	return text
 }
@@ -30,7 +30,7 @@ func (b *builder) regionsRule() string {
 	case mine.serving == 0 && len(b.Tiers) > 0:
 		return "failover: " + none(mine) + "; " + listed(others)
 	case mine.serving == 0 && len(others) > 0:
-		return "local: " + none(mine) + ", nor elsewhere: " + listed(others)
+		return "local: " + none(mine) + ", and no other region has one: " + listed(others)
 	case mine.serving == 0:
 		return "local: " + none(mine)
 	case len(others) > 0:
@@ -61,7 +61,7 @@ func none(r share) string {
 	if len(r.instances) == 0 {
 		return fmt.Sprintf("the service has no instance in region %q", r.region)
 	}
-	return fmt.Sprintf("none of %d instances in region %q is healthy and stays", len(r.instances), r.region)
+	return fmt.Sprintf("none of the %d instances in region %q is healthy and not draining", len(r.instances), r.region)
 }
 
 // listed names regions with what serves there.
