@@ -120,7 +120,7 @@ func TestIssuers_SeveralTenants(t *testing.T) {
 	provider := runMockProvider(t, "", 0)
 	s := newServer(t, Config{Issuers: provider.Client().Transport})
 	_, err := s.issuers.provider(t.Context(), source{issuer: provider.URL + "/common"}, time.Minute, "")
-	if err == nil || !strings.Contains(err.Error(), "issuer of one tenant") {
+	if err == nil || !strings.Contains(err.Error(), "issuer of a single tenant") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -129,7 +129,7 @@ func TestRegister_JudgesByTheNewest(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = s.run(t, op)
-	wantFault(t, err, fault.Conflict, "", "expected was")
+	wantFault(t, err, fault.Conflict, "", ", expected ")
 }
 
 // TestRegister_RemovesChecksItDoesNotKnow: a node whose view is behind must not leave checks of others standing.
@@ -295,11 +295,11 @@ func TestDrain(t *testing.T) {
 		t.Errorf("counts %+v", sv.Counts)
 	}
 	_, err = s.run(t, drain)
-	wantFault(t, err, fault.Conflict, "", "expected was")
+	wantFault(t, err, fault.Conflict, "", ", expected ")
 
 	s.register(t, in) // it came back: the removal must not happen
 	_, err = s.run(t, made(t)(RemoveDrainedOp(marked, Write{})))
-	wantFault(t, err, fault.Conflict, "", "expected was")
+	wantFault(t, err, fault.Conflict, "", ", expected ")
 
 	drain, _ = DrainOp(s.view, k, time.Time{}, Write{})
 	s.must(t, drain)
@@ -613,8 +613,8 @@ func TestConfigTxn(t *testing.T) {
 		text  string
 	}{
 		{"compare name", &pb.TxnRequest{Compare: []*pb.Compare{{Target: 1}}}, fault.Invalid, "compare[0].name", "is empty"},
-		{"compare target", &pb.TxnRequest{Compare: []*pb.Compare{{Name: "a"}}}, fault.Invalid, "compare[0].target", "no part"},
-		{"compare target above", &pb.TxnRequest{Compare: []*pb.Compare{{Name: "a", Target: 9}}}, fault.Invalid, "compare[0].target", "no part"},
+		{"compare target", &pb.TxnRequest{Compare: []*pb.Compare{{Name: "a"}}}, fault.Invalid, "compare[0].target", "not a valid comparison target"},
+		{"compare target above", &pb.TxnRequest{Compare: []*pb.Compare{{Name: "a", Target: 9}}}, fault.Invalid, "compare[0].target", "not a valid comparison target"},
 		{"compare operator", &pb.TxnRequest{Compare: []*pb.Compare{{Name: "a", Target: 1, Operator: -1}}}, fault.Invalid, "compare[0].operator", "not a valid operator"},
 		{"no operation", &pb.TxnRequest{Then: []*pb.TxnOp{{}}}, fault.Invalid, "then[0]", "use put, get or delete"},
 		{"put name", &pb.TxnRequest{Else: []*pb.TxnOp{put("..", "")}}, fault.Invalid, "else[0].put.name", `segment ".."`},
@@ -652,5 +652,5 @@ func TestOutcome_Statuses(t *testing.T) {
 	// A recognised retry of a transaction whose compare failed tells no more than that.
 	txn := &record.Txn{Compare: []record.Compare{unchanged(record.Key{}, 3)}}
 	err := Outcome(record.Op{Txn: txn}, record.Result{Duplicate: true, Txn: &record.TxnResult{}})
-	wantFault(t, err, fault.Conflict, "", "changed meanwhile")
+	wantFault(t, err, fault.Conflict, "", "modified concurrently")
 }

@@ -97,7 +97,7 @@ func TestStream_Refusals(t *testing.T) {
 					return access.Principal{Name: "edge", Role: access.RoleProxy, Tenant: "acme"}
 				}
 			},
-			codes.PermissionDenied, `of tenant "default", namespace "default": its rights are for tenant acme`,
+			codes.PermissionDenied, `of tenant "default", namespace "default": its permissions are limited to tenant acme`,
 		},
 		{"silence", nil, func(c *Config) { c.Limits.FirstRequest = 20 * time.Millisecond }, codes.DeadlineExceeded, "no request came"},
 		{

@@ -23,7 +23,7 @@ func TestExplain_DuplicateAddress(t *testing.T) {
 		&pb.Instance{Service: "web", Id: "copy", Address: "10.1.0.1", Port: 80},
 		&pb.Instance{Service: "web", Id: "same-host", Address: "10.1.0.1", Port: 81},
 	)
-	const why = `instance "a" of region "dc1", which is nearer, has the same address`
+	const why = `instance "a" in the nearer region "dc1" has the same address`
 	got, err := h.registry.Explain(ctx, &pb.ExplainRequest{Service: "web"})
 	if err != nil {
 		t.Fatal(err)
@@ -65,15 +65,15 @@ func TestExplain_NobodyIsHealthy(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const nobody = `local: none of 1 instances in region "dc1" is healthy and stays, nor elsewhere: "dc2" 0 of 1; `
+	const nobody = `local: none of the 1 instances in region "dc1" is healthy and not draining, and no other region has one: "dc2" 0 of 1; `
 	for _, tt := range []struct {
 		closed    bool
 		endpoints int
 		rule      string
 		says      string
 	}{
-		{false, 1, nobody + "those last known get the requests, since it is not fail-closed", "no protocol: http; the last known are used when no instance is healthy"},
-		{true, 0, nobody + "it is fail-closed: nobody gets requests", "no protocol: http; nobody is used when no instance is healthy (fail-closed)"},
+		{false, 1, nobody + "the service is not fail-closed, so the last known instances receive requests", "no protocol: http; the last known are used when no instance is healthy"},
+		{true, 0, nobody + "the service is fail-closed, so no instance receives requests", "no protocol: http; nobody is used when no instance is healthy (fail-closed)"},
 	} {
 		if _, err := h.registry.PutService(ctx, &pb.PutServiceRequest{Service: &pb.Service{Name: "web", FailClosed: tt.closed}}); err != nil {
 			t.Fatal(err)

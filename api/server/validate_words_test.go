@@ -24,10 +24,10 @@ func TestValidate_SaysItInWords(t *testing.T) {
 	}{
 		{&pb.CreateTenantRequest{}, "tenant: is missing"},
 		{&pb.CreateTenantRequest{Tenant: &pb.Tenant{}}, "tenant.name: is empty"},
-		{&pb.CreateTenantRequest{Tenant: &pb.Tenant{Name: "Shop"}}, `tenant.name: "Shop" is not a DNS label (upper case is not allowed: use "shop")`},
+		{&pb.CreateTenantRequest{Tenant: &pb.Tenant{Name: "Shop"}}, `tenant.name: "Shop" is not a valid DNS label (uppercase letters are not allowed: use "shop")`},
 		{
 			&pb.CreateTenantRequest{Tenant: &pb.Tenant{Name: "a b"}},
-			`tenant.name: "a b" is not a DNS label (use at most 63 lower-case letters, digits and hyphens, with a letter or digit at both ends)`,
+			`tenant.name: "a b" is not a valid DNS label (use at most 63 lowercase letters, digits and hyphens, starting and ending with a letter or digit)`,
 		},
 		{&pb.CreateTenantRequest{Tenant: &pb.Tenant{Name: long}}, "tenant.name: is 70 bytes long, the limit is 63"},
 		{

@@ -167,10 +167,10 @@ func TestFor(t *testing.T) {
 			Client{},
 			Query{Tag: "v1"},
 			"tier 0\n  dc1/z1*50: b=10.0.0.2:80*50\n" + strings.Join([]string{
-				"excluded a: it does not have the tag \"v1\"", "excluded c: it does not have the tag \"v1\"",
-				"excluded d: it does not have the tag \"v1\"", "excluded e: it does not have the tag \"v1\"",
-				"excluded f: it does not have the tag \"v1\"", "excluded g: it does not have the tag \"v1\"",
-				"excluded h: it does not have the tag \"v1\"", "excluded i: it does not have the tag \"v1\"",
+				"excluded a: the instance does not have the tag \"v1\"", "excluded c: the instance does not have the tag \"v1\"",
+				"excluded d: the instance does not have the tag \"v1\"", "excluded e: the instance does not have the tag \"v1\"",
+				"excluded f: the instance does not have the tag \"v1\"", "excluded g: the instance does not have the tag \"v1\"",
+				"excluded h: the instance does not have the tag \"v1\"", "excluded i: the instance does not have the tag \"v1\"",
 			}, "\n") + "\nlocal: 1 of 9 instances in region \"dc1\"\n",
 		},
 		{
@@ -178,9 +178,9 @@ func TestFor(t *testing.T) {
 			Client{},
 			Query{Port: "admin"},
 			"tier 0\n  dc1/z1*100: c=10.0.0.3:9000*100\n" + strings.Join([]string{
-				"excluded a: it has no port \"admin\"", "excluded b: it has no port \"admin\"", "excluded d: it has no port \"admin\"",
-				"excluded e: it has no port \"admin\"", "excluded f: it has no port \"admin\"", "excluded g: it has no port \"admin\"",
-				"excluded h: it has no port \"admin\"", "excluded i: it has no port \"admin\"",
+				"excluded a: the instance has no port \"admin\"", "excluded b: the instance has no port \"admin\"", "excluded d: the instance has no port \"admin\"",
+				"excluded e: the instance has no port \"admin\"", "excluded f: the instance has no port \"admin\"", "excluded g: the instance has no port \"admin\"",
+				"excluded h: the instance has no port \"admin\"", "excluded i: the instance has no port \"admin\"",
 			}, "\n") + "\nlocal: 1 of 9 instances in region \"dc1\"\n",
 		},
 	}

@@ -60,8 +60,8 @@ func TestFor_Regions(t *testing.T) {
 			[]instance{here, two, twoSick, nine},
 			Query{Region: "dc2"},
 			[]string{
-				"tier 0", "  " + tierTwo, `excluded a: it is in region "dc1", not in "dc2"`, `excluded s: check "http" is critical`,
-				`excluded n: it is in region "dc9", not in "dc2"`, `one region: 1 of 2 instances in region "dc2"`,
+				"tier 0", "  " + tierTwo, `excluded a: the instance is in region "dc1", not in "dc2"`, `excluded s: check "http" is critical`,
+				`excluded n: the instance is in region "dc9", not in "dc2"`, `one region: 1 of 2 instances in region "dc2"`,
 			},
 		},
 		{
@@ -69,7 +69,7 @@ func TestFor_Regions(t *testing.T) {
 			[]instance{here, nine},
 			Query{Region: "old-dc9"},
 			[]string{
-				"tier 0", "  " + tierNine, `excluded a: it is in region "dc1", not in "dc9"`, `one region: 1 of 1 instances in region "dc9"`,
+				"tier 0", "  " + tierNine, `excluded a: the instance is in region "dc1", not in "dc9"`, `one region: 1 of 1 instances in region "dc9"`,
 			},
 		},
 		{
@@ -77,7 +77,7 @@ func TestFor_Regions(t *testing.T) {
 			[]instance{sick, two},
 			Query{Region: "dc1"},
 			[]string{
-				"tier 0 last known", "  " + tierHere, `excluded a: it is in region "dc2", not in "dc1"`,
+				"tier 0 last known", "  " + tierHere, `excluded a: the instance is in region "dc2", not in "dc1"`,
 				`one region: none of the 1 instances in region "dc1" is healthy and not draining; ` + lastKnown,
 			},
 		},
@@ -85,7 +85,7 @@ func TestFor_Regions(t *testing.T) {
 			"a region that has none",
 			[]instance{here},
 			Query{Region: "dc3"},
-			[]string{`excluded a: it is in region "dc1", not in "dc3"`, `one region: the service has no instance in region "dc3"`},
+			[]string{`excluded a: the instance is in region "dc1", not in "dc3"`, `one region: the service has no instance in region "dc3"`},
 		},
 		{
 			"all regions",
@@ -119,7 +119,7 @@ func TestFor_Regions(t *testing.T) {
 			[]instance{sick, stolen},
 			Query{Region: "dc2"},
 			[]string{
-				"tier 0", "  dc2/*10: x=10.1.0.1:80*10", `excluded a: it is in region "dc1", not in "dc2"`,
+				"tier 0", "  dc2/*10: x=10.1.0.1:80*10", `excluded a: the instance is in region "dc1", not in "dc2"`,
 				`one region: 1 of 1 instances in region "dc2"`,
 			},
 		},

@@ -38,7 +38,7 @@ func TestOverlaps_Warnings(t *testing.T) {
 		{"no service in one of the regions", route("m", "/", "web", "a"), nil, Target{Region: "eu"}, []string{`there is no service "web" in region eu: `}},
 		{"no instance", route("m", "/", "web", "a"), nil, Target{Known: true}, []string{`service "web" has no instance`}},
 		{"no port", port, nil, up, []string{`service "web" has no port "metrics": requests are answered with 503; it has admin, grpc`}},
-		{"refused prefix", &pb.Route{Name: "m", Prefix: "/*", Service: "web", Hosts: []string{"a"}}, nil, up, []string{`write "/" for it`}},
+		{"refused prefix", &pb.Route{Name: "m", Prefix: "/*", Service: "web", Hosts: []string{"a"}}, nil, up, []string{`use "/" to match that path`}},
 	}
 	for _, tt := range tests {
 		all := slices.SortedFunc(slices.Values(append(tt.others, tt.r)), func(a, b *pb.Route) int { return strings.Compare(a.GetName(), b.GetName()) })

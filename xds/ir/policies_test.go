@@ -87,7 +87,7 @@ func TestPolicies_OfATenant(t *testing.T) {
 			}
 		}
 	}
-	if err := put("prod", pb.TargetKind_TARGET_KIND_TENANT, time.Second); err == nil || !strings.Contains(err.Error(), `in its namespace "default"`) {
+	if err := put("prod", pb.TargetKind_TARGET_KIND_TENANT, time.Second); err == nil || !strings.Contains(err.Error(), `must be in namespace "default"`) {
 		t.Errorf("a policy for the tenant in another namespace: %v", err)
 	}
 	if err := put("", pb.TargetKind_TARGET_KIND_TENANT, time.Second); err != nil {

@@ -77,11 +77,11 @@ func TestRollout_WaitsDuringAnOutage(t *testing.T) {
 			simulate(t, proxies, func(r *region) {
 				r.status = answers(503, 503)
 				r.begin(&pb.Rollout{}, "web")
-				r.after(minute, "WAITING 0 there is an outage", 0)
+				r.after(minute, "WAITING 0 outage in progress", 0)
 				r.status = answers(200, 200)
 				r.after(time.Duration(20+shift)*second, "RUNNING 1", 1)
 				r.status = answers(503, 503)
-				r.after(5*minute, "WAITING 1 there is an outage", 1)
+				r.after(5*minute, "WAITING 1 outage in progress", 1)
 				r.status = answers(200, 200)
 				r.after(55*second, "RUNNING 1", 1)
 				r.after(3*minute, "PROMOTED", proxies)
@@ -104,7 +104,7 @@ func TestRollout_NodesAway(t *testing.T) {
 		r.begin(&pb.Rollout{}, "web")
 		r.after(30*second, "RUNNING 1", 1)
 		r.silent = "n2"
-		r.after(5*minute, "WAITING 1 these nodes do not answer: n2", 1)
+		r.after(5*minute, "WAITING 1 these nodes are not responding: n2", 1)
 		r.silent, r.leader = "", ""
 		r.after(5*minute, "WAITING 1 no leader", 1)
 		r.alive, r.leader = []string{"n2", "n3"}, "n2"

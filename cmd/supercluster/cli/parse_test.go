@@ -226,7 +226,7 @@ func TestExitCodes_ListEveryKind(t *testing.T) {
 // What breaks a rule of the API is said by apply as by the server.
 func TestPrepare_Words(t *testing.T) {
 	for text, want := range map[string]string{
-		"{kind: service, name: Web}":                                     `f:1: service Web: name: "Web" is not a DNS label (upper case is not allowed: use "web")`,
+		"{kind: service, name: Web}":                                     `f:1: service Web: name: "Web" is not a valid DNS label (uppercase letters are not allowed: use "web")`,
 		"{kind: tenant, name: '', uid: }":                                "f:1: tenant : name: is empty",
 		"{kind: instance, service: web, address: 10.0.0.1, port: 70000}": "f:1: instance web/10.0.0.1-70000: port: must be at least 1 and at most 65535 (this is 70000)",
 	} {
