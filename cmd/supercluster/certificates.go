@@ -24,7 +24,7 @@ func (p *process) loadTLS(now time.Time) (err error) {
 	p.tlsFiles.Accept = func(next *tlsfiles.Identity) error {
 		certain, likely := misfits(p.config, next, time.Now())
 		if certain == nil && likely != nil {
-			p.telemetry.Log().Warn("other nodes may refuse the certificate of this one", "error", likely)
+			p.telemetry.Log().Warn("other nodes may reject this node's certificate", "error", likely)
 		}
 		return certain
 	}
@@ -104,11 +104,11 @@ func (p *process) describeCertificates() (all []*pb.Certificate) {
 func (p *process) measureCertificates() error {
 	m := p.telemetry.Meter("certificates")
 	until, err1 := m.Int64ObservableGauge("supercluster.certificate.expiry", metric.WithUnit("s"), metric.WithDescription(
-		"When a certificate ends, in seconds since 1970, by use: server (tls.cert), client-ca (tls.client-ca), identity-ca."))
+		"Certificate expiry time in seconds since the Unix epoch, by use: server (tls.cert), client-ca (tls.client-ca), identity-ca."))
 	life, err2 := m.Int64ObservableGauge("supercluster.certificate.lifetime", metric.WithUnit("s"),
-		metric.WithDescription("How long a certificate holds from its first to its last second, by use."))
+		metric.WithDescription("Total validity period of a certificate in seconds, by use."))
 	refused, err3 := m.Int64ObservableGauge("supercluster.certificate.refused",
-		metric.WithDescription("1: the files of tls.* changed and can not be used, so that the old certificate stays in use; 0: all is well."))
+		metric.WithDescription("1 if the tls.* files changed but cannot be loaded, so the previous certificate is still in use; otherwise 0."))
 	_, err4 := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		for _, c := range p.certificates() {
 			use := metric.WithAttributes(attribute.String("use", c.use))
@@ -125,7 +125,7 @@ func (p *process) measureCertificates() error {
 		return nil
 	}, until, life, refused)
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
-		return fault.Wrap(fault.Internal, err, "the metrics of certificates cannot be made")
+		return fault.Wrap(fault.Internal, err, "cannot create the certificate metrics")
 	}
 	return nil
 }

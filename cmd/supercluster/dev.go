@@ -26,25 +26,25 @@ var devKeys = []string{
 func devCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a region of one node on this machine, for development",
-		Long: `Run region "dc1" with node "n1" in one process on loopback. Its data is in a temporary folder that is removed at
-the end, unless --data-dir names one. Everybody who reaches its ports may do everything. It prints "ready in N ms"
-when it serves, without the time that loading the program takes; Ctrl-C ends it.
+		Short: "Run a single-node region on this machine for development",
+		Long: `Run region "dc1" with node "n1" in one process on loopback. Data is stored in a temporary directory that is removed
+on exit, unless you specify --data-dir. There is no access control: anyone who can reach the ports has full access.
+The command prints "ready in N ms" when it starts serving; the time excludes loading the binary. Press Ctrl-C to stop.
 
-The identity of the region (its id and keys, see ` + "`supercluster region init`" + `) is made in the subfolder identity of the
-data folder.
+The identity of the region (its ID and keys; see ` + "`supercluster region init`" + `) is created in the identity subdirectory
+of the data directory.
 
-With --regions it runs regions dc1, dc2, ... in one process, over real QUIC on loopback: region n has the default ports
-+ 10 x (n-1), and the admin listener is one for all. They are peers, their tenants "default" are linked, and the
-namespace "default" is federated with its home in dc1. --delay delays each packet between them, one way; the verbs below
-cut them from each other, and kill and start them.`,
+With --regions, the command runs regions dc1, dc2, ... in one process, connected by QUIC on loopback. Region n uses the
+default ports + 10 x (n-1), and all regions share one admin listener. The regions are peers, their "default" tenants are
+linked, and the "default" namespace is federated with its home in dc1. --delay adds a one-way delay to each packet
+between regions. The subcommands partition, stop and restart regions.`,
 		Example: "  supercluster dev\n  supercluster dev --data-dir ./data --port-offset 100\n  supercluster dev --regions 3 --delay 40ms",
 		Args:    cli.UnknownCommand,
 	}
 	keyFlags(cmd, false, devKeys...)
-	offset := cmd.Flags().Int("port-offset", 0, "add this to every default port")
-	regions := cmd.Flags().Int("regions", 1, fmt.Sprintf("run so many regions, at most %d", maxDevRegions))
-	delay := cmd.Flags().Duration("delay", 0, "delay between regions, one way")
+	offset := cmd.Flags().Int("port-offset", 0, "offset to add to every default port")
+	regions := cmd.Flags().Int("regions", 1, fmt.Sprintf("number of regions to run, at most %d", maxDevRegions))
+	delay := cmd.Flags().Duration("delay", 0, "one-way delay between regions")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		began := time.Now()
 		if *regions != 1 {
@@ -64,7 +64,7 @@ func runDev(cmd *cobra.Command, began time.Time, offset int) error {
 	temporary := c.DataDir == ""
 	if temporary {
 		if c.DataDir, err = os.MkdirTemp("", "supercluster-dev-"); err != nil {
-			return fault.Wrap(fault.Invalid, err, "cannot make a temporary folder")
+			return fault.Wrap(fault.Invalid, err, "cannot create a temporary directory")
 		}
 		defer os.RemoveAll(c.DataDir)
 	}
@@ -87,7 +87,7 @@ func runDevRegions(cmd *cobra.Command, began time.Time, regions, offset int, del
 	if temporary {
 		var err error
 		if dir, err = os.MkdirTemp("", "supercluster-dev-"); err != nil {
-			return fault.Wrap(fault.Invalid, err, "cannot make a temporary folder")
+			return fault.Wrap(fault.Invalid, err, "cannot create a temporary directory")
 		}
 		defer os.RemoveAll(dir)
 	} else {
@@ -113,9 +113,9 @@ func runDevRegions(cmd *cobra.Command, began time.Time, regions, offset int, del
 func printRegionsReady(w io.Writer, d *devRegions, dir string, temporary bool, took time.Duration) {
 	kept := "kept"
 	if temporary {
-		kept = "temporary, removed at the end"
+		kept = "temporary, removed on exit"
 	}
-	fmt.Fprintf(w, "supercluster dev: %d regions. For development: everybody who reaches it may do everything.\n\n", len(d.all))
+	fmt.Fprintf(w, "supercluster dev: %d regions. For development only: anyone who can connect has full access.\n\n", len(d.all))
 	for _, r := range d.all {
 		l := r.config.Listen
 		fmt.Fprintf(w, "  %s  HTTP http://%s  gRPC %s  DNS %s  federation %s/udp\n", r.config.Region, l.HTTP, l.GRPC, l.DNS, l.Federation)
@@ -174,8 +174,8 @@ func devConfigOf(flags map[string][]string, region string, offset int, admin str
 	}
 	for _, l := range c.Listeners() {
 		if !config.Loopback(l.Addr) {
-			return c, fault.Field("--"+l.Flag, "%s is not a loopback address: dev lets everybody do everything", l.Addr).
-				WithHint("`supercluster server` runs a node for others")
+			return c, fault.Field("--"+l.Flag, "%s is not a loopback address, and dev has no access control", l.Addr).
+				WithHint("use `supercluster server` to accept remote clients")
 		}
 	}
 	return c, nil
@@ -191,20 +191,20 @@ func shift(addr string, offset int) string {
 func printReady(w io.Writer, c config.Server, temporary bool, took time.Duration) {
 	kept := "kept"
 	if temporary {
-		kept = "temporary, removed at the end"
+		kept = "temporary, removed on exit"
 	}
 	cli := "supercluster"
 	if c.Listen.GRPC != config.Default().Listen.GRPC {
 		cli += " --server " + c.Listen.GRPC
 	}
-	fmt.Fprintf(w, `supercluster dev: region %s, node %s. For development: everybody who reaches it may do everything.
+	fmt.Fprintf(w, `supercluster dev: region %s, node %s. For development only: anyone who can connect has full access.
 
   HTTP   http://%s   (API, /metrics, /healthz, /readyz, /openapi.yaml)
   gRPC   %s   (API, xDS)
   DNS    %s   (*.service.%s)
   Raft   %s
   Probe  %s
-  Links  %s   (QUIC, of other regions)
+  Links  %s   (QUIC, for other regions)
   Admin  http://%s/debug/pprof/
   data   %s (%s)
 

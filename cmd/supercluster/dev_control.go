@@ -33,19 +33,19 @@ type devControl struct {
 func devControls() []devControl {
 	return []devControl{
 		{
-			"cut", "cut REGION REGION", "Cut two regions of `dev --regions` from each other", "  supercluster dev cut dc1 dc2", cli.Args(2, 2),
+			"cut", "cut REGION REGION", "Cut the network between two regions of `dev --regions`", "  supercluster dev cut dc1 dc2", cli.Args(2, 2),
 			func(d *devRegions, _ context.Context, a, b string) error { return d.setCut(a, b, true) },
 		},
 		{
-			"heal", "heal [REGION REGION]", "Heal one cut, or all", "  supercluster dev heal\n  supercluster dev heal dc1 dc2", twoOrNone,
+			"heal", "heal [REGION REGION]", "Restore the network between two regions, or between all regions", "  supercluster dev heal\n  supercluster dev heal dc1 dc2", twoOrNone,
 			func(d *devRegions, _ context.Context, a, b string) error { return d.setCut(a, b, false) },
 		},
 		{
-			"kill-region", "kill-region REGION", "Stop a region at once; its data stays", "  supercluster dev kill-region dc2", cli.Args(1, 1),
+			"kill-region", "kill-region REGION", "Stop a region abruptly and keep its data", "  supercluster dev kill-region dc2", cli.Args(1, 1),
 			func(d *devRegions, _ context.Context, a, _ string) error { return d.kill(a) },
 		},
 		{
-			"start-region", "start-region REGION", "Start a region that was killed, on its data", "  supercluster dev start-region dc2", cli.Args(1, 1),
+			"start-region", "start-region REGION", "Restart a killed region with its data", "  supercluster dev start-region dc2", cli.Args(1, 1),
 			func(d *devRegions, ctx context.Context, a, _ string) error { return d.restart(ctx, a) },
 		},
 	}
@@ -55,7 +55,7 @@ func twoOrNone(_ *cobra.Command, args []string) error {
 	if len(args) == 0 || len(args) == 2 {
 		return nil
 	}
-	return fault.New(fault.Invalid, "heal takes two regions, or none for all cuts").WithHint("supercluster dev heal dc1 dc2")
+	return fault.New(fault.Invalid, "heal requires two regions, or no arguments to heal all cuts").WithHint("supercluster dev heal dc1 dc2")
 }
 
 // find gives a region by name.
@@ -67,7 +67,7 @@ func (d *devRegions) find(name string) (*devRegion, error) {
 		}
 		names = append(names, r.config.Region)
 	}
-	return nil, fault.New(fault.NotFound, "there is no region %q; there are %s", name, strings.Join(names, ", "))
+	return nil, fault.New(fault.NotFound, "region %q does not exist; the regions are %s", name, strings.Join(names, ", "))
 }
 
 // setCut cuts or heals a pair; healing without names heals all.
@@ -87,7 +87,7 @@ func (d *devRegions) setCut(a, b string, cut bool) error {
 		return err
 	}
 	if x == y {
-		return fault.New(fault.Invalid, "a region cannot be cut from itself, or healed with itself").WithHint("name two different regions")
+		return fault.New(fault.Invalid, "cannot cut or heal the network between a region and itself").WithHint("specify two different regions")
 	}
 	if cut {
 		d.cut[pair(x.number, y.number)] = true
@@ -104,7 +104,7 @@ func (d *devRegions) kill(name string) error {
 		return err
 	}
 	if r.running() == nil {
-		return fault.New(fault.Conflict, "region %s does not run", name).WithHint("supercluster dev start-region %s", name)
+		return fault.New(fault.Conflict, "region %s is not running", name).WithHint("supercluster dev start-region %s", name)
 	}
 	d.mu.Lock()
 	var undo [][2]int
@@ -175,7 +175,7 @@ func (d *devRegions) handle(mux *http.ServeMux) {
 	for _, c := range devControls() {
 		mux.HandleFunc("POST /dev/"+c.name, func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("Origin") != "" {
-				http.Error(w, "pages of browsers are not served", http.StatusForbidden)
+				http.Error(w, "requests from web pages are not allowed", http.StatusForbidden)
 				return
 			}
 			if err := c.do(d, r.Context(), r.URL.Query().Get("a"), r.URL.Query().Get("b")); err != nil {
@@ -193,7 +193,7 @@ func controlCommands() []*cobra.Command {
 	var all []*cobra.Command
 	for _, c := range devControls() {
 		cmd := &cobra.Command{Use: c.use, Short: c.short, Example: c.example, Args: c.args}
-		admin := cmd.Flags().String("admin", config.Default().Listen.Admin, "admin listener of the `supercluster dev` that runs")
+		admin := cmd.Flags().String("admin", config.Default().Listen.Admin, "admin address of the running `supercluster dev`")
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			q := url.Values{}
 			for i, name := range args {
@@ -213,17 +213,17 @@ func controlCommands() []*cobra.Command {
 func control(ctx context.Context, admin, name string, q url.Values) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+admin+"/dev/"+name+"?"+q.Encode(), nil)
 	if err != nil {
-		return fault.Wrap(fault.Invalid, err, "--admin %s is no address", admin)
+		return fault.Wrap(fault.Invalid, err, "--admin %s is not a valid address", admin)
 	}
 	answer, err := (&http.Client{Timeout: time.Minute}).Do(r)
 	if err != nil {
-		return fault.Wrap(fault.Unavailable, err, "cannot reach %s", admin).WithHint("`supercluster dev --regions 3` runs regions to act on")
+		return fault.Wrap(fault.Unavailable, err, "cannot reach %s", admin).WithHint("start the regions with `supercluster dev --regions 3`")
 	}
 	defer answer.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, 4<<10)) // it is for people
 	switch {
 	case answer.StatusCode == http.StatusNotFound:
-		return fault.New(fault.Unsupported, "the dev server at %s runs one region", admin).WithHint("start it with --regions 3")
+		return fault.New(fault.Unsupported, "the dev server at %s runs only one region", admin).WithHint("start it with --regions 3")
 	case answer.StatusCode >= 300:
 		kind, _ := fault.KindNamed(answer.Header.Get(kindHeader))
 		return fault.New(kind, "%s", strings.TrimSpace(string(text)))

@@ -51,15 +51,15 @@ type devRegion struct {
 
 func newDevRegions(flags map[string][]string, regions, offset int, delay time.Duration, dir string, logs io.Writer) (*devRegions, error) {
 	if regions < 1 || regions > maxDevRegions {
-		return nil, fault.Field("--regions", "is %d; dev runs 1 to %d", regions, maxDevRegions)
+		return nil, fault.Field("--regions", "is %d; must be between 1 and %d", regions, maxDevRegions)
 	}
 	if delay < 0 || delay > 5*time.Second {
-		return nil, fault.Field("--delay", "is %s; it goes from 0 to 5s", delay)
+		return nil, fault.Field("--delay", "is %s; must be between 0 and 5s", delay)
 	}
 	for _, f := range []string{"http", "grpc", "dns", "raft", "federation", "probe"} {
 		if len(flags[f]) > 0 {
-			return nil, fault.Field("--"+f, "does not go with --regions, where region n has the default ports + 10 x (n-1)").
-				WithHint("--port-offset moves them all")
+			return nil, fault.Field("--"+f, "cannot be used with --regions, where region n uses the default ports + 10 x (n-1)").
+				WithHint("use --port-offset to shift all ports")
 		}
 	}
 	d := &devRegions{delay: delay, logs: logs, cut: map[[2]int]bool{}}
@@ -70,7 +70,7 @@ func newDevRegions(flags map[string][]string, regions, offset int, delay time.Du
 		}
 		c.DataDir = filepath.Join(dir, c.Region)
 		if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
-			return nil, fault.Wrap(fault.Invalid, err, "cannot make the data folder of region %s", c.Region)
+			return nil, fault.Wrap(fault.Invalid, err, "cannot create the data directory of region %s", c.Region)
 		}
 		if err := errors.Join(devIdentity(&c, time.Now()), devSecretsKey(&c)); err != nil {
 			return nil, err
@@ -118,7 +118,7 @@ func (d *devRegions) start(ctx, life context.Context, r *devRegion, fail context
 	r.mu.Lock()
 	if r.process != nil {
 		r.mu.Unlock()
-		return fault.New(fault.Conflict, "region %s runs already", r.config.Region)
+		return fault.New(fault.Conflict, "region %s is already running", r.config.Region)
 	}
 	run, stop := context.WithCancel(life)
 	ready, ended := make(chan struct{}), make(chan struct{})

@@ -80,9 +80,9 @@ func describe(b *strings.Builder, c *cobra.Command) {
 	use := c.CommandPath() + strings.TrimPrefix(c.Use, c.Name())
 	switch {
 	case !c.HasParent():
-		fmt.Fprintf(b, "### Flags of every client command\n\n")
+		fmt.Fprintf(b, "### Global flags\n\n")
 	case c.Name() == "server":
-		fmt.Fprintf(b, "### `%s`\n\n%s. Its flags are the keys of [configuration.md](../configuration.md), and:\n\n- `--bootstrap`: allow the first start, on an empty folder; a used one is started as without it\n- `--config` string: configuration file, YAML or JSON\n\n", use, c.Short)
+		fmt.Fprintf(b, "### `%s`\n\n%s. Every key in [configuration.md](../configuration.md) is a flag. In addition:\n\n- `--bootstrap`: allow a first start with an empty data directory; has no effect if the directory has data\n- `--config` string: configuration file in YAML or JSON\n\n", use, c.Short)
 		return
 	default:
 		fmt.Fprintf(b, "### `%s`\n\n%s.\n\n```\n%s\n```\n\n", use, strings.TrimSuffix(c.Short, "."), dedent(c.Example))

@@ -198,7 +198,7 @@ func parseRoots(der [][]byte) ([]*x509.Certificate, error) {
 	for _, b := range der {
 		c, err := x509.ParseCertificate(b)
 		if err != nil {
-			return nil, fault.Wrap(fault.Invalid, err, "a certificate of a region cannot be read")
+			return nil, fault.Wrap(fault.Invalid, err, "cannot parse a region's certificate")
 		}
 		roots = append(roots, c)
 	}
@@ -230,7 +230,7 @@ func claimed(state tls.ConnectionState, der [][]byte) (link.PeerID, error) {
 		return link.PeerID{}, err
 	}
 	if len(state.PeerCertificates) == 0 {
-		return link.PeerID{}, fault.New(fault.Unauthenticated, "the peer has no certificate")
+		return link.PeerID{}, fault.New(fault.Unauthenticated, "the peer presented no certificate")
 	}
 	id, err := ca.PeerOf(state)
 	if err != nil {

@@ -60,8 +60,8 @@ func loadIdentity(c config.Server, now time.Time) (*ca.Identity, error) {
 		return nil, err
 	}
 	if id.Name != c.Region {
-		return nil, fault.New(fault.Invalid, "region file %s is of region %q, and this server is configured for region %q", paths.Region, id.Name, c.Region).
-			WithHint("set region: %s, or name the identity of region %s", id.Name, c.Region)
+		return nil, fault.New(fault.Invalid, "region file %s belongs to region %q, but this server is configured for region %q", paths.Region, id.Name, c.Region).
+			WithHint("set region: %s, or use the identity of region %s", id.Name, c.Region)
 	}
 	return id, nil
 }

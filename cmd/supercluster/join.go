@@ -28,19 +28,20 @@ const (
 
 func joinCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "join TOKEN", Short: "Run a new node of a region that exists",
-		Long: `Run a new node of a region that exists, with the token of ` + "`supercluster members add` or `members replace`" + `. The node comes in
-without a vote, catches up, is promoted by itself, and goes on as ` + "`supercluster server`" + ` does, which starts it from then on.
+		Use: "join TOKEN", Short: "Join an existing region as a new node",
+		Long: `Join an existing region as a new node, using a token from ` + "`supercluster members add` or `members replace`" + `.
+The node joins as a non-voter, catches up, is promoted automatically and keeps running as a server. For later starts,
+use ` + "`supercluster server`" + `.
 
-The configuration is that of a server, with an empty data folder; members needs only this node. After any interruption run
-the same command again. docs/operations/members.md has the whole procedure.`,
+The configuration is a regular server configuration with an empty data directory; members only has to list this node.
+After an interruption, run the same command again. See docs/operations/members.md for the full procedure.`,
 		Example: "  supercluster join TOKEN --config n4.yaml\n  supercluster join --token-file n4.token --config n4.yaml --no-start",
 		Args:    cli.Args(0, 1),
 	}
 	keyFlags(cmd, true)
-	file := cmd.Flags().String("config", "", "configuration file, YAML or JSON; its keys are flags too, as for server")
-	tokenFile := cmd.Flags().String("token-file", "", "file with the token, which keeps it out of the list of processes; - is standard input")
-	noStart := cmd.Flags().Bool("no-start", false, "use the token, prepare the data folder and end: a service manager starts the server")
+	file := cmd.Flags().String("config", "", "configuration file in YAML or JSON; as with server, each key is also a flag")
+	tokenFile := cmd.Flags().String("token-file", "", "file that contains the token, or - for standard input; keeps the token out of the process list")
+	noStart := cmd.Flags().Bool("no-start", false, "redeem the token, prepare the data directory and exit, so that a service manager can start the server")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		token, err := readToken(cmd.InOrStdin(), args, *tokenFile)
 		if err != nil {
@@ -56,7 +57,7 @@ the same command again. docs/operations/members.md has the whole procedure.`,
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "region %s, node %s: admitted as replica %d\n", c.Region, c.Node, replica)
 		if *noStart {
-			fmt.Fprintln(cmd.OutOrStdout(), "start its server now; `supercluster members` shows how far it is")
+			fmt.Fprintln(cmd.OutOrStdout(), "start the server now; `supercluster members` shows its progress")
 			return nil
 		}
 		return runServer(cmd, *file, start{joined: true})
@@ -67,13 +68,13 @@ the same command again. docs/operations/members.md has the whole procedure.`,
 func readToken(in io.Reader, args []string, path string) (*roster.Token, error) {
 	switch {
 	case (len(args) == 0) == (path == ""):
-		return nil, fault.New(fault.Invalid, "supercluster join needs either a token or --token-file").WithHint("`supercluster members add NODE` makes one")
+		return nil, fault.New(fault.Invalid, "supercluster join requires either a token or --token-file").WithHint("create a token with `supercluster members add NODE`")
 	case path == "":
 		return roster.ParseToken(args[0])
 	case path != "-":
 		f, err := os.Open(path)
 		if err != nil {
-			return nil, fault.Wrap(fault.Invalid, errors.Unwrap(err), "--token-file cannot be read") // not the path: it may be the token
+			return nil, fault.Wrap(fault.Invalid, errors.Unwrap(err), "cannot read --token-file") // not the path: it may be the token
 		}
 		defer f.Close()
 		in = f
@@ -83,7 +84,7 @@ func readToken(in io.Reader, args []string, path string) (*roster.Token, error) 
 		text, err = syntax.Text(text)
 	}
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "--token-file cannot be read")
+		return nil, fault.Wrap(fault.Invalid, err, "cannot read --token-file")
 	}
 	return roster.ParseToken(string(text))
 }

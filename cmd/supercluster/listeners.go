@@ -153,10 +153,10 @@ func askProbe(ctx context.Context, dialer *net.Dialer, address string) (time.Dur
 	defer stop()
 	answer := make([]byte, len(probeAnswer))
 	if _, err := io.ReadFull(conn, answer); err != nil {
-		return 0, fault.Wrap(fault.Unavailable, err, "%s does not answer as a probe listener does", address)
+		return 0, fault.Wrap(fault.Unavailable, err, "%s did not send a probe response", address)
 	}
 	if string(answer) != probeAnswer {
-		return 0, fault.New(fault.Unavailable, "what listens at %s is no probe listener", address)
+		return 0, fault.New(fault.Unavailable, "%s is not a probe listener", address)
 	}
 	return roundTrip, nil
 }

@@ -46,7 +46,7 @@ func validateFiles(cmd *cobra.Command, c config.Server) error {
 	if problem := cmp.Or(certain, likely); problem != nil && len(c.Members) > 1 {
 		return problem
 	} else if problem != nil {
-		warn(cmd, []string{problem.Error() + ": a region of several nodes needs another one"})
+		warn(cmd, []string{problem.Error() + ": a multi-node region requires a different certificate"})
 	}
 	if _, err := loadIdentity(c, now); err != nil {
 		return err

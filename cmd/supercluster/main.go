@@ -25,7 +25,7 @@ import (
 
 func main() {
 	if workdir.Left() {
-		fmt.Fprintln(os.Stderr, "warning: this user may not enter the working folder; relative paths begin at /")
+		fmt.Fprintln(os.Stderr, "warning: this user cannot access the working directory; relative paths are resolved from /")
 	}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		version, commit = identify(version, commit, info)
@@ -141,7 +141,7 @@ func refuseFlags(cmd *cobra.Command, except ...string) *cobra.Command {
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		for _, name := range cli.ClientFlags() {
 			if f := cmd.InheritedFlags().Lookup(name); f != nil && f.Changed && !slices.Contains(except, name) {
-				return fault.New(fault.Invalid, "--%s is a flag of client verbs", name).WithHint("see `%s --help`", cmd.CommandPath())
+				return fault.New(fault.Invalid, "--%s applies only to client commands", name).WithHint("see `%s --help`", cmd.CommandPath())
 			}
 		}
 		return nil

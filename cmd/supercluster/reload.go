@@ -52,7 +52,7 @@ func (p *process) reload(running *config.Server) {
 	log := p.telemetry.Log()
 	next, err := p.reloading.load()
 	if err != nil {
-		log.Error("the configuration can not be read again and stays as it was", "error", err)
+		log.Error("cannot reload the configuration; the previous configuration remains in use", "error", err)
 		next = *running
 	}
 	var said []string
@@ -63,15 +63,15 @@ func (p *process) reload(running *config.Server) {
 	if p.tlsFiles != nil && !next.TLS.Empty() {
 		running.TLS = next.TLS
 		if err := p.tlsFiles.Reload(filesOf(next)); err != nil {
-			log.Error("the certificate files can not be used: the old ones stay in use", "error", err)
-			said = append(said, "the certificate stays as it was: see the log")
+			log.Error("cannot load the certificate files; the previous certificates remain in use", "error", err)
+			said = append(said, "the certificate is unchanged: see the log")
 		} else {
-			said = append(said, fmt.Sprintf("certificate %s until %s", next.TLS.Cert, p.tlsFiles.Certificate().Until.UTC().Format(time.RFC3339)))
+			said = append(said, fmt.Sprintf("certificate %s valid until %s", next.TLS.Cert, p.tlsFiles.Certificate().Until.UTC().Format(time.RFC3339)))
 		}
 	}
 	if later := config.Changed(*running, next); len(later) > 0 {
-		log.Warn("these keys changed, and only a start reads them", "keys", later)
-		said = append(said, "to be taken at the next start: "+strings.Join(slices.Sorted(slices.Values(later)), ", "))
+		log.Warn("changes to these keys require a restart", "keys", later)
+		said = append(said, "restart required for: "+strings.Join(slices.Sorted(slices.Values(later)), ", "))
 	}
 	p.reloading.say(strings.Join(said, "; "))
 }

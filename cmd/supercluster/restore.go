@@ -21,29 +21,31 @@ import (
 
 func restoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "restore FILE|FOLDER|s3://BUCKET/PREFIX --config CONFIG", Short: "Begin a region again from a backup: once on each of its members, before any of them starts",
-		Long: `Begin a region again from a backup. Run it on each member with that member's configuration and the same file, before any of them
-starts; it needs no server. Then start all of them as usual, without --bootstrap.
+		Use: "restore FILE|DIR|s3://BUCKET/PREFIX --config CONFIG", Short: "Restore a region from a backup; run it on every member before starting any of them",
+		Long: `Restore a region from a backup. Run the command on every member, with that member's configuration and the same backup,
+before starting any of them. It requires no running server. Then start all members as usual, without --bootstrap.
 
-From a folder or bucket it restores the newest state, or the one that --at or --revision selects among scheduled backups. - reads a
-backup from the standard input. After an interruption run the same command again.
+From a directory or bucket, the command restores the latest state, or the state that --at or --revision selects from
+scheduled backups. Use - to read a backup from standard input. After an interruption, run the same command again.
 
-Compare the state hash of the begin, which covers the list of members: nodes that print different ones do not form one region.
+Compare the restored state hash on all members. It covers the member list, and nodes that print different hashes do not
+form one region.
 
-The data folder must be unused: a folder with data is never overwritten. The members are those of the configuration; they may be
-others, and more or fewer, than before. All must be restored: two of three are a majority and would run, but a member that is
-restored after the region went on is refused. Old servers of the lost region must stay off: they take no part in the new one.
+The data directory must be unused; existing data is never overwritten. The members come from the configuration and can
+differ from the original members in name and number. Restore all of them: two of three form a majority and can run, but
+a member that is restored after the region has advanced is rejected. The old servers of the lost region must stay off;
+they are not part of the restored region.
 
-A region that exchanges with others needs the key files of ` + "`region init`" + `, which are in no backup. It begins fenced: it brings back from
-its peers what it had exported after the backup, then begins a new incarnation; ` + "`federation status`" + ` tells what came back and what
-could not.`,
+A federated region also requires the key files from ` + "`region init`" + `, which backups do not contain. It starts fenced, recovers
+from its peers the records that it exported after the backup, and then starts a new incarnation.
+` + "`federation status`" + ` shows which records were recovered and which were not.`,
 		Example: `  supercluster backup verify dc1.scbackup
   supercluster backup restore dc1.scbackup --config n1.yaml
   supercluster backup restore s3://backups/dc1 --config n1.yaml --age-key backup.key --at 2026-05-01T10:00:00Z
   supercluster backup restore /backups --config n1.yaml --revision 1200 -o json`,
 		Args: oneFile,
 	}
-	file := cmd.Flags().String("config", "", "configuration file of the member, YAML or JSON")
+	file := cmd.Flags().String("config", "", "configuration file of the member, in YAML or JSON")
 	choice := restoreChoiceFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		form := cmd.Flag("output").Value.String()
@@ -112,7 +114,7 @@ func oneFile(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 {
 		return nil
 	}
-	return fault.New(fault.Invalid, "%s needs one argument", cmd.CommandPath()).WithHint("usage: %s", cmd.UseLine())
+	return fault.New(fault.Invalid, "%s requires one argument", cmd.CommandPath()).WithHint("usage: %s", cmd.UseLine())
 }
 
 func printRestored(out io.Writer, c config.Server, r *region.Restored, warnings []string) error {
@@ -131,15 +133,15 @@ func sayRestored(out io.Writer, c config.Server, file string, r *region.Restored
 	h := &r.Content.Header
 	fmt.Fprintf(out, "restored region %s (%s) at revision %d into %s, as node %s, replica %d\n", h.Region, h.RegionID, h.Revision, c.DataDir, c.Node, r.Replica)
 	fmt.Fprintf(out, "members %s\n", strings.Join(memberList(c), ", "))
-	fmt.Fprintf(out, "content hash of the backup and of the begin %x\n", r.Content.ContentHash)
-	fmt.Fprintf(out, "state hash of the backup %x\nstate hash of the begin  %x: the same on every member\n\nNext:\n", r.Content.Trailer.Hash, beginHash(c, r))
+	fmt.Fprintf(out, "content hash of the backup and the restored state %x\n", r.Content.ContentHash)
+	fmt.Fprintf(out, "state hash of the backup %x\nstate hash after restore %x: must be the same on every member\n\nNext:\n", r.Content.Trailer.Hash, beginHash(c, r))
 	step := 1
 	if len(c.Members) > 1 {
-		fmt.Fprintf(out, "  %d. restore the other members from the same file, each with its configuration, before any starts\n", step)
+		fmt.Fprintf(out, "  %d. restore the other members from the same file, each with its own configuration, before starting any member\n", step)
 		step++
 	}
 	fmt.Fprintf(out, "  %d. start every member, without --bootstrap: supercluster server --config %s\n", step, file)
 	if h.Federated {
-		fmt.Fprintf(out, "  %d. see what came back from the other regions: supercluster federation status\n", step+1)
+		fmt.Fprintf(out, "  %d. check what was recovered from the other regions: supercluster federation status\n", step+1)
 	}
 }

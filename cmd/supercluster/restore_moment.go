@@ -31,7 +31,7 @@ func restoreChoiceFlags(cmd *cobra.Command) *restoreChoice {
 	c := &restoreChoice{source: cli.BackupSourceFlags(cmd, os.Getenv, true)}
 	cmd.Flags().StringVar(&c.at, "at", "", "restore the state at this time, such as 2026-05-01T10:00:00Z")
 	cmd.Flags().Uint64Var(&c.revision, "revision", 0, "restore the state at this revision")
-	cmd.Flags().StringVar(&c.chain, "chain", "", "use only this chain of those that backup ls shows")
+	cmd.Flags().StringVar(&c.chain, "chain", "", "use only this backup chain, as listed by backup ls")
 	return c
 }
 
@@ -39,14 +39,14 @@ func (c *restoreChoice) moment(cmd *cobra.Command) (m backup.Moment, err error) 
 	at, revision := cmd.Flags().Changed("at"), cmd.Flags().Changed("revision")
 	switch {
 	case at && revision:
-		return m, fault.Field("--at", "and --revision exclude each other")
+		return m, fault.Field("--at", "cannot be used with --revision")
 	case revision && c.revision == 0:
-		return m, fault.Field("--revision", "is 0; revisions begin at 1")
+		return m, fault.Field("--revision", "is 0; revisions start at 1")
 	case !at:
 		return backup.Moment{Revision: c.revision}, nil
 	}
 	if m.Time, err = time.Parse(time.RFC3339, c.at); err != nil || m.Time.IsZero() {
-		return m, fault.Field("--at", "%q is no time with a zone, such as 2026-05-01T10:00:00Z", c.at)
+		return m, fault.Field("--at", "%q is not a valid time with a time zone, such as 2026-05-01T10:00:00Z", c.at)
 	}
 	return m, nil
 }
@@ -75,8 +75,8 @@ func (c *restoreChoice) restore(cmd *cobra.Command, from, credentials string, cf
 			return restoreSingle(ctx, single, cfg)
 		}
 	} else if len(at.Scheduled) == 0 {
-		return restored, fault.New(fault.Invalid, "%s is no folder with scheduled backups, which --at, --revision and --chain need", from).
-			WithHint("name what `to` of the schedule says")
+		return restored, fault.New(fault.Invalid, "%s is not a directory of scheduled backups, which --at, --revision and --chain require", from).
+			WithHint("specify the location in the schedule's `to` field")
 	}
 	span, err := c.plan(at.Scheduled, &cfg, moment)
 	if err != nil {
@@ -100,14 +100,14 @@ func (c *restoreChoice) plan(files []archive.File, cfg *region.RestoreConfig, m 
 	})
 	switch {
 	case len(files) == 0:
-		return archive.Span{}, fault.New(fault.NotFound, "there is no such backup of region %s", cfg.Region).
-			WithHint("`supercluster backup ls` shows the regions and chains that are there; identity.dir must be that of the region")
+		return archive.Span{}, fault.New(fault.NotFound, "no matching backup of region %s found", cfg.Region).
+			WithHint("`supercluster backup ls` lists the available regions and chains; identity.dir must contain the identity of that region")
 	case slices.ContainsFunc(files, func(f archive.File) bool { return f.RegionID != files[0].RegionID }):
-		return archive.Span{}, fault.New(fault.Conflict, "there are backups of several regions called %s", cfg.Region).
-			WithHint("choose one by --chain; `supercluster backup ls` shows the chains")
+		return archive.Span{}, fault.New(fault.Conflict, "found backups of multiple regions named %s", cfg.Region).
+			WithHint("select one with --chain; `supercluster backup ls` lists the chains")
 	case m.Newest() && time.Until(files[len(files)-1].Time) > maxAhead && slices.ContainsFunc(files, func(f archive.File) bool { return f.Chain != files[0].Chain }):
-		return archive.Span{}, fault.New(fault.Conflict, "%s is dated in the future, so the newest chain is not known", files[len(files)-1].Name()).
-			WithHint("check this machine's clock, or choose by --chain; `supercluster backup ls` shows the chains")
+		return archive.Span{}, fault.New(fault.Conflict, "%s is dated in the future, so the latest chain cannot be determined", files[len(files)-1].Name()).
+			WithHint("check this machine's clock, or select a chain with --chain; `supercluster backup ls` lists the chains")
 	}
 	return archive.Plan(files, m)
 }

@@ -12,7 +12,7 @@ import (
 	"supercluster/region/backup"
 )
 
-const chooseByName = "name the file to restore, or scheduled backups by --chain; `supercluster backup ls` lists them"
+const chooseByName = "specify the file to restore, or select scheduled backups with --chain; `supercluster backup ls` lists them"
 
 // candidate is a backup that was made by hand.
 type candidate struct {
@@ -52,7 +52,7 @@ func newestSingle(at *cli.BackupLocation, cfg *region.RestoreConfig) (*cli.Singl
 }
 
 func ambiguous(newest candidate, other string) error {
-	return fault.New(fault.Conflict, "%s has the latest time, but %s has a higher revision or is of another region with that name", newest.file.Path, other).
+	return fault.New(fault.Conflict, "%s has the latest time, but %s has a higher revision or belongs to another region with the same name", newest.file.Path, other).
 		WithHint(chooseByName)
 }
 
@@ -63,9 +63,9 @@ func candidates(files []cli.SingleBackup, cfg *region.RestoreConfig, scheduled b
 		h, err := readBackupHeader(f)
 		switch {
 		case err != nil && scheduled:
-			cfg.Progress("warning: " + f.Path + " is left out: " + err.Error())
+			cfg.Progress("warning: " + f.Path + " is skipped: " + err.Error())
 		case err != nil:
-			return nil, fault.Wrap(fault.KindOf(err), err, "the newest backup is not known, because %s cannot be read", f.Path).WithHint(chooseByName)
+			return nil, fault.Wrap(fault.KindOf(err), err, "cannot determine the latest backup, because %s is unreadable", f.Path).WithHint(chooseByName)
 		case ofRegion(cfg, h.Region, h.RegionID):
 			all = append(all, candidate{f, h})
 		}

@@ -49,18 +49,18 @@ func (r *inspectedRows) warnings(c config.Server, h *backup.Header) (all []strin
 	}
 	view := b.View(record.Positions{})
 	if h.Local {
-		all = append(all, fmt.Sprintf("the backup is the state of node %s alone, and it may lack the newest writes", h.Node))
+		all = append(all, fmt.Sprintf("the backup contains the state of node %s only and may be missing the latest writes", h.Node))
 	}
 	var before []string
 	for _, n := range view.Nodes() {
 		before = append(before, n.GetName())
 	}
 	if now := slices.Sorted(maps.Keys(c.Members)); len(now) < len(before) {
-		all = append(all, fmt.Sprintf("the region had the nodes %s, and now has only %s: a node that is restored with other members forms a second region",
+		all = append(all, fmt.Sprintf("the region had the nodes %s and now has only %s: a node restored with a different member list forms a second region",
 			strings.Join(before, ", "), strings.Join(now, ", ")))
 	}
 	if roster.Role(c.Role) == roster.Standby {
-		all = append(all, "role: standby has no effect here: every restored member votes, and a standby joins afterwards by `supercluster members add`")
+		all = append(all, "role: standby has no effect on a restore: every restored member is a voter; add a standby afterwards with `supercluster members add`")
 	}
 	key, err := loadSecretsKey(c.Secrets.Key)
 	if err != nil {

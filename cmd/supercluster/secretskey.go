@@ -21,18 +21,18 @@ func loadSecretsKey(path string) (*envelope.Key, error) {
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "secrets.key cannot be read").WithHint("`openssl rand -base64 32` makes one for a region; a further server gets a copy")
+		return nil, fault.Wrap(fault.Invalid, err, "cannot read secrets.key").WithHint("generate a key for a new region with `openssl rand -base64 32`; copy the same key to every other server")
 	}
 	if mode := info.Mode().Perm(); mode&0o007 != 0 {
-		return nil, fault.New(fault.Invalid, "secrets.key %s has mode %04o: every user of this machine can use it", path, mode).WithHint("chmod 600 %s", path)
+		return nil, fault.New(fault.Invalid, "secrets.key %s has mode %04o, so every user of this machine can access it", path, mode).WithHint("chmod 600 %s", path)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "secrets.key cannot be read")
+		return nil, fault.Wrap(fault.Invalid, err, "cannot read secrets.key")
 	}
 	key, err := envelope.Parse(text)
 	if why, ok := fault.As(err); ok {
-		return nil, fault.New(fault.Invalid, "secrets.key %s is no key: %s", path, why.Message).WithHint("%s", why.Hint)
+		return nil, fault.New(fault.Invalid, "secrets.key %s is not a valid key: %s", path, why.Message).WithHint("%s", why.Hint)
 	}
 	return key, err
 }
@@ -56,7 +56,7 @@ func devSecretsKey(c *config.Server) error {
 		_, _ = rand.Read(b[:]) // it does not fail
 		return b
 	}), 0o600); err != nil {
-		return fault.Wrap(fault.Invalid, err, "%s cannot be written", c.Secrets.Key)
+		return fault.Wrap(fault.Invalid, err, "cannot write %s", c.Secrets.Key)
 	}
 	return nil
 }

@@ -18,29 +18,31 @@ func serverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a node of a region",
-		Long: `Run a node of a region. Values come from the defaults, then the file of --config (YAML or JSON), then the
-environment (SUPERCLUSTER_*), then flags; docs/configuration.md lists the keys.
+		Long: `Run a node of a region. Settings are taken from the defaults, the --config file (YAML or JSON), the environment
+(SUPERCLUSTER_*) and flags, in increasing order of precedence. docs/configuration.md lists the keys.
 
-The first start of a node needs --bootstrap; on a folder that this node made it changes nothing, so it may stand in a unit file.
-With other members a first start waits until one of them answers that this node is new, and is refused when one knows it: a
-node that lost its disk must not vote again under its old name. Keep the flag out of the unit of a region of one node, which
-has nobody to ask. docs/operations/running.md has units and the whole table. A further node of a region that exists begins with
+The first start of a node requires --bootstrap. The flag has no effect on a data directory that this node created, so it
+can stay in a unit file. If there are other members, a first start waits until one of them confirms that this node is
+new, and fails if a member already has a record of it: a node that lost its disk must not vote again under its old name.
+Do not keep the flag in the unit of a single-node region, where no other member can confirm this.
+See docs/operations/running.md for unit files and all cases. To add a node to an existing region, use
 ` + "`supercluster join`" + `.
 
-With identity.* the first start gives the region the id of those files; a region with another id is refused. They are
-the same on every node: make them once, with ` + "`supercluster region init`" + `, and copy them.
+With identity.*, the first start assigns the ID in those files to the region, and a region with a different ID is
+rejected. The files must be the same on every node: create them once with ` + "`supercluster region init`" + ` and copy them.
 
-SIGHUP reloads the certificates of tls.* and the log level; new certificate files are taken within a minute without it.
+SIGHUP reloads the tls.* certificates and the log level. Without SIGHUP, new certificate files are loaded within a minute.
 
-Without TLS files HTTP, gRPC and Raft bind loopback only; with them they take only clients with a certificate of
-tls.client-ca. DNS and probe answer anybody, on any address. The federation port, on any address too, takes servers of
-other regions, by the identities that were exchanged when they joined. The admin listener binds loopback always.`,
-		Example: "  supercluster server --config n1.yaml --bootstrap   # the first start, or any of a region of several nodes\n  supercluster server --config n1.yaml               # every later one",
+Without TLS files, HTTP, gRPC and Raft bind only to loopback. With TLS files, they accept only clients with a certificate
+issued by tls.client-ca. The DNS and probe listeners accept any client and can bind to any address. The federation port
+can also bind to any address, and authenticates the servers of other regions by the identities exchanged during peering.
+The admin listener always binds to loopback.`,
+		Example: "  supercluster server --config n1.yaml --bootstrap   # first start, or any start in a multi-node region\n  supercluster server --config n1.yaml               # later starts",
 		Args:    cli.Args(0, 0),
 	}
 	keyFlags(cmd, true)
-	file := cmd.PersistentFlags().String("config", "", "configuration file, YAML or JSON")
-	bootstrap := cmd.Flags().Bool("bootstrap", false, "allow the first start, on an empty folder; a used one is started as without it")
+	file := cmd.PersistentFlags().String("config", "", "configuration file in YAML or JSON")
+	bootstrap := cmd.Flags().Bool("bootstrap", false, "allow a first start with an empty data directory; has no effect if the directory has data")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return runServer(cmd, *file, start{bootstrap: *bootstrap})
 	}
@@ -70,7 +72,7 @@ func runServer(cmd *cobra.Command, file string, how start) error {
 
 func validateCommand(file *string) *cobra.Command {
 	return noClientFlags(&cobra.Command{
-		Use: "validate", Short: "Say what is wrong with the configuration; start nothing",
+		Use: "validate", Short: "Validate the configuration without starting the server",
 		Example: "  supercluster server validate --config n1.yaml", Args: cli.Args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := loadConfig(cmd, *file)
@@ -88,7 +90,7 @@ func validateCommand(file *string) *cobra.Command {
 
 func configCommand(file *string) *cobra.Command {
 	return noClientFlags(&cobra.Command{
-		Use: "config", Short: "Print the effective configuration, every key with its value",
+		Use: "config", Short: "Print the effective configuration with the value of every key",
 		Example: "  supercluster server config --config n1.yaml", Args: cli.Args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, warnings, err := config.Load(sources(cmd, *file))
@@ -98,7 +100,7 @@ func configCommand(file *string) *cobra.Command {
 			warn(cmd, warnings)
 			text, err := c.Effective().Print()
 			if err != nil {
-				return fault.Wrap(fault.Internal, err, "the configuration cannot be printed")
+				return fault.Wrap(fault.Internal, err, "cannot print the configuration")
 			}
 			_, err = cmd.OutOrStdout().Write(text)
 			return err

@@ -10,7 +10,7 @@ import (
 // notifyPart tells systemd that the start has begun, and gives the part that reports the rest.
 func (p *process) notifyPart() lifecycle.Part {
 	n := lifecycle.NewNotifier(os.Getenv, p.telemetry.Log())
-	n.Status("starting: waiting for the region; the log says for what")
+	n.Status("starting: waiting for the region; see the log for details")
 	return lifecycle.Part{Name: "systemd", Run: func(ctx context.Context) error { return n.Run(ctx, p.unitStatus) }}
 }
 

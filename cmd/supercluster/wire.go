@@ -186,7 +186,7 @@ func (p *process) loadFiles(now time.Time) (err error) {
 	if p.identity, err = loadIdentity(p.config, now); err != nil || p.identity == nil {
 		return err
 	}
-	p.telemetry.Log().Info("the identity of the region is loaded", "identity", p.identity)
+	p.telemetry.Log().Info("loaded the region identity", "identity", p.identity)
 	return nil
 }
 
@@ -349,6 +349,6 @@ func hosts(c config.Server) []string {
 
 // portFault says which setting names an address that could not be opened.
 func portFault(err error, key, flag, addr string) error {
-	return fault.Wrap(fault.Unavailable, err, "%s %s cannot be opened", key, addr).
-		WithHint("another program may use it: stop it, or choose another address with %s", flag)
+	return fault.Wrap(fault.Unavailable, err, "cannot open %s %s", key, addr).
+		WithHint("another program may be using it: stop that program, or choose another address with %s", flag)
 }

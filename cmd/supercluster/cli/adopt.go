@@ -12,39 +12,39 @@ import (
 
 const adoptHelp = `
 
-If the home is lost for good, use --adopt in the new home: its copies become its own records, and clients go on reading them. In any other region
-the same command follows that adoption.`
+If the home is permanently lost, run the command with --adopt in the new home. Its replicated copies become its own
+records, and clients can still read them. In any other region, the same command follows that adoption.`
 
 func adoptFlag(cmd *cobra.Command) *bool {
-	cmd.Flag("force").Usage += "; with --adopt: although the home is still heard"
-	return cmd.Flags().Bool("adopt", false, "the home is lost for good: the new one takes over the copies of its records")
+	cmd.Flag("force").Usage += "; with --adopt, proceed even if the home is still reachable"
+	return cmd.Flags().Bool("adopt", false, "take over the replicated records of a home that is permanently lost")
 }
 
 func (a *App) adopt(ctx context.Context, c *client, p *pb.Placement, force bool) error {
 	r, err := pb.NewAdoptionServiceClient(c.pool).Adopt(ctx, &pb.AdoptRequest{Placement: p, Force: force})
 	if fault.Is(err, fault.Deadline) || fault.Is(err, fault.OutcomeUnknown) {
-		return fault.New(fault.KindOf(err), "the adoption has not ended within --timeout").WithHint("if it began it goes on; the same command waits for it")
+		return fault.New(fault.KindOf(err), "the adoption did not finish within --timeout").WithHint("the adoption may still be running; repeat the command to keep waiting")
 	} else if err != nil {
 		return err
 	}
 	return a.print(r, func(t *table) {
-		t.note("%s; records taken over from %s: %d", homeText(r.GetPlacement()), r.GetFrom(), r.GetRecords())
+		t.note("%s; records adopted from %s: %d", homeText(r.GetPlacement()), r.GetFrom(), r.GetRecords())
 		t.notes = append(t.notes, r.GetWarnings()...)
-		t.note("Regions that list you among their operators follow by themselves. Run the same command in those that `supercluster federation status` still shows to differ.")
+		t.note("Regions that list you as an operator follow automatically. Run the same command in any region that `supercluster federation status` still reports as different.")
 	})
 }
 
 func (a *App) supersededCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "superseded [PREFIX]", Short: "List what only a former home had, beside the records that count since its names were adopted",
+		Use: "superseded [PREFIX]", Short: "List records of a former home that an adoption superseded, with the current records",
 		Example: "  supercluster federation superseded\n  supercluster federation superseded app/limit --export | supercluster apply -f -\n  supercluster federation superseded --discard",
 		Args:    args(0, 1),
 	}
-	export := cmd.Flags().Bool("export", false, "print the former home's records as documents for apply")
-	discard := cmd.Flags().Bool("discard", false, "in the former home: delete what it has set aside")
+	export := cmd.Flags().Bool("export", false, "print the former home's records as apply documents")
+	discard := cmd.Flags().Bool("discard", false, "delete the superseded records (run this in the former home)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *export && *discard {
-			return fault.Field("--export", "and --discard exclude each other")
+			return fault.Field("--export", "cannot be used with --discard")
 		}
 		return a.call(cmd, func(ctx context.Context, c *client) error {
 			service, prefix := pb.NewAdoptionServiceClient(c.pool), first(args...)
@@ -53,7 +53,7 @@ func (a *App) supersededCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return a.print(r, func(t *table) { t.note("discarded %d that this region had set aside", r.GetDiscarded()) })
+				return a.print(r, func(t *table) { t.note("discarded %d superseded record(s) of this region", r.GetDiscarded()) })
 			}
 			r, err := c.listSuperseded(ctx, prefix)
 			switch {
@@ -86,10 +86,10 @@ func (c *client) listSuperseded(ctx context.Context, prefix string) (*pb.ListSup
 
 func (a *App) exportSuperseded(r *pb.ListSupersededResponse) error {
 	if r.GetTotal() > uint64(len(r.GetRecords())) {
-		return fault.New(fault.TooLarge, "%d records are too much for one answer", r.GetTotal()).WithHint("name a longer prefix")
+		return fault.New(fault.TooLarge, "%d records do not fit in one response", r.GetTotal()).WithHint("specify a longer prefix")
 	}
 	if r.GetTotal() == 0 {
-		a.remark("warning: there is no superseded record to export")
+		a.remark("warning: no superseded records to export")
 	}
 	for _, s := range r.GetRecords() {
 		kind, m, _, _ := unwrapped(s.GetKept())

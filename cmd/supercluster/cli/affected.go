@@ -23,15 +23,15 @@ func (a *App) showAffected(ctx context.Context, c *client, all []applied) {
 	r, err := c.proxies.PreviewTraffic(ctx, req)
 	switch {
 	case err != nil:
-		a.remark("warning: what changes for which proxies was not computed: %s", errorText(err))
+		a.remark("warning: cannot determine which proxies are affected: %s", errorText(err))
 		return
 	case r.GetNotComputed() != "":
-		a.remark("warning: what changes for which proxies was not computed: %s", r.GetNotComputed())
+		a.remark("warning: cannot determine which proxies are affected: %s", r.GetNotComputed())
 	case len(r.GetChanges())+len(r.GetSilentNodes()) == 0:
-		a.say("nothing changes for connected proxies and gRPC clients")
+		a.say("no connected proxies or gRPC clients are affected")
 	}
 	if silent := r.GetSilentNodes(); len(silent) > 0 {
-		a.remark("warning: what changes for the proxies of these nodes was not computed: %s", strings.Join(silent, ", "))
+		a.remark("warning: cannot determine the affected proxies on these nodes: %s", strings.Join(silent, ", "))
 	}
 	for _, x := range r.GetChanges() {
 		a.say("%s: %s", clientsText(x), changeText(x))

@@ -54,11 +54,11 @@ func New(a *App) *cobra.Command {
 	a.Out = a.stdout
 	root := &cobra.Command{
 		Use:   "supercluster",
-		Short: "A service registry and mesh control plane for many datacenters",
-		Long: `supercluster runs a region of the registry (dev, server) and talks to one (all other commands).
+		Short: "A service registry and service mesh control plane for multiple datacenters",
+		Long: `supercluster runs a region of the registry (dev, server) and is its command-line client (all other commands).
 
-The server is found by --server, then SUPERCLUSTER_SERVER, then the context in use, then 127.0.0.1:8502. Several
-servers, separated by commas, are tried in turn.
+The server address is taken from --server, then SUPERCLUSTER_SERVER, then the current context, and defaults to
+127.0.0.1:8502. Multiple comma-separated servers are tried in order.
 
 ` + exitCodes(),
 		Example: `  supercluster dev
@@ -77,7 +77,7 @@ servers, separated by commas, are tried in turn.
 	a.addFlags(root)
 	root.AddGroup(
 		&cobra.Group{ID: groupRun, Title: "Run a region:"}, &cobra.Group{ID: groupRegistry, Title: "Services and traffic:"},
-		&cobra.Group{ID: groupRecords, Title: "Everything that is written, of any kind:"},
+		&cobra.Group{ID: groupRecords, Title: "Resources of any kind:"},
 		&cobra.Group{ID: groupConfig, Title: "Configuration:"}, &cobra.Group{ID: groupOperate, Title: "Operate:"},
 	)
 	add(root, groupOperate, a.doctorCommand(), a.supportBundleCommand(), manualCommand())
@@ -142,19 +142,19 @@ func add(root *cobra.Command, group string, commands ...*cobra.Command) {
 
 func (a *App) addFlags(root *cobra.Command) {
 	f := root.PersistentFlags()
-	f.StringVar(&a.flags.server, "server", "", "gRPC address of the server, or several separated by commas")
-	f.StringVar(&a.flags.context, "context", "", "context to use instead of the one in use")
+	f.StringVar(&a.flags.server, "server", "", "gRPC address of the server, or a comma-separated list of addresses")
+	f.StringVar(&a.flags.context, "context", "", "context to use instead of the current context")
 	f.StringVarP(&a.flags.tenant, "tenant", "t", "", "tenant (default \"default\")")
 	f.StringVarP(&a.flags.namespace, "namespace", "n", "", "namespace (default \"default\")")
-	f.StringVar(&a.flags.ca, "ca", "", "PEM file of the CA that the server's certificate comes from")
+	f.StringVar(&a.flags.ca, "ca", "", "PEM file of the CA that issued the server's certificate")
 	f.StringVar(&a.flags.cert, "cert", "", "PEM file of the client certificate")
-	f.StringVar(&a.flags.key, "key", "", "PEM file of its private key")
-	f.DurationVar(&a.flags.timeout, "timeout", 10*time.Second, "limit of one call, retries included")
-	f.StringVarP(&a.flags.output, "output", "o", "table", "table, json or yaml")
-	f.StringVar(&a.flags.level, "level", "", "of reads: local, linearizable, bounded, session or home (default: that of the command)")
-	f.DurationVar(&a.flags.maxAge, "max-age", 0, "of reads: level bounded, with this age at most; an older copy is not shown, its home is asked")
-	f.StringVar(&a.flags.session, "session", "", "of reads: level session, with this session_token of a write's answer")
-	f.BoolVar(&a.flags.noForward, "no-forward", false, "ask no other region: refuse what another one is the home of")
+	f.StringVar(&a.flags.key, "key", "", "PEM file of the certificate's private key")
+	f.DurationVar(&a.flags.timeout, "timeout", 10*time.Second, "timeout for each call, including retries")
+	f.StringVarP(&a.flags.output, "output", "o", "table", "output format: table, json or yaml")
+	f.StringVar(&a.flags.level, "level", "", "read consistency: local, linearizable, bounded, session or home (the default depends on the command)")
+	f.DurationVar(&a.flags.maxAge, "max-age", 0, "read at level bounded with this maximum age; if the local copy is older, read from the home")
+	f.StringVar(&a.flags.session, "session", "", "read at level session with the session_token from a write response")
+	f.BoolVar(&a.flags.noForward, "no-forward", false, "do not forward to other regions: reject requests for records whose home is another region")
 }
 
 // ClientFlags are the names of the flags that only client verbs take.
@@ -185,7 +185,7 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 	if near := config.Nearest(args[0], known); near != "" {
 		return e.WithHint("did you mean %q?", near)
 	}
-	return e.WithHint("`%s --help` lists all", cmd.CommandPath())
+	return e.WithHint("run `%s --help` to list the commands", cmd.CommandPath())
 }
 
 // args demands between least and most arguments; most < 0 is no limit.
@@ -194,9 +194,9 @@ func args(least, most int) cobra.PositionalArgs {
 		if len(given) >= least && (most < 0 || len(given) <= most) {
 			return nil
 		}
-		what := "takes"
+		what := "accepts"
 		if len(given) < least {
-			what = "needs"
+			what = "requires"
 		}
 		return fault.New(fault.Invalid, "%s %s", cmd.CommandPath(), what+" "+countText(least, most)).
 			WithHint("usage: %s", cmd.UseLine())
@@ -212,7 +212,7 @@ func UnknownCommand(cmd *cobra.Command, given []string) error { return unknownCo
 func countText(least, most int) string {
 	switch {
 	case most == 0:
-		return "no argument"
+		return "no arguments"
 	case least == most && most == 1:
 		return "one argument"
 	case least == most:
@@ -240,7 +240,7 @@ func (a *App) connect(fn func(c *client) error) error {
 		return err
 	}
 	if a.flags.timeout <= 0 {
-		return fault.Field("--timeout", "is %v", a.flags.timeout).WithHint("a call needs time: give more than 0, such as 10s")
+		return fault.Field("--timeout", "is %v", a.flags.timeout).WithHint("specify a timeout greater than 0, such as 10s")
 	}
 	c, err := a.dial()
 	if err != nil {

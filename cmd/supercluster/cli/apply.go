@@ -41,21 +41,24 @@ func (a *App) applyCommand() *cobra.Command {
 	kinds := registry.DocumentKinds(record.Kind.Name)
 	plurals := registry.DocumentKinds(func(k record.Kind) string { return k.Row().Plural })
 	cmd := &cobra.Command{
-		Use: "apply -f FILE", Short: "Write what files describe: " + strings.Join(plurals, ", "),
-		Long: `Write what files describe. A file holds one or more documents in YAML (separated by ---) or JSON. Each has
-"kind:" (` + strings.Join(kinds[:len(kinds)-1], ", ") + " or " + kinds[len(kinds)-1] + `) and the fields of the API, with enum values in short and
-config values as text. What -o json or yaml prints is taken as it is. Every document is checked against the others and against
-the server before the first is written, with --dry-run too. Tenants, namespaces, placements and backup schedules are written
-first; tenants and namespaces that exist are left as they are. The other documents with one home are written in one transaction.
-If they do not fit, policies are written before the routes that they protect.`,
+		Use: "apply -f FILE", Short: "Create or update resources from files: " + strings.Join(plurals, ", "),
+		Long: `Create or update resources from files. A file contains one or more documents in YAML (separated by ---) or JSON.
+Each document has a "kind:" (` + strings.Join(kinds[:len(kinds)-1], ", ") + " or " + kinds[len(kinds)-1] + `)
+and the fields of the API, with enum values in short form and config values as strings. The output of -o json and
+-o yaml is accepted unchanged.
+
+Every document is validated against the other documents and against the server before anything is written, also with
+--dry-run. Tenants, namespaces, placements and backup schedules are written first; existing tenants and namespaces are
+left unchanged. The remaining documents are written in one transaction per home. If they do not fit in one transaction,
+policies are written before the routes that they protect.`,
 		Example: `  supercluster apply -f shop.yaml --dry-run --diff
   printf 'kind: route\nname: shop\nhosts: [shop.example]\nservice: web\n' | supercluster apply -f -`,
 		Args: args(0, 0),
 	}
-	files := cmd.Flags().StringArrayP("file", "f", nil, "file, or - for the standard input; may be given several times")
-	dry := cmd.Flags().Bool("dry-run", false, "check and show what would be written; write nothing")
-	changes := cmd.Flags().Bool("diff", false, "show what each document changes, before it is written; with --dry-run also for which proxies")
-	atOnce := cmd.Flags().Bool("at-once", false, "give policies to all proxies now, also those that ask for a rollout")
+	files := cmd.Flags().StringArrayP("file", "f", nil, "file to apply, or - for standard input; can be repeated")
+	dry := cmd.Flags().Bool("dry-run", false, "validate the documents and show what would be written, without writing")
+	changes := cmd.Flags().Bool("diff", false, "show each document's changes before writing; with --dry-run, also show the affected proxies")
+	atOnce := cmd.Flags().Bool("at-once", false, "apply policies to all proxies immediately, even if they specify a rollout")
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		docs, err := a.readDocuments(*files)
@@ -78,10 +81,10 @@ If they do not fit, policies are written before the routes that they protect.`,
 // readDocuments reads the documents of all files.
 func (a *App) readDocuments(files []string) (docs []document, err error) {
 	if len(files) == 0 {
-		return nil, fault.Field("--file", "is missing").WithHint("-f names a file, or - for the standard input")
+		return nil, fault.Field("--file", "is required").WithHint("use -f FILE, or -f - for standard input")
 	}
 	if slices.Contains(files, "") {
-		return nil, fault.Field("--file", "is empty").WithHint("-f names a file, or - for the standard input")
+		return nil, fault.Field("--file", "is empty").WithHint("use -f FILE, or -f - for standard input")
 	}
 	for _, file := range files {
 		data, err := a.read(file)
@@ -93,7 +96,7 @@ func (a *App) readDocuments(files []string) (docs []document, err error) {
 			return nil, err
 		}
 		if len(more) == 0 && len(files) > 1 {
-			a.remark("warning: %s has no document", file)
+			a.remark("warning: %s contains no documents", file)
 		}
 		for _, d := range more {
 			docs = append(docs, a.printed(d)...)
@@ -118,7 +121,7 @@ func prepare(c *client, docs []document) ([]applied, error) {
 		return nil, fault.List(fault.Invalid, problems)
 	}
 	if len(all) == 0 {
-		return nil, fault.New(fault.Invalid, "there is no document to apply")
+		return nil, fault.New(fault.Invalid, "no documents to apply")
 	}
 	return all, nil
 }
@@ -156,10 +159,10 @@ func prepareOne(c *client, d document) (applied, error) {
 func unknownKind(d document, kind string, at *yaml.Node) error {
 	known := registry.DocumentKinds(record.Kind.Name)
 	if kind == "" {
-		return d.fail(d.node, `"kind" is missing: one of %s`, strings.Join(known, ", "))
+		return d.fail(d.node, `"kind" is required: use one of %s`, strings.Join(known, ", "))
 	}
 	if near := config.Nearest(strings.ToLower(kind), known); near != "" {
 		return d.fail(at, "unknown kind %q; did you mean %q?", kind, near)
 	}
-	return d.fail(at, "unknown kind %q; this version knows %s", kind, strings.Join(known, ", "))
+	return d.fail(at, "unknown kind %q; this version supports %s", kind, strings.Join(known, ", "))
 }

@@ -45,7 +45,7 @@ func (r *applyRun) plan(ctx context.Context, all []applied) ([]applyStep, error)
 			return nil, r.stopped(err, x)
 		}
 		if !cannot {
-			r.a.remark("warning: the server has not checked the documents: %s", errorText(err))
+			r.a.remark("warning: the server did not validate the documents: %s", errorText(err))
 		}
 		return r.planWithoutServer(ctx, all)
 	}
@@ -109,7 +109,7 @@ func (r *applyRun) check(ctx context.Context, part checkPart, found *problems) (
 		return nil, err
 	}
 	if len(resp.GetResults()) != len(part.documents) {
-		return nil, fault.New(fault.Internal, "the server checked %d of %d documents", len(resp.GetResults()), len(part.documents))
+		return nil, fault.New(fault.Internal, "the server validated %d of %d documents", len(resp.GetResults()), len(part.documents))
 	}
 	for i := part.repeated; i < len(part.documents); i++ {
 		x, result := part.documents[i], resp.GetResults()[i]
@@ -152,7 +152,7 @@ type problems struct {
 
 func (p *problems) add(x *applied, err error, dry bool) {
 	if dry && fault.Is(err, fault.Denied) {
-		if text := "a real run would be denied: " + errorText(err); !slices.Contains(p.denials, text) {
+		if text := "without --dry-run this would be denied: " + errorText(err); !slices.Contains(p.denials, text) {
 			p.denials = append(p.denials, text)
 		}
 		return

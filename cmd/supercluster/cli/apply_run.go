@@ -99,7 +99,7 @@ func (r *applyRun) distinct(all []applied) ([]applied, error) {
 		case proto.Equal(kept[i].message, x.message):
 		case kept[i].at.file == x.at.file:
 			problems = append(problems, x.problem(fmt.Sprintf(
-				"the document in line %d has the same kind and name: keep one of them, or rename one", kept[i].line)))
+				"the document on line %d has the same kind and name: remove or rename one of them", kept[i].line)))
 		default:
 			r.a.warn(x.kind.Name(), x.name, []string{fmt.Sprintf("%s:%d replaces %s:%d", x.at.file, x.line, kept[i].at.file, kept[i].line)})
 			kept[i] = x
@@ -169,7 +169,7 @@ func (r *applyRun) writeTogether(ctx context.Context, all []*applied) (*pb.Write
 		return nil, err
 	case fault.Is(err, fault.OutcomeUnknown) && len(all) > 1:
 		e, _ := fault.As(r.c.retryable(err))
-		err = e.WithHint("%s; a transaction of %d documents is written in full or not at all", e.Hint, len(all))
+		err = e.WithHint("%s; the %d documents form one transaction, so either all or none are written", e.Hint, len(all))
 		return nil, r.stopped(err, all[0])
 	case err != nil:
 		x, err := documentOf(all, r.c.retryable(err))
@@ -229,7 +229,7 @@ func (r *applyRun) await(ctx context.Context, step applyStep, written *pb.WriteH
 		Tenant: in.Tenant, Namespace: in.Namespace, PageSize: 1, Read: &pb.ReadOptions{Session: written.GetSessionToken()},
 	})
 	if e, ok := fault.As(err); ok {
-		err = r.stopped(e.WithHint("the policies written in region %q have not arrived, so the documents that they protect wait: "+
+		err = r.stopped(e.WithHint("the policies written in region %q have not been replicated here yet, so the documents that they protect were not written: "+
 			"run the command again", written.GetRegion()), x)
 	}
 	return err

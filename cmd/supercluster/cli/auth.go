@@ -27,30 +27,31 @@ type authenticator struct {
 func (a *App) authCommand() *cobra.Command {
 	f := authenticator{beside: beside{name: "auth", title: "the authenticator", service: registry.AuthService, namespace: registry.DefaultNamespace, maxRequest: 256 << 10}}
 	cmd := &cobra.Command{
-		Use: "auth", Short: "Run the service that checks API keys, passwords, tokens and logins for proxies",
-		Long: `Run the service that checks API keys, passwords, tokens and logins for proxies.
+		Use: "auth", Short: "Run the authenticator, which verifies API keys, passwords, tokens and logins for proxies",
+		Long: `Run the authenticator, which verifies API keys, passwords, tokens and logins for proxies.
 
-It registers itself as an instance of the service supercluster-auth, which the proxies of its tenant ask where a policy of the kind access
-needs it. It keeps a copy of the consumers and goes on with that while no server answers. Run two or more beside the proxies of each region.
+It registers itself as an instance of the service supercluster-auth. The proxies of its tenant call that service when an
+access policy requires it. The authenticator caches the consumers and keeps using the cache while no server is
+reachable. Run two or more instances near the proxies of each region.
 
-SIGHUP reloads --secrets and the certificates of --tls-cert, --tls-key and --tls-ca.`,
+SIGHUP reloads --secrets and the certificates in --tls-cert, --tls-key and --tls-ca.`,
 		Example: `  supercluster auth
   supercluster auth --secrets /etc/supercluster/login.yaml
   supercluster auth --listen 10.0.0.7:8512 --tls-cert auth.pem --tls-key auth.key --tls-ca ca.pem`,
 		Args: args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if flagSet(cmd, "namespace") && a.flags.namespace != registry.DefaultNamespace {
-				return fault.Field("--namespace", "has no effect: the authenticator serves all namespaces of its tenant").WithHint("leave it out")
+				return fault.Field("--namespace", "has no effect: the authenticator serves all namespaces of its tenant").WithHint("omit the flag")
 			}
 			return a.runAuthenticator(cmd.Context(), &f)
 		},
 	}
 	flags := cmd.Flags()
 	f.addFlags(flags, 8512)
-	flags.StringVar(&f.secrets, "secrets", "", "YAML file with session_keys and the secrets of clients, which logins need")
-	flags.StringVar(&f.issuerCA, "issuer-ca", "", "CAs of issuers in PEM, beside those of the system")
-	flags.IntVar(&f.atOnce, "at-once", 0, "passwords that are hashed at a time (default one for every two cores)")
-	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register it")
+	flags.StringVar(&f.secrets, "secrets", "", "YAML file with session_keys and client secrets; required for logins")
+	flags.StringVar(&f.issuerCA, "issuer-ca", "", "PEM file with CAs of token issuers, trusted in addition to the system CAs")
+	flags.IntVar(&f.atOnce, "at-once", 0, "number of passwords to hash concurrently (default one per two cores)")
+	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register as a service instance")
 	return cmd
 }
 
@@ -112,7 +113,7 @@ func (a *App) issuerTransport(caFile string) (*http.Transport, error) {
 			return nil, err
 		}
 		if !roots.AppendCertsFromPEM([]byte(text)) {
-			return nil, fault.Field("--issuer-ca", "%s has no certificate in PEM", caFile)
+			return nil, fault.Field("--issuer-ca", "%s contains no PEM certificate", caFile)
 		}
 	}
 	dialer := health.Dialer(false)
@@ -137,14 +138,14 @@ func (c *client) followConsumers(ctx context.Context, server *auth.Server, ready
 			} else if server.Update(m) && !current {
 				current, req, pause, warned = true, &pb.FollowConsumersRequest{Resume: true}, firstPause, time.Time{}
 				c.pool.answered = true
-				log.Info("auth: the consumers are current", "server", c.pool.servers[c.pool.at])
+				log.Info("auth: consumers are up to date", "server", c.pool.servers[c.pool.at])
 				ready()
 			}
 		}
 		server.Disconnected()
 		if ctx.Err() == nil && time.Since(warned) > time.Minute {
 			warned = time.Now()
-			log.Warn("auth: no server sends the consumers; those that are known stay valid", "error", err)
+			log.Warn("auth: cannot get consumers from any server; cached consumers remain valid", "error", err)
 		}
 		if !sleep(ctx, jitter(pause)) {
 			return

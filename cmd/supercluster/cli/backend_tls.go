@@ -18,10 +18,10 @@ type tlsFlags struct {
 }
 
 func (t *tlsFlags) add(f *pflag.FlagSet, prefix, of string) {
-	f.StringVar(&t.ca, prefix+"ca", "", of+": PEM file of the authorities that sign the certificate, or system for those that the machine trusts")
-	f.StringVar(&t.tls.Name, prefix+"name", "", of+": host name or IP address that the certificate must be for")
-	f.StringVar(&t.tls.Sni, prefix+"sni", "", of+": server name to send (SNI; default the name)")
-	f.BoolVar(&t.tls.InsecureSkipVerify, prefix+"insecure-skip-verify", false, of+": take any certificate, so that whoever is in between can read and change everything")
+	f.StringVar(&t.ca, prefix+"ca", "", of+": PEM file of the CAs that verify the certificate, or \"system\" for the system trust store")
+	f.StringVar(&t.tls.Name, prefix+"name", "", of+": host name or IP address that the certificate must match")
+	f.StringVar(&t.tls.Sni, prefix+"sni", "", of+": server name (SNI) to send; defaults to the verified name")
+	f.BoolVar(&t.tls.InsecureSkipVerify, prefix+"insecure-skip-verify", false, of+": accept any certificate, which lets a man in the middle read and modify all traffic")
 }
 
 // message returns what the flags say; nil if none was given.
@@ -50,10 +50,10 @@ type probeFlags struct {
 
 func (p *probeFlags) add(f *pflag.FlagSet) {
 	p.tls.add(f, "check-", "https and tls checks")
-	f.StringVar(&p.udp.Send, "check-send", "", "udp checks: text to send (default an empty datagram)")
-	f.StringVar(&p.udp.SendHex, "check-send-hex", "", "udp checks: what to send in hex, for what is not text")
-	f.StringVar(&p.udp.Expect, "check-expect", "", "udp checks: what the answer must begin with (default any answer)")
-	f.BoolVar(&p.udp.OneWay, "check-one-way", false, "udp checks: want no answer, so that only an error is critical, such as a port that nobody listens on")
+	f.StringVar(&p.udp.Send, "check-send", "", "udp checks: string to send (default an empty datagram)")
+	f.StringVar(&p.udp.SendHex, "check-send-hex", "", "udp checks: binary payload to send, in hex")
+	f.StringVar(&p.udp.Expect, "check-expect", "", "udp checks: required prefix of the response (default any response)")
+	f.BoolVar(&p.udp.OneWay, "check-one-way", false, "udp checks: expect no response, so only an error such as a closed port is critical")
 }
 
 // apply gives the flags to the checks that they are for.
@@ -69,9 +69,9 @@ func (p *probeFlags) apply(a *App, checks []*pb.Check) error {
 	udp := proto.Size(&p.udp) > 0
 	switch {
 	case tls != nil && !slices.ContainsFunc(checks, secured):
-		return fault.Field("--check", "--check-ca, -name, -sni and -insecure-skip-verify are for https and tls checks, and there is none").WithHint("%s", checkHelp)
+		return fault.Field("--check", "--check-ca, -name, -sni and -insecure-skip-verify require an https or tls check").WithHint("%s", checkHelp)
 	case udp && !slices.ContainsFunc(checks, datagram):
-		return fault.Field("--check", "--check-send, -send-hex, -expect and -one-way are for udp checks, and there is none").WithHint("%s", checkHelp)
+		return fault.Field("--check", "--check-send, -send-hex, -expect and -one-way require a udp check").WithHint("%s", checkHelp)
 	}
 	for _, c := range checks {
 		if secured(c) {

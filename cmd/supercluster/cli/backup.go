@@ -20,7 +20,7 @@ const unfinished = ".partial"
 
 // backupCommand is the group of the backup verbs; the composition root adds `restore`, which needs no server.
 func (a *App) backupCommand() *cobra.Command {
-	c := group("backup", "Back up a region, check backups and their schedules, and restore one",
+	c := group("backup", "Create, verify and restore backups, and monitor backup schedules",
 		"  supercluster backup create --out /backups\n  supercluster backup verify /backups",
 		a.backupCreateCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupStatusCommand(), a.backupKeygenCommand())
 	return c
@@ -60,11 +60,11 @@ func (a *App) checkRows(in *backup.Reader) (content [32]byte, err error) {
 	}
 	var one [1]byte
 	if n, err := in.Read(one[:]); n > 0 || !errors.Is(err, io.EOF) {
-		return content, errors.Join(fault.New(fault.Corrupt, "the backup does not end where its state does"), err)
+		return content, errors.Join(fault.New(fault.Corrupt, "the backup has data after the end of its state"), err)
 	}
 	if rows != in.Trailer.Rows || h.Sum() != in.Trailer.Hash {
-		return content, fault.New(fault.Corrupt, "the state that arrived has %d rows and the hash %x, not %d and %x", rows, h.Sum(), in.Trailer.Rows, in.Trailer.Hash).
-			WithHint("make the backup again")
+		return content, fault.New(fault.Corrupt, "the received state has %d rows and hash %x, expected %d and %x", rows, h.Sum(), in.Trailer.Rows, in.Trailer.Hash).
+			WithHint("create the backup again")
 	}
 	return c.Sum(), nil
 }
@@ -100,7 +100,7 @@ func backupTable(t *table, b backupText) {
 		t.add("revision", fmt.Sprintf("%d (system %d, compacted %d)", h.Revision, h.SystemRevision, h.CompactedRevision))
 		t.add("made", fmt.Sprintf("%s on node %s, version %s", h.Time.Format(time.RFC3339), h.Node, h.Version))
 		if h.Local {
-			t.add("level", "local: it may lack the newest writes")
+			t.add("level", "local: may be missing the latest writes")
 		}
 	}
 	t.add("rows, bytes", fmt.Sprintf("%d, %s in a file of %s", b.Rows, sizeText(b.Bytes), sizeText(uint64(b.Size))))

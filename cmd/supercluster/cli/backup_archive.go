@@ -66,7 +66,7 @@ func (a *App) printBackups(scheduled, single []backupText, t *table) error {
 func (a *App) verifySpans(ctx context.Context, source *BackupSource, from *archive.Archive, files []archive.File) (all []backupText, wrong error) {
 	spans := archive.Spans(files)
 	if len(spans) == 0 {
-		return nil, fault.New(fault.NotFound, "there is no full backup").WithHint("name what `to` of the schedule says")
+		return nil, fault.New(fault.NotFound, "no full backup found").WithHint("specify the location in the schedule's `to` field")
 	}
 	for _, s := range spans {
 		dir, err := os.MkdirTemp("", "supercluster-verify-")
@@ -99,7 +99,7 @@ func newestRestorable(files []archive.File) error {
 	}
 	for _, own := range bySchedule {
 		if _, err := archive.Plan(own, backup.Moment{}); err != nil {
-			return fault.Wrap(fault.Corrupt, err, "the newest full backup of schedule %s in region %s is lost", own[0].Schedule, own[0].Region)
+			return fault.Wrap(fault.Corrupt, err, "the latest full backup of schedule %s in region %s is lost", own[0].Schedule, own[0].Region)
 		}
 	}
 	return nil

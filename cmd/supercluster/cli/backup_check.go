@@ -24,7 +24,7 @@ import (
 
 func (a *App) backupListCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ls FILE|FOLDER|s3://BUCKET/PREFIX", Short: "List backups and the moments that they restore, without checking what is in them",
+		Use: "ls FILE|DIR|s3://BUCKET/PREFIX", Short: "List backups and their restore points, without verifying their contents",
 		Example: "  supercluster backup ls /backups\n  supercluster backup ls s3://backups/dc1 -o json", Args: args(1, 1),
 	}
 	source := BackupSourceFlags(cmd, a.Getenv, false)
@@ -74,7 +74,7 @@ func singleTable(all []backupText) *table {
 		}
 		t.add(name, h.Region, fmt.Sprint(h.Incarnation), fmt.Sprint(h.Revision), h.Time.Format("2006-01-02T15:04:05Z"), sizeText(uint64(b.Size)), b.State)
 		if h.Local {
-			t.note("%s was made at level local and may lack the newest writes", name)
+			t.note("%s was created at level local and may be missing the latest writes", name)
 		}
 	}
 	return t
@@ -109,7 +109,7 @@ func lookAt(f SingleBackup) (b backupText, err error) {
 
 func (b *backupText) readEnds(file *io.SectionReader) error {
 	if file == nil {
-		return fault.New(fault.Invalid, "only a regular file, a directory or a bucket can be listed").WithHint("`supercluster backup verify -` reads a pipe")
+		return fault.New(fault.Invalid, "only a regular file, a directory or a bucket can be listed").WithHint("use `supercluster backup verify -` to read from a pipe")
 	}
 	b.Size = file.Size()
 	h, err := backup.ReadHeader(io.NewSectionReader(file, 0, b.Size))
@@ -126,12 +126,13 @@ func (b *backupText) readEnds(file *io.SectionReader) error {
 
 func (a *App) backupVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "verify FILE|FOLDER|s3://BUCKET/PREFIX...", Short: "Check backups: every block, and the state that a restore would have",
-		Long: `Check backups: every block against its checksum and the whole against its digest, then restore into a store that is thrown
-away, and compare the hash of the state there. It needs room for the state in the folder for temporary files (TMPDIR).
+		Use: "verify FILE|DIR|s3://BUCKET/PREFIX...", Short: "Verify the checksums of backups and the state that they restore",
+		Long: `Verify each block of a backup against its checksum and the whole file against its digest, then restore it into a
+temporary store and compare the state hash. The temporary directory (TMPDIR) must have enough space for the state.
 
-Of a folder or bucket every file is checked that ends in ` + backup.Suffix + `. Scheduled backups are replayed with their changes. It fails
-when a file is damaged or missing, and when there is none. - reads one backup from the standard input.`,
+In a directory or bucket, the command verifies every file that ends in ` + backup.Suffix + `. Scheduled backups are replayed
+together with their changes. The command fails if a file is damaged or missing, or if it finds no backup. Use - to read
+one backup from standard input.`,
 		Example: "  supercluster backup verify /backups\n  supercluster backup verify /backups/dc1-20261128T020000.000Z-r1200" + backup.Suffix, Args: args(1, -1),
 	}
 	source := BackupSourceFlags(cmd, a.Getenv, true)
@@ -187,8 +188,8 @@ func checkNotEmpty(at *BackupLocation) error {
 	_, err := os.Stat(at.Target)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fault.New(fault.NotFound, "there is no %s", at.Target).
-			WithHint("name a backup, or a folder with backups; `supercluster backup ls FOLDER` lists those of a folder")
+		return fault.New(fault.NotFound, "%s does not exist", at.Target).
+			WithHint("specify a backup file or a directory of backups; `supercluster backup ls DIR` lists the backups in a directory")
 	case err != nil:
 		return backupFault(at.Target, err)
 	}
@@ -232,8 +233,8 @@ func verifyBackup(ctx context.Context, f SingleBackup) (b backupText, err error)
 // input; what a disk or a file system does otherwise may pass.
 func backupFault(dir string, err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fault.Wrap(fault.Exhausted, err, "the disk of %s is full: what was written of the backup was removed", dir).
-			WithHint("make room, or name a folder on another disk")
+		return fault.Wrap(fault.Exhausted, err, "no space left for %s: the partial backup was removed", dir).
+			WithHint("free up space, or specify a directory on another disk")
 	}
 	kind := fault.Unavailable
 	switch {
@@ -243,8 +244,8 @@ func backupFault(dir string, err error) error {
 		errors.Is(err, syscall.ENAMETOOLONG), errors.Is(err, syscall.EINVAL):
 		kind = fault.Invalid
 	}
-	return fault.Wrap(kind, err, "the folder %s cannot be used for backups", dir).
-		WithHint("name a folder that exists or can be made, and that this user may read and write")
+	return fault.Wrap(kind, err, "cannot use directory %s for backups", dir).
+		WithHint("specify a directory that exists or can be created, and that this user can read and write")
 }
 
 // outFault is backupFault for the folder that a backup is to go to: that it can not be made is bad input, too.

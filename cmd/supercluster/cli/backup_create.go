@@ -25,25 +25,28 @@ type backupProducer func(ctx context.Context, read func(io.Reader) error) error
 
 func (a *App) backupCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "create --out FOLDER|s3://BUCKET/PREFIX|-", Short: "Make a backup of the region: all of its state at one revision",
-		Long: `Make a backup of the region: all of its state at one revision, which covers every write acknowledged before. The server goes on
-meanwhile. The file gets its name when it is whole and on disk; its blocks are checked while it is written.
+		Use: "create --out DIR|s3://BUCKET/PREFIX|-", Short: "Back up the complete state of the region at one revision",
+		Long: `Back up the complete state of the region at one revision, which includes every write acknowledged before the backup.
+The server keeps serving requests. Blocks are verified as they are written, and the file gets its final name only when
+it is complete and on disk.
 
-Without a majority, --level local backs up what one node has, which may lack the newest writes. With --data-dir it reads the data
-directory of a stopped node and needs no server. If --timeout is given, it limits how long the server may send nothing.
+Without a quorum, --level local backs up the state of one node, which may be missing the latest writes. With --data-dir,
+the command reads the data directory of a stopped node and requires no server. If set, --timeout limits how long the
+command waits for more data from the server.
 
-The private keys of ` + "`region init`" + ` and the file of secrets.key are not in it, and a restore needs them: keep copies elsewhere.`,
+A backup does not contain the private keys from ` + "`region init`" + ` or the secrets.key file. A restore requires them, so keep
+copies elsewhere.`,
 		Example: `  supercluster backup create --out /backups
   supercluster backup create --out s3://backups/dc1 --credentials s3.ini -o json
   supercluster backup create --out /backups --level local --data-dir /var/lib/supercluster`,
 		Args: args(0, 0),
 	}
-	out := cmd.Flags().String("out", "", "folder for the file, made if there is none, or a bucket; - is standard output")
-	dataDir := cmd.Flags().String("data-dir", "", "read this data directory of a stopped node; needs --level local")
+	out := cmd.Flags().String("out", "", "directory (created if missing) or bucket for the backup, or - for standard output")
+	dataDir := cmd.Flags().String("data-dir", "", "read this data directory of a stopped node; requires --level local")
 	bucket := BackupSourceFlags(cmd, a.Getenv, false)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *out == "" {
-			return fault.Field("--out", "is missing: name a folder for the backup")
+			return fault.Field("--out", "is required: specify a directory for the backup")
 		}
 		local, err := a.backupIsLocal()
 		if err = cmp.Or(err, checkOutput(a.flags.output), bucket.Prepare(cmd, *out)); err != nil {
@@ -64,7 +67,7 @@ The private keys of ` + "`region init`" + ` and the file of secrets.key are not 
 			}
 			if err := save(serverBackup(c, local, silence)); err != nil {
 				if local && fault.Is(err, fault.Unavailable) {
-					a.remark("if the node was started without a majority, or runs an older version, stop it and add --data-dir")
+					a.remark("if the node was started without a quorum or runs an older version, stop it and add --data-dir")
 				}
 				return err
 			}
@@ -83,8 +86,8 @@ func (a *App) backupIsLocal() (bool, error) {
 	case err != nil || read == nil:
 		return false, err
 	case a.flags.maxAge != 0 || a.flags.session != "" || level != pb.Consistency_CONSISTENCY_LOCAL && level != pb.Consistency_CONSISTENCY_LINEARIZABLE:
-		return false, fault.Field("--level", "of a backup is linearizable or local, without --max-age and --session").
-			WithHint("the default covers every write that this region acknowledged")
+		return false, fault.Field("--level", "must be linearizable or local for a backup, without --max-age or --session").
+			WithHint("the default includes every write that this region has acknowledged")
 	}
 	return level == pb.Consistency_CONSISTENCY_LOCAL, nil
 }
@@ -98,8 +101,8 @@ func serverBackup(c *client, local bool, silence time.Duration) backupProducer {
 		if err != nil {
 			return err
 		}
-		silent := fault.New(fault.Deadline, "the server sent nothing for %v", silence).
-			WithHint("raise --timeout; a region without a majority needs --level local")
+		silent := fault.New(fault.Deadline, "the server sent no data for %v", silence).
+			WithHint("increase --timeout; a region without a quorum requires --level local")
 		err = read(&chunkReader{stream: stream, silence: silence, giveUp: func() { cancel(silent) }})
 		if err != nil && errors.Is(context.Cause(ctx), silent) {
 			return silent
@@ -112,9 +115,9 @@ func serverBackup(c *client, local bool, silence time.Duration) backupProducer {
 func (a *App) stoppedNodeBackup(dir string, local bool) (backupProducer, error) {
 	switch {
 	case !local:
-		return nil, fault.Field("--data-dir", "needs --level local: one node may lack the newest writes")
+		return nil, fault.Field("--data-dir", "requires --level local, because a single node may be missing the latest writes")
 	case a.flags.server != "":
-		return nil, fault.Field("--data-dir", "and --server exclude each other")
+		return nil, fault.Field("--data-dir", "cannot be used with --server")
 	}
 	dir, err := config.Path(dir)
 	if err = cmp.Or(err, notURL("--data-dir", dir)); err != nil {
@@ -123,7 +126,7 @@ func (a *App) stoppedNodeBackup(dir string, local bool) (backupProducer, error) 
 	// Opening the state writes files, which the server must be able to read afterwards.
 	if info, err := os.Stat(dir); err == nil {
 		if user, _, known := fileowner.Of(info); known && user != 0 && user != os.Geteuid() {
-			return nil, fault.Field("--data-dir", "belongs to user %d", user).WithHint("run this command as the server's user")
+			return nil, fault.Field("--data-dir", "is owned by user %d", user).WithHint("run this command as the server's user")
 		}
 	}
 	return func(ctx context.Context, read func(io.Reader) error) error {

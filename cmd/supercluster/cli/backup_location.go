@@ -144,10 +144,10 @@ func (l *BackupLocation) CheckHasBackups() error {
 	case len(l.Scheduled)+len(l.Backups()) > 0:
 		return nil
 	case slices.ContainsFunc(l.Singles, func(f SingleBackup) bool { return hasBackupSuffix(f.Path, true) }):
-		return fault.New(fault.Invalid, "the backups in %s are encrypted", l.Target).WithHint("name the file with a recipient's private key by --age-key")
+		return fault.New(fault.Invalid, "the backups in %s are encrypted", l.Target).WithHint("use --age-key to specify the file with a recipient's private key")
 	default:
-		return fault.New(fault.NotFound, "there is no backup in %s: no file there ends in %s", l.Target, backup.Suffix).
-			WithHint("name the folder that was given to `supercluster backup create --out`, or what `to` of the schedule says")
+		return fault.New(fault.NotFound, "no backup found in %s: no file name ends in %s", l.Target, backup.Suffix).
+			WithHint("specify the directory passed to `supercluster backup create --out`, or the location in the schedule's `to` field")
 	}
 }
 

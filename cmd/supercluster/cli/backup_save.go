@@ -35,7 +35,7 @@ func (a *App) saveBackup(ctx context.Context, from backupProducer, out string, a
 		return err
 	}
 	if made.Backup.Local {
-		a.remark("warning: this is the state of node %s alone, and it may lack the newest writes", made.Backup.Node)
+		a.remark("warning: this backup contains the state of node %s only and may be missing the latest writes", made.Backup.Node)
 	}
 	var t table
 	backupTable(&t, made)

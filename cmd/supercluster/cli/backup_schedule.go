@@ -17,10 +17,10 @@ import (
 
 func (a *App) backupStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show how far each backup schedule is; fails if one has a problem",
+		Use: "status", Short: "Show the status of each backup schedule, and fail if any has a problem",
 		Example: "  supercluster backup status\n  supercluster backup status --wait 5m", Args: args(0, 0),
 	}
-	wait := cmd.Flags().Duration("wait", 0, "wait up to this long until every schedule that is not paused has the present revision")
+	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait until every active schedule has backed up the current revision")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.connect(func(c *client) error {
 			r, late, err := a.awaitSchedules(cmd.Context(), c, *wait)
@@ -73,9 +73,9 @@ func scheduleFault(r *pb.ListScheduleStatusResponse, late bool, wait time.Durati
 	case len(problems) > 0:
 		return fault.List(fault.Unavailable, problems)
 	case late:
-		return fault.New(fault.Deadline, "not every schedule had the present revision after %s", wait).WithHint("wait longer than changes_every")
+		return fault.New(fault.Deadline, "some schedules had not backed up the current revision after %s", wait).WithHint("wait longer than changes_every")
 	case !active:
-		return fault.New(fault.NotFound, "no backup schedule runs in this region").WithHint("apply a document of `kind: backup-schedule`, or end its pause")
+		return fault.New(fault.NotFound, "this region has no active backup schedule").WithHint("apply a document with `kind: backup-schedule`, or resume a paused schedule")
 	}
 	return nil
 }
@@ -92,12 +92,12 @@ func scheduleTable(t *table, r *pb.ListScheduleStatusResponse) {
 
 func (a *App) backupKeygenCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "keygen FILE", Short: "Write a private key of age to a new file, and print the recipient for a schedule",
-		Long:    "Write a private key of age to a new file, and print the recipient for a schedule. Keep the file away from the servers: only a restore needs it, and\nnothing restores without it.",
+		Use: "keygen FILE", Short: "Generate an age private key and print its recipient for a backup schedule",
+		Long:    "Write an age private key to a new file and print its recipient for use in a backup schedule. Do not store the file on\nthe servers: only a restore needs it. Encrypted backups cannot be restored without it.",
 		Example: "  supercluster backup keygen backup.key", Args: args(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if args[0] == standardStream {
-				return fault.Field("FILE", "takes a path, not -: the standard output carries the recipient").WithHint("write ./- for a file of that name")
+				return fault.Field("FILE", "must be a path, not -: the recipient is printed to standard output").WithHint("use ./- for a file with that name")
 			}
 			if err := cmp.Or(checkOutput(a.flags.output), notURL("FILE", args[0])); err != nil {
 				return err
@@ -114,7 +114,7 @@ func (a *App) backupKeygenCommand() *cobra.Command {
 				}
 			}
 			if err != nil {
-				return fault.Wrap(fault.Invalid, err, "the key cannot be written").WithHint("name a file that does not exist yet")
+				return fault.Wrap(fault.Invalid, err, "cannot write the key").WithHint("specify a file that does not exist yet")
 			}
 			var t table
 			t.add(key.Recipient().String())

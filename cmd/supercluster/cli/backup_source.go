@@ -26,10 +26,10 @@ type BackupSource struct {
 // BackupSourceFlags adds the flags for a bucket to a command, and with decrypts the one for a key.
 func BackupSourceFlags(cmd *cobra.Command, getenv func(string) string, decrypts bool) *BackupSource {
 	s := &BackupSource{Access: archive.Access{Getenv: getenv}}
-	cmd.Flags().StringVar(&s.Access.File, "credentials", "", "file with the S3 endpoint and credentials, in place of the AWS_* variables")
-	cmd.Flags().StringVar(&s.Access.Profile, "profile", "", "section of that file, if not [default]")
+	cmd.Flags().StringVar(&s.Access.File, "credentials", "", "file with the S3 endpoint and credentials, used instead of the AWS_* variables")
+	cmd.Flags().StringVar(&s.Access.Profile, "profile", "", "section of the credentials file to use instead of [default]")
 	if decrypts {
-		cmd.Flags().StringVar(&s.key, "age-key", "", "file with the private key for encrypted backups; - is standard input")
+		cmd.Flags().StringVar(&s.key, "age-key", "", "file with the private key for encrypted backups, or - for standard input")
 	}
 	return s
 }
@@ -42,16 +42,16 @@ func (s *BackupSource) Prepare(cmd *cobra.Command, targets ...string) (err error
 		}
 	}
 	if all := append(slices.Clone(targets), s.key); slices.Contains(all[slices.Index(all, standardStream)+1:], standardStream) {
-		return fault.New(fault.Invalid, "- is given twice, but the standard input can be read only once").WithHint("name a file for one of them")
+		return fault.New(fault.Invalid, "- is specified twice, but standard input can be read only once").WithHint("specify a file for one of them")
 	}
 	if s.Access.File == standardStream {
-		return fault.Field("--credentials", "takes a path, not -").WithHint("name a file, or set the AWS_* variables")
+		return fault.Field("--credentials", "must be a path, not -").WithHint("specify a file, or set the AWS_* variables")
 	}
 	if err := cmp.Or(notURL("--credentials", s.Access.File), notURL("--age-key", s.key)); err != nil {
 		return err
 	}
 	if s.Access.File+s.Access.Profile != "" && !slices.ContainsFunc(targets, archive.IsBucket) {
-		cmd.PrintErrln("warning: --credentials and --profile have no effect without a location that begins with s3://")
+		cmd.PrintErrln("warning: --credentials and --profile have no effect without an s3:// location")
 	}
 	if s.Access.File, err = config.Path(s.Access.File); err != nil {
 		return err
@@ -69,7 +69,7 @@ func (s *BackupSource) readKeys() error {
 	switch {
 	case err != nil:
 	case path == standardStream && s.stdin != nil:
-		s.keys, err = archive.ReadIdentities(s.stdin, "the standard input")
+		s.keys, err = archive.ReadIdentities(s.stdin, "standard input")
 	default:
 		s.keys, err = archive.Identities(path)
 	}

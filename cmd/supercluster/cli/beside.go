@@ -56,13 +56,13 @@ type besideWork struct {
 }
 
 func (b *beside) addFlags(flags *pflag.FlagSet, port int) {
-	flags.StringVar(&b.listen, "listen", fmt.Sprintf("127.0.0.1:%d", port), "where proxies ask; addresses other than loopback need TLS")
-	flags.StringVar(&b.advertise, "advertise", "", "IP address that proxies reach it by (default that of --listen)")
-	flags.StringVar(&b.metrics, "metrics", "", fmt.Sprintf("where metrics are served at /metrics, such as 127.0.0.1:%d (default nowhere)", port+1))
-	flags.StringVar(&b.logFormat, "log-format", "text", "text or json")
-	flags.StringVar(&b.tls.Cert, "tls-cert", "", "certificate for proxies")
-	flags.StringVar(&b.tls.Key, "tls-key", "", "its private key")
-	flags.StringVar(&b.tls.CA, "tls-ca", "", "CA of the certificates that proxies must have")
+	flags.StringVar(&b.listen, "listen", fmt.Sprintf("127.0.0.1:%d", port), "address that proxies connect to; a non-loopback address requires TLS")
+	flags.StringVar(&b.advertise, "advertise", "", "IP address to advertise to proxies (defaults to the --listen address)")
+	flags.StringVar(&b.metrics, "metrics", "", fmt.Sprintf("address that serves /metrics, such as 127.0.0.1:%d (disabled by default)", port+1))
+	flags.StringVar(&b.logFormat, "log-format", "text", "log format: text or json")
+	flags.StringVar(&b.tls.Cert, "tls-cert", "", "certificate to present to proxies")
+	flags.StringVar(&b.tls.Key, "tls-key", "", "private key of the certificate")
+	flags.StringVar(&b.tls.CA, "tls-ca", "", "CA that verifies the client certificates of proxies")
 }
 
 func (a *App) telemetryOf(b *beside) (*telemetry.Telemetry, error) {
@@ -102,7 +102,7 @@ func (a *App) runBeside(ctx context.Context, b *beside, t *telemetry.Telemetry, 
 		ready := make(chan struct{})
 		running.Go(func() { work.run(ctx, sync.OnceFunc(func() { close(ready) })) })
 		running.Go(func() { err = g.Serve(l); cancel() })
-		a.say("%s listens on %s", b.title, l.Addr())
+		a.say("%s is listening on %s", b.title, l.Addr())
 		select {
 		case <-ready:
 			if !b.unregistered {
@@ -123,7 +123,7 @@ func (a *App) runBeside(ctx context.Context, b *beside, t *telemetry.Telemetry, 
 func listenOn(ctx context.Context, flag, address string, connections int) (net.Listener, error) {
 	l, err := lifecycle.Listen(ctx, address)
 	if err != nil {
-		return nil, fault.Wrap(fault.Unavailable, err, "%s cannot be listened on", address).WithHint("choose another address with %s", flag)
+		return nil, fault.Wrap(fault.Unavailable, err, "cannot listen on %s", address).WithHint("choose another address with %s", flag)
 	}
 	return netutil.LimitListener(l, connections), nil
 }
@@ -150,16 +150,16 @@ func (b *beside) identity() (*tlsfiles.Identity, error) {
 	case err != nil:
 		return nil, fault.Field("--listen", "%q is not host:port", b.listen)
 	case b.advertise != "" && net.ParseIP(b.advertise) == nil:
-		return nil, fault.Field("--advertise", "%q is not an IP address", b.advertise).WithHint("give it without a port; the port is that of --listen")
+		return nil, fault.Field("--advertise", "%q is not an IP address", b.advertise).WithHint("omit the port; the port of --listen is used")
 	case b.advertise != "" && b.unregistered:
-		return nil, fault.Field("--advertise", "has no effect with --unregistered").WithHint("leave one of them out")
+		return nil, fault.Field("--advertise", "has no effect with --unregistered").WithHint("omit one of the flags")
 	case b.tls.Empty() && host != "localhost" && !ip.IsLoopback():
-		return nil, fault.Field("--listen", "%s is no loopback address, and there is no TLS", b.listen).
-			WithHint("give --tls-cert, --tls-key and --tls-ca: whoever reaches it can have it work")
+		return nil, fault.Field("--listen", "%s is not a loopback address, so TLS is required", b.listen).
+			WithHint("specify --tls-cert, --tls-key and --tls-ca; without TLS, anyone who can connect could use the service")
 	case b.tls.Empty():
 		return nil, nil
 	case (host == "" || ip.IsUnspecified()) && b.advertise == "" && !b.unregistered:
-		return nil, fault.Field("--advertise", "is missing, and %s is no address to connect to", b.listen).WithHint("give the address that proxies reach this machine by")
+		return nil, fault.Field("--advertise", "is required, because proxies cannot connect to %s", b.listen).WithHint("specify the address at which proxies can reach this machine")
 	}
 	return tlsfiles.Load(b.tls, time.Now())
 }

@@ -76,7 +76,7 @@ func (r *selfRegistration) keep(ctx context.Context) {
 	if err == nil {
 		sleep(ending, leaveTime)
 	} else if registered && !fault.Is(err, fault.NotFound) {
-		r.log.Warn(r.name+": it is still registered; its check finds that it ended", "error", err)
+		r.log.Warn(r.name+": cannot deregister the instance; its health check will detect that it stopped", "error", err)
 	}
 }
 
@@ -88,7 +88,7 @@ func (r *selfRegistration) register(ctx context.Context) bool {
 		r.region = done.GetInstance().GetRegion()
 		r.log.Info(r.name+": registered", "service", r.in.GetService(), "instance", r.in.GetId())
 	} else if ctx.Err() == nil {
-		r.log.Warn(r.name+": it is not registered yet, so proxies do not find it", "error", err)
+		r.log.Warn(r.name+": the instance is not registered yet, so proxies cannot find it", "error", err)
 	}
 	return err == nil
 }
@@ -121,17 +121,17 @@ func (r *selfRegistration) define(ctx context.Context) bool {
 	got, err := r.c.resources.GetResource(call, &pb.GetResourceRequest{Kind: "service", Tenant: s.GetTenant(), Namespace: s.GetNamespace(), Name: s.GetName()})
 	if known := got.GetResource().GetService(); err == nil && known.GetMeta() != nil {
 		if p := known.GetProtocol(); p == pb.Protocol_PROTOCOL_HTTP || p == pb.Protocol_PROTOCOL_TCP {
-			r.log.Warn(r.name+": proxies cannot use it until its service is defined with protocol grpc", "service", s.GetName())
+			r.log.Warn(r.name+": proxies cannot use the instance until its service is defined with protocol grpc", "service", s.GetName())
 		}
 		return true
 	}
 	_, err = r.c.resources.PutResource(call, &pb.PutResourceRequest{CreateOnly: true, Resource: &pb.Resource{Value: &pb.Resource_Service{Service: s}}})
 	switch {
 	case fault.Is(err, fault.Denied):
-		r.log.Info(r.name+": its certificate may not define services, so an operator defines this one with protocol grpc", "service", s.GetName())
+		r.log.Info(r.name+": the certificate is not allowed to define services; an operator must define this service with protocol grpc", "service", s.GetName())
 	case err != nil && !fault.Is(err, fault.Exists):
 		if ctx.Err() == nil {
-			r.log.Info(r.name+": its service cannot be defined yet; proxies use the instance meanwhile", "error", err)
+			r.log.Info(r.name+": cannot define the service yet; proxies use the instance in the meantime", "error", err)
 		}
 		return false
 	}

@@ -34,7 +34,7 @@ func (b *beside) reloadOnHangup(ctx context.Context, id *tlsfiles.Identity, relo
 		for _, err := range errs {
 			if err != nil {
 				failed = true
-				log.Error(b.name+": a file cannot be reloaded; its previous content stays in use", "error", err)
+				log.Error(b.name+": cannot reload a file; its previous content remains in use", "error", err)
 			}
 		}
 		if !failed {

@@ -55,7 +55,7 @@ func (a *App) showChange(ctx context.Context, c *client, x *applied) error {
 	if x.diff = string(diff.Diff(name, before, name+" of "+x.at.file, text)); x.diff != "" && a.flags.output == outputTable {
 		return a.printText([]byte(x.diff))
 	}
-	a.say("%s does not change", name)
+	a.say("%s is unchanged", name)
 	return nil
 }
 

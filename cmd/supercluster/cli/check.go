@@ -15,7 +15,7 @@ import (
 )
 
 // checkHelp says how --check is written.
-const checkHelp = "health check: http:/PATH, https:/PATH, tcp, tls or udp (also with :PORT), grpc, grpc:SERVICE or ttl:15s; may be given several times"
+const checkHelp = "health check: http:/PATH, https:/PATH, tcp, tls or udp (each with an optional :PORT), grpc, grpc:SERVICE or ttl:15s; can be repeated"
 
 // checkOptions are the flags that hold for every check of a registration.
 type checkOptions struct {
@@ -52,7 +52,7 @@ func (o checkOptions) used(checks []*pb.Check) error {
 	if o == (checkOptions{}) || slices.ContainsFunc(checks, probes) {
 		return nil
 	}
-	return fault.Field("--check", "--check-interval, -timeout, -rise and -fall are for checks that probe, and there is none").WithHint("%s", checkHelp)
+	return fault.Field("--check", "--check-interval, -timeout, -rise and -fall require an active (non-TTL) check").WithHint("%s", checkHelp)
 }
 
 func durationOf(d time.Duration) *durationpb.Duration {
@@ -74,15 +74,15 @@ func parseCheck(address, spec string) (*pb.Check, error) {
 		if rest != "" {
 			port, err := strconv.ParseUint(rest, 10, 16)
 			if err != nil || port == 0 {
-				return nil, badCheck(spec, "the port %q is not between 1 and 65535", rest)
+				return nil, badCheck(spec, "port %q is not between 1 and 65535", rest)
 			}
 			c.Port = uint32(port)
 		}
 		return c, nil
 	case "grpc":
 		if _, err := strconv.ParseUint(rest, 10, 16); err == nil {
-			return nil, fault.Field("--check", "%q: what follows grpc: is the name of a gRPC service, not a port", spec).
-				WithHint("for another port, `apply` an instance with checks: [{type: grpc, port: %s}]", rest)
+			return nil, fault.Field("--check", "%q: grpc: must be followed by a gRPC service name, not a port", spec).
+				WithHint("to check another port, `apply` an instance with checks: [{type: grpc, port: %s}]", rest)
 		}
 		return &pb.Check{Type: pb.CheckType_CHECK_TYPE_GRPC, Path: rest}, nil
 	case "ttl":
@@ -101,25 +101,25 @@ func parseHTTPCheck(address, spec, rest string, kind pb.CheckType) (*pb.Check, e
 	c := &pb.Check{Type: kind, Path: first(rest, "/")}
 	if !strings.HasPrefix(rest, "//") {
 		if !strings.HasPrefix(c.Path, "/") {
-			return nil, badCheck(spec, "the path %q does not begin with /", c.Path)
+			return nil, badCheck(spec, "path %q must start with /", c.Path)
 		}
 		return c, nil
 	}
 	u, err := url.Parse(spec)
 	if err != nil {
-		return nil, badCheck(spec, "it is no URL")
+		return nil, badCheck(spec, "not a valid URL")
 	}
 	if own, other := net.ParseIP(address), net.ParseIP(u.Hostname()); own == nil || !own.Equal(other) {
-		return nil, badCheck(spec, "checks go to the instance's own address, %s", address)
+		return nil, badCheck(spec, "a check must use the instance's own address, %s", address)
 	}
 	if u.User != nil {
-		return nil, fault.Field("--check", "the URL has a user name or password, which checks do not send").WithHint("leave it out")
+		return nil, fault.Field("--check", "the URL must not contain a user name or password, because checks do not send them").WithHint("omit the flag")
 	}
 	c.Path = first(u.RequestURI(), "/")
 	if u.Port() != "" {
 		port, err := strconv.ParseUint(u.Port(), 10, 16)
 		if err != nil || port == 0 {
-			return nil, badCheck(spec, "the port %q is not between 1 and 65535", u.Port())
+			return nil, badCheck(spec, "port %q is not between 1 and 65535", u.Port())
 		}
 		c.Port = uint32(port)
 	}

@@ -39,7 +39,7 @@ const (
 
 	firstPause   = 50 * time.Millisecond
 	longestPause = time.Second
-	tlsHint      = "--ca names the server's CA, --cert and --key a certificate that it accepts"
+	tlsHint      = "specify the server's CA with --ca, and a client certificate that it accepts with --cert and --key"
 )
 
 // client is a connection to a region and the place that its requests are about.
@@ -102,7 +102,7 @@ func (a *App) dial() (*client, error) {
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingEvery, Timeout: pingTime}))
 		if err != nil {
 			p.close()
-			return nil, fault.Wrap(fault.Invalid, err, "server %q cannot be used", server)
+			return nil, fault.Wrap(fault.Invalid, err, "cannot use server %q", server)
 		}
 		p.servers, p.conns = append(p.servers, server), append(p.conns, conn)
 	}
@@ -120,7 +120,7 @@ func (a *App) dial() (*client, error) {
 func checkServer(server string) error {
 	if urlScheme.MatchString(server) {
 		return fault.New(fault.Invalid, "server %q is not host:port", server).
-			WithHint("give the gRPC address without a scheme, such as %s; --ca turns on TLS", defaultServer)
+			WithHint("specify the gRPC address without a scheme, such as %s; --ca enables TLS", defaultServer)
 	}
 	if _, _, err := net.SplitHostPort(server); err != nil {
 		return fault.New(fault.Invalid, "server %q is not host:port", server)
@@ -209,7 +209,7 @@ func (p *pool) Invoke(ctx context.Context, method string, request, reply any, op
 		}
 		if e, ok := fault.As(refused); ok && !said && time.Since(began) > silentTime {
 			said = true
-			p.say("%s; trying again until --timeout is over", e.Message)
+			p.say("%s; retrying until --timeout expires", e.Message)
 		}
 		pause = min(2*pause, longestPause)
 	}

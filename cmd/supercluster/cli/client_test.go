@@ -172,7 +172,7 @@ func TestInvoke_SaysWhatAServerSaid(t *testing.T) {
 	f := &fake{answers: slices.Repeat([]error{fault.New(fault.Unavailable, "no leader")}, 1000)}
 	servers := strings.Join([]string{f.start(t), "127.0.0.1:1", "127.0.0.1:1"}, ",")
 	_, errOut, code := runCLI(t, nil, "--server", servers, "--timeout", "4s", "config", "put", "a", "1")
-	if want := "no leader; trying again until --timeout is over\nerror: no leader\n"; code != status.ExitCode(fault.Unavailable) || errOut != want {
+	if want := "no leader; retrying until --timeout expires\nerror: no leader\n"; code != status.ExitCode(fault.Unavailable) || errOut != want {
 		t.Errorf("exit code %d, error output %q", code, errOut)
 	}
 }
@@ -181,7 +181,7 @@ func TestInvoke_AnUnknownOutcomeStaysUnknown(t *testing.T) {
 	f := &fake{answers: append([]error{fault.New(fault.OutcomeUnknown, "who knows")}, slices.Repeat([]error{fault.New(fault.Unavailable, "no leader")}, 1000)...)}
 	_, errOut, code := runCLI(t, nil, "--server", f.start(t), "--timeout", "200ms", "config", "put", "a", "1")
 	id := f.got()[0].GetOptions().GetRequestId()
-	if code != status.ExitCode(fault.OutcomeUnknown) || errOut != "error: who knows (run the same command again with --request-id "+id+": what was applied is not applied again)\n" {
+	if code != status.ExitCode(fault.OutcomeUnknown) || errOut != "error: who knows (repeat the command with --request-id "+id+": changes that were already applied are not applied twice)\n" {
 		t.Errorf("exit code %d, error output %q", code, errOut)
 	}
 }
@@ -245,7 +245,7 @@ func TestRequestID(t *testing.T) {
 		if o := puts[len(puts)-1].GetOptions(); o.GetRequestId() != tt.id || o.GetSeenRevision() != tt.seen {
 			t.Errorf("options %v, want id %s first sent at %d", o, tt.id, tt.seen)
 		}
-		if want := fmt.Sprintf("request id %q was applied before, at revision 42: nothing was written now\n", tt.id); errOut != want {
+		if want := fmt.Sprintf("request id %q was already applied at revision 42: nothing was written\n", tt.id); errOut != want {
 			t.Errorf("said %q, want %q", errOut, want)
 		}
 	}
@@ -259,7 +259,7 @@ func TestApply_AKindOfALaterVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, errOut, code := runCLI(t, nil, "apply", "-f", file, "--server", f.start(t))
-	if want := `all.yaml:5: unknown kind "zone"; this version knows tenant, `; code == 0 || !strings.Contains(errOut, want) || len(f.got()) != 0 {
+	if want := `all.yaml:5: unknown kind "zone"; this version supports tenant, `; code == 0 || !strings.Contains(errOut, want) || len(f.got()) != 0 {
 		t.Errorf("exit code %d, %d writes, %q, want %q", code, len(f.got()), errOut, want)
 	}
 }

@@ -13,9 +13,9 @@ import (
 )
 
 func (a *App) statusCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "status", Short: "Show how the server and its region are", Example: "  supercluster status\n  supercluster status -o json", Args: args(0, 0)}
+	cmd := &cobra.Command{Use: "status", Short: "Show the status of the server and its region", Example: "  supercluster status\n  supercluster status -o json", Args: args(0, 0)}
 	watch := watchFlag(cmd)
-	hash := cmd.Flags().Bool("state-hash", false, "hash the state and its content, too: reads all of it")
+	hash := cmd.Flags().Bool("state-hash", false, "also compute the state and content hashes, which reads the entire state")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
 			s, err := c.cluster.GetStatus(ctx, &pb.GetStatusRequest{StateHash: *hash})
@@ -35,9 +35,9 @@ func statusTable(t *table, s *pb.GetStatusResponse) {
 	}
 	t.add("region", fmt.Sprintf("%s (%s)", s.GetRegion(), s.GetRegionId()))
 	t.add("node", s.GetNode())
-	leader := first(s.GetLeader(), "none known")
+	leader := first(s.GetLeader(), "unknown")
 	if s.GetLeaderless() != nil {
-		leader = "none for " + ageText(s.GetLeaderless()) + ": the region takes no writes"
+		leader = "none for " + ageText(s.GetLeaderless()) + ": the region cannot accept writes"
 	}
 	t.add("leader", leader)
 	t.add("dead nodes", first(strings.Join(s.GetDeadNodes(), ", "), "none"))
@@ -54,7 +54,7 @@ func statusTable(t *table, s *pb.GetStatusResponse) {
 	for _, c := range s.GetCertificates() {
 		t.add("certificate", c.GetUse()+" "+certificateText(c))
 		if c.GetProblem() != "" {
-			t.note("The certificate files changed and are not in use: %s", c.GetProblem())
+			t.note("The certificate files changed but could not be loaded: %s", c.GetProblem())
 		}
 	}
 	for _, warning := range secretWarnings(s) {
@@ -67,7 +67,7 @@ func statusTable(t *table, s *pb.GetStatusResponse) {
 		t.add("next level", fmt.Sprintf("%d, %s", s.GetVersionLevel(), levelText(s)))
 	}
 	if s.GetDev() {
-		t.note("This is a development server: everybody may do everything, and its data may be temporary.")
+		t.note("This is a development server: there is no access control, and its data may be temporary.")
 	}
 }
 
@@ -75,12 +75,12 @@ func statusTable(t *table, s *pb.GetStatusResponse) {
 func levelText(s *pb.GetStatusResponse) string {
 	behind := s.GetNodesBehind()
 	if len(behind) == 0 && s.GetManualFinish() {
-		return "waits for `supercluster upgrade finish`"
+		return "waiting for `supercluster upgrade finish`"
 	}
 	if len(behind) == 0 {
-		return "in a moment"
+		return "about to be activated"
 	}
-	return "waits for " + strings.Join(behind, ", ")
+	return "waiting for " + strings.Join(behind, ", ")
 }
 
 // certificateText tells when a certificate ends, and whether it is time to renew it.
@@ -89,7 +89,7 @@ func certificateText(c *pb.Certificate) string {
 	case c.GetNotAfter() == nil:
 		return "-"
 	case c.GetNotAfter().AsTime().Before(time.Now()):
-		return "ended " + timeText(c.GetNotAfter()) + ": renew it"
+		return "expired " + timeText(c.GetNotAfter()) + ": renew it"
 	case c.GetEndsSoon():
 		return "until " + timeText(c.GetNotAfter()) + ": renew it"
 	default:
@@ -98,18 +98,18 @@ func certificateText(c *pb.Certificate) string {
 }
 
 func backupStatusText(b *pb.BackupStatus) string {
-	text := "none by this node since it started"
+	text := "none on this node since it started"
 	if b.GetLast() != nil {
 		text = fmt.Sprintf("%s, %s in %s", timeText(b.GetLast()), sizeText(b.GetSize()), ageText(b.GetTook()))
 	}
 	if b.GetFailures() > 0 {
-		text += fmt.Sprintf("; %d not taken, the last at %s: %s", b.GetFailures(), timeText(b.GetFailed()), b.GetFailure())
+		text += fmt.Sprintf("; %d failed, most recently at %s: %s", b.GetFailures(), timeText(b.GetFailed()), b.GetFailure())
 	}
 	return text
 }
 
 func (a *App) membersCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "members", Short: "List the nodes of the region; add, replace and remove them", Example: "  supercluster members", Args: unknownCommand}
+	cmd := &cobra.Command{Use: "members", Short: "List, add, replace and remove the nodes of the region", Example: "  supercluster members", Args: unknownCommand}
 	cmd.AddCommand(a.memberAddCommand(), a.memberReplaceCommand(), a.memberPromoteCommand(), a.memberRemoveCommand())
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -20,7 +20,7 @@ func TestCertificateText(t *testing.T) {
 		{nil, "-", "-"},
 		{&pb.Certificate{NotAfter: later}, "until ", "Z"},
 		{&pb.Certificate{NotAfter: later, EndsSoon: true}, "until ", ": renew it"},
-		{&pb.Certificate{NotAfter: past, EndsSoon: true}, "ended ", ": renew it"},
+		{&pb.Certificate{NotAfter: past, EndsSoon: true}, "expired ", ": renew it"},
 	} {
 		if got := certificateText(tt.c); !strings.HasPrefix(got, tt.begin) || !strings.HasSuffix(got, tt.end) {
 			t.Errorf("%v is shown as %q", tt.c, got)

@@ -14,10 +14,10 @@ import (
 )
 
 func (a *App) configCommand() *cobra.Command {
-	watch := a.watchCommand("watch [PREFIX]", "Print the changes of config entries as they happen",
+	watch := a.watchCommand("watch [PREFIX]", "Watch config entries for changes",
 		"  supercluster config watch shop/\n  supercluster config watch -o json --from-revision 100", []pb.Kind{pb.Kind_KIND_CONFIG},
 		strings.HasPrefix)
-	return group("config", "Config entries with history",
+	return group("config", "Manage versioned config entries",
 		"  echo '{\"limit\": 10}' | supercluster config put shop/limits --format json -\n  supercluster config get shop/limits",
 		a.configPutCommand(), a.configGetCommand(), a.configListCommand(), a.configDeleteCommand(), a.configHistoryCommand(),
 		a.configDiffCommand(), a.configRollbackCommand(), watch)
@@ -25,16 +25,16 @@ func (a *App) configCommand() *cobra.Command {
 
 func (a *App) configPutCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "put NAME [VALUE|-]", Short: "Write an entry: the value, - for the standard input, or --file",
-		Long: `Write an entry: the value, - for the standard input, or --file. A value is UTF-8 text of at most 1 MiB; encode
-binary data in base64. Put -- before a value that begins with a dash.`,
+		Use: "put NAME [VALUE|-]", Short: "Create or update a config entry",
+		Long: `Create or update a config entry. The value comes from the VALUE argument, from standard input (-) or from --file.
+It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- before a value that starts with a dash.`,
 		Example: `  supercluster config put shop/limits '{"limit": 10}' --format json
   supercluster config put shop/limits.yaml --file limits.yaml -m 'more room'`,
 		Args: args(1, 2),
 	}
-	file := cmd.Flags().String("file", "", "file with the value")
-	format := cmd.Flags().String("format", "", "json, yaml, toml or text (default by the ending of the name or file, else the format that the entry has, else text)")
-	create := cmd.Flags().Bool("create", false, "refuse if the entry exists")
+	file := cmd.Flags().String("file", "", "file that contains the value")
+	format := cmd.Flags().String("format", "", "json, yaml, toml or text (defaults to the extension of the name or file, then the entry's current format, then text)")
+	create := cmd.Flags().Bool("create", false, "fail if the entry exists")
 	expect, message := revisionFlag(cmd), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		entry := &pb.Config{Name: args[0]}
@@ -77,7 +77,7 @@ func (a *App) putConfig(ctx context.Context, c *client, request *pb.PutConfigReq
 	entry.Format = cmp.Or(entry.GetFormat(), was)
 	r, err := c.configs.PutConfig(ctx, request)
 	if e, ok := fault.As(err); ok && kept && e.Kind == fault.Invalid && e.Field == "config.value" && e.Hint == "" {
-		return nil, e.WithHint("the entry has the format %s; --format changes it", formatText(was))
+		return nil, e.WithHint("the entry's format is %s; use --format to change it", formatText(was))
 	} else if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (c *client) storedFormat(ctx context.Context, name string) pb.Format {
 func (a *App) value(args []string, file string) ([]byte, error) {
 	value, err := a.givenValue(args, file)
 	if e, ok := fault.As(err); ok && e.Kind == fault.TooLarge {
-		return nil, fault.New(fault.TooLarge, "a value has at most %s: %s", fault.Size(registry.MaxConfigValue), e.Message)
+		return nil, fault.New(fault.TooLarge, "a value must be at most %s: %s", fault.Size(registry.MaxConfigValue), e.Message)
 	}
 	if len(value) > registry.MaxConfigValue {
 		return nil, fault.Oversized("", "a value", len(value), registry.MaxConfigValue)
@@ -119,9 +119,9 @@ func (a *App) value(args []string, file string) ([]byte, error) {
 func (a *App) givenValue(args []string, file string) ([]byte, error) {
 	switch {
 	case file != "" && len(args) > 0:
-		return nil, fault.New(fault.Invalid, "a value and --file: only one of them")
+		return nil, fault.New(fault.Invalid, "specify either a value or --file, not both")
 	case file == "" && len(args) == 0:
-		return nil, fault.New(fault.Invalid, "there is no value").WithHint("give VALUE, - for the standard input, or --file; put -- before a value that begins with a dash")
+		return nil, fault.New(fault.Invalid, "a value is required").WithHint("specify VALUE, - for standard input, or --file; put -- before a value that starts with a dash")
 	case file == "" && args[0] != "-":
 		return []byte(args[0]), nil
 	}
@@ -150,10 +150,10 @@ func parseFormat(text string) (pb.Format, error) {
 
 func (a *App) configGetCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "get NAME", Short: "Print the value of an entry, byte for byte (a terminal gets control characters escaped); with -o json or yaml everything about it",
+		Use: "get NAME", Short: "Print the exact value of an entry (control characters are escaped on a terminal), or all its fields with -o json or yaml",
 		Example: "  supercluster config get shop/limits\n  supercluster config get shop/limits --revision 12 -o yaml", Args: args(1, 1),
 	}
-	revision, watch := cmd.Flags().Uint64("revision", 0, "as of this revision; 0 is the newest"), watchFlag(cmd)
+	revision, watch := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest"), watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.show(cmd, *watch, pb.Kind_KIND_CONFIG, args[0], func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
 			r, err := c.getConfig(ctx, args[0], *revision)
@@ -174,9 +174,9 @@ func (c *client) getConfig(ctx context.Context, name string, revision uint64) (*
 }
 
 func (a *App) configListCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls [PREFIX]", Short: "List entries", Example: "  supercluster config ls shop/", Args: args(0, 1)}
-	revision := cmd.Flags().Uint64("revision", 0, "as of this revision; 0 is the newest")
-	values, watch := cmd.Flags().Bool("values", false, "show the values too"), watchFlag(cmd)
+	cmd := &cobra.Command{Use: "ls [PREFIX]", Short: "List config entries", Example: "  supercluster config ls shop/", Args: args(0, 1)}
+	revision := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest")
+	values, watch := cmd.Flags().Bool("values", false, "include the values"), watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		prefix := strings.Join(args, "")
 		return a.show(cmd, *watch, pb.Kind_KIND_CONFIG, prefix, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
@@ -193,7 +193,7 @@ func (a *App) configListCommand() *cobra.Command {
 				return nil, err
 			}
 			if len(all) == 0 && prefix != "" {
-				a.remark("warning: no config entry begins with %q", prefix)
+				a.remark("warning: no config entry starts with %q", prefix)
 			}
 			return at, printList(a, all, func(t *table) {
 				t.header = []string{"NAME", "FORMAT", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
@@ -217,7 +217,7 @@ func configRow(x *pb.Config) []string {
 }
 
 func (a *App) configDeleteCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete an entry; its history stays", Example: "  supercluster config delete shop/limits", Args: args(1, 1)}
+	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a config entry and keep its history", Example: "  supercluster config delete shop/limits", Args: args(1, 1)}
 	expect, message := revisionFlag(cmd), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.call(cmd, func(ctx context.Context, c *client) error {

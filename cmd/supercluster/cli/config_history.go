@@ -40,7 +40,7 @@ func diffLimit(revisions [2]uint64) uint32 {
 // checkPast rejects revisions that the home of a record has not reached, if the home answered.
 func checkPast(h *pb.ReadHeader, home string, revisions [2]uint64) error {
 	if newest := max(revisions[0], revisions[1]); home == h.GetRegion() && newest > h.GetRevision() {
-		return fault.New(fault.FutureRevision, "revision %d does not exist yet: the newest is %d", newest, h.GetRevision())
+		return fault.New(fault.FutureRevision, "revision %d does not exist yet: the latest is %d", newest, h.GetRevision())
 	}
 	return nil
 }
@@ -58,8 +58,8 @@ func (c *client) history(ctx context.Context, name string, keysOnly bool, limit 
 }
 
 func (a *App) configHistoryCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "history NAME", Short: "List the kept versions of an entry, newest first", Example: "  supercluster config history shop/limits", Args: args(1, 1)}
-	limit := cmd.Flags().Uint32("limit", 0, "at most this many; 0 is all that are kept")
+	cmd := &cobra.Command{Use: "history NAME", Short: "List the retained versions of an entry, newest first", Example: "  supercluster config history shop/limits", Args: args(1, 1)}
+	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.call(cmd, func(ctx context.Context, c *client) error {
 			all, _, err := c.history(ctx, args[0], a.flags.output == outputTable, *limit)
@@ -84,7 +84,7 @@ func (a *App) configHistoryCommand() *cobra.Command {
 
 func (a *App) configDiffCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "diff NAME [FROM [TO]]", Short: "Show what changed between two revisions of an entry (default: by the last write)",
+		Use: "diff NAME [FROM [TO]]", Short: "Show the changes between two revisions of an entry (by default, the last write)",
 		Example: "  supercluster config diff shop/limits\n  supercluster config diff shop/limits 12 15", Args: args(1, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var revisions [2]uint64
@@ -111,7 +111,7 @@ func (a *App) configDiffCommand() *cobra.Command {
 func parseRevision(text string) (uint64, error) {
 	v, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || v == 0 {
-		return 0, fault.New(fault.Invalid, "%q is not a revision", text)
+		return 0, fault.New(fault.Invalid, "%q is not a valid revision", text)
 	}
 	return v, nil
 }
@@ -167,13 +167,13 @@ func versionAt(name string, versions []*pb.ConfigVersion, revision uint64) (*pb.
 			return v, nil
 		}
 	}
-	return nil, fault.New(fault.NotFound, "%s has no kept version at revision %d", name, revision).
-		WithHint("`supercluster config history %s` lists them", name)
+	return nil, fault.New(fault.NotFound, "%s has no retained version at revision %d", name, revision).
+		WithHint("run `supercluster config history %s` to list the versions", name)
 }
 
 func (a *App) configRollbackCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "rollback NAME REVISION", Short: "Write the content of an older revision as a new one",
+		Use: "rollback NAME REVISION", Short: "Restore the content of an earlier revision as a new revision",
 		Example: "  supercluster config rollback shop/limits 12 -m 'limits were too low'", Args: args(2, 2),
 	}
 	expect, message := revisionFlag(cmd), messageFlag(cmd)
@@ -194,7 +194,7 @@ func (a *App) configRollbackCommand() *cobra.Command {
 				return err
 			}
 			return a.print(r, func(t *table) {
-				t.note("%s: the content of revision %d is revision %s now", args[0], to, writtenAt(r.GetHeader()))
+				t.note("%s: rolled back to revision %d as revision %s", args[0], to, writtenAt(r.GetHeader()))
 				t.version(args[0], r.GetConfig().GetMeta())
 			})
 		})

@@ -26,9 +26,9 @@ const (
 )
 
 func (a *App) consumerCommand() *cobra.Command {
-	keys := group("key", "API keys of a consumer", "  supercluster consumer key add alice\n  supercluster consumer key delete alice key-1",
+	keys := group("key", "Manage the API keys of a consumer", "  supercluster consumer key add alice\n  supercluster consumer key delete alice key-1",
 		a.keyAddCommand(), a.keyDeleteCommand())
-	return group("consumer", "Callers of APIs, with their keys, passwords and plans",
+	return group("consumer", "Manage API consumers and their keys, passwords and plans",
 		"  supercluster consumer key add alice --plan gold\n  supercluster get consumer alice -o yaml\n  supercluster delete consumer alice",
 		keys, a.consumerSetCommand(), a.passwordCommand(), a.consumerImportCommand())
 }
@@ -67,20 +67,20 @@ func (a *App) editConsumer(cmd *cobra.Command, name, message string, create bool
 
 func (a *App) keyAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add CONSUMER", Short: "Make a key and show it once; the consumer is created if needed",
-		Long: "Make a key and show it once. Only its hash leaves this machine. The consumer is created if needed, and its other keys stay valid.",
+		Use: "add CONSUMER", Short: "Generate an API key and print it once, creating the consumer if needed",
+		Long: "Generate an API key and print it once. Only its hash is sent to the server. The consumer is created if needed, and its\nother keys remain valid.",
 		Example: "  supercluster consumer key add alice --plan gold\n  supercluster consumer key add alice --name ci --lifetime 2160h\n" +
 			"  supercluster consumer key add alice -f old-key.txt",
 		Args: args(1, 1),
 	}
 	k, f, message := &pb.ConsumerKey{}, cmd.Flags(), messageFlag(cmd)
 	f.StringVar(&k.Name, "name", "", "name of the key (default key-1, key-2 and so on)")
-	plan := f.String("plan", "", "also set the plan of the consumer; empty for none")
-	life := f.Duration("lifetime", 0, "how long the key is valid (default for ever)")
-	file := f.StringP("file", "f", "", "take an existing key from this file, or - for the standard input")
+	plan := f.String("plan", "", "also set the consumer's plan; empty for no plan")
+	life := f.Duration("lifetime", 0, "validity period of the key (by default it never expires)")
+	file := f.StringP("file", "f", "", "import an existing key from this file, or - for standard input")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if f.Changed("lifetime") && *life < time.Second {
-			return fault.Field("--lifetime", "is less than a second").WithHint("give a time such as 720h")
+			return fault.Field("--lifetime", "must be at least one second").WithHint("specify a duration such as 720h")
 		}
 		if *life > 0 {
 			k.Expires = timestamppb.New(time.Now().Add(*life).Truncate(time.Second))
@@ -100,7 +100,7 @@ func (a *App) keyAddCommand() *cobra.Command {
 			return err
 		}
 		if key = strings.TrimSpace(key); len(key) < minKey {
-			return fault.Field("--file", "has a key of fewer than %d characters, which can be guessed", minKey).WithHint("leave --file out to get a new one")
+			return fault.Field("--file", "contains a key shorter than %d characters, which could be guessed", minKey).WithHint("omit --file to generate a key")
 		}
 		k.Hash = registry.HashKey(key)
 		return a.editConsumer(cmd, args[0], *message, true, add)
@@ -119,10 +119,10 @@ func (a *App) addNewKey(cmd *cobra.Command, name, message string, k *pb.Consumer
 		t := &table{}
 		t.note("%s", key)
 		if err := a.printPlain(map[string]string{"consumer": name, "name": k.GetName(), "key": key}, t); err != nil {
-			a.remark("the key was stored but not shown; revoke it with: supercluster consumer key delete %s %s", name, k.GetName())
+			a.remark("the key was stored but could not be printed; revoke it with: supercluster consumer key delete %s %s", name, k.GetName())
 			return err
 		}
-		a.remark("consumer %s has the new key %s; it is shown only now", name, k.GetName())
+		a.remark("consumer %s has the new key %s; it will not be shown again", name, k.GetName())
 		return nil
 	})
 }
@@ -139,13 +139,13 @@ func nextKeyName(m *pb.Consumer) string {
 }
 
 func (a *App) keyDeleteCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "delete CONSUMER NAME", Short: "Revoke a key", Example: "  supercluster consumer key delete alice key-1", Args: args(2, 2)}
+	cmd := &cobra.Command{Use: "delete CONSUMER NAME", Short: "Revoke an API key", Example: "  supercluster consumer key delete alice key-1", Args: args(2, 2)}
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.editConsumer(cmd, args[0], *message, false, func(m *pb.Consumer) error {
 			at := slices.IndexFunc(m.GetKeys(), func(k *pb.ConsumerKey) bool { return k.GetName() == args[1] })
 			if at < 0 {
-				return fault.New(fault.NotFound, "consumer %q has no key of that name", args[0]).WithHint("list the names: supercluster get consumer %s -o yaml", args[0])
+				return fault.New(fault.NotFound, "consumer %q has no key with that name", args[0]).WithHint("list its keys: supercluster get consumer %s -o yaml", args[0])
 			}
 			m.Keys = slices.Delete(m.Keys, at, at+1)
 			return nil
@@ -156,14 +156,14 @@ func (a *App) keyDeleteCommand() *cobra.Command {
 
 func (a *App) consumerSetCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set CONSUMER", Short: "Change the plan of a consumer or disable it, and keep its credentials",
+		Use: "set CONSUMER", Short: "Change a consumer's plan or disable the consumer, keeping its credentials",
 		Example: "  supercluster consumer set alice --plan free\n  supercluster consumer set alice --disabled", Args: args(1, 1),
 	}
 	f, message := cmd.Flags(), messageFlag(cmd)
-	plan, disabled := f.String("plan", "", "its plan; empty for none"), f.Bool("disabled", false, "refuse its keys and password; --disabled=false takes them again")
+	plan, disabled := f.String("plan", "", "the consumer's plan; empty for no plan"), f.Bool("disabled", false, "reject the consumer's keys and password; --disabled=false enables them again")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !f.Changed("plan") && !f.Changed("disabled") {
-			return fault.New(fault.Invalid, "there is nothing to set").WithHint("give --plan or --disabled")
+			return fault.New(fault.Invalid, "nothing to set").WithHint("specify --plan or --disabled")
 		}
 		return a.editConsumer(cmd, args[0], *message, false, func(m *pb.Consumer) error {
 			if f.Changed("plan") {
@@ -180,15 +180,15 @@ func (a *App) consumerSetCommand() *cobra.Command {
 
 func (a *App) passwordCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "password CONSUMER -f FILE", Short: "Set the password for basic authentication; the consumer is created if needed",
+		Use: "password CONSUMER -f FILE", Short: "Set the password for basic authentication, creating the consumer if needed",
 		Example: "  supercluster consumer password alice -f password.txt\n  supercluster consumer password alice --username alice@shop.example -f -", Args: args(1, 1),
 	}
 	f, message := cmd.Flags(), messageFlag(cmd)
-	file := f.StringP("file", "f", "", "file with the password, or - for the standard input")
-	username := f.String("username", "", "the name that goes with it (default that of the consumer)")
+	file := f.StringP("file", "f", "", "file that contains the password, or - for standard input")
+	username := f.String("username", "", "user name for basic authentication (defaults to the consumer's name)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *file == "" {
-			return fault.Field("--file", "is missing").WithHint("name a file with the password, or - for the standard input")
+			return fault.Field("--file", "is required").WithHint("specify a file that contains the password, or - for standard input")
 		}
 		password, err := a.readSecret(*file)
 		if err != nil {
@@ -196,7 +196,7 @@ func (a *App) passwordCommand() *cobra.Command {
 		}
 		hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 		if err != nil {
-			return fault.Wrap(fault.Invalid, err, "the password cannot be hashed").WithHint("choose one of at most 72 bytes")
+			return fault.Wrap(fault.Invalid, err, "cannot hash the password").WithHint("use a password of at most 72 bytes")
 		}
 		return a.editConsumer(cmd, args[0], *message, true, func(m *pb.Consumer) error {
 			m.PasswordHash, m.Username = string(hash), cmp.Or(*username, m.GetUsername())
@@ -208,9 +208,10 @@ func (a *App) passwordCommand() *cobra.Command {
 
 func (a *App) consumerImportCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "import FILE", Short: "Make consumers of the users in an htpasswd file with bcrypt hashes",
-		Long: `Make consumers of the users in an htpasswd file with bcrypt hashes (htpasswd -B). A file with another hash is refused whole.
-The user Ann.Lee becomes the consumer ann-lee and keeps her username. Consumers that exist keep their keys and plans.`,
+		Use: "import FILE", Short: "Import consumers from an htpasswd file with bcrypt hashes",
+		Long: `Create a consumer for each user in an htpasswd file with bcrypt hashes (htpasswd -B). If the file contains any other
+type of hash, nothing is imported. The user Ann.Lee becomes the consumer ann-lee with the username Ann.Lee. Existing
+consumers keep their keys and plans.`,
 		Example: "  supercluster consumer import /etc/nginx/htpasswd", Args: args(1, 1),
 	}
 	message := messageFlag(cmd)
@@ -226,8 +227,8 @@ The user Ann.Lee becomes the consumer ann-lee and keeps her username. Consumers 
 		for _, u := range users {
 			if err := a.editConsumer(cmd, u.GetName(), *message, true, func(m *pb.Consumer) error {
 				if name := cmp.Or(m.GetUsername(), m.GetName()); name != u.GetUsername() && (m.GetPasswordHash() != "" || len(m.GetKeys()) > 0) {
-					return fault.New(fault.Conflict, "user %q would become consumer %q, which is user %q", u.GetUsername(), m.GetName(), name).
-						WithHint("take the line out, and apply a consumer of another name with its username and password_hash")
+					return fault.New(fault.Conflict, "user %q maps to consumer %q, which already belongs to user %q", u.GetUsername(), m.GetName(), name).
+						WithHint("remove the line, and apply a consumer with a different name and this user's username and password_hash")
 				}
 				m.Username, m.PasswordHash = u.GetUsername(), u.GetPasswordHash()
 				return nil

@@ -30,7 +30,7 @@ func (a *App) readLines(file string) (string, error) {
 func (a *App) readSecret(file string) (string, error) {
 	text, err := a.readLines(file)
 	if text = strings.TrimRight(text, "\n"); err == nil && (text == "" || strings.Contains(text, "\n")) {
-		return "", fault.Field("--file", "is empty or has several lines").WithHint("write the secret alone into it")
+		return "", fault.Field("--file", "must contain exactly one line").WithHint("put only the secret in the file")
 	}
 	return text, err
 }
@@ -48,21 +48,21 @@ func parseHtpasswd(file, text string) (all []*pb.Consumer, err error) {
 			return nil, fault.New(fault.Invalid, "%s:%d is not USER:HASH", file, n+1)
 		}
 		m := &pb.Consumer{Name: strings.Trim(notInLabel.ReplaceAllString(strings.ToLower(parts[0]), "-"), "-"), Username: parts[0], PasswordHash: parts[1]}
-		const byHand = "take the line out, and apply a consumer of another name with its username and password_hash"
+		const byHand = "remove the line, and apply a consumer with a different name and this user's username and password_hash"
 		if m.GetName() == "" {
-			return nil, fault.New(fault.Invalid, "%s:%d: the user has no ASCII letter or digit to name a consumer by", file, n+1).WithHint(byHand)
+			return nil, fault.New(fault.Invalid, "%s:%d: cannot derive a consumer name: the user name has no ASCII letter or digit", file, n+1).WithHint(byHand)
 		}
 		if err := registry.CheckWrite(m); err != nil {
 			return nil, fault.Wrap(fault.Invalid, err, "%s:%d", file, n+1)
 		}
 		if first, twice := lineOf[m.GetName()]; twice {
-			return nil, fault.New(fault.Invalid, "%s:%d: the user would become consumer %q, like the one in line %d", file, n+1, m.GetName(), first).
-				WithHint("remove a duplicate; for another user, " + byHand)
+			return nil, fault.New(fault.Invalid, "%s:%d: the user maps to consumer %q, as does the user on line %d", file, n+1, m.GetName(), first).
+				WithHint("remove the duplicate; if it is a different user, " + byHand)
 		}
 		lineOf[m.GetName()], all = n+1, append(all, m)
 	}
 	if len(all) == 0 {
-		return nil, fault.New(fault.Invalid, "%s has no users", file)
+		return nil, fault.New(fault.Invalid, "%s contains no users", file)
 	}
 	return all, nil
 }

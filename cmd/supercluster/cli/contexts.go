@@ -77,7 +77,7 @@ func (a *App) settings() (settings, error) {
 		}
 	}
 	if len(s.servers) == 0 {
-		return s, fault.New(fault.Invalid, "no server is named").WithHint("--server takes host:port")
+		return s, fault.New(fault.Invalid, "no server specified").WithHint("use --server HOST:PORT")
 	}
 	return s, nil
 }
@@ -93,11 +93,11 @@ func first(values ...string) string {
 
 func noContext(file contexts, name string) error {
 	known := slices.Sorted(maps.Keys(file.Contexts))
-	e := fault.New(fault.NotFound, "there is no context %q", name)
+	e := fault.New(fault.NotFound, "context %q does not exist", name)
 	if near := config.Nearest(name, known); near != "" {
 		return e.WithHint("did you mean %q?", near)
 	}
-	return e.WithHint("`supercluster context add %s --server HOST:PORT` makes it", name)
+	return e.WithHint("create it with `supercluster context add %s --server HOST:PORT`", name)
 }
 
 // contextPath is where contexts are kept, by the XDG rules.
@@ -108,7 +108,7 @@ func (a *App) contextPath() (string, error) {
 	}
 	home := a.Getenv("HOME")
 	if home == "" {
-		return "", fault.New(fault.Invalid, "neither XDG_CONFIG_HOME nor HOME is set, so there is no place for contexts")
+		return "", fault.New(fault.Invalid, "cannot locate the context file: neither XDG_CONFIG_HOME nor HOME is set")
 	}
 	return filepath.Join(home, ".config", "supercluster", "contexts.yaml"), nil
 }
@@ -144,10 +144,10 @@ func (a *App) writeContexts(file contexts) error {
 	}
 	data, err := yaml.Marshal(file)
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "contexts cannot be written")
+		return fault.Wrap(fault.Internal, err, "cannot encode the contexts")
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fault.Wrap(fault.Invalid, err, "cannot make a folder for the context file")
+		return fault.Wrap(fault.Invalid, err, "cannot create the directory for the context file")
 	}
 	next := path + ".new"
 	if err := os.WriteFile(next, data, 0o600); err != nil {
@@ -160,18 +160,18 @@ func (a *App) writeContexts(file contexts) error {
 }
 
 func (a *App) contextCommand() *cobra.Command {
-	return group("context", "Remember servers by name", `  supercluster context add prod --server n1:8502,n2:8502 --ca ca.pem --cert me.pem --key me.key
+	return group("context", "Manage named server connection settings", `  supercluster context add prod --server n1:8502,n2:8502 --ca ca.pem --cert me.pem --key me.key
   supercluster context use prod`, a.contextAddCommand(), a.contextListCommand(), a.contextUseCommand())
 }
 
 func (a *App) contextAddCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "add NAME", Short: "Add or replace a context from --server, --tenant, --namespace and the TLS flags; the first becomes the one in use",
+		Use: "add NAME", Short: "Save --server, --tenant, --namespace and the TLS flags as a context; the first context becomes the current one",
 		Example: "  supercluster context add prod --server n1:8502,n2:8502 --ca ca.pem --cert me.pem --key me.key",
 		Args:    args(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if a.flags.server == "" {
-				return fault.New(fault.Invalid, "a context needs a server").WithHint("--server HOST:PORT")
+				return fault.New(fault.Invalid, "a context requires a server").WithHint("specify --server HOST:PORT")
 			}
 			for server := range strings.SplitSeq(a.flags.server, ",") {
 				if server = strings.TrimSpace(server); server != "" {
@@ -198,7 +198,7 @@ func (a *App) contextAddCommand() *cobra.Command {
 				}
 				// A context is used from any folder.
 				if *f.to, err = filepath.Abs(path); err != nil {
-					return fault.Wrap(fault.Invalid, err, "the path %s cannot be made absolute", f.from)
+					return fault.Wrap(fault.Invalid, err, "cannot resolve %s to an absolute path", f.from)
 				}
 			}
 			if file.Contexts == nil {
@@ -241,7 +241,7 @@ func (a *App) contextListCommand() *cobra.Command {
 
 func (a *App) contextUseCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "use NAME", Short: "Use a context from now on", Example: "  supercluster context use prod", Args: args(1, 1),
+		Use: "use NAME", Short: "Set the current context", Example: "  supercluster context use prod", Args: args(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			file, err := a.readContexts()
 			if err != nil {
@@ -254,7 +254,7 @@ func (a *App) contextUseCommand() *cobra.Command {
 			if err := a.writeContexts(file); err != nil {
 				return err
 			}
-			a.say("context %s is in use", args[0])
+			a.say("switched to context %s", args[0])
 			return nil
 		},
 	}

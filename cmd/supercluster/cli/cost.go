@@ -15,21 +15,22 @@ import (
 const maxCost = 10 * time.Second
 
 func (a *App) costCommand() *cobra.Command {
-	return group("cost", "What it costs to reach other regions; clients fail over to the cheapest that is up",
+	return group("cost", "Manage the costs of reaching other regions; clients fail over to the cheapest region that is up",
 		"  supercluster region cost ls\n  supercluster region cost set dc2 30ms\n  supercluster region cost unset dc2",
 		a.costSetCommand(), a.costUnsetCommand(), a.costListCommand())
 }
 
 func (a *App) costSetCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "set REGION COST", Short: "Set what it costs this region to reach another, instead of the round trip as measured",
-		Long: `Set what it costs this region to reach another, as a duration from 0 to 10s, instead of the round trip as measured. It holds for every
-node of this region and for its clients, until it is unset; what other regions pay is theirs to set. It only orders regions.`,
+		Use: "set REGION COST", Short: "Override the measured round-trip time to another region with a fixed cost",
+		Long: `Override the measured round-trip time from this region to another with a fixed cost between 0 and 10s. The cost
+applies to all nodes and clients of this region until it is unset. Other regions set their own costs. The cost is used
+only to rank regions.`,
 		Example: "  supercluster region cost set dc2 30ms", Args: args(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cost, err := time.ParseDuration(args[1])
 			if err != nil || cost < 0 || cost > maxCost {
-				return fault.New(fault.Invalid, "the cost %q is no duration from 0 to %s", args[1], maxCost).WithHint("write it such as 30ms")
+				return fault.New(fault.Invalid, "cost %q is not a duration between 0 and %s", args[1], maxCost).WithHint("specify a duration such as 30ms")
 			}
 			return a.setCost(cmd, args[0], durationpb.New(cost))
 		},
@@ -38,7 +39,7 @@ node of this region and for its clients, until it is unset; what other regions p
 
 func (a *App) costUnsetCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "unset REGION", Short: "Let the round trip as measured count again",
+		Use: "unset REGION", Short: "Use the measured round-trip time as the cost again",
 		Example: "  supercluster region cost unset dc2", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.setCost(cmd, args[0], nil) },
 	}
@@ -52,17 +53,17 @@ func (a *App) setCost(cmd *cobra.Command, region string, cost *durationpb.Durati
 		}
 		return a.print(r, func(t *table) {
 			if cost == nil {
-				t.note("to reach region %s costs the round trip as measured", region)
+				t.note("the cost of region %s is the measured round-trip time", region)
 				return
 			}
-			t.note("to reach region %s costs %s", region, roundDuration(cost.AsDuration()))
+			t.note("the cost of region %s is %s", region, roundDuration(cost.AsDuration()))
 		})
 	})
 }
 
 func (a *App) costListCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ls", Short: "List what it costs to reach each region, measured and set, and how it is reached",
+		Use: "ls", Short: "List the measured and configured cost of each region, and how it is reached",
 		Example: "  supercluster region cost ls\n  supercluster region cost ls --watch", Args: args(0, 0),
 	}
 	watch := watchFlag(cmd)
@@ -82,7 +83,7 @@ func (a *App) costListCommand() *cobra.Command {
 					t.add(g.GetRegion(), ageText(g.GetCost()), set, ageText(g.GetRoundTrip()), reachText(g), ageText(g.GetFor()), orDash(g.GetWhy()))
 				}
 				if len(s.GetReachability().GetRegions()) == 0 {
-					t.note("there is no other region")
+					t.note("no other regions")
 				}
 			})
 		})

@@ -30,7 +30,7 @@ func described(kind string, m proto.Message) ([]byte, error) {
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	if err := encoder.Encode(n); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the %s cannot be printed", kind)
+		return nil, fault.Wrap(fault.Internal, err, "cannot print the %s", kind)
 	}
 	return out.Bytes(), nil
 }

@@ -22,8 +22,8 @@ type examination struct {
 
 func examinationFlags(cmd *cobra.Command) *examination {
 	e := &examination{}
-	cmd.Flags().StringVar(&e.file, "config", "", "configuration file of the node on this machine: look at the machine too")
-	cmd.Flags().BoolVar(&e.offline, "offline", false, "look at this machine only, as before a first start; needs --config")
+	cmd.Flags().StringVar(&e.file, "config", "", "configuration file of the node on this machine; also checks the machine")
+	cmd.Flags().BoolVar(&e.offline, "offline", false, "check only this machine, for example before the first start; requires --config")
 	return e
 }
 
@@ -38,10 +38,10 @@ func (a *App) examine(cmd *cobra.Command, e *examination) error {
 		a.remark("warning: --server has no effect with --offline")
 	}
 	if e.offline && e.file == "" {
-		return fault.New(fault.Invalid, "--offline needs --config").WithHint("name the configuration file of the node on this machine")
+		return fault.New(fault.Invalid, "--offline requires --config").WithHint("specify the configuration file of the node on this machine")
 	}
 	if e.file == "" {
-		e.findings = []doctor.Finding{{Check: "disk fsync", Result: doctor.Skipped, Detail: "measured on a node's machine only", Advice: "run doctor there, with --config"}}
+		e.findings = []doctor.Finding{{Check: "disk fsync", Result: doctor.Skipped, Detail: "can only be measured on a node's machine", Advice: "run doctor with --config on that machine"}}
 	} else {
 		e.local = a.Local(cmd, e.file)
 		e.findings = doctor.Machine(cmd.Context(), e.local)
@@ -64,22 +64,22 @@ func (a *App) examine(cmd *cobra.Command, e *examination) error {
 
 func (a *App) doctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "doctor", Short: "Check a region and a node's machine, and say what to do",
-		Long: `Check members, ports, clocks, disk room, file limits, certificates, secrets, peers, backups and versions of a region.
-Every living node is asked at its advertised addresses. Nothing is changed.
+		Use: "doctor", Short: "Diagnose a region and a node's machine, and suggest fixes",
+		Long: `Check the members, ports, clocks, disk space, file limits, certificates, secrets, peers, backups and versions of a
+region. Every live node is queried at its advertised addresses. The command changes nothing.
 
-With --config this machine is checked too: the configuration, time synchronization, fsync time (200 KiB are written
-to a temporary file in the data folder) and ports. Run it as the server's user. Unless another server is named, that
-node is asked about the region.
+With --config, it also checks this machine: the configuration, time synchronization, fsync latency (by writing 200 KiB
+to a temporary file in the data directory) and ports. Run it as the server's user. Unless you specify another server,
+the region is checked through that node.
 
-The exit code is 1 when a check failed, and with --strict also after a warning.`,
+The exit code is 1 if a check fails or, with --strict, if there is a warning.`,
 		Example: `  supercluster doctor
   supercluster doctor --config /etc/supercluster/server.yaml --offline   # before the first start
   supercluster doctor --strict -o json`,
 		Args: args(0, 0),
 	}
 	e := examinationFlags(cmd)
-	strict := cmd.Flags().Bool("strict", false, "count warnings as failures")
+	strict := cmd.Flags().Bool("strict", false, "treat warnings as failures")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := a.examine(cmd, e); err != nil {
 			return err

@@ -51,10 +51,10 @@ func parseDocuments(file string, data []byte) ([]document, error) {
 		for _, part := range parts {
 			d := document{file: file, node: part}
 			if part.Kind != yaml.MappingNode {
-				return nil, d.fail(part, "a document must hold keys and values")
+				return nil, d.fail(part, "a document must be a mapping of keys to values")
 			}
 			if all = append(all, d); len(all) > maxDocuments {
-				return nil, fault.New(fault.TooLarge, "%s holds more than %d documents", file, maxDocuments)
+				return nil, fault.New(fault.TooLarge, "%s contains more than %d documents", file, maxDocuments)
 			}
 		}
 	}
@@ -91,7 +91,7 @@ func (d document) message(m proto.Message) error {
 	}
 	text, err := json.Marshal(tree)
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "%s cannot be converted", d.file)
+		return fault.Wrap(fault.Internal, err, "cannot convert %s", d.file)
 	}
 	if err := protojson.Unmarshal(text, m); err != nil {
 		if e := refusal.Field(m, text); e != nil {
@@ -109,7 +109,7 @@ func (d document) message(m proto.Message) error {
 // mapping turns a YAML mapping into the JSON tree of a message.
 func (d document) mapping(of protoreflect.MessageDescriptor, n *yaml.Node) (map[string]any, error) {
 	if n.Kind != yaml.MappingNode {
-		return nil, d.fail(n, "%s must hold keys and values", of.Name())
+		return nil, d.fail(n, "%s must be a mapping of keys to values", of.Name())
 	}
 	tree := map[string]any{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -122,7 +122,7 @@ func (d document) mapping(of protoreflect.MessageDescriptor, n *yaml.Node) (map[
 			return nil, d.unknown(of, key)
 		}
 		if _, twice := tree[string(f.Name())]; twice {
-			return nil, d.fail(key, "%s stands there twice", key.Value)
+			return nil, d.fail(key, "%s is specified twice", key.Value)
 		}
 		v, err := d.field(f, value)
 		if err == nil {
@@ -147,7 +147,7 @@ func (d document) unknown(of protoreflect.MessageDescriptor, key *yaml.Node) err
 	if near := config.Nearest(key.Value, known); near != "" {
 		return d.fail(key, "unknown field %q; did you mean %q?", key.Value, near)
 	}
-	return d.fail(key, "unknown field %q; %s has %s", key.Value, strings.ToLower(string(of.Name())), strings.Join(known, ", "))
+	return d.fail(key, "unknown field %q; the fields of %s are %s", key.Value, strings.ToLower(string(of.Name())), strings.Join(known, ", "))
 }
 
 func (d document) field(f protoreflect.FieldDescriptor, n *yaml.Node) (any, error) {
@@ -160,7 +160,7 @@ func (d document) field(f protoreflect.FieldDescriptor, n *yaml.Node) (any, erro
 	list := []any{}
 	for _, item := range n.Content {
 		if isNull(item) {
-			return nil, d.fail(item, "an item of %s has no value: write one, or remove the item", f.Name())
+			return nil, d.fail(item, "an item of %s has no value: set a value or remove the item", f.Name())
 		}
 		v, err := d.value(f, item)
 		if err != nil {
@@ -176,13 +176,13 @@ func (d document) value(f protoreflect.FieldDescriptor, n *yaml.Node) (any, erro
 	case isNull(n):
 		return nil, nil
 	case strings.HasPrefix(n.Tag, "!") && !strings.HasPrefix(n.Tag, "!!") && n.Tag != "!":
-		return nil, d.fail(n, "%s: YAML tags are not evaluated: write the value itself, in quotes if it begins with !", f.Name())
+		return nil, d.fail(n, "%s: YAML tags are not supported: use a literal value, quoted if it starts with !", f.Name())
 	case f.IsMap():
 		return d.plainMap(f, n)
 	case f.Message() != nil && f.Message().FullName().Parent() != "google.protobuf":
 		return d.mapping(f.Message(), n)
 	case n.Kind != yaml.ScalarNode:
-		return nil, d.fail(n, "%s must be one value", f.Name())
+		return nil, d.fail(n, "%s must be a single value", f.Name())
 	case f.Kind() == protoreflect.EnumKind:
 		return d.enum(f.Enum(), n)
 	case f.Kind() == protoreflect.BytesKind && n.ShortTag() == "!!binary":
@@ -205,12 +205,12 @@ func (d document) value(f protoreflect.FieldDescriptor, n *yaml.Node) (any, erro
 
 func (d document) plainMap(f protoreflect.FieldDescriptor, n *yaml.Node) (any, error) {
 	if n.Kind != yaml.MappingNode {
-		return nil, d.fail(n, "%s must hold keys and values", f.Name())
+		return nil, d.fail(n, "%s must be a mapping of keys to values", f.Name())
 	}
 	m := map[string]any{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		if key := n.Content[i]; isNull(n.Content[i+1]) {
-			return nil, d.fail(key, `%q in %s has no value: write one ("" is the empty string), or remove the key`, key.Value, f.Name())
+			return nil, d.fail(key, `%q in %s has no value: set a value ("" is the empty string) or remove the key`, key.Value, f.Name())
 		}
 		v, err := d.value(f.MapValue(), n.Content[i+1])
 		if err != nil {

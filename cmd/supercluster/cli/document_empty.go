@@ -53,7 +53,7 @@ func (d document) checkEmpty(f protoreflect.FieldDescriptor, key, value *yaml.No
 		if slices.Contains(mayBeNull, f.Name()) && f.Kind() != protoreflect.BoolKind {
 			return nil
 		}
-		fix := "write one"
+		fix := "set a value"
 		if f.Message() != nil && !f.IsList() && !f.IsMap() && f.Message().FullName().Parent() != "google.protobuf" {
 			fix = fmt.Sprintf("write `%s: {}` or indent its fields below it", key.Value)
 		}
@@ -72,10 +72,10 @@ func (d document) checkEmpty(f protoreflect.FieldDescriptor, key, value *yaml.No
 		return nil
 	case value.Kind == yaml.ScalarNode && f.Kind() == protoreflect.Uint32Kind:
 		if n, err := strconv.ParseFloat(value.Value, 64); err == nil && n == 0 {
-			return d.fail(key, "%s is 0, which would %s: write another number, or remove the field", key.Value, means)
+			return d.fail(key, "%s is 0, which would %s: use another number, or remove the field", key.Value, means)
 		}
 	case value.Value == "" && len(value.Content) == 0:
-		return d.fail(key, "%s is empty, which would %s: give it a value, or remove the field if that is meant", key.Value, means)
+		return d.fail(key, "%s is empty, which would %s: set a value, or remove the field if that is intended", key.Value, means)
 	}
 	return nil
 }
@@ -101,9 +101,9 @@ func (d document) scalars(keys ...string) error {
 		switch n := child(d.node, key); {
 		case n == nil:
 		case n.Kind != yaml.ScalarNode:
-			return d.fail(n, "%s must be one value", key)
+			return d.fail(n, "%s must be a single value", key)
 		case isNull(n) || n.Value == "":
-			return d.fail(n, "%s has no value: write one", key)
+			return d.fail(n, "%s has no value: set a value", key)
 		}
 	}
 	return nil

@@ -45,7 +45,7 @@ func (a *App) dryRun(ctx context.Context, c *client, all []applied) {
 			continue
 		}
 		if err := a.dryRunIn(ctx, c, k, spaces[k]); err != nil {
-			a.remark("warning: the documents were not compared with what the server has: %s", errorText(err))
+			a.remark("warning: cannot compare the documents with the server's state: %s", errorText(err))
 			return
 		}
 	}

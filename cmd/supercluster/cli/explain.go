@@ -14,14 +14,14 @@ import (
 )
 
 func (a *App) explainCommand() *cobra.Command {
-	return group("explain", "What led to a route, or to an endpoint being used or not",
+	return group("explain", "Explain how a request is routed and why an endpoint is or is not used",
 		"  supercluster explain route web\n  supercluster explain endpoint web\n  supercluster explain endpoint web web-1 -o json",
 		a.explainRouteCommand(), a.explainEndpointCommand())
 }
 
 func (a *App) explainRouteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "route SERVICE | --host HOST [--path PATH]", Short: "What proxies do with one request; or the routes that lead to a service, and where their requests go",
+		Use: "route SERVICE | --host HOST [--path PATH]", Short: "Show how proxies handle a request, or which routes lead to a service and where their requests go",
 		Example: "  supercluster explain route --host shop.example --path '/api/users?page=2' --header 'x-beta: 1'\n" +
 			"  supercluster explain route web\n  supercluster explain route web --zone a -o json",
 		Args: args(0, 1),
@@ -32,14 +32,14 @@ func (a *App) explainRouteCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch asks := request.given(cmd.Flags()); {
 		case asks && len(args) > 0:
-			return fault.New(fault.Invalid, "a service and a request cannot be explained together").WithHint("leave out %q or the flags of the request", args[0])
+			return fault.New(fault.Invalid, "cannot explain a service and a request together").WithHint("omit either %q or the request flags", args[0])
 		case asks:
 			if err := rejectFlags(cmd, "applies to a service, not to a request", "port-name", "tag", "zone"); err != nil {
 				return err
 			}
 			return a.explainRequest(cmd, request)
 		case len(args) == 0:
-			return fault.New(fault.Invalid, "name a service, or a request").WithHint("supercluster explain route --host shop.example --path /")
+			return fault.New(fault.Invalid, "specify a service or a request").WithHint("supercluster explain route --host shop.example --path /")
 		}
 		return a.explain(cmd, &q, args[0], func(r *pb.ExplainResponse) []table {
 			for _, route := range r.GetRoutes() {
@@ -53,7 +53,7 @@ func (a *App) explainRouteCommand() *cobra.Command {
 
 func (a *App) explainEndpointCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "endpoint SERVICE [INSTANCE]", Short: "Each endpoint of a service: its tier and share or why it gets nothing, and its records",
+		Use: "endpoint SERVICE [INSTANCE]", Short: "Show each endpoint's tier, traffic share and records, or why it receives no traffic",
 		Example: "  supercluster explain endpoint web\n  supercluster explain endpoint web web-1", Args: args(1, 2),
 	}
 	var q pb.ExplainRequest
@@ -71,8 +71,8 @@ func (a *App) explainEndpointCommand() *cobra.Command {
 
 // explainFlags are what a client asks by.
 func explainFlags(f *pflag.FlagSet, q *pb.ExplainRequest) {
-	f.StringVar(&q.Port, "port-name", "", "named port; empty is the default port")
-	f.StringVar(&q.Tag, "tag", "", "only instances with this tag")
+	f.StringVar(&q.Port, "port-name", "", "named port; empty for the default port")
+	f.StringVar(&q.Tag, "tag", "", "include only instances with this tag")
 	f.StringVar(&q.Zone, "zone", "", "zone of the client")
 }
 
@@ -117,7 +117,7 @@ func (a *App) writeTables(head string, tables []table) error {
 func explainedHead(service string, r *pb.ExplainResponse) string {
 	var b strings.Builder
 	h := r.GetHeader()
-	fmt.Fprintf(&b, "service %s, protocol %s, as %s/%s has it at revision %d, age %s\n", service, protocolText(r.GetProtocol()),
+	fmt.Fprintf(&b, "service %s, protocol %s, as seen by %s/%s at revision %d, age %s\n", service, protocolText(r.GetProtocol()),
 		h.GetRegion(), h.GetNode(), h.GetRevision(), ageText(h.GetAge()))
 	if d := r.GetDefinition(); d != nil {
 		fmt.Fprintf(&b, "definition: %s, age %s: %s\n", sourceText(d.GetSource()), ageText(d.GetSource().GetAge()), d.GetSays())
@@ -135,7 +135,7 @@ func explainedRoutes(r *pb.ExplainResponse) table {
 	}
 	if len(t.rows) == 0 {
 		t.add("-", "-", "-", "-", "-", "-", "-")
-		t.note("no route of the namespace leads here; sidecars and gRPC clients reach the service by its name")
+		t.note("no route in this namespace leads to the service; sidecars and gRPC clients reach it by name")
 	}
 	return t
 }
@@ -181,7 +181,7 @@ func explainedEndpoints(r *pb.ExplainResponse) table {
 		}
 	}
 	if n := r.GetEndpointsLeftOut(); n > 0 {
-		t.note("%d more are not shown: name an instance", n)
+		t.note("%d more not shown: specify an instance", n)
 	}
 	return t
 }

@@ -20,11 +20,11 @@ type requestQuery struct {
 
 func requestFlags(f *pflag.FlagSet) *requestQuery {
 	q := &requestQuery{}
-	f.StringVar(&q.host, "host", "", "host of a request")
-	f.StringVar(&q.path, "path", "/", "its path, with the query")
-	f.StringVar(&q.method, "method", "GET", "its method")
-	f.StringArrayVar(&q.headers, "header", nil, "a header of it, `NAME: VALUE`; may be given several times")
-	f.StringVar(&q.gateway, "gateway", "", "gateway that it comes by")
+	f.StringVar(&q.host, "host", "", "host of the request")
+	f.StringVar(&q.path, "path", "/", "path of the request, including the query")
+	f.StringVar(&q.method, "method", "GET", "method of the request")
+	f.StringArrayVar(&q.headers, "header", nil, "request header as `NAME: VALUE`; can be repeated")
+	f.StringVar(&q.gateway, "gateway", "", "gateway that receives the request")
 	return q
 }
 
@@ -35,13 +35,13 @@ func (q *requestQuery) given(f *pflag.FlagSet) bool {
 
 func (a *App) explainRequest(cmd *cobra.Command, q *requestQuery) error {
 	if q.host == "" {
-		return fault.Field("host", "is missing").WithHint("--host shop.example")
+		return fault.Field("host", "is required").WithHint("for example, --host shop.example")
 	}
 	headers := map[string]string{}
 	for _, h := range q.headers {
 		name, value, ok := strings.Cut(h, ":")
 		if !ok || strings.TrimSpace(name) == "" {
-			return fault.Field("header", "%q is no header", h).WithHint("--header 'x-beta: 1'")
+			return fault.Field("header", "%q is not a valid header", h).WithHint("for example, --header 'x-beta: 1'")
 		}
 		name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
 		if before, repeated := headers[name]; repeated {
@@ -67,10 +67,10 @@ func (a *App) explainRequest(cmd *cobra.Command, q *requestQuery) error {
 func requestHead(q *requestQuery, r *pb.ExplainRouteResponse) string {
 	head := fmt.Sprintf("%s %s%s\n", strings.ToUpper(q.method), q.host, q.path)
 	if r.GetNamespace() != "" {
-		head += fmt.Sprintf("by the routes of namespace %s of tenant %s\n", r.GetNamespace(), r.GetTenant())
+		head += fmt.Sprintf("using the routes of namespace %s of tenant %s\n", r.GetNamespace(), r.GetTenant())
 	}
 	if r.GetRoute() == nil {
-		return head + "no route matches: answered with 404\n"
+		return head + "no route matches: the response is 404\n"
 	}
 	head += fmt.Sprintf("route %s: %s\n", r.GetRoute().GetRecord().GetName(), r.GetRoute().GetGoesTo())
 	if r.GetResult() != "" {

@@ -15,9 +15,9 @@ import (
 )
 
 func (a *App) federationCommand() *cobra.Command {
-	channel := group("channel", "The channels of this region: what it offers to others",
+	channel := group("channel", "Manage the channels that this region exports to its peers",
 		"  supercluster federation channel put all --class config --select config:shared/", a.channelPutCommand())
-	return group("federation", "What is exchanged with other regions; `region peer` joins them",
+	return group("federation", "Inspect and control replication between regions; use `region peer` to connect them",
 		"  supercluster federation status\n  supercluster federation lag --watch\n  supercluster federation verify",
 		a.federationStatusCommand(), a.linksCommand(), a.lagCommand(), a.channelsCommand(), a.verifyCommand(),
 		channel, a.importCommand(), a.quarantineCommand(), a.supersededCommand())
@@ -25,7 +25,7 @@ func (a *App) federationCommand() *cobra.Command {
 
 func (a *App) federationStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show how this region stands with the others, and what is wrong",
+		Use: "status", Short: "Show the federation status of this region and any problems",
 		Example: "  supercluster federation status\n  supercluster federation status -o json", Args: args(0, 0),
 	}
 	watch := watchFlag(cmd)
@@ -57,7 +57,7 @@ func federationTable(t *table, s *pb.GetFederationResponse) {
 	reachTable(t, s.GetReachability())
 	t.add("not shown", utoa(s.GetQuarantined())+" records in quarantine")
 	if h := s.GetHealing(); h != nil {
-		t.add("healed", fmt.Sprintf("%s: %d records restored, %d kept as they were here; from revision %d, of which peers had seen %d",
+		t.add("healed", fmt.Sprintf("%s: %d records restored, %d local records kept; from revision %d, peers had seen revision %d",
 			timeText(h.GetAt()), h.GetRestored(), h.GetKept(), h.GetRevision(), h.GetSeenRevision()))
 		for _, u := range h.GetUnreachable() {
 			t.note("not healed: %s", u)
@@ -70,7 +70,7 @@ func federationTable(t *table, s *pb.GetFederationResponse) {
 		t.note("region %s, %s: %s", d.GetRegion(), d.GetAbout(), d.GetProblem())
 	}
 	if len(s.GetPeers()) == 0 {
-		t.note("There is no peer. `supercluster region peer invite` makes an invitation for one.")
+		t.note("This region has no peers. Create an invitation with `supercluster region peer invite`.")
 	}
 }
 
@@ -81,15 +81,15 @@ func fenceText(s *pb.GetFederationResponse) string {
 	case pb.Fence_FENCE_HEALING:
 		return "healing from peers since " + timeText(s.GetFencedAt()) + ": " + s.GetFenceReason()
 	case pb.Fence_FENCE_CLONE:
-		return "another copy of this region lives, since " + timeText(s.GetFencedAt()) + ": " + s.GetFenceReason() +
-			"; stop that copy, then `supercluster region unfence`"
+		return "another copy of this region is running, detected " + timeText(s.GetFencedAt()) + ": " + s.GetFenceReason() +
+			"; stop that copy, then run `supercluster region unfence`"
 	default:
 		return "unknown"
 	}
 }
 
 func (a *App) linksCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "links", Short: "List the links to other regions, and why one is down", Example: "  supercluster federation links --watch", Args: args(0, 0)}
+	cmd := &cobra.Command{Use: "links", Short: "List the links to other regions, with the reason for any that is down", Example: "  supercluster federation links --watch", Args: args(0, 0)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
@@ -132,7 +132,7 @@ func (a *App) channelList(cmd *cobra.Command, watch bool, wanted func(*pb.Channe
 
 func (a *App) lagCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "lag", Short: "Show how far what came from each region is behind, by class",
+		Use: "lag", Short: "Show the replication lag from each region, by class",
 		Example: "  supercluster federation lag --watch", Args: args(0, 0),
 	}
 	watch := watchFlag(cmd)
@@ -146,7 +146,7 @@ func (a *App) lagCommand() *cobra.Command {
 					ageText(s.GetAge()), orDash(s.GetVia()), channelState(s))
 			}
 			if len(all) == 0 {
-				t.note("nothing came from another region yet; `supercluster federation links` says how the links are")
+				t.note("nothing has been received from another region yet; check the links with `supercluster federation links`")
 			}
 		})
 	}
@@ -172,7 +172,7 @@ func channelState(s *pb.ChannelStatus) string {
 
 func (a *App) channelsCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "channels", Short: "List the channels of this region and those that it imports",
+		Use: "channels", Short: "List the channels that this region exports and imports",
 		Example: "  supercluster federation channels\n  supercluster federation channels -o json", Args: args(0, 0),
 	}
 	watch := watchFlag(cmd)
@@ -186,7 +186,7 @@ func (a *App) channelsCommand() *cobra.Command {
 					utoa(s.GetQuarantined()), channelState(s), selectorText(c.GetSelector()), first(strings.Join(c.GetAudience(), ","), "every peer"))
 			}
 			if len(all) == 0 {
-				t.note("there is no channel; the first are made when the region gets a peer")
+				t.note("no channels; the default channels are created when the region gets its first peer")
 			}
 		})
 	}
@@ -195,10 +195,13 @@ func (a *App) channelsCommand() *cobra.Command {
 
 func (a *App) verifyCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "verify", Short: "Compare every imported channel with its source; exit 0 only when all are equal",
-		Long: `Compare every imported channel with its source: the digest that the source signed for a position, the digest that is kept here, and
-that of the records that are here. A channel that is behind is waited for, until --timeout is nearly over. Exit code 0 means that every
-imported channel equals its source, and 5 that one does not, or that its source did not answer.`,
+		Use: "verify", Short: "Compare every imported channel with its source, and fail unless all match",
+		Long: `Compare every imported channel with its source. Three digests must match: the digest that the source signed for a
+position, the digest stored in this region, and the digest of the local records. The command waits for a lagging channel
+until shortly before --timeout expires.
+
+The exit code is 0 if every imported channel matches its source, and 5 if a channel differs or its source does not
+respond.`,
 		Example: "  supercluster federation verify\n  supercluster federation verify --timeout 2m", Args: args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.call(cmd, func(ctx context.Context, c *client) error {
@@ -231,7 +234,7 @@ func verifyTable(t *table, r *pb.VerifyResponse) {
 		t.add(x.GetRegion(), orDash(x.GetClass()), channel, result, utoa(x.GetSequence()), utoa(x.GetRecords()), orDash(digest[:min(16, len(digest))]), orDash(x.GetProblem()))
 	}
 	if len(r.GetResults()) == 0 {
-		t.note("there is no peer, and so nothing to compare")
+		t.note("this region has no peers, so there is nothing to compare")
 	}
 }
 
@@ -246,18 +249,20 @@ func unequal(r *pb.VerifyResponse) error {
 	if bad == 0 && r.GetEqual() {
 		return nil
 	}
-	return fault.New(fault.Conflict, "%d of %d results are not equal to their source", bad, len(r.GetResults())).
-		WithHint("`supercluster federation lag` shows what is behind; run it again when nothing is")
+	return fault.New(fault.Conflict, "%d of %d results do not match their source", bad, len(r.GetResults())).
+		WithHint("check `supercluster federation lag`, and run the command again when nothing is behind")
 }
 
 func (a *App) channelPutCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "put NAME --class CLASS", Short: "Make a channel of this region, or change what it selects and who may have it",
-		Long: `Make a channel of this region, or change the one of that name and class: what it selects, and which regions may have it. A channel stays for
-ever; one that is of no use is given a selector that picks nothing. Each region begins with one channel ` + "`all`" + ` of every class, of
-everything, for every peer.
+		Use: "put NAME --class CLASS", Short: "Create a channel, or change its selectors and audience",
+		Long: `Create a channel in this region, or update the channel with this name and class: which records it selects and which
+regions can import it. A channel cannot be deleted; to retire one, give it a selector that matches nothing.
 
-Classes: control, config, services, endpoints, summaries. Kinds in selectors: service, instance, check, check-status, route, config, summary.`,
+For each class, a region starts with a channel ` + "`all`" + ` that exports everything to every peer.
+
+Classes: control, config, services, endpoints, summaries.
+Kinds in selectors: service, instance, check, check-status, route, config, summary.`,
 		Example: `  supercluster federation channel put all --class config --select config:shared/
   supercluster federation channel put partner --class services --select service:api- --select service=web --audience dc3`,
 		Args: args(1, 1),
@@ -265,12 +270,12 @@ Classes: control, config, services, endpoints, summaries. Kinds in selectors: se
 	channel := &pb.Channel{}
 	f := cmd.Flags()
 	f.StringVar(&channel.Class, "class", "", "control, config, services, endpoints or summaries")
-	f.StringVar(&channel.Projection, "form", "", "full or summary (default full; of the class summaries, summary)")
-	f.StringSliceVar(&channel.Audience, "audience", nil, "regions that may have it, by name or id; none is every peer")
-	selects := selectFlag(cmd, "none selects everything")
+	f.StringVar(&channel.Projection, "form", "", "full or summary (default full, or summary for the class summaries)")
+	f.StringSliceVar(&channel.Audience, "audience", nil, "regions that can import the channel, by name or ID (default every peer)")
+	selects := selectFlag(cmd, "by default everything is selected")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if channel.Class == "" {
-			return fault.Field("--class", "is missing").WithHint("one of control, config, services, endpoints, summaries")
+			return fault.Field("--class", "is required").WithHint("use one of control, config, services, endpoints, summaries")
 		}
 		if channel.Selector, err = selectorOf(*selects); err != nil {
 			return err
@@ -312,12 +317,12 @@ func findChannel(ctx context.Context, c *client, channel *pb.Channel) error {
 
 func (a *App) importCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "import REGION", Short: "Say what of a region's records is shown here",
-		Long: `Say what of a region's records is shown here. All that the region offers is kept, whatever is selected, so that a change takes effect
-without asking the region. Without --select everything is shown.`,
+		Use: "import REGION", Short: "Select which of a region's records are visible in this region",
+		Long: `Select which of a region's records are visible in this region. Everything that the region exports is stored regardless
+of the selection, so a change takes effect without contacting that region. Without --select, all records are visible.`,
 		Example: "  supercluster federation import dc2 --select service --select instance --select config:shared/\n  supercluster federation import dc2", Args: args(1, 1),
 	}
-	selects := selectFlag(cmd, "none shows everything")
+	selects := selectFlag(cmd, "by default everything is visible")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		terms, err := selectorOf(*selects)
 		if err != nil {
@@ -329,7 +334,7 @@ without asking the region. Without --select everything is shown.`,
 				return err
 			}
 			a.warn("region", args[0], r.GetWarnings())
-			return a.print(r, func(t *table) { t.note("of region %s is shown: %s", args[0], selectorText(terms)) })
+			return a.print(r, func(t *table) { t.note("visible from region %s: %s", args[0], selectorText(terms)) })
 		})
 	}
 	return cmd
@@ -337,10 +342,10 @@ without asking the region. Without --select everything is shown.`,
 
 func (a *App) quarantineCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "quarantine", Short: "List imported records that are kept and not shown, and why",
+		Use: "quarantine", Short: "List imported records that are stored but hidden, with the reason",
 		Example: "  supercluster federation quarantine --limit 20", Args: args(0, 0),
 	}
-	limit := cmd.Flags().Int32("limit", 100, "how many to list, at most 1000")
+	limit := cmd.Flags().Int32("limit", 100, "maximum number of records to list, up to 1000")
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
@@ -353,9 +358,9 @@ func (a *App) quarantineCommand() *cobra.Command {
 				for _, q := range r.GetRecords() {
 					t.add(q.GetRegion(), utoa(q.GetChannel()), q.GetNamespace(), q.GetKind(), q.GetName(), q.GetReason(), utoa(q.GetSequence()))
 				}
-				t.note("%d in all", r.GetTotal())
+				t.note("%d in total", r.GetTotal())
 				if slices.ContainsFunc(r.GetRecords(), func(q *pb.QuarantinedRecord) bool { return q.GetReason() == "collision" }) {
-					t.note("collision: a record of this region has the name. `config|route|service delete NAME --no-forward` deletes that one, and shows the other.")
+					t.note("collision: a local record has the same name. `config|route|service delete NAME --no-forward` deletes the local record and makes the imported record visible.")
 				}
 			})
 		})

@@ -29,7 +29,7 @@ func (a *App) checkFlags(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if inGroup(cmd, "dev") && !flagSet(cmd, "regions") {
-		if err := rejectFlags(cmd, "applies between regions, so it needs --regions 2 or more", "delay"); err != nil {
+		if err := rejectFlags(cmd, "applies between regions, so it requires --regions 2 or more", "delay"); err != nil {
 			return err
 		}
 	}
@@ -44,11 +44,11 @@ func (a *App) checkFlags(cmd *cobra.Command, args []string) error {
 
 // zeroHints lists the flags for which 0 would mean "not given", each with what to write instead.
 var zeroHints = map[string]string{
-	"if-revision":      "revisions begin at 1; to write only what does not exist yet, use --create of `config put` or `put`",
-	"weight":           "give 1 to 65535; to send an instance no traffic, use `service deregister --drain`",
-	"every":            "give an interval such as 5s, or leave it out to run once",
-	"max-age":          "for the newest data use --level home or --level linearizable",
-	"deregister-after": "give at least 10s, or leave it out to keep the instance",
+	"if-revision":      "revisions start at 1; to write only if the record does not exist, use `config put --create` or `put --create`",
+	"weight":           "specify 1 to 65535; to stop traffic to an instance, use `service deregister --drain`",
+	"every":            "specify an interval such as 5s, or omit the flag to run once",
+	"max-age":          "to read the latest data, use --level home or --level linearizable",
+	"deregister-after": "specify at least 10s, or omit the flag to keep the instance",
 	"check-interval":   leaveOut,
 	"check-timeout":    leaveOut,
 	"check-rise":       leaveOut,
@@ -60,7 +60,7 @@ var zeroHints = map[string]string{
 	"revision":         leaveOut,
 }
 
-const leaveOut = "leave the flag out for its default"
+const leaveOut = "omit the flag to use the default"
 
 // mayBeEmpty lists the flags for which the empty string is a value like any other.
 var mayBeEmpty = []string{"message", "description", "output-text", "prefix", "zone", "plan", "metrics", "check-send", "check-expect"}
@@ -79,22 +79,22 @@ func (a *App) checkValue(cmd *cobra.Command, f *pflag.Flag) error {
 			return nil // checked where they are used
 		}
 		if strings.HasPrefix(text, "-") {
-			return fault.Field(name, "must not be negative, but is %s", text)
+			return fault.Field(name, "must not be negative, got %s", text)
 		}
 		if hint := zeroHints[f.Name]; hint != "" && (text == "0" || text == "0s") && !strings.Contains(f.Usage, "0 is ") {
-			return fault.Field(name, "must be more than 0").WithHint("%s", hint)
+			return fault.Field(name, "must be greater than 0").WithHint("%s", hint)
 		}
 	case "string":
 		if text == "" && !slices.Contains(mayBeEmpty, f.Name) && !strings.Contains(f.Usage, "empty") && !isConfigKey(cmd, f) {
 			if slices.Contains(neverEmpty, f.Name) {
-				return fault.Field(name, "is empty").WithHint("give a value, or leave the flag out")
+				return fault.Field(name, "is empty").WithHint("specify a value, or omit the flag")
 			}
 			a.remark("warning: %s is empty", name)
 		}
 		return checkPathFlag(cmd, f)
 	case "stringSlice":
 		if text == "[]" {
-			return fault.Field(name, "is empty").WithHint("give a value, or leave the flag out")
+			return fault.Field(name, "is empty").WithHint("specify a value, or omit the flag")
 		}
 	}
 	return nil
@@ -130,10 +130,10 @@ var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*://`)
 // localPath rejects - and URLs where only a path on this machine works.
 func localPath(field, path string) error {
 	if path == "-" {
-		return fault.Field(field, "takes a path, not - for the standard input or output").WithHint("write ./- for a file of that name")
+		return fault.Field(field, "must be a path, not - (standard input or output)").WithHint("use ./- for a file with that name")
 	}
 	if scheme := urlScheme.FindString(path); scheme != "" { // the rest may hold a password
-		return fault.Field(field, "takes a local path, not a URL (%s...)", scheme).WithHint("name a file or directory on this machine")
+		return fault.Field(field, "must be a local path, not a URL (%s...)", scheme).WithHint("specify a file or directory on this machine")
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ var exclusiveFlags = [][2]string{{"watch", "wait"}, {"watch", "revision"}, {"wat
 func checkExclusive(cmd *cobra.Command) error {
 	for _, pair := range exclusiveFlags {
 		if flagSet(cmd, pair[0]) && flagSet(cmd, pair[1]) {
-			return fault.New(fault.Invalid, "--%s and --%s cannot be used together", pair[0], pair[1]).WithHint("leave one of them out")
+			return fault.New(fault.Invalid, "--%s and --%s cannot be used together", pair[0], pair[1]).WithHint("omit one of the flags")
 		}
 	}
 	return nil
@@ -160,7 +160,7 @@ func flagSet(cmd *cobra.Command, name string) bool {
 func rejectFlags(cmd *cobra.Command, why string, names ...string) error {
 	for _, name := range names {
 		if flagSet(cmd, name) {
-			return fault.Field("--"+name, "%s", why).WithHint("leave it out")
+			return fault.Field("--"+name, "%s", why).WithHint("omit the flag")
 		}
 	}
 	return nil

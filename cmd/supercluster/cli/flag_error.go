@@ -30,7 +30,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	return e.WithHint("see `%s --help`", cmd.CommandPath())
 }
 
-const dashHint = "put -- before an argument that begins with a dash, and all flags before that: supercluster config put NAME -- -1"
+const dashHint = "put -- after all flags and before an argument that starts with a dash: supercluster config put NAME -- -1"
 
 // negativeNumber matches what follows the dash of a negative number.
 var negativeNumber = regexp.MustCompile(`^\.?[0-9]`)
@@ -56,9 +56,9 @@ func flagFault(err error) *fault.Error {
 	case errors.As(err, &unknown):
 		return fault.New(fault.Invalid, "unknown flag: --%s", unknown.GetSpecifiedName())
 	case errors.As(err, &lacking):
-		return fault.Field("--"+lacking.GetFlag().Name, "is given without a value")
+		return fault.Field("--"+lacking.GetFlag().Name, "requires a value")
 	case errors.As(err, &syntax):
-		return fault.New(fault.Invalid, "%q is no flag", firstLine(syntax.GetSpecifiedFlag()))
+		return fault.New(fault.Invalid, "%q is not a valid flag", firstLine(syntax.GetSpecifiedFlag()))
 	case errors.As(err, &wrong) && fault.Is(err, fault.Invalid):
 		return fault.Field("--"+wrong.GetFlag().Name, "%s", errorText(wrong.Unwrap()))
 	case errors.As(err, &wrong):
@@ -80,16 +80,16 @@ func kindOfValue(flagType string) string {
 	case "uint64":
 		return "a number from 0 to " + utoa(uint64(math.MaxUint64))
 	case "int32":
-		return "a whole number below " + utoa(uint64(math.MaxInt32+1))
+		return "an integer below " + utoa(uint64(math.MaxInt32+1))
 	case "int":
-		return "a whole number below " + utoa(uint64(math.MaxInt64+1))
+		return "an integer below " + utoa(uint64(math.MaxInt64+1))
 	case "stringToInt":
-		return "NAME=NUMBER, or several separated by commas"
+		return "NAME=NUMBER or a comma-separated list of such pairs"
 	case "stringToString":
 		return "KEY=VALUE"
 	case "stringSlice":
-		return "a list separated by commas: a quote in it has no other"
+		return "a valid comma-separated list: it has an unmatched quote"
 	default:
-		return "a value that it takes"
+		return "a valid value"
 	}
 }

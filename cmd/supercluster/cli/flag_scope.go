@@ -37,7 +37,7 @@ func inGroup(cmd *cobra.Command, names ...string) bool {
 // error, because wrapper scripts pass them to every command.
 func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 	if inGroup(cmd, "tls") {
-		why := "is for connecting to a server; `supercluster tls` finds its CA in the directory of --from or --out"
+		why := "applies to server connections; `supercluster tls` reads its CA from the --from or --out directory"
 		if err := rejectFlags(cmd, why, "ca", "cert", "key"); err != nil {
 			return err
 		}

@@ -53,12 +53,12 @@ func (f singleFlag) Set(text string) error {
 		return err
 	}
 	if f.flag.Changed && f.String() != before {
-		return fault.New(fault.Invalid, "is given twice with different values, but takes only one")
+		return fault.New(fault.Invalid, "accepts one value, but is specified twice with different values")
 	}
 	return nil
 }
 
-func twice(name string) error { return fault.New(fault.Invalid, "names %q twice", name) }
+func twice(name string) error { return fault.New(fault.Invalid, "specifies %q twice", name) }
 
 // pairsFlag is a flag for KEY=VALUE, given once for each key. What stands behind the first = stays as it was typed.
 type pairsFlag struct{ to *map[string]string }
@@ -78,7 +78,7 @@ func (f pairsFlag) String() string {
 func (f pairsFlag) Set(text string) error {
 	key, value, ok := strings.Cut(text, "=")
 	if !ok {
-		return fmt.Errorf("there is no =")
+		return fmt.Errorf("missing =")
 	}
 	if _, there := (*f.to)[key]; there {
 		return twice(key)
@@ -137,12 +137,12 @@ var (
 func (a *App) warnOfLists(tags []string, meta map[string]string) {
 	for _, tag := range tags {
 		if severalTags.MatchString(tag) {
-			a.remark("warning: %q is one tag: for several give --tag for each", tag)
+			a.remark("warning: %q is treated as one tag: repeat --tag to set multiple tags", tag)
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(meta)) {
 		if severalPairs.MatchString(meta[key]) {
-			a.remark("warning: %q is one value of %q: for several give --meta for each", meta[key], key)
+			a.remark("warning: %q is treated as one value of %q: repeat --meta to set multiple keys", meta[key], key)
 		}
 	}
 }

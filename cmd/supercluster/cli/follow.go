@@ -67,7 +67,7 @@ func sameHistory(known *string, header metadata.MD) error {
 		return nil
 	}
 	if *known != "" && *known != id {
-		return fault.New(fault.Compacted, "the region was put back in time: it was restored, or started without its data").
+		return fault.New(fault.Compacted, "the region reverted to an earlier state: it was restored, or started without its data").
 			WithHint("read the current state, then watch again")
 	}
 	*known = id
@@ -97,7 +97,7 @@ func followOnce(
 	for {
 		w, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
-			return fault.New(fault.Unavailable, "the server ended the stream")
+			return fault.New(fault.Unavailable, "the server closed the stream")
 		}
 		if err != nil {
 			c.pool.at = at
@@ -155,9 +155,9 @@ func (a *App) checkPosition(ctx context.Context, c *client, seen uint64, resumed
 		}
 	}
 	if resumed {
-		return fault.New(fault.Compacted, "the region went back from revision %d to %d: it was restored, or started without its data", seen, h.GetRevision()).
+		return fault.New(fault.Compacted, "the region reverted from revision %d to %d: it was restored, or started without its data", seen, h.GetRevision()).
 			WithHint("read the current state, then watch again")
 	}
-	a.remark("warning: the region is at revision %d; nothing is shown before it reaches %d", h.GetRevision(), seen+1)
+	a.remark("warning: the region is at revision %d; nothing is shown until it reaches %d", h.GetRevision(), seen+1)
 	return nil
 }

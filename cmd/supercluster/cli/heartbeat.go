@@ -13,14 +13,14 @@ import (
 
 func (a *App) heartbeatCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "heartbeat SERVICE ID [CHECK]", Short: "Tell that an instance with TTL checks is alive",
+		Use: "heartbeat SERVICE ID [CHECK]", Short: "Send a heartbeat for an instance with TTL checks",
 		Example: `  supercluster service heartbeat web 127.0.0.1-9001
   supercluster service heartbeat web 127.0.0.1-9001 --every 5s`,
 		Args: args(2, 3),
 	}
-	health := cmd.Flags().String("health", "passing", "passing, warning or critical")
-	output := cmd.Flags().String("output-text", "", "what to show beside the health")
-	every := cmd.Flags().Duration("every", 0, "repeat until interrupted, also while no server answers")
+	health := cmd.Flags().String("health", "passing", "health to report: passing, warning or critical")
+	output := cmd.Flags().String("output-text", "", "text to show with the health status")
+	every := cmd.Flags().Duration("every", 0, "repeat at this interval until interrupted, even while no server is reachable")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		h, ok := pb.Health_value["HEALTH_"+strings.ToUpper(*health)]
 		if !ok || h == 0 {

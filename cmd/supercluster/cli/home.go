@@ -27,7 +27,7 @@ type telling struct {
 func (t telling) Invoke(ctx context.Context, method string, request, reply any, opts ...grpc.CallOption) error {
 	err := t.invoke(ctx, method, request, reply, opts...)
 	if r, ok := reply.(interface{ GetHeader() *pb.WriteHeader }); ok && err == nil && t.request.given && r.GetHeader().GetDuplicate() {
-		t.say("request id %q was applied before, at revision %s: nothing was written now", t.request.id, writtenAt(r.GetHeader()))
+		t.say("request id %q was already applied at revision %s: nothing was written", t.request.id, writtenAt(r.GetHeader()))
 	}
 	return err
 }
@@ -42,7 +42,7 @@ func (t telling) invoke(ctx context.Context, method string, request, reply any, 
 	if !ok || e.Kind != fault.NotHome || e.Field != forwardHeader {
 		return err
 	}
-	t.say("%s: it is %s there", e.Message, done)
+	t.say("%s: it will be %s there", e.Message, done)
 	return t.pool.Invoke(ctx, method, request, reply, opts...)
 }
 

@@ -17,7 +17,7 @@ func (a *App) read(file string) ([]byte, error) {
 		f, err := os.Open(file)
 		if scheme := urlScheme.FindString(file); err != nil && scheme != "" {
 			return nil, fault.New(fault.Invalid, "cannot read a URL (%s...): only local files are read", scheme).
-				WithHint("download it first, or pipe it in and give - as the file")
+				WithHint("download the file first, or pipe it in and specify - as the file")
 		}
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, err, "cannot read %s", file)
@@ -25,7 +25,7 @@ func (a *App) read(file string) ([]byte, error) {
 		defer f.Close()
 		in = f
 	} else if a.stdinRead {
-		return nil, fault.New(fault.Invalid, "- is given twice, but the standard input can be read only once").WithHint("name a file for one of them")
+		return nil, fault.New(fault.Invalid, "- is specified twice, but standard input can be read only once").WithHint("specify a file for one of them")
 	}
 	a.stdinRead = a.stdinRead || file == "-"
 	data, err := io.ReadAll(io.LimitReader(in, maxInput+1))
@@ -33,7 +33,7 @@ func (a *App) read(file string) ([]byte, error) {
 		return nil, fault.Wrap(fault.Invalid, err, "cannot read %s", file)
 	}
 	if len(data) > maxInput {
-		return nil, fault.New(fault.TooLarge, "%s has more than %s", file, fault.Size(maxInput))
+		return nil, fault.New(fault.TooLarge, "%s is larger than %s", file, fault.Size(maxInput))
 	}
 	return data, nil
 }

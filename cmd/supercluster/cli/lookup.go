@@ -10,18 +10,18 @@ import (
 
 func (a *App) lookupCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "lookup SERVICE", Short: "Show what a client of this place would get for a service, and why",
+		Use: "lookup SERVICE", Short: "Show the endpoints that a client in this region receives for a service, and why",
 		Example: "  supercluster lookup web\n  supercluster lookup web --zone a --tag v1 -o json\n" +
 			"  supercluster lookup web --region dc2\n  supercluster lookup web --all-regions\n  supercluster lookup web --explain", Args: args(1, 1),
 	}
 	var q pb.LookupRequest
 	f := cmd.Flags()
-	f.StringVar(&q.Port, "port-name", "", "named port; empty is the default port")
-	f.StringVar(&q.Tag, "tag", "", "only instances with this tag")
+	f.StringVar(&q.Port, "port-name", "", "named port; empty for the default port")
+	f.StringVar(&q.Tag, "tag", "", "include only instances with this tag")
 	f.StringVar(&q.Zone, "zone", "", "zone of the client")
-	f.StringVar(&q.Region, "region", "", "only the endpoints of this region")
-	f.BoolVar(&q.AllRegions, "all-regions", false, "the endpoints of all regions, nearest first")
-	why := f.Bool("explain", false, "show what led to it: the order of regions, shares, and the records of each endpoint")
+	f.StringVar(&q.Region, "region", "", "show only the endpoints in this region")
+	f.BoolVar(&q.AllRegions, "all-regions", false, "show the endpoints of all regions, nearest first")
+	why := f.Bool("explain", false, "explain the result: region order, traffic shares and the records of each endpoint")
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *why {
@@ -38,7 +38,7 @@ func (a *App) lookupCommand() *cobra.Command {
 				return nil, err
 			}
 			if q.GetTag() != "" && len(r.GetEndpoints()) == 0 {
-				a.remark("warning: no instance of %s that can get traffic has the tag %q", args[0], q.GetTag())
+				a.remark("warning: no instance of %s that can receive traffic has the tag %q", args[0], q.GetTag())
 			}
 			return r.GetHeader(), a.print(r, func(t *table) { lookupTable(t, r) })
 		})
@@ -66,7 +66,7 @@ func lookupTable(t *table, r *pb.LookupResponse) {
 	t.note("")
 	t.note("rule: %s", r.GetRule())
 	if r.GetLastKnown() {
-		t.note("nobody is healthy: these are those last known")
+		t.note("no instance is healthy: these are the last known endpoints")
 	}
 	h := r.GetHeader()
 	t.note("from %s/%s at revision %d, age %s", h.GetRegion(), h.GetNode(), h.GetRevision(), ageText(h.GetAge()))

@@ -14,9 +14,9 @@ import (
 
 func manualCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "manual FOLDER", Short: "Write a man page for every command", Example: "  supercluster manual ~/.local/share/man/man1", Args: args(1, 1),
+		Use: "manual DIR", Short: "Generate a man page for every command", Example: "  supercluster manual ~/.local/share/man/man1", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, given []string) error {
-			if err := localPath("FOLDER", given[0]); err != nil {
+			if err := localPath("DIR", given[0]); err != nil {
 				return err
 			}
 			err := os.MkdirAll(given[0], 0o755)
@@ -24,7 +24,7 @@ func manualCommand() *cobra.Command {
 				err = writeManual(cmd.Root(), given[0])
 			}
 			if err != nil {
-				return fault.Wrap(fault.Invalid, err, "the man pages cannot be written")
+				return fault.Wrap(fault.Invalid, err, "cannot write the man pages")
 			}
 			return nil
 		},
@@ -56,7 +56,7 @@ func writeManual(c *cobra.Command, dir string) error {
 	}
 	page = append(page, ".SH SEE ALSO\n"...)
 	if c.HasParent() {
-		page = append(page, ".TP\n.BR supercluster (1)\nOptions of every client command, and exit codes\n"...)
+		page = append(page, ".TP\n.BR supercluster (1)\nGlobal options and exit codes\n"...)
 	}
 	for _, child := range c.Commands() {
 		if !child.IsAvailableCommand() {

@@ -24,21 +24,21 @@ type inviteFlags struct {
 }
 
 func (f *inviteFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.out, "out", "", "write the token to this file, which only its owner can read; - is standard output")
-	cmd.Flags().DurationVar(&f.wait, "wait", 0, "show the progress of the node until it has joined, for this long at most")
+	cmd.Flags().StringVar(&f.out, "out", "", "write the token to this file, readable only by its owner, or - for standard output")
+	cmd.Flags().DurationVar(&f.wait, "wait", 0, "maximum time to wait for the node to join, showing its progress")
 }
 
 func (a *App) memberAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add NODE", Short: "Make the token with which a further node joins", Args: args(1, 1),
-		Long: `Make the token with which a further node joins. Give it to ` + "`supercluster join`" + ` on the new machine within ten minutes.
-The node comes in without a vote, catches up, and is promoted by itself. A token works once; a new one for the same name
-revokes it. docs/operations/members.md has the whole procedure.`,
+		Use: "add NODE", Short: "Create a join token for a new node", Args: args(1, 1),
+		Long: `Create a join token for a new node. Pass it to ` + "`supercluster join`" + ` on the new machine within ten minutes.
+The node joins as a non-voter, catches up and is promoted automatically. A token can be used once, and a new token for
+the same name revokes it. See docs/operations/members.md for the full procedure.`,
 		Example: "  supercluster members add n4\n  supercluster members add n5 --role standby --out n5.token",
 	}
 	var flags inviteFlags
 	flags.add(cmd)
-	role := cmd.Flags().String("role", "voter", "voter, or standby: it gets all data and no vote")
+	role := cmd.Flags().String("role", "voter", "voter, or standby (replicates all data but does not vote)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if r := roster.Role(*role); r != roster.Voter && r != roster.Standby {
 			return fault.Field("--role", "%q is not one of voter, standby", *role)
@@ -50,15 +50,16 @@ revokes it. docs/operations/members.md has the whole procedure.`,
 
 func (a *App) memberReplaceCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "replace NODE", Short: "Make the token with which a new machine takes the place of a dead node", Args: args(1, 1),
-		Long: `Make the token with which a new machine, or the same one with an empty data folder, takes the place of a dead node.
-After ` + "`supercluster join`" + ` there the region does the rest: the new node catches up without a vote, the dead one is removed,
-the new one is promoted. Both commands may be run again after any interruption. docs/operations/members.md has the whole procedure.`,
+		Use: "replace NODE", Short: "Create a join token for a machine that replaces a dead node", Args: args(1, 1),
+		Long: `Create a join token with which a new machine, or the same machine with an empty data directory, replaces a dead node.
+After you run ` + "`supercluster join`" + ` on that machine, the rest is automatic: the new node catches up as a non-voter, the
+dead node is removed, and the new node is promoted. Both commands are safe to repeat after an interruption.
+See docs/operations/members.md for the full procedure.`,
 		Example: "  supercluster members replace n2\n  supercluster members replace n2 --with n4 --out n4.token --wait 30m",
 	}
 	var flags inviteFlags
 	flags.add(cmd)
-	with := cmd.Flags().String("with", "", "name of the new node (default: that of the dead one)")
+	with := cmd.Flags().String("with", "", "name of the new node (defaults to the name of the dead node)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if args[0] == "" {
 			return fault.Field("NODE", "is empty")
@@ -98,12 +99,12 @@ func (a *App) inviteMember(cmd *cobra.Command, req *pb.AddMemberRequest, flags i
 		}
 	})
 	if resp.GetExpires() == nil {
-		a.remark("the new node %s has joined already and is alive, so no token is needed; `supercluster members` shows how it is", req.GetName())
+		a.remark("the new node %s has already joined and is alive, so no token is needed; see `supercluster members` for its status", req.GetName())
 	} else {
-		a.remark("the token works once, until %s; on the new machine: supercluster join %s --config %s.yaml", timeText(resp.GetExpires()), how, req.GetName())
+		a.remark("the token can be used once, until %s; on the new machine run: supercluster join %s --config %s.yaml", timeText(resp.GetExpires()), how, req.GetName())
 	}
 	if req.GetReplaces() != "" && resp.GetExpires() != nil {
-		a.remark("a proxy whose bootstrap names only %s needs a new one, unless the new node has the same gRPC address", req.GetReplaces())
+		a.remark("a proxy whose bootstrap lists only %s needs a new bootstrap, unless the new node has the same gRPC address", req.GetReplaces())
 	}
 	if err != nil || flags.wait <= 0 {
 		return err
@@ -114,8 +115,8 @@ func (a *App) inviteMember(cmd *cobra.Command, req *pb.AddMemberRequest, flags i
 }
 
 func (a *App) memberPromoteCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "promote NODE", Short: "Give a standby a vote", Example: "  supercluster members promote n4", Args: args(1, 1)}
-	wait := cmd.Flags().Duration("wait", time.Minute, "how long to wait until it votes; the region goes on without this command")
+	cmd := &cobra.Command{Use: "promote NODE", Short: "Promote a standby to a voter", Example: "  supercluster members promote n4", Args: args(1, 1)}
+	wait := cmd.Flags().Duration("wait", time.Minute, "maximum time to wait for the promotion, which continues if the command exits")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		err := a.call(cmd, func(ctx context.Context, c *client) error {
 			resp, err := pb.NewMemberServiceClient(c.pool).PromoteMember(ctx, &pb.PromoteMemberRequest{Name: args[0]})
@@ -134,14 +135,16 @@ func (a *App) memberPromoteCommand() *cobra.Command {
 
 func (a *App) memberRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove NODE", Short: "Take a node out of the region for good", Example: "  supercluster members remove n3", Args: args(1, 1),
-		Long: `Take a node out of the region for good, alive or dead. A leader hands leadership over first. The node ends by itself, and
-its data folder is of no use afterwards. Do not stop a living node before it is removed: the region may need its vote for that.
-What would cost the quorum is refused. For a node that has not joined yet this revokes its token.
+		Use: "remove NODE", Short: "Permanently remove a node from the region", Example: "  supercluster members remove n3", Args: args(1, 1),
+		Long: `Permanently remove a live or dead node from the region. A leader transfers leadership first. The node shuts itself
+down, and its data directory cannot be reused. Do not stop a live node before removing it: the region may need its vote
+for the change. A removal that would lose the quorum is rejected. For a node that has not joined yet, the command
+revokes its token.
 
-It names the proxies that were connected to the node and do not move to another member: they need a new bootstrap.`,
+The command lists proxies that were connected to the node and do not reconnect to another member. They need a new
+bootstrap.`,
 	}
-	wait := cmd.Flags().Duration("wait", time.Minute, "how long to wait until it is gone; the region goes on without this command")
+	wait := cmd.Flags().Duration("wait", time.Minute, "maximum time to wait for the removal, which continues if the command exits")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return a.removeMember(cmd, args[0], *wait) }
 	return cmd
 }
@@ -170,7 +173,7 @@ func (a *App) removeMember(cmd *cobra.Command, name string, wait time.Duration) 
 			return err
 		}
 		if member != nil && !member.GetAlive() && member.GetNode().GetGrpcAddress() != "" {
-			a.remark("%s is dead, so its proxies cannot be listed: a proxy whose bootstrap names only %s needs a new one", name, name)
+			a.remark("%s is dead, so its proxies cannot be listed: a proxy whose bootstrap lists only %s needs a new bootstrap", name, name)
 		}
 		return a.print(resp, func(*table) {})
 	})
@@ -183,7 +186,7 @@ func (a *App) removeMember(cmd *cobra.Command, name string, wait time.Duration) 
 	if wait > 0 && err == nil {
 		a.awaitProxies(cmd.Context(), name, others, proxies, min(wait, proxyMoveTime))
 	} else if left := proxiesLeftOn(name, proxies, proxies); len(left) > 0 {
-		a.remark("warning: connected to %s: %s. If its bootstrap names no other member, %s", name, proxyNames(left), strandedAdvice)
+		a.remark("warning: connected to %s: %s. If its bootstrap lists no other member, %s", name, proxyNames(left), strandedAdvice)
 	}
 	return err
 }
@@ -212,26 +215,26 @@ func (a *App) awaitMember(cmd *cobra.Command, name string, limit time.Duration, 
 				a.sayMember(name, m, list.GetMembers())
 				return nil
 			case err != nil && ctx.Err() == nil:
-				said = "is not known: " + errorText(err)
+				said = "has an unknown status: " + errorText(err)
 			case m.GetProgress() != "" && m.GetProgress() != said:
 				said = m.GetProgress()
 				a.remark("%s %s", name, said)
 			}
 			if !sleep(ctx, memberPause) {
 				return cmp.Or[error](cmd.Context().Err(), fault.New(fault.Deadline, "after %v node %s %s", limit, name, said).
-					WithHint("the region goes on with the change: `supercluster members --watch` shows it"))
+					WithHint("the change continues in the background; follow it with `supercluster members --watch`"))
 			}
 		}
 	})
 }
 
 func (a *App) sayMember(name string, m *pb.Member, all []*pb.Member) {
-	is := "no member any more"
+	is := "no longer a member"
 	if m != nil {
 		is = "a " + string(roleOf(m))
 	}
 	voters := len(slices.DeleteFunc(slices.Clone(all), func(m *pb.Member) bool { return roleOf(m) != roster.Voter }))
-	a.say("%s is %s; voters: %d, of which %d may fail", name, is, voters, (voters-1)/2)
+	a.say("%s is %s; voters: %d, of which %d can fail", name, is, voters, (voters-1)/2)
 }
 
 func memberNamed(all []*pb.Member, name string) *pb.Member {

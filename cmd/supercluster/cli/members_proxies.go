@@ -18,7 +18,7 @@ const (
 	// maxNamedProxies bounds the names in one warning.
 	maxNamedProxies = 100
 
-	strandedAdvice = "a proxy keeps its old configuration until it is restarted with a new one from `supercluster proxy bootstrap`"
+	strandedAdvice = "a proxy keeps its old configuration until it is restarted with a new bootstrap from `supercluster proxy bootstrap`"
 )
 
 // awaitProxies waits until the proxies of a removed node are connected to the other members, and
@@ -46,7 +46,7 @@ func (a *App) awaitProxies(ctx context.Context, node string, others []string, be
 		}
 	})
 	if len(left) > 0 {
-		a.remark("warning: not connected to another member after %v: %s. If its bootstrap names only %s, %s", limit, proxyNames(left), node, strandedAdvice)
+		a.remark("warning: not connected to another member after %v: %s. If its bootstrap lists only %s, %s", limit, proxyNames(left), node, strandedAdvice)
 	}
 }
 

@@ -20,7 +20,7 @@ func newTokenFile(path string) (*secretFile, error) {
 			text, _ = os.ReadFile(path) // what can not be read is no token
 		}
 		if _, err := roster.ParseToken(string(text)); err != nil {
-			return nil, fault.Field("--out", "%s exists already, and is no join token", path).WithHint("name a new file")
+			return nil, fault.Field("--out", "%s already exists and is not a join token", path).WithHint("specify a new file")
 		}
 	}
 	return newSecret(path + "." + rand.Text()[:8])
@@ -33,7 +33,7 @@ func (s *secretFile) keepAs(path, text string) error {
 	}
 	if err := os.Rename(s.file.Name(), path); err != nil {
 		s.kept = false
-		return fault.Wrap(fault.Unavailable, err, "%s cannot be written", path)
+		return fault.Wrap(fault.Unavailable, err, "cannot write %s", path)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func (o *outage) wait(ctx context.Context, err error) error {
 	pause := missingEvery
 	if fault.Is(err, fault.NotFound) {
 		if !o.missing {
-			o.app.remark("warning: %s; it was deleted, and the command waits for it to come back", text)
+			o.app.remark("warning: %s; it was deleted, waiting for it to be recreated", text)
 		}
 		o.missing = true
 	} else {
@@ -65,7 +65,7 @@ func (o *outage) wait(ctx context.Context, err error) error {
 		}
 		if !o.reported && time.Since(o.since) > silentTime {
 			o.reported = true
-			o.app.remark("warning: %s; trying again", text)
+			o.app.remark("warning: %s; retrying", text)
 		}
 		o.pool.next()
 		pause, o.pause = jitter(o.pause), min(2*o.pause, longestPause/2)

@@ -90,7 +90,7 @@ func (a *App) printPlain(v any, t *table) error {
 	}
 	data, err := json.Marshal(v)
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "the answer cannot be printed")
+		return fault.Wrap(fault.Internal, err, "cannot print the response")
 	}
 	return a.printJSON(data)
 }
@@ -99,7 +99,7 @@ func (a *App) printPlain(v any, t *table) error {
 func apiJSON(m proto.Message) ([]byte, error) {
 	data, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true}.Marshal(m)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the answer cannot be printed")
+		return nil, fault.Wrap(fault.Internal, err, "cannot print the response")
 	}
 	return data, nil
 }
@@ -130,13 +130,13 @@ func (a *App) documentText(data []byte) ([]byte, error) {
 	if a.flags.output == outputYAML {
 		text, err := yaml.JSONToYAML(data)
 		if err != nil {
-			return nil, fault.Wrap(fault.Internal, err, "the answer cannot be printed as YAML")
+			return nil, fault.Wrap(fault.Internal, err, "cannot print the response as YAML")
 		}
 		return text, nil
 	}
 	var out bytes.Buffer
 	if err := json.Indent(&out, data, "", "  "); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the answer cannot be printed")
+		return nil, fault.Wrap(fault.Internal, err, "cannot print the response")
 	}
 	out.WriteByte('\n')
 	return out.Bytes(), nil
@@ -159,7 +159,7 @@ func (a *App) printLine(m proto.Message) error {
 	}
 	var out bytes.Buffer
 	if err := json.Compact(&out, data); err != nil {
-		return fault.Wrap(fault.Internal, err, "the answer cannot be printed")
+		return fault.Wrap(fault.Internal, err, "cannot print the response")
 	}
 	out.WriteByte('\n')
 	_, err = a.Out.Write(out.Bytes())

@@ -21,8 +21,8 @@ func TestParseChecks(t *testing.T) {
 		{[]string{"http:/healthz"}, `{"id":"http","type":"CHECK_TYPE_HTTP","path":"/healthz","interval":"2s","rise":1}`},
 		{[]string{"http"}, `{"id":"http","type":"CHECK_TYPE_HTTP","path":"/","interval":"2s","rise":1}`},
 		{[]string{"http://127.0.0.1:9001/a?b=c"}, `{"id":"http","type":"CHECK_TYPE_HTTP","path":"/a?b=c","port":9001,"interval":"2s","rise":1}`},
-		{[]string{"http://10.0.0.1/"}, "checks go to the instance's own address, 127.0.0.1"},
-		{[]string{"http:healthz"}, `the path "healthz" does not begin with /`},
+		{[]string{"http://10.0.0.1/"}, "a check must use the instance's own address, 127.0.0.1"},
+		{[]string{"http:healthz"}, `path "healthz" must start with /`},
 		{[]string{"http://127.0.0.1:70000/"}, "is not between 1 and 65535"},
 		{[]string{"tcp"}, `{"id":"tcp","type":"CHECK_TYPE_TCP","interval":"2s","rise":1}`},
 		{[]string{"tcp:9002", "tcp:9003"}, `{"id":"tcp","type":"CHECK_TYPE_TCP","port":9002,"interval":"2s","rise":1}
@@ -104,12 +104,12 @@ func TestDocuments_Errors(t *testing.T) {
 		{"\nports: {admin: 81}\nportz: 1", `f:3: unknown field "portz"; did you mean "port"?`},
 		{"checks: [{kind: x}]", `f:1: unknown field "kind"; check has id, type, path`},
 		{"checks: [{type: x}]", `f:1: "x" is not one of http, tcp, grpc, ttl`},
-		{"checks: [{type: ttl, ttl: [1]}]", `f:1: ttl must be one value`},
+		{"checks: [{type: ttl, ttl: [1]}]", `f:1: ttl must be a single value`},
 		{"checks: ttl", `f:1: checks must be a list`},
-		{"checks: [ttl]", `f:1: Check must hold keys and values`},
-		{"metadata: x", `f:1: metadata must hold keys and values`},
-		{"service: a\nservice: b", "f:2: service stands there twice"},
-		{"metadata:\n  a: 1\n  a: 2", "f:3: a stands there twice"},
+		{"checks: [ttl]", `f:1: Check must be a mapping of keys to values`},
+		{"metadata: x", `f:1: metadata must be a mapping of keys to values`},
+		{"service: a\nservice: b", "f:2: service is specified twice"},
+		{"metadata:\n  a: 1\n  a: 2", "f:3: a is specified twice"},
 		{"draining: perhaps", "f:1: "},
 	}
 	for _, tt := range tests {

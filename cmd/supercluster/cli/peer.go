@@ -16,21 +16,24 @@ import (
 )
 
 func (a *App) peerCommand() *cobra.Command {
-	return group("peer", "The regions that this one exchanges records with",
+	return group("peer", "Manage the peer regions that this region exchanges records with",
 		"  supercluster region peer invite --out dc1.invitation\n  supercluster region peer accept dc1.invitation\n  supercluster region peer ls",
 		a.peerInviteCommand(), a.peerAcceptCommand(), a.peerListCommand(), a.peerRemoveCommand())
 }
 
 func (a *App) peerInviteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "invite", Short: "Make an invitation for one region and print it",
-		Long: `Make an invitation for one region and print it, as JSON, or with -o yaml as YAML. It is used once, within its life. Who has it can join: carry it
-over a channel that keeps it secret. --out writes it to a new file that only its owner can read; what a shell redirects to a file others may read too.
-What to do with it is said on the error output.`,
+		Use: "invite", Short: "Create and print a peering invitation for one region",
+		Long: `Create a peering invitation for one region and print it as JSON, or as YAML with -o yaml. The next steps are printed
+to standard error.
+
+An invitation can be used once before it expires. Anyone who has it can become a peer, so transfer it over a secure
+channel. --out writes it to a new file that only its owner can read; a file created by shell redirection may be readable
+by other users.`,
 		Example: "  supercluster region peer invite --out dc1.invitation\n  supercluster region peer invite --lifetime 1h -o yaml | ssh dc2 supercluster region peer accept -", Args: args(0, 0),
 	}
-	out := cmd.Flags().String("out", "", "new file for the invitation, readable by its owner alone, or - for the standard output (the default)")
-	lifetime := cmd.Flags().Duration("lifetime", 0, "how long it may be used, at most 24h (default 10m)")
+	out := cmd.Flags().String("out", "", "new file for the invitation, readable only by its owner, or - for standard output (the default)")
+	lifetime := cmd.Flags().Duration("lifetime", 0, "validity period of the invitation, at most 24h (default 10m)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		print := a.printJSON
 		if *out != "" && *out != "-" {
@@ -54,10 +57,10 @@ What to do with it is said on the error output.`,
 			if err := print(data); err != nil {
 				return err
 			}
-			fmt.Fprintf(a.Err, `An invitation of region %s, for one region, until %s. Keep it secret until it is used.
+			fmt.Fprintf(a.Err, `Invitation from region %s, valid for one region until %s. Keep it secret until it is used.
 fingerprint: %s
 Next, in the other region: supercluster region peer accept FILE
-It prints the fingerprint of region %[1]s; compare it with the one above.
+That command prints the fingerprint of region %[1]s; check that it matches the fingerprint above.
 `, inv.GetRegion(), timeText(inv.GetExpires()), inv.GetFingerprint())
 			return nil
 		})
@@ -71,7 +74,7 @@ func (a *App) readInvitation(file string) (*pb.Invitation, error) {
 	if err != nil {
 		return nil, err
 	}
-	bad := fault.New(fault.Invalid, "%s holds no invitation", file).WithHint("`supercluster region peer invite` in the other region makes one")
+	bad := fault.New(fault.Invalid, "%s does not contain an invitation", file).WithHint("create one with `supercluster region peer invite` in the other region")
 	text, err := syntax.Text(data)
 	if err == nil && !json.Valid(text) {
 		text, err = yaml.YAMLToJSON(text)
@@ -88,9 +91,10 @@ func (a *App) readInvitation(file string) (*pb.Invitation, error) {
 
 func (a *App) peerAcceptCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "accept FILE", Short: "Join this region with the one that made an invitation",
-		Long: `Join this region with the one that made an invitation; - reads it from the standard input. It prints the fingerprint of the inviting region's CA:
-it must be the one that ` + "`region peer invite`" + ` printed there.`,
+		Use: "accept FILE", Short: "Accept an invitation and peer with the region that created it",
+		Long: `Accept an invitation and peer with the region that created it. Use - to read the invitation from standard input.
+The command prints the CA fingerprint of the inviting region, which must match the fingerprint that
+` + "`region peer invite`" + ` printed in that region.`,
 		Example: "  supercluster region peer accept dc1.invitation\n  ssh dc1 supercluster region peer invite | supercluster region peer accept -", Args: args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -105,15 +109,15 @@ it must be the one that ` + "`region peer invite`" + ` printed there.`,
 			}
 			own, err := c.federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			if err != nil {
-				own = &pb.GetFederationResponse{Fingerprint: "`supercluster federation status` shows it"} // the regions are joined
+				own = &pb.GetFederationResponse{Fingerprint: "see `supercluster federation status`"} // the regions are joined
 			}
 			return a.print(r, func(t *table) {
 				name := r.GetPeer().GetRegion().GetName()
 				t.add("joined", fmt.Sprintf("%s (%s)", name, r.GetPeer().GetRegion().GetId()))
 				t.add("its fingerprint", strings.Join(r.GetPeer().GetFingerprints(), ", "))
 				t.add("our fingerprint", own.GetFingerprint())
-				t.note("Region %s must say the same: supercluster region peer ls", name)
-				t.note("Next, in both regions: supercluster tenant link NAME --region REGION --as NAME shows a tenant of the other one.")
+				t.note("Check that region %s shows the same fingerprints: supercluster region peer ls", name)
+				t.note("Next, in both regions, make a tenant of the other region visible: supercluster tenant link NAME --region REGION --as NAME")
 			})
 		})
 	}
@@ -121,7 +125,7 @@ it must be the one that ` + "`region peer invite`" + ` printed there.`,
 }
 
 func (a *App) peerListCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the peers", Example: "  supercluster region peer ls", Args: args(0, 0)}
+	cmd := &cobra.Command{Use: "ls", Short: "List peer regions", Example: "  supercluster region peer ls", Args: args(0, 0)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
@@ -137,7 +141,7 @@ func (a *App) peerListCommand() *cobra.Command {
 						strings.Join(p.GetFingerprints(), ","))
 				}
 				if len(r.GetPeers()) == 0 {
-					t.note("there is no peer; `supercluster region peer invite` makes an invitation for one")
+					t.note("no peers; create an invitation with `supercluster region peer invite`")
 				}
 			})
 		})
@@ -147,9 +151,9 @@ func (a *App) peerListCommand() *cobra.Command {
 
 func (a *App) peerRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove REGION", Short: "End the exchange with a region; what came from it is no longer shown",
-		Long: `End the exchange with a region: its servers are no longer trusted, and what came from it is no longer shown. Do the same there, for this region.
-Joining again takes a new invitation.`,
+		Use: "remove REGION", Short: "Remove a peer region and hide the records imported from it",
+		Long: `Remove a peer region. Its servers are no longer trusted, and the records imported from it are hidden. Also remove this
+region in the other region. Peering again requires a new invitation.`,
 		Example: "  supercluster region peer remove dc2", Args: args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -159,7 +163,7 @@ Joining again takes a new invitation.`,
 				return err
 			}
 			return a.print(r, func(t *table) {
-				t.note("region %s is no peer any more; remove this region there too", args[0])
+				t.note("region %s is no longer a peer; remove this region there too", args[0])
 				t.notes = append(t.notes, r.GetWarnings()...)
 			})
 		})
@@ -169,7 +173,7 @@ Joining again takes a new invitation.`,
 
 func (a *App) regionRenameCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "rename NAME", Short: "Give this region another name; the old one stays an alias",
+		Use: "rename NAME", Short: "Rename this region and keep the old name as an alias",
 		Example: "  supercluster region rename eu-west", Args: args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -179,7 +183,7 @@ func (a *App) regionRenameCommand() *cobra.Command {
 				return err
 			}
 			return a.print(r, func(t *table) {
-				t.note("the region is called %s; also by its former names: %s", r.GetRegion().GetName(), orDash(strings.Join(r.GetRegion().GetAliases(), ", ")))
+				t.note("the region is now named %s; former names remain aliases: %s", r.GetRegion().GetName(), orDash(strings.Join(r.GetRegion().GetAliases(), ", ")))
 			})
 		})
 	}
@@ -188,9 +192,9 @@ func (a *App) regionRenameCommand() *cobra.Command {
 
 func (a *App) regionUnfenceCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "unfence", Short: "End the fence of a region that found another living copy of itself",
-		Long: `End the fence of a region that found another living copy of itself. Stop the other copy first: of two copies that both go on, each fences the
-other again. ` + "`supercluster federation status`" + ` says whether and why the region is fenced.`,
+		Use: "unfence", Short: "Lift the fence of a region that detected another running copy of itself",
+		Long: `Lift the fence of a region that detected another running copy of itself. Stop the other copy first: if both keep
+running, they fence each other again. ` + "`supercluster federation status`" + ` shows whether the region is fenced, and why.`,
 		Example: "  supercluster region unfence", Args: args(0, 0),
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -199,7 +203,7 @@ other again. ` + "`supercluster federation status`" + ` says whether and why the
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) { t.note("the fence is gone; incarnation %d begins", r.GetIncarnation()) })
+			return a.print(r, func(t *table) { t.note("the fence is lifted; starting incarnation %d", r.GetIncarnation()) })
 		})
 	}
 	return cmd

@@ -47,7 +47,7 @@ func (a *App) checkPlaces(ctx context.Context, c *client, all []applied, dry boo
 		if !known {
 			var err error
 			if why, err = a.lacks(ctx, c, k); err != nil && dry {
-				a.remark("warning: it was not checked whether the tenants and namespaces exist: %s", errorText(err))
+				a.remark("warning: cannot check whether the tenants and namespaces exist: %s", errorText(err))
 				return nil
 			} else if err != nil {
 				return stopped(err, 0, len(all), x)

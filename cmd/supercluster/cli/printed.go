@@ -50,7 +50,7 @@ func (a *App) printed(d document) []document {
 		here := childText(child(d.node, "header"), "region")
 		for _, in := range instances.Content {
 			if region := childText(in, "region"); region != here {
-				a.remark("%s:%d: instance %s is left out: it belongs to region %s", d.file, in.Line, childText(in, "id"), region)
+				a.remark("%s:%d: instance %s is skipped: it belongs to region %s", d.file, in.Line, childText(in, "id"), region)
 				continue
 			}
 			all = append(all, d.of("instance", in))
@@ -87,7 +87,7 @@ func (d document) of(kind string, n *yaml.Node) document {
 func (d document) answeredValue(n *yaml.Node, tree map[string]any) error {
 	value, digest := childText(n, "value"), childText(n, "digest")
 	if child(n, "digest") != nil && child(n, "meta") != nil && value == "" && digest == "" {
-		return d.fail(n, "the value was not printed: `supercluster config ls` does that with --values")
+		return d.fail(n, "the value is missing from this listing: use `supercluster config ls --values`")
 	}
 	if !strings.HasPrefix(childText(n, "format"), "FORMAT_") {
 		return nil
@@ -100,7 +100,7 @@ func (d document) answeredValue(n *yaml.Node, tree map[string]any) error {
 	sum, err := registry.Digest(format, content)
 	if digest != "" && sum != digest {
 		if own, _ := registry.Digest(format, []byte(value)); own != digest {
-			return d.fail(child(n, "value"), "value is not that of the digest beside it: take `digest` away if the value is text")
+			return d.fail(child(n, "value"), "value does not match its digest: remove `digest` if the value is plain text")
 		}
 		return nil
 	}

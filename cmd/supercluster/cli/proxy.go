@@ -15,7 +15,7 @@ import (
 )
 
 func (a *App) proxyCommand() *cobra.Command {
-	return group("proxy", "Envoy proxies and gRPC clients that are configured over xDS",
+	return group("proxy", "Bootstrap and inspect Envoy proxies and gRPC clients that use xDS",
 		"  supercluster proxy bootstrap edge-1 --listen 127.0.0.1:10000 > envoy.yaml && envoy -c envoy.yaml\n  supercluster proxy status",
 		a.bootstrapCommand(), a.proxyListCommand(), a.proxyStatusCommand())
 }
@@ -34,12 +34,12 @@ type bootstrapFlags struct {
 func (a *App) bootstrapCommand() *cobra.Command {
 	var b bootstrapFlags
 	cmd := &cobra.Command{
-		Use: "bootstrap ID", Short: "Write the bootstrap of an Envoy, or with --grpc of a gRPC client, naming every server of the region",
-		Long: `Write the bootstrap of an Envoy, or with --grpc of a gRPC client, naming every server of the region.
+		Use: "bootstrap ID", Short: "Generate a bootstrap configuration for Envoy or, with --grpc, for a gRPC client",
+		Long: `Generate a bootstrap configuration for Envoy or, with --grpc, for a gRPC client. It lists every server of the region.
 
-Where the servers want TLS, the client needs a certificate that their configuration lists under proxies. --proxy-cert and
---proxy-key name its files as the client finds them, and --proxy-ca that of the servers' CA. Without these flags the
-bootstrap names the files of this command, --ca, --cert and --key.`,
+If the servers require TLS, the client needs a certificate that the server configuration lists under proxies.
+--proxy-cert, --proxy-key and --proxy-ca are the paths of that certificate, its key and the servers' CA on the client's
+machine. Without these flags, the bootstrap uses the paths in --cert, --key and --ca.`,
 		Example: `  supercluster proxy bootstrap edge-1 --listen 127.0.0.1:10000 > envoy.yaml && envoy -c envoy.yaml
   supercluster proxy bootstrap edge-1 --listen 0.0.0.0:10000 --proxy-cert /etc/envoy/edge-1.pem --proxy-key /etc/envoy/edge-1.key > envoy.yaml
   supercluster proxy bootstrap edge-1 --gateway edge > envoy.yaml && envoy -c envoy.yaml
@@ -48,24 +48,24 @@ bootstrap names the files of this command, --ca, --cert and --key.`,
 		Args: args(1, 1),
 	}
 	f := cmd.Flags()
-	f.BoolVar(&b.grpc, "grpc", false, "write JSON for a gRPC client (GRPC_XDS_BOOTSTRAP)")
+	f.BoolVar(&b.grpc, "grpc", false, "generate JSON for a gRPC client (GRPC_XDS_BOOTSTRAP)")
 	f.StringVar(&b.listen, "listen", "", "host:port that Envoy listens on")
-	f.StringVar(&b.gateway, "gateway", "", "name of the gateway whose listeners Envoy has, instead of --listen")
+	f.StringVar(&b.gateway, "gateway", "", "gateway whose listeners Envoy serves, instead of --listen")
 	f.StringVar(&b.role, "role", "edge", "edge (all routes) or sidecar")
-	f.StringVar(&b.admin, "admin", "", "host:port of Envoy's admin interface (default a free port of 127.0.0.1)")
-	f.Uint32Var(&b.hops, "trusted-hops", 0, "proxies in front of an edge whose x-forwarded-for and x-forwarded-proto are believed: 1 behind a load balancer that ends TLS")
+	f.StringVar(&b.admin, "admin", "", "host:port of Envoy's admin interface (default a free port on 127.0.0.1)")
+	f.Uint32Var(&b.hops, "trusted-hops", 0, "number of proxies in front of an edge whose x-forwarded-for and x-forwarded-proto are trusted: 1 behind a load balancer that terminates TLS")
 	f.StringVar(&b.zone, "zone", "", "zone of the client")
-	f.StringVar(&b.files.Cert, "proxy-cert", "", "PEM file of the client's certificate, where the client finds it")
-	f.StringVar(&b.files.Key, "proxy-key", "", "PEM file of its private key")
-	f.StringVar(&b.files.CA, "proxy-ca", "", "PEM file of the servers' CA, where the client finds it (default that of --ca)")
-	f.StringVar(&b.connect, "connect", "", "host:port to connect to instead of each server's address: a DNS name that has all of them lets running gRPC clients move")
+	f.StringVar(&b.files.Cert, "proxy-cert", "", "path of the client's PEM certificate on the client's machine")
+	f.StringVar(&b.files.Key, "proxy-key", "", "PEM file of the certificate's private key")
+	f.StringVar(&b.files.CA, "proxy-ca", "", "path of the servers' PEM CA on the client's machine (defaults to --ca)")
+	f.StringVar(&b.connect, "connect", "", "host:port to use instead of the server addresses; a DNS name for all servers lets running gRPC clients switch servers")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if (b.files.Cert == "") != (b.files.Key == "") {
-			return fault.New(fault.Invalid, "--proxy-cert and --proxy-key belong together: only one of them is given")
+			return fault.New(fault.Invalid, "--proxy-cert and --proxy-key must be used together")
 		}
 		if !b.grpc && b.listen == "" && b.gateway == "" {
-			return fault.Field("--listen", "is missing: an Envoy needs a host:port to listen on, or --gateway the name of a gateway").
-				WithHint("with --grpc the bootstrap is for a gRPC client, which needs none")
+			return fault.Field("--listen", "is required: specify the host:port that Envoy listens on, or a gateway with --gateway").
+				WithHint("for a gRPC client, which needs neither, use --grpc")
 		}
 		if _, _, err := net.SplitHostPort(b.connect); b.connect != "" && err != nil {
 			return fault.Field("--connect", "%q is not host:port", b.connect)
@@ -121,17 +121,17 @@ func (a *App) bootstrap(id string, c *client, b *bootstrapFlags, r *pb.MakeBoots
 func (b *bootstrapFlags) tls(own tlsfiles.Files, r *pb.MakeBootstrapResponse) (files *resources.TLS, remark string, err error) {
 	if !r.GetTls() {
 		if b.files != (resources.TLS{}) {
-			return nil, "", fault.New(fault.Invalid, "the servers talk without TLS").WithHint("leave --proxy-cert, --proxy-key and --proxy-ca out")
+			return nil, "", fault.New(fault.Invalid, "the servers do not use TLS").WithHint("omit --proxy-cert, --proxy-key and --proxy-ca")
 		}
 		return nil, "", nil
 	}
 	files = &resources.TLS{CA: first(b.files.CA, own.CA), Cert: first(b.files.Cert, own.Cert), Key: first(b.files.Key, own.Key)}
 	if files.CA == "" || files.Cert == "" || files.Key == "" {
-		return nil, "", fault.New(fault.Invalid, "the servers take TLS only").
-			WithHint("--proxy-ca, --proxy-cert and --proxy-key name the files that the client will use")
+		return nil, "", fault.New(fault.Invalid, "the servers require TLS").
+			WithHint("specify the client's files with --proxy-ca, --proxy-cert and --proxy-key")
 	}
 	if role := r.GetRole(); b.files.Key == "" && role != "" && role != "proxy" { // servers before this field say nothing
-		remark = fmt.Sprintf("this bootstrap names %q, a key with the role %s: --proxy-cert and --proxy-key name the proxy's own files", files.Key, role)
+		remark = fmt.Sprintf("this bootstrap uses %q, a key with the role %s: specify the proxy's own files with --proxy-cert and --proxy-key", files.Key, role)
 	}
 	return files, remark, nil
 }
@@ -144,7 +144,7 @@ func (c *client) listProxies(ctx context.Context) ([]*pb.Proxy, error) {
 }
 
 func (a *App) proxyListCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the connected clients of all nodes", Example: "  supercluster proxy ls", Args: args(0, 0)}
+	cmd := &cobra.Command{Use: "ls", Short: "List the clients connected to any node", Example: "  supercluster proxy ls", Args: args(0, 0)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
@@ -192,7 +192,7 @@ func typeState(t *pb.ProxyType) string {
 
 func (a *App) proxyStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status [ID]", Short: "Show what each client was sent, acknowledged and rejected, by type",
+		Use: "status [ID]", Short: "Show the versions sent to, acknowledged by and rejected by each client, by resource type",
 		Example: "  supercluster proxy status\n  supercluster proxy status edge-1 -o json", Args: args(0, 1),
 	}
 	watch := watchFlag(cmd)
@@ -242,7 +242,7 @@ func proxyTable(t *table, all []*pb.Proxy) {
 		}
 	}
 	if len(all) == 0 {
-		t.note("no client is connected")
+		t.note("no clients are connected")
 	}
 }
 
@@ -260,5 +260,5 @@ func heldBackText(h *pb.TrafficRejection) string {
 	if h.GetRecord() != "" {
 		from = ", probably because of " + h.GetRecord()
 	}
-	return fmt.Sprintf("%s %s is held back on %s: %s rejects the newest version%s, and clients get the one before", h.GetType(), h.GetResource(), h.GetNode(), h.GetProxy(), from)
+	return fmt.Sprintf("%s %s is held back on %s: %s rejected the latest version%s, so clients receive the previous version", h.GetType(), h.GetResource(), h.GetNode(), h.GetProxy(), from)
 }

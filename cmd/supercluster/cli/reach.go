@@ -23,7 +23,7 @@ func reachTable(t *table, r *pb.Reachability) {
 			t.note("%s is %s: %s", g.GetRegion(), reachText(g), g.GetWhy())
 		}
 		if g.GetFalls() > 1 && g.GetFell().AsDuration() < forgetAfter {
-			t.note("%s went away %d times, each within ten minutes of the last: the longer it must answer before it counts as up again", g.GetRegion(), g.GetFalls())
+			t.note("%s went down %d times, each within ten minutes of the last, so it must stay reachable for longer before it is considered up", g.GetRegion(), g.GetFalls())
 		}
 		if g.GetProbeError() != "" {
 			t.note("%s was not probed: %s", g.GetRegion(), g.GetProbeError())
@@ -34,7 +34,7 @@ func reachTable(t *table, r *pb.Reachability) {
 		t.add(row.GetRegion()+" reaches", fmt.Sprintf("%s (%s ago)", rowText(row), ageText(row.GetAge())))
 	}
 	if r.GetIsland() {
-		t.note("This region reaches no other since %s: what it has of them stays as it is, and its clients keep it.", ageText(r.GetFor()))
+		t.note("This region has not reached any other region for %s: it keeps their last known state and continues to serve it to clients.", ageText(r.GetFor()))
 	}
 }
 
@@ -52,7 +52,7 @@ func clockNotes(t *table, r *pb.Reachability) {
 			off, where = -off, "behind"
 		}
 		if d != nil && off >= clockOff {
-			t.note("The clock of %s is %s %s that of %s: set it right. Certificates, invitations and the times that are shown go by it, plans and ages do not.",
+			t.note("The clock of %s is %s %s the clock of %s: synchronize the clocks. Certificates, invitations and displayed times depend on them; plans and ages do not.",
 				whose, off.Round(time.Second), where, than)
 		}
 	}
@@ -60,7 +60,7 @@ func clockNotes(t *table, r *pb.Reachability) {
 		note("region "+g.GetRegion(), "this region", g.GetClockOffset())
 	}
 	for _, n := range r.GetNodes() {
-		note("node "+n.GetNode(), "the node that leads", n.GetOffset())
+		note("node "+n.GetNode(), "the leader", n.GetOffset())
 	}
 }
 

@@ -21,11 +21,11 @@ func TestReachTable_Clocks(t *testing.T) {
 		},
 		Nodes: []*pb.NodeClock{{Node: "n2", Offset: durationpb.New(-90 * time.Second)}, {Node: "n3", Offset: durationpb.New(time.Millisecond)}},
 	}
-	const rest = ": set it right. Certificates, invitations and the times that are shown go by it, plans and ages do not."
+	const rest = ": synchronize the clocks. Certificates, invitations and displayed times depend on them; plans and ages do not."
 	want := []string{
-		"The clock of region dc2 is 1h0m0s ahead of that of this region" + rest,
-		"The clock of region dc4 is 1h0m0s behind that of this region" + rest,
-		"The clock of node n2 is 1m30s behind that of the node that leads" + rest,
+		"The clock of region dc2 is 1h0m0s ahead of the clock of this region" + rest,
+		"The clock of region dc4 is 1h0m0s behind the clock of this region" + rest,
+		"The clock of node n2 is 1m30s behind the clock of the leader" + rest,
 	}
 	var got table
 	reachTable(&got, r)
@@ -41,7 +41,7 @@ func TestReachTable_Flaps(t *testing.T) {
 	}
 	var got table
 	reachTable(&got, &pb.Reachability{Regions: []*pb.RegionReach{fell("dc2", 3, time.Minute), fell("dc3", 1, time.Minute), fell("dc4", 3, time.Hour)}})
-	want := []string{"dc2 went away 3 times, each within ten minutes of the last: the longer it must answer before it counts as up again"}
+	want := []string{"dc2 went down 3 times, each within ten minutes of the last, so it must stay reachable for longer before it is considered up"}
 	if !slices.Equal(got.notes, want) {
 		t.Errorf("got %q, want %q", got.notes, want)
 	}

@@ -88,7 +88,7 @@ func (a *App) checkExplained(q *pb.ExplainRequest, r *pb.ExplainResponse) error 
 			WithHint("list its instances: supercluster service get %s", q.GetService())
 	}
 	if q.GetTag() != "" && len(r.GetTiers()) == 0 {
-		a.remark("warning: no instance of %s that can get traffic has the tag %q", q.GetService(), q.GetTag())
+		a.remark("warning: no instance of %s that can receive traffic has the tag %q", q.GetService(), q.GetTag())
 	}
 	return nil
 }
@@ -104,7 +104,7 @@ func checkFilePlace(cmd *cobra.Command, tenant, namespace string) error {
 // agrees fails if a flag was given and a file has another value for it.
 func agrees(cmd *cobra.Command, name, inFile string) error {
 	if f := cmd.Flag(name); f.Changed && inFile != "" && f.Value.String() != inFile {
-		return fault.Field("--"+name, "is %q, but the file says %q", f.Value.String(), inFile).WithHint("leave one of them out")
+		return fault.Field("--"+name, "is %q, but the file specifies %q", f.Value.String(), inFile).WithHint("omit one of the flags")
 	}
 	return nil
 }

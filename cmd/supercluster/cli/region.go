@@ -14,33 +14,36 @@ import (
 )
 
 func (a *App) regionCommand() *cobra.Command {
-	return group("region", "The identity of a region, and the regions that it is joined with",
+	return group("region", "Manage a region's identity and its peers",
 		"  supercluster region init --out ./identity --name dc1\n  supercluster region peer ls",
 		a.regionInitCommand(), a.peerCommand(), a.costCommand(), a.regionRenameCommand(), a.regionUnfenceCommand())
 }
 
 func (a *App) regionInitCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "init --out FOLDER", Short: "Make the identity of a region: its id, feed key and CA; asks no server",
-		Long: `Make the identity of a region and write it to a folder: ` + ca.RegionFile + `, ` + ca.CACertFile + `, and the private keys ` + ca.FeedKeyFile + ` and
-` + ca.CAKeyFile + `, which only their owner can read. Make it once, before the first start, and copy the folder to every server of the
-region, over a channel that keeps the keys secret. They are in no backup of the region: keep a copy.
+		Use: "init --out DIR", Short: "Create the identity of a region (ID, feed key and CA) without contacting a server",
+		Long: `Create the identity of a region and write it to a directory: ` + ca.RegionFile + `, ` + ca.CACertFile + `, and the private keys
+` + ca.FeedKeyFile + ` and
+` + ca.CAKeyFile + `, which only their owner can read.
 
-No file is ever overwritten. With --region-id a region that exists gets a new feed key and CA.`,
+Create the identity once, before the first start, and copy the directory to every server of the region over a secure
+channel. Backups do not contain the keys, so keep a copy.
+
+Existing files are never overwritten. With --region-id, the command creates a new feed key and CA for an existing region.`,
 		Example: `  supercluster region init --out /etc/supercluster/identity --name dc1
   supercluster region init --out ./dc2 --name dc2 --trust-domain mesh.example.org -o json`,
 		Args: args(0, 0),
 	}
-	out := cmd.Flags().String("out", "", "folder for the files; it is made when there is none")
+	out := cmd.Flags().String("out", "", "directory for the files; created if missing")
 	name := cmd.Flags().String("name", "", "name of the region (default dc1)")
-	domain := cmd.Flags().String("trust-domain", "", "trust domain of the servers' SPIFFE ids (default "+ca.DefaultTrustDomain+")")
-	id := cmd.Flags().String("region-id", "", "id of the region, 32 hex digits; a region that is new needs none")
+	domain := cmd.Flags().String("trust-domain", "", "trust domain of the servers' SPIFFE IDs (default "+ca.DefaultTrustDomain+")")
+	id := cmd.Flags().String("region-id", "", "ID of an existing region, 32 hex digits; omit it for a new region")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		if err := checkOutput(a.flags.output); err != nil {
 			return err
 		}
 		if *out == "" {
-			return fault.Field("--out", "is missing: name a folder for the files")
+			return fault.Field("--out", "is required: specify a directory for the files")
 		}
 		options := ca.Options{Name: first(*name, "dc1"), TrustDomain: *domain, Now: time.Now()}
 		if err := registry.RegionName("--name", options.Name); err != nil {
@@ -71,7 +74,7 @@ type madeRegion struct {
 func (a *App) initRegion(out string, options ca.Options) error {
 	dir, err := filepath.Abs(out)
 	if err != nil {
-		return fault.Wrap(fault.Invalid, err, "%s is no folder", out)
+		return fault.Wrap(fault.Invalid, err, "%s is not a directory", out)
 	}
 	id, err := ca.Init(dir, options)
 	if err != nil {
@@ -85,7 +88,7 @@ func (a *App) initRegion(out string, options ca.Options) error {
 	}
 	lines, err := yaml.Marshal(made.Configuration)
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "the configuration can not be printed")
+		return fault.Wrap(fault.Internal, err, "cannot print the configuration")
 	}
 	var t table
 	t.add("region", made.Name+" ("+made.RegionID+")")
@@ -96,8 +99,8 @@ func (a *App) initRegion(out string, options ca.Options) error {
 		t.add("written", path)
 	}
 	for _, path := range []string{p.FeedKey, p.CAKey} {
-		t.add("written", path+" (secret: 0600, in no backup of the region)")
+		t.add("written", path+" (secret: mode 0600, not included in backups)")
 	}
-	t.note("\nIn the configuration of every server of the region:\n\n%s", bytes.TrimSpace(lines))
+	t.note("\nAdd this to the configuration of every server in the region:\n\n%s", bytes.TrimSpace(lines))
 	return a.printPlain(made, &t)
 }

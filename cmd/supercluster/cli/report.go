@@ -41,7 +41,7 @@ func errorText(err error) string {
 	case !ok && errors.Is(err, context.Canceled):
 		return "interrupted"
 	case !ok && errors.Is(err, context.DeadlineExceeded):
-		return "the time-out passed"
+		return "timed out"
 	case !ok:
 		return err.Error()
 	}
@@ -65,7 +65,7 @@ func exitCodes() string {
 	}
 	slices.Sort(codes)
 	var b strings.Builder
-	b.WriteString("Exit codes (docs/reference/errors.md says what to do about each kind of error):\n  0    done\n")
+	b.WriteString("Exit codes (see docs/reference/errors.md for how to handle each kind of error):\n  0    success\n")
 	for _, code := range codes {
 		fmt.Fprintf(&b, "  %-4d %s\n", code, strings.Join(kinds[code], ", "))
 	}

@@ -78,7 +78,7 @@ func (c *client) writePart(ctx context.Context, message string, part proto.Messa
 	}
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(part)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "the document does not encode")
+		return nil, fault.Wrap(fault.Invalid, err, "cannot encode the document")
 	}
 	h := sha256.New()
 	for _, text := range []string{o.GetRequestId(), string(part.ProtoReflect().Descriptor().FullName()), string(body)} {
@@ -94,5 +94,5 @@ func (c *client) retryable(err error) error {
 	if !ok || e.Kind != fault.OutcomeUnknown || c.request.id == "" {
 		return err
 	}
-	return e.WithHint("run the same command again with --%s %s: what was applied is not applied again", requestFlag, c.request.id)
+	return e.WithHint("repeat the command with --%s %s: changes that were already applied are not applied twice", requestFlag, c.request.id)
 }

@@ -23,7 +23,9 @@ func (a *App) resourceCommands() []*cobra.Command {
 	}
 }
 
-func kindHelp() string { return "\n\nKIND is " + strings.Join(registry.ResourceKinds(), ", ") + "." }
+func kindHelp() string {
+	return "\n\nKIND is one of " + strings.Join(registry.ResourceKinds(), ", ") + "."
+}
 
 // calledKind gives the name of a kind that may be said in other ways; a newer server may know more kinds.
 func calledKind(said string) string {
@@ -56,26 +58,26 @@ func resourceRow(r *pb.Resource) []string {
 
 func (a *App) resourceGetCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "get KIND [NAME]", Short: "Print a resource as `apply` takes it, or list those of a kind",
-		Long:    "Print a resource as `apply` takes it, or list those of a kind. With -o json or yaml all that the server answers." + kindHelp(),
+		Use: "get KIND [NAME]", Short: "Print a resource as an `apply` document, or list the resources of a kind",
+		Long:    "Print a resource as an `apply` document, or list the resources of a kind. With -o json or yaml, print the server's\nfull response." + kindHelp(),
 		Example: "  supercluster get route\n  supercluster get route shop > shop.yaml\n  supercluster get service web --revision 12\n  supercluster get placement --watch", Args: args(0, 2),
 	}
-	revision := cmd.Flags().Uint64("revision", 0, "with NAME: as of this revision; 0 is the newest")
-	prefix := cmd.Flags().String("prefix", "", "of a list: only names that begin so")
+	revision := cmd.Flags().Uint64("revision", 0, "with NAME, read at this revision; 0 is the latest")
+	prefix := cmd.Flags().String("prefix", "", "list only names with this prefix")
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return fault.Field("KIND", "is missing").WithHint("one of %s", strings.Join(registry.ResourceKinds(), ", "))
+			return fault.Field("KIND", "is required").WithHint("use one of %s", strings.Join(registry.ResourceKinds(), ", "))
 		}
 		if len(args) == 1 {
-			if err := rejectFlags(cmd, "needs a NAME: lists show the newest revision", "revision"); err != nil {
+			if err := rejectFlags(cmd, "requires a NAME: lists always show the latest revision", "revision"); err != nil {
 				return err
 			}
 			return a.show(cmd, *watch, watchedKind(args[0]), *prefix, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
 				return a.listResources(ctx, c, args[0], *prefix)
 			})
 		}
-		if err := rejectFlags(cmd, "selects from a list, and cannot be used with a NAME", "prefix"); err != nil {
+		if err := rejectFlags(cmd, "filters a list and cannot be used with a NAME", "prefix"); err != nil {
 			return err
 		}
 		return a.show(cmd, *watch, watchedKind(args[0]), args[1], func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
@@ -121,7 +123,7 @@ func (a *App) listResources(ctx context.Context, c *client, kind, prefix string)
 		return nil, err
 	}
 	if len(all) == 0 && prefix != "" {
-		a.remark("warning: no %s begins with %q", calledKind(kind), prefix)
+		a.remark("warning: no %s starts with %q", calledKind(kind), prefix)
 	}
 	return header, printList(a, all, func(t *table) {
 		t.header = []string{"NAME", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
@@ -133,19 +135,19 @@ func (a *App) listResources(ctx context.Context, c *client, kind, prefix string)
 
 func (a *App) resourcePutCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "put KIND NAME -f FILE", Short: "Write one resource whole, from its fields in YAML or JSON",
-		Long: `Write one resource whole, from its fields in YAML or JSON, as ` + "`get KIND NAME`" + ` prints them. Kind and name may stand in
-the file too, if they are the same. ` + "`apply`" + ` writes many at once.` + kindHelp(),
+		Use: "put KIND NAME -f FILE", Short: "Create or replace one resource from a YAML or JSON file",
+		Long: `Create or replace one resource from its fields in YAML or JSON, in the format that ` + "`get KIND NAME`" + ` prints. The file can
+also contain the kind and name if they match the arguments. Use ` + "`apply`" + ` to write multiple resources.` + kindHelp(),
 		Example: "  supercluster get route shop > shop.yaml\n  supercluster put route shop -f shop.yaml -m 'new host'\n" +
 			"  echo 'protocol: grpc' | supercluster put service web -f -",
 		Args: args(2, 2),
 	}
-	file := cmd.Flags().StringP("file", "f", "", "file with the fields, or - for the standard input")
-	create := cmd.Flags().Bool("create", false, "refuse if it exists")
+	file := cmd.Flags().StringP("file", "f", "", "file that contains the fields, or - for standard input")
+	create := cmd.Flags().Bool("create", false, "fail if the resource exists")
 	expect, message, force := revisionFlag(cmd), messageFlag(cmd), forceFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *file == "" {
-			return fault.Field("--file", "is missing").WithHint("-f names a file, or - for the standard input")
+			return fault.Field("--file", "is required").WithHint("use -f FILE, or -f - for standard input")
 		}
 		data, err := a.read(*file)
 		if err != nil {
@@ -192,7 +194,7 @@ func resourceOf(c *client, file string, data []byte, kindName, name string) (*pb
 		return nil, err
 	}
 	if len(docs) != 1 {
-		return nil, fault.New(fault.Invalid, "%s holds %d documents: `put` writes one, `apply` many", file, len(docs))
+		return nil, fault.New(fault.Invalid, "%s contains %d documents: `put` accepts only one; use `apply` for multiple documents", file, len(docs))
 	}
 	r := &pb.Resource{}
 	m := r.ProtoReflect()
@@ -201,10 +203,10 @@ func resourceOf(c *client, file string, data []byte, kindName, name string) (*pb
 		return nil, err
 	}
 	if said, at := docs[0].take("kind"); said != "" && !strings.EqualFold(said, kind.Name()) {
-		return nil, docs[0].fail(at, "it is of kind %s, not %s", said, kind.Name())
+		return nil, docs[0].fail(at, "the document's kind is %s, not %s", said, kind.Name())
 	}
 	if said, at := docs[0].take("name"); said != "" && said != name {
-		return nil, docs[0].fail(at, "its name is %s, not %s", said, name)
+		return nil, docs[0].fail(at, "the document's name is %s, not %s", said, name)
 	}
 	if err := docs[0].message(value.Interface()); err != nil {
 		return nil, err
@@ -213,7 +215,7 @@ func resourceOf(c *client, file string, data []byte, kindName, name string) (*pb
 	if field == nil { // a placement is called by its prefix
 		field, name = value.Descriptor().Fields().ByName("prefix"), strings.TrimPrefix(name, "/")
 		if at := child(docs[0].node, "prefix"); at != nil && strings.TrimPrefix(at.Value, "/") != name {
-			return nil, docs[0].fail(at, "its prefix is %q, not %q", at.Value, name)
+			return nil, docs[0].fail(at, "the document's prefix is %q, not %q", at.Value, name)
 		}
 	}
 	for _, warning := range docs[0].ignored(value.Interface()) {
@@ -226,7 +228,7 @@ func resourceOf(c *client, file string, data []byte, kindName, name string) (*pb
 
 func (a *App) resourceDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete KIND NAME", Short: "Delete a resource; its history stays", Long: "Delete a resource; its history stays, and `rollback` brings it back." + kindHelp(),
+		Use: "delete KIND NAME", Short: "Delete a resource and keep its history", Long: "Delete a resource. Its history is kept, so `rollback` can restore it." + kindHelp(),
 		Example: "  supercluster delete route shop -m 'moved to edge'", Args: args(2, 2),
 	}
 	expect, message, force := revisionFlag(cmd), messageFlag(cmd), forceFlag(cmd)

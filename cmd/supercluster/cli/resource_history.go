@@ -25,11 +25,11 @@ func (c *client) resourceHistory(ctx context.Context, kind, name string, limit u
 
 func (a *App) resourceHistoryCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "history KIND NAME", Short: "List the kept versions of a resource: who changed it, when and why",
-		Long:    "List the kept versions of a resource, newest first: who changed it, when and why. The last 32 are kept." + kindHelp(),
+		Use: "history KIND NAME", Short: "List the retained versions of a resource with author, time and message",
+		Long:    "List the retained versions of a resource, newest first, with author, time and message. The last 32 versions are retained." + kindHelp(),
 		Example: "  supercluster history route shop\n  supercluster history service web -o yaml", Args: args(2, 2),
 	}
-	limit := cmd.Flags().Uint32("limit", 0, "at most this many; 0 is all that are kept")
+	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.call(cmd, func(ctx context.Context, c *client) error {
 			all, _, err := c.resourceHistory(ctx, args[0], args[1], *limit)
@@ -53,8 +53,8 @@ func (a *App) resourceHistoryCommand() *cobra.Command {
 
 func (a *App) resourceDiffCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "diff KIND NAME [FROM [TO]]", Short: "Show what changed between two revisions of a resource (default: by the last write)",
-		Long:    "Show what changed between two revisions of a resource. Without revisions: by the last write." + kindHelp(),
+		Use: "diff KIND NAME [FROM [TO]]", Short: "Show the changes between two revisions of a resource (by default, the last write)",
+		Long:    "Show the changes between two revisions of a resource. Without revisions, show the changes made by the last write." + kindHelp(),
 		Example: "  supercluster diff route shop\n  supercluster diff route shop 12 15", Args: args(2, 4),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var revisions [2]uint64
@@ -88,8 +88,8 @@ func (a *App) diffResource(name string, versions []*pb.ResourceVersion, from, to
 				return i, nil
 			}
 		}
-		return 0, fault.New(fault.NotFound, "%s has no kept version at revision %d", name, revision).
-			WithHint("`supercluster history %s` lists them", name)
+		return 0, fault.New(fault.NotFound, "%s has no retained version at revision %d", name, revision).
+			WithHint("run `supercluster history %s` to list the versions", name)
 	}
 	after, err := at(to)
 	if err != nil {
@@ -127,8 +127,8 @@ func (a *App) versionText(name string, versions []*pb.ResourceVersion, i int) (s
 
 func (a *App) resourceRollbackCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "rollback KIND NAME REVISION", Short: "Write what a resource was at an older revision as a new one",
-		Long:    "Write what a resource was at an older revision as a new one, also when it was deleted since. `history` lists the revisions." + kindHelp(),
+		Use: "rollback KIND NAME REVISION", Short: "Restore an earlier revision of a resource as a new revision",
+		Long:    "Restore an earlier revision of a resource as a new revision, even if the resource has since been deleted. `history`\nlists the revisions." + kindHelp(),
 		Example: "  supercluster rollback route shop 12 -m 'the new host was wrong'", Args: args(3, 3),
 	}
 	expect, message, force := revisionFlag(cmd), messageFlag(cmd), forceFlag(cmd)
@@ -150,7 +150,7 @@ func (a *App) resourceRollbackCommand() *cobra.Command {
 			}
 			a.warn(calledKind(args[0]), args[1], r.GetWarnings())
 			return a.print(r, func(t *table) {
-				t.note("%s %s: what it was at revision %d is revision %s now", calledKind(args[0]), args[1], to, writtenAt(r.GetHeader()))
+				t.note("%s %s: rolled back to revision %d as revision %s", calledKind(args[0]), args[1], to, writtenAt(r.GetHeader()))
 			})
 		})
 	}

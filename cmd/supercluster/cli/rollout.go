@@ -16,12 +16,12 @@ import (
 )
 
 func (a *App) rolloutCommand() *cobra.Command {
-	return group("rollout", "Show and control new versions of policies that reach the proxies in steps",
+	return group("rollout", "Monitor and control gradual rollouts of policies",
 		"  supercluster rollout status\n  supercluster rollout stop waf shop", a.rolloutStatusCommand(),
-		a.rolloutControlCommand("stop", pb.RolloutAction_ROLLOUT_ACTION_STOP, "Take the new version of a policy back from all proxies", "all proxies get the old version"),
-		a.rolloutControlCommand("promote", pb.RolloutAction_ROLLOUT_ACTION_PROMOTE, "Give the new version of a policy to all proxies and regions now", "all proxies get the new version"),
-		a.rolloutControlCommand("retry", pb.RolloutAction_ROLLOUT_ACTION_RETRY, "Roll out again a version that was rolled back or stopped", "the new version is rolling out"),
-		a.rolloutControlCommand("discard", pb.RolloutAction_ROLLOUT_ACTION_DISCARD, "Delete a rollout with its new version, and keep the policy as it is", "the rollout is deleted"))
+		a.rolloutControlCommand("stop", pb.RolloutAction_ROLLOUT_ACTION_STOP, "Stop a rollout and return all proxies to the previous version of the policy", "all proxies receive the old version"),
+		a.rolloutControlCommand("promote", pb.RolloutAction_ROLLOUT_ACTION_PROMOTE, "Apply the new version of a policy to all proxies and regions immediately", "all proxies receive the new version"),
+		a.rolloutControlCommand("retry", pb.RolloutAction_ROLLOUT_ACTION_RETRY, "Retry a rollout that was rolled back or stopped", "the new version is rolling out"),
+		a.rolloutControlCommand("discard", pb.RolloutAction_ROLLOUT_ACTION_DISCARD, "Delete a rollout and its new version, leaving the policy unchanged", "the rollout is deleted"))
 }
 
 func (a *App) rolloutControlCommand(verb string, action pb.RolloutAction, short, result string) *cobra.Command {
@@ -49,21 +49,22 @@ func (a *App) rolloutControlCommand(verb string, action pb.RolloutAction, short,
 
 func (a *App) rolloutStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status [KIND [NAME]]", Short: "Show the last rollout of each policy",
-		Long: `Show the last rollout of each policy. One begins when a policy with "rollout:" is written. The state is:
+		Use: "status [KIND [NAME]]", Short: "Show the latest rollout of each policy",
+		Long: `Show the latest rollout of each policy. A rollout starts when a policy with "rollout:" is written. The states are:
 
-  running      a share of the proxies has the new version, and is compared with the others
-  waiting      the step can neither pass nor fail now; the reason stands below
-  promoted     the new version is the policy
+  running      some proxies have the new version and are being compared with the rest
+  waiting      the step cannot pass or fail yet; the reason is shown below the table
+  promoted     the new version has become the policy
   rolled-back  proxies rejected the new version, or it caused errors
-  stopped      a user took it back
+  stopped      a user stopped the rollout
 
-With --wait the command ends well once all are promoted, and fails when one is rolled back, stopped, replaced or not done in time.
-With a name or --wait the home of the policies is asked; otherwise the list has the rollouts of this region.`,
+With --wait, the command succeeds once all rollouts are promoted. It fails if a rollout is rolled back, stopped or
+replaced, or does not finish in time. With a name or --wait, the command queries the home of the policies; otherwise it
+lists the rollouts of this region.`,
 		Example: "  supercluster rollout status\n  supercluster apply -f waf.yaml && supercluster rollout status waf shop --wait 10m", Args: args(0, 2),
 	}
 	watch := watchFlag(cmd)
-	wait := cmd.Flags().Duration("wait", 0, "wait so long until the new version is promoted; then the exit code is 0")
+	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait for the new version to be promoted; exits with 0 on promotion")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		args = append(slices.Clone(args), "", "")
 		waits := cmd.Flags().Changed("wait") && !*watch // with --wait 0 the exit code tells the present state
@@ -105,8 +106,8 @@ func (a *App) waitPromoted(ctx context.Context, c *client, req *pb.ListRolloutsR
 		late := !time.Now().Before(end)
 		if err == nil {
 			if running, err = stillRunning(running, all); err == nil && late && len(running) > 0 {
-				err = fault.New(fault.Deadline, "after %s %s is still rolling out", limit, slices.Sorted(maps.Keys(running))[0]).
-					WithHint("it goes on; `supercluster rollout stop` or `promote` ends it")
+				err = fault.New(fault.Deadline, "timed out after %s: %s is still rolling out", limit, slices.Sorted(maps.Keys(running))[0]).
+					WithHint("the rollout continues; end it with `supercluster rollout stop` or `promote`")
 			}
 			if err != nil || len(running) == 0 {
 				return cmp.Or(a.printRollouts(all), err)
@@ -135,7 +136,7 @@ func stillRunning(before map[string]uint64, all []*pb.RolloutStatus) (map[string
 	}
 	for _, what := range slices.Sorted(maps.Keys(before)) {
 		if known[what] != before[what] {
-			return nil, fault.New(fault.Conflict, "the rollout of %s was replaced or deleted", what).WithHint("see what holds now: supercluster get %s", what)
+			return nil, fault.New(fault.Conflict, "the rollout of %s was replaced or deleted", what).WithHint("see the current version: supercluster get %s", what)
 		}
 	}
 	return running, nil
@@ -143,7 +144,7 @@ func stillRunning(before map[string]uint64, all []*pb.RolloutStatus) (map[string
 
 func rolledBack(what, reason string) error {
 	return fault.New(fault.Conflict, "the new version of %s was rolled back: %s", what, reason).
-		WithHint("change it, or try it again: supercluster rollout retry %s", what)
+		WithHint("change the policy, or retry: supercluster rollout retry %s", what)
 }
 
 // rollingOut is what a command says of a policy that it did not write at once.
@@ -170,7 +171,7 @@ func (a *App) printRollouts(all []*pb.RolloutStatus) error {
 			}
 		}
 		if len(all) == 0 {
-			t.note("there is no rollout")
+			t.note("no rollouts")
 		}
 	})
 }

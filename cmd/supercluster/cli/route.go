@@ -12,22 +12,22 @@ import (
 )
 
 func (a *App) routeCommand() *cobra.Command {
-	return group("route", "Routes: which host and path goes to which service",
+	return group("route", "Manage routes, which map hosts and paths to services",
 		"  supercluster route put shop --host shop.example --prefix / --service web\n  supercluster route ls",
 		a.routePutCommand(), a.routeListCommand(), a.routeDeleteCommand())
 }
 
 func (a *App) routePutCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "put NAME", Short: "Write a route",
+		Use: "put NAME", Short: "Create or replace a route",
 		Example: "  supercluster route put shop --host shop.example --prefix / --service web", Args: args(1, 1),
 	}
 	var route pb.Route
 	f := cmd.Flags()
-	f.StringSliceVar(&route.Hosts, "host", nil, "host name, *.DOMAIN or *; may be given several times")
-	f.StringVar(&route.Prefix, "prefix", "/", "path prefix; the longest wins")
-	f.StringVar(&route.Service, "service", "", "service that requests go to")
-	f.StringVar(&route.Port, "port-name", "", "named port of the service; empty is its default port")
+	f.StringSliceVar(&route.Hosts, "host", nil, "host name, *.DOMAIN or *; can be repeated")
+	f.StringVar(&route.Prefix, "prefix", "/", "path prefix; the longest match wins")
+	f.StringVar(&route.Service, "service", "", "service that receives the requests")
+	f.StringVar(&route.Port, "port-name", "", "named port of the service; empty for the default port")
 	expect, message := revisionFlag(cmd), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.call(cmd, func(ctx context.Context, c *client) error {

@@ -11,18 +11,18 @@ import (
 )
 
 func (a *App) schemaCommand() *cobra.Command {
-	return group("schema", "JSON Schemas for config entries",
+	return group("schema", "Validate config entries against JSON Schemas",
 		"  supercluster put schema limits -f schema.yaml\n  supercluster schema check limits", a.schemaCheckCommand())
 }
 
 func (a *App) schemaCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "check NAME [-f FILE]", Short: "List the config entries that break a schema, or would break a new one",
-		Long: `List the config entries that break a schema. With --file it is the one that the file has, as ` + "`put schema NAME -f FILE`" + ` would
-write it; nothing is written. Entries that were there before a schema stay as they are: only their next write has to meet it.`,
+		Use: "check NAME [-f FILE]", Short: "List the config entries that violate an existing or proposed schema",
+		Long: `List the config entries that violate a schema. With --file, check the schema that ` + "`put schema NAME -f FILE`" + ` would
+write, without writing it. Entries that existed before a schema are left unchanged; only their next write must satisfy it.`,
 		Example: "  supercluster schema check limits\n  supercluster schema check limits -f schema.yaml", Args: args(1, 1),
 	}
-	file := cmd.Flags().StringP("file", "f", "", "file with the fields of a schema, or - for the standard input")
+	file := cmd.Flags().StringP("file", "f", "", "file that contains the fields of a schema, or - for standard input")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var data []byte
 		if *file != "" {
@@ -78,10 +78,10 @@ func (a *App) checkSchema(ctx context.Context, c *client, s *pb.Schema) error {
 	}
 	if len(found) == 0 {
 		t = &table{}
-		t.note("all %d entries meet it", len(all))
+		t.note("all %d entries satisfy the schema", len(all))
 	}
 	if err := a.printPlain(found, t); err != nil || len(found) == 0 {
 		return err
 	}
-	return fault.New(fault.Invalid, "%d of %d entries break schema %q", len(found), len(all), s.GetName())
+	return fault.New(fault.Invalid, "%d of %d entries violate schema %q", len(found), len(all), s.GetName())
 }

@@ -18,10 +18,10 @@ type secretFile struct {
 func newSecret(path string) (*secretFile, error) {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return nil, fault.Field("--out", "%s exists already", path).WithHint("name a new file: that one may be readable by others")
+		return nil, fault.Field("--out", "%s already exists", path).WithHint("specify a new file: the existing file may be readable by other users")
 	}
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "%s cannot be written", path)
+		return nil, fault.Wrap(fault.Invalid, err, "cannot write %s", path)
 	}
 	return &secretFile{file: file}, nil
 }
@@ -35,7 +35,7 @@ func (s *secretFile) write(text []byte, err error) error {
 		err = s.file.Sync()
 	}
 	if err != nil {
-		return fault.Wrap(fault.Unavailable, err, "%s cannot be written", s.file.Name())
+		return fault.Wrap(fault.Unavailable, err, "cannot write %s", s.file.Name())
 	}
 	s.kept = true
 	return nil

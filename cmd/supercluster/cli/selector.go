@@ -12,7 +12,7 @@ import (
 // selectFlag adds --select, which names records.
 func selectFlag(cmd *cobra.Command, none string) *[]string {
 	return cmd.Flags().StringArray("select", nil,
-		"records to select: KIND, KIND:PREFIX or KIND=NAME, in one namespace as NAMESPACE/KIND:PREFIX; may be given several times; "+none)
+		"records to select: KIND, KIND:PREFIX or KIND=NAME, or NAMESPACE/KIND:PREFIX for one namespace; can be repeated; "+none)
 }
 
 // selectorOf reads the values of --select.
@@ -31,9 +31,9 @@ func selectorOf(texts []string) ([]*pb.Term, error) {
 		switch {
 		case text == "" || strings.Contains(t.Kind, "/"):
 			return nil, fault.Field("--select", "%q is not KIND, KIND:PREFIX or KIND=NAME", text).
-				WithHint("such as service, config:app/ or team-a/config=app/db")
+				WithHint("for example service, config:app/ or team-a/config=app/db")
 		case t.Exact && t.Name == "":
-			return nil, fault.Field("--select", "%q names nothing after =", text).WithHint("%s alone selects all of that kind", left)
+			return nil, fault.Field("--select", "%q has no name after =", text).WithHint("use %s to select all records of that kind", left)
 		}
 		all = append(all, &t)
 	}

@@ -18,10 +18,10 @@ import (
 
 func (a *App) serviceCommand() *cobra.Command {
 	watched := []pb.Kind{pb.Kind_KIND_SERVICE, pb.Kind_KIND_INSTANCE, pb.Kind_KIND_CHECK, pb.Kind_KIND_CHECK_STATUS, pb.Kind_KIND_SUMMARY}
-	watch := a.watchCommand("watch [SERVICE]", "Print the changes of services, instances, health and summaries as they happen",
+	watch := a.watchCommand("watch [SERVICE]", "Watch services, instances, health and summaries for changes",
 		"  supercluster service watch web\n  supercluster service watch -o json --from-revision 100", watched,
 		func(name, service string) bool { return name == service || strings.HasPrefix(name, service+"/") })
-	return group("service", "Services and their instances",
+	return group("service", "Manage services and their instances",
 		"  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz\n  supercluster service ls",
 		a.registerCommand(), a.deregisterCommand(), a.heartbeatCommand(), a.servicePutCommand(), a.serviceDeleteCommand(),
 		a.serviceListCommand(), a.serviceGetCommand(), watch)
@@ -41,7 +41,7 @@ type registration struct {
 func (a *App) registerCommand() *cobra.Command {
 	var r registration
 	cmd := &cobra.Command{
-		Use: "register SERVICE", Short: "Register an instance of a service, or replace it",
+		Use: "register SERVICE", Short: "Register or replace an instance of a service",
 		Example: `  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz
   supercluster service register db --id db-1 --address 10.0.0.7 --port 5432 --zone a --tag primary --meta version=17 --check tcp`,
 		Args: args(1, 1),
@@ -49,19 +49,19 @@ func (a *App) registerCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&r.instance.Address, "address", "", "IP address of the instance")
 	f.Uint32Var(&r.instance.Port, "port", 0, "port of the instance")
-	f.StringToIntVar(&r.ports, "named-port", nil, "further port as NAME=PORT")
-	f.StringVar(&r.instance.Id, "id", "", "id, unique in the service (default <address>-<port>)")
+	f.StringToIntVar(&r.ports, "named-port", nil, "additional port as NAME=PORT")
+	f.StringVar(&r.instance.Id, "id", "", "instance ID, unique within the service (default <address>-<port>)")
 	f.StringVar(&r.instance.Zone, "zone", "", "zone")
-	f.Uint32Var(&r.instance.Weight, "weight", 0, "share of traffic, 1 to 65535 (default 100)")
-	f.StringArrayVar(&r.instance.Tags, "tag", nil, "tag; may be given several times")
-	f.Var(pairsFlag{&r.instance.Metadata}, "meta", "metadata as KEY=VALUE; may be given several times")
+	f.Uint32Var(&r.instance.Weight, "weight", 0, "relative traffic weight, 1 to 65535 (default 100)")
+	f.StringArrayVar(&r.instance.Tags, "tag", nil, "tag; can be repeated")
+	f.Var(pairsFlag{&r.instance.Metadata}, "meta", "metadata as KEY=VALUE; can be repeated")
 	f.StringArrayVar(&r.checks, "check", nil, checkHelp)
-	f.DurationVar(&r.options.interval, "check-interval", 0, "time between probes (default 2s)")
-	f.DurationVar(&r.options.timeout, "check-timeout", 0, "limit of one probe (default 1s)")
-	f.Uint32Var(&r.options.rise, "check-rise", 0, "successes in a row that make a check passing (default 1)")
-	f.Uint32Var(&r.options.fall, "check-fall", 0, "failures in a row that make a check critical (default 3)")
+	f.DurationVar(&r.options.interval, "check-interval", 0, "interval between probes (default 2s)")
+	f.DurationVar(&r.options.timeout, "check-timeout", 0, "timeout of each probe (default 1s)")
+	f.Uint32Var(&r.options.rise, "check-rise", 0, "consecutive successes before a check is passing (default 1)")
+	f.Uint32Var(&r.options.fall, "check-fall", 0, "consecutive failures before a check is critical (default 3)")
 	r.probes.add(f)
-	f.DurationVar(&r.after, "deregister-after", 0, "remove the instance once it has been critical for this long (default never)")
+	f.DurationVar(&r.after, "deregister-after", 0, "deregister the instance after it has been critical for this long (default never)")
 	r.message = messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return a.register(cmd, args[0], &r) }
 	return cmd
@@ -109,10 +109,10 @@ func (a *App) register(cmd *cobra.Command, service string, r *registration) erro
 
 func (a *App) deregisterCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "deregister SERVICE ID", Short: "Remove an instance; with --drain gracefully",
+		Use: "deregister SERVICE ID", Short: "Deregister an instance, optionally draining it first",
 		Example: "  supercluster service deregister web 127.0.0.1-9001 --drain 30s", Args: args(2, 2),
 	}
-	drain := cmd.Flags().Duration("drain", 0, "give it no new requests for this long before it is removed")
+	drain := cmd.Flags().Duration("drain", 0, "send the instance no new requests for this long before removing it")
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.call(cmd, func(ctx context.Context, c *client) error {
@@ -128,7 +128,7 @@ func (a *App) deregisterCommand() *cobra.Command {
 			}
 			return a.print(r, func(t *table) {
 				if *drain > 0 {
-					t.note("%s/%s drains; it is removed in %v", args[0], args[1], *drain)
+					t.note("%s/%s is draining and will be removed in %v", args[0], args[1], *drain)
 					return
 				}
 				t.note("deregistered %s/%s", args[0], args[1])
@@ -140,18 +140,18 @@ func (a *App) deregisterCommand() *cobra.Command {
 
 func (a *App) servicePutCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "put SERVICE", Short: "Define a service: protocol, named ports, metadata (optional; it has defaults)",
+		Use: "put SERVICE", Short: "Define a service's protocol, named ports and metadata (optional: services have defaults)",
 		Example: "  supercluster service put api --protocol grpc --named-port admin=9090/http --meta team=core", Args: args(1, 1),
 	}
 	protocol := cmd.Flags().String("protocol", "http", "http, http2, grpc or tcp")
-	ports := cmd.Flags().StringArray("named-port", nil, "further port as NAME=PORT[/PROTOCOL]; may be given several times")
+	ports := cmd.Flags().StringArray("named-port", nil, "additional port as NAME=PORT[/PROTOCOL]; can be repeated")
 	var meta map[string]string
-	cmd.Flags().Var(pairsFlag{&meta}, "meta", "metadata as KEY=VALUE; may be given several times")
-	closed := cmd.Flags().Bool("fail-closed", false, "when no instance is healthy, in no region, give clients none instead of those last known")
+	cmd.Flags().Var(pairsFlag{&meta}, "meta", "metadata as KEY=VALUE; can be repeated")
+	closed := cmd.Flags().Bool("fail-closed", false, "if no instance in any region is healthy, return no endpoints instead of the last known endpoints")
 	var tls tlsFlags
-	tls.add(cmd.Flags(), "tls-", "TLS to the instances")
-	cmd.Flags().StringVar(&tls.tls.Certificate, "tls-certificate", "", "TLS to the instances: client certificate, a PEM file on the machine of each proxy")
-	cmd.Flags().StringVar(&tls.tls.Key, "tls-key", "", "TLS to the instances: private key of that certificate, a PEM file there too")
+	tls.add(cmd.Flags(), "tls-", "upstream TLS")
+	cmd.Flags().StringVar(&tls.tls.Certificate, "tls-certificate", "", "upstream TLS: path of the PEM client certificate on each proxy's machine")
+	cmd.Flags().StringVar(&tls.tls.Key, "tls-key", "", "upstream TLS: path of that certificate's PEM private key on each proxy's machine")
 	expect := revisionFlag(cmd)
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -195,7 +195,7 @@ func (a *App) servicePutCommand() *cobra.Command {
 
 // revisionFlag adds the compare of a write.
 func revisionFlag(cmd *cobra.Command) *uint64 {
-	return cmd.Flags().Uint64("if-revision", 0, "refuse unless the record is at this revision")
+	return cmd.Flags().Uint64("if-revision", 0, "fail unless the record is at this revision")
 }
 
 func parseProtocol(flag, text string) (pb.Protocol, error) {
@@ -222,7 +222,7 @@ func parsePort(spec string) (*pb.Port, error) {
 
 func (a *App) serviceDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete SERVICE", Short: "Remove the definition of a service; its instances stay", Example: "  supercluster service delete api", Args: args(1, 1),
+		Use: "delete SERVICE", Short: "Delete the definition of a service and keep its instances", Example: "  supercluster service delete api", Args: args(1, 1),
 	}
 	expect, message := revisionFlag(cmd), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -246,7 +246,7 @@ func (a *App) serviceDeleteCommand() *cobra.Command {
 
 func (a *App) serviceListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List services with the health of their instances", Example: "  supercluster service ls --tag v1 --watch", Args: args(0, 0)}
-	tag, watch := cmd.Flags().String("tag", "", "only services that have an instance with this tag"), watchFlag(cmd)
+	tag, watch := cmd.Flags().String("tag", "", "list only services that have an instance with this tag"), watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, "", func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
 			var revision *pb.ReadHeader
@@ -276,7 +276,7 @@ func (a *App) serviceListCommand() *cobra.Command {
 }
 
 func (a *App) serviceGetCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "get SERVICE", Short: "Show a service, its instances, and what other regions say of it in summaries", Example: "  supercluster service get web -o yaml --watch", Args: args(1, 1)}
+	cmd := &cobra.Command{Use: "get SERVICE", Short: "Show a service, its instances and the summaries from other regions", Example: "  supercluster service get web -o yaml --watch", Args: args(1, 1)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
@@ -319,10 +319,10 @@ func serviceTable(t *table, r *pb.GetServiceResponse) {
 	if r.GetDefined() {
 		t.note("service %s, protocol %s, defined at revision %d", s.GetName(), protocolText(s.GetProtocol()), homeRevision(s))
 	} else {
-		t.note("service %s, protocol %s (no definition: defaults)", s.GetName(), protocolText(s.GetProtocol()))
+		t.note("service %s, protocol %s (not defined: using defaults)", s.GetName(), protocolText(s.GetProtocol()))
 	}
 	if s.GetFailClosed() {
-		t.note("fail-closed: clients get none when no instance is healthy")
+		t.note("fail-closed: clients receive no endpoints when no instance is healthy")
 	}
 	if s.GetTls() != nil {
 		t.note("%s", registry.TLSText(s.GetTls()))

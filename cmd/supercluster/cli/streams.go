@@ -16,7 +16,7 @@ const standardStream = "-"
 // contain a password.
 func notURL(field, path string) error {
 	if archive.LooksLikeURL(path) {
-		return fault.Field(field, "takes a local path, not a URL").WithHint("name a file or directory on this machine")
+		return fault.Field(field, "must be a local path, not a URL").WithHint("specify a file or directory on this machine")
 	}
 	return nil
 }
@@ -24,7 +24,7 @@ func notURL(field, path string) error {
 // CheckConfigPath rejects values of --config that do not name a local file.
 func CheckConfigPath(path string) error {
 	if path == standardStream {
-		return fault.Field("--config", "takes a path, not -").WithHint("name the node's configuration file")
+		return fault.Field("--config", "must be a path, not -").WithHint("specify the node's configuration file")
 	}
 	return notURL("--config", path)
 }
@@ -33,7 +33,7 @@ func CheckConfigPath(path string) error {
 // have no window size.
 func (a *App) checkBinaryOutput() error {
 	if _, err := unix.IoctlGetWinsize(int(os.Stdout.Fd()), unix.TIOCGWINSZ); a.terminal && err == nil {
-		return fault.Field("--out", "is -, but the standard output is a terminal").WithHint("redirect it to a file or a pipe")
+		return fault.Field("--out", "is -, but standard output is a terminal").WithHint("redirect it to a file or a pipe")
 	}
 	return nil
 }

@@ -23,21 +23,21 @@ import (
 
 func (a *App) supportBundleCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "support-bundle", Short: "Write what a maintainer needs to know into one file, without secrets",
-		Long: `Write a gzipped tar file of text files: the findings of doctor, versions, status and metrics of every node, and the
-state of federation and backups. With --config it has the node's effective configuration and its goroutine and heap
-profiles (call stacks and counts, no memory contents). What cannot be had is listed in missing.txt, so the command
-also works while the region is down. Nothing is sent anywhere.
+		Use: "support-bundle", Short: "Collect diagnostics into one file, without secrets",
+		Long: `Write a gzipped tar archive of text files: the doctor findings, the version, status and metrics of every node, and the
+state of federation and backups. With --config, it also contains the node's effective configuration and its goroutine
+and heap profiles (call stacks and counts, no memory contents). Anything that cannot be collected is listed in
+missing.txt, so the command also works while the region is down. Nothing is uploaded.
 
-It holds no stored values, no key files and no copy of the environment; credentials in URLs and logs are removed where
-they are recognized. It does hold addresses, and names of nodes, tenants and services: read it before you share it.`,
+The bundle contains no stored values, key files or environment variables. Recognized credentials are removed from URLs
+and logs. It does contain addresses and the names of nodes, tenants and services, so review it before you share it.`,
 		Example: `  supercluster support-bundle
   journalctl -u supercluster | supercluster support-bundle --config /etc/supercluster/server.yaml --log -`,
 		Args: args(0, 0),
 	}
 	e := examinationFlags(cmd)
-	out := cmd.Flags().String("out", "", "file to write, which must not exist; - is standard output (default supercluster-support-TIME.tar.gz)")
-	log := cmd.Flags().String("log", "", "log file whose last 16 MiB are added; - is standard input")
+	out := cmd.Flags().String("out", "", "new file to write, or - for standard output (default supercluster-support-TIME.tar.gz)")
+	log := cmd.Flags().String("log", "", "log file whose last 16 MiB are included, or - for standard input")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *out == standardStream {
 			if err := a.checkBinaryOutput(); err != nil {
@@ -49,7 +49,7 @@ they are recognized. It does hold addresses, and names of nodes, tenants and ser
 		}
 		b := doctor.Bundle{}
 		if err := a.bundleLog(b, *log); err != nil {
-			return fault.Wrap(fault.Invalid, err, "--log cannot be read")
+			return fault.Wrap(fault.Invalid, err, "cannot read --log")
 		}
 		if err := a.examine(cmd, e); err != nil {
 			return err
@@ -93,7 +93,7 @@ func (a *App) bundleLocal(ctx context.Context, b doctor.Bundle, l doctor.Local) 
 	text, err := l.Config.Print()
 	b.Add("local/config.yaml", text, err)
 	if !l.Running || !config.Loopback(l.Config.Listen.Admin) {
-		b.Add("local profiles", nil, errors.New("no server runs with this configuration"))
+		b.Add("local profiles", nil, errors.New("no server is running with this configuration"))
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
@@ -142,7 +142,7 @@ func saveBundle(b doctor.Bundle, path string) error {
 		}
 	}
 	if err != nil {
-		return fault.Wrap(fault.Invalid, err, "the bundle cannot be written").WithHint("name a new file with --out")
+		return fault.Wrap(fault.Invalid, err, "cannot write the bundle").WithHint("specify a new file with --out")
 	}
 	return nil
 }
@@ -160,6 +160,6 @@ func (a *App) writeBundle(b doctor.Bundle, path string) (err error) {
 	for line := range strings.Lines(string(b[doctor.Missing])) {
 		t.note("missing: %s", strings.TrimSpace(line))
 	}
-	t.note("wrote %s with %d files. It names hosts and services: read it before you share it.", path, len(b))
+	t.note("wrote %s with %d files. It contains host and service names: review it before you share it.", path, len(b))
 	return a.printPlain(map[string]any{"file": path, "contents": slices.Sorted(maps.Keys(b))}, &t)
 }

@@ -73,7 +73,7 @@ func (a *App) surveyNode(ctx context.Context, c *client, regionID string, n *doc
 		return errors.New(errorText(err))
 	}
 	if status.GetNode() != n.Name() || status.GetRegionId() != regionID {
-		return fmt.Errorf("node %s of region %s answers at its address", status.GetNode(), status.GetRegion())
+		return fmt.Errorf("its address belongs to node %s of region %s", status.GetNode(), status.GetRegion())
 	}
 	n.Status = status
 	s, err := a.settings()

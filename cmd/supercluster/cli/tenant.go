@@ -29,21 +29,21 @@ func pages[T any](fetch func(token string) ([]T, string, error)) ([]T, error) {
 
 // messageFlag adds the reason of a write.
 func messageFlag(cmd *cobra.Command) *string {
-	cmd.Flags().String(requestFlag, "", "id of this write: sent again with the same id, it is applied once (default a new one)")
-	return cmd.Flags().StringP("message", "m", "", "why, for people and the history")
+	cmd.Flags().String(requestFlag, "", "idempotency key: a write that is repeated with the same ID is applied once (default a new ID)")
+	return cmd.Flags().StringP("message", "m", "", "reason for the change, recorded in the history")
 }
 
 func (a *App) tenantCommand() *cobra.Command {
-	return group("tenant", "Tenants, the unit of isolation", "  supercluster tenant create shop\n  supercluster tenant ls",
+	return group("tenant", "Manage tenants, the unit of isolation", "  supercluster tenant create shop\n  supercluster tenant ls",
 		a.tenantCreateCommand(), a.tenantListCommand(), a.tenantDeleteCommand(), a.tenantLinkCommand())
 }
 
 func (a *App) tenantCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Create a tenant, with a namespace `default` in it",
+		Use: "create NAME", Short: "Create a tenant and its `default` namespace",
 		Example: "  supercluster tenant create shop --description 'the web shop'", Args: args(1, 1),
 	}
-	description, message := cmd.Flags().String("description", "", "free text for people"), messageFlag(cmd)
+	description, message := cmd.Flags().String("description", "", "free-form description"), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.call(cmd, func(ctx context.Context, c *client) error {
 			options, err := c.write(ctx, *message)
@@ -87,7 +87,7 @@ func (a *App) tenantListCommand() *cobra.Command {
 
 func (a *App) tenantDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a tenant that is empty", Example: "  supercluster tenant delete shop", Args: args(1, 1),
+		Use: "delete NAME", Short: "Delete an empty tenant", Example: "  supercluster tenant delete shop", Args: args(1, 1),
 	}
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -107,16 +107,16 @@ func (a *App) tenantDeleteCommand() *cobra.Command {
 }
 
 func (a *App) namespaceCommand() *cobra.Command {
-	return group("namespace", "Namespaces of a tenant", "  supercluster namespace create staging -t shop\n  supercluster namespace ls -t shop",
+	return group("namespace", "Manage the namespaces of a tenant", "  supercluster namespace create staging -t shop\n  supercluster namespace ls -t shop",
 		a.namespaceCreateCommand(), a.namespaceListCommand(), a.namespaceDeleteCommand(), a.namespaceFederateCommand())
 }
 
 func (a *App) namespaceCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Create a namespace in the tenant of --tenant",
+		Use: "create NAME", Short: "Create a namespace in the tenant specified by --tenant",
 		Example: "  supercluster namespace create staging -t shop", Args: args(1, 1),
 	}
-	description, message := cmd.Flags().String("description", "", "free text for people"), messageFlag(cmd)
+	description, message := cmd.Flags().String("description", "", "free-form description"), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.call(cmd, func(ctx context.Context, c *client) error {
 			options, err := c.write(ctx, *message)
@@ -161,7 +161,7 @@ func (a *App) namespaceListCommand() *cobra.Command {
 
 func (a *App) namespaceDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a namespace that is empty", Example: "  supercluster namespace delete staging -t shop", Args: args(1, 1),
+		Use: "delete NAME", Short: "Delete an empty namespace", Example: "  supercluster namespace delete staging -t shop", Args: args(1, 1),
 	}
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

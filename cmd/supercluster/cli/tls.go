@@ -22,21 +22,21 @@ const (
 )
 
 func (a *App) tlsCommand() *cobra.Command {
-	return group("tls", "Certificates for nodes, operators and proxies, from a CA of your own; asks no server",
+	return group("tls", "Create a CA and issue certificates for nodes, operators and proxies, without contacting a server",
 		"  supercluster tls ca --out ./tls\n  supercluster tls issue n1 --host 10.0.0.1 --out ./tls",
 		a.tlsCACommand(), a.tlsIssueCommand())
 }
 
 func (a *App) tlsCACommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ca", Short: "Make a CA: ca.pem, which everybody gets, and ca.key, which issues certificates",
-		Long: `Make a CA for the nodes and clients of a region and write it to a folder: ca.pem, the file of tls.client-ca and of --ca, and
-ca.key, which only its owner can read. Whoever has ca.key can make a certificate for anybody: no server needs it, so keep
-it elsewhere. Regions may share a CA. No file is ever overwritten.`,
+		Use: "ca", Short: "Create a CA: the public ca.pem and the signing key ca.key",
+		Long: `Create a CA for the nodes and clients of a region and write it to a directory. Use ca.pem for tls.client-ca and --ca.
+ca.key is readable only by its owner. Anyone who has ca.key can issue a certificate for any identity, and no server
+needs it, so store it elsewhere. Regions can share a CA. Existing files are never overwritten.`,
 		Example: "  supercluster tls ca --out ./tls", Args: args(0, 0),
 	}
 	out := outFlag(cmd)
-	lifetime := cmd.Flags().Duration("lifetime", caLifetime, "how long the CA holds")
+	lifetime := cmd.Flags().Duration("lifetime", caLifetime, "validity period of the CA")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		if err := a.checkMaking(*lifetime); err != nil {
 			return err
@@ -47,7 +47,7 @@ it elsewhere. Regions may share a CA. No file is ever overwritten.`,
 		}
 		made := filesIn(*out, "ca")
 		if err := pair.Write(made.Cert, made.Key, false); err != nil {
-			return orHint(err, "a CA is made once: `supercluster tls issue` uses it")
+			return orHint(err, "a CA is created only once: use `supercluster tls issue` to issue certificates from it")
 		}
 		return a.printMade(pair, madeFiles{Cert: made.Cert, Key: made.Key})
 	}
@@ -65,13 +65,14 @@ type issueFlags struct {
 func (a *App) tlsIssueCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "issue NAME", Short: "Issue a certificate for a node, an operator, a reader or a proxy",
-		Long: `Issue a certificate and write it to NAME.pem, with its key in NAME.key, which only its owner can read.
+		Long: `Issue a certificate and write it to NAME.pem. Its key is written to NAME.key, readable only by its owner.
 
-NAME is what a server's configuration lists under operators, readers or proxies: a host name, mail address or URI. A node
-needs its host in members as NAME or --host, and with --host each further one that clients call it by.
+NAME is the identity that a server's configuration lists under operators, readers or proxies: a host name, email address
+or URI. A node's certificate must include its host from members, as NAME or --host. Add a --host for every other name
+that clients use to reach the node.
 
-With --renew the files of NAME are replaced, by a certificate for the same names unless --host gives others. A server takes
-the new files within a minute, or at once with SIGHUP.`,
+--renew replaces the files of NAME with a certificate for the same names, unless --host specifies others. A server loads
+the new files within a minute, or immediately on SIGHUP.`,
 		Example: `  supercluster tls issue n1 --host 10.0.0.1 --host n1.example.org --out ./tls   # a node
   supercluster tls issue ops.example.org --out ./tls                            # operators: [ops.example.org]
   supercluster tls issue n1 --out ./tls --renew`,
@@ -79,10 +80,10 @@ the new files within a minute, or at once with SIGHUP.`,
 	}
 	var f issueFlags
 	f.out = outFlag(cmd)
-	f.from = cmd.Flags().String("from", "", "folder with ca.pem and ca.key (default that of --out)")
-	cmd.Flags().StringSliceVar(&f.hosts, "host", nil, "further host name or address that the certificate is for; may be given several times")
-	cmd.Flags().DurationVar(&f.lifetime, "lifetime", leafLifetime, "how long the certificate holds, at most as long as the CA")
-	cmd.Flags().BoolVar(&f.renew, "renew", false, "replace the files of NAME")
+	f.from = cmd.Flags().String("from", "", "directory that contains ca.pem and ca.key (defaults to --out)")
+	cmd.Flags().StringSliceVar(&f.hosts, "host", nil, "additional host name or IP address for the certificate; can be repeated")
+	cmd.Flags().DurationVar(&f.lifetime, "lifetime", leafLifetime, "validity period of the certificate, limited by the CA's expiry")
+	cmd.Flags().BoolVar(&f.renew, "renew", false, "replace the existing files of NAME")
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return a.issue(args[0], &f) }
 	return cmd
 }
@@ -92,7 +93,7 @@ func (a *App) issue(name string, f *issueFlags) error {
 		return err
 	}
 	if name == "" || strings.EqualFold(name, "ca") { // some file systems take CA.key for ca.key
-		return fault.New(fault.Invalid, "%q is not a name for a certificate here", name).WithHint("ca.pem and ca.key are the files of the CA")
+		return fault.New(fault.Invalid, "%q cannot be used as a certificate name", name).WithHint("ca.pem and ca.key are reserved for the CA")
 	}
 	now := time.Now()
 	from := filesIn(first(*f.from, *f.out), "ca")
@@ -105,7 +106,7 @@ func (a *App) issue(name string, f *issueFlags) error {
 	if f.renew {
 		old, err := tlsfiles.NamesOf(made.Cert, name)
 		if err != nil {
-			return orHint(err, "without --renew a first certificate is issued")
+			return orHint(err, "omit --renew to issue the first certificate")
 		}
 		if len(f.hosts) == 0 {
 			names = append(names, old...)
@@ -116,21 +117,21 @@ func (a *App) issue(name string, f *issueFlags) error {
 		return err
 	}
 	if err := pair.Write(made.Cert, made.Key, f.renew); err != nil {
-		return orHint(err, "--renew replaces it")
+		return orHint(err, "use --renew to replace it")
 	}
 	if now.Add(f.lifetime).Sub(pair.Leaf.NotAfter) > time.Second { // certificates know no fractions
-		a.remark("warning: the certificate ends with its CA, which is to be replaced before")
+		a.remark("warning: the certificate expires when its CA does; replace the CA before then")
 	}
 	return a.printMade(pair, madeFiles{Cert: made.Cert, Key: made.Key, CA: from.Cert})
 }
 
 func outFlag(cmd *cobra.Command) *string {
-	return cmd.Flags().String("out", ".", "folder for the files; it is made when there is none")
+	return cmd.Flags().String("out", ".", "directory for the files; created if missing")
 }
 
 func (a *App) checkMaking(lifetime time.Duration) error {
 	if lifetime <= 0 {
-		return fault.Field("--lifetime", "is %v: a certificate needs time, such as 8760h for a year", lifetime)
+		return fault.Field("--lifetime", "must be positive, got %v: use a duration such as 8760h (one year)", lifetime)
 	}
 	return checkOutput(a.flags.output)
 }

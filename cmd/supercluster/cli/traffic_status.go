@@ -17,26 +17,27 @@ const waitEvery = 250 * time.Millisecond
 
 func (a *App) trafficStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status [KIND [NAME]]", Short: "Show whether all proxies and gRPC clients have what routes, gateways and policies say",
-		Long: `Show whether all connected proxies and gRPC clients have what routes, gateways, certificates, definitions of services and
-policies say. The state is:
+		Use: "status [KIND [NAME]]", Short: "Show whether routes, gateways and policies have reached all proxies and gRPC clients",
+		Long: `Show whether routes, gateways, certificates, service definitions and policies have reached all connected proxies and
+gRPC clients. The states are:
 
-  accepted        no connected client has anything of it
-  applied         every client that it concerns has the newest version
-  pending         some have not acknowledged it yet
-  rejected        some reject it; their reason stands below
-  target-missing  what a policy is for does not exist
-  conflict        another policy for the same target counts: two regions wrote one each at the same time
-  ended           a fault is over
-  rolling-out     a share of the proxies has a new version of the policy: see "rollout status"
-  rolled-back     the last version of the policy was taken back; APPLIED counts the one before
+  accepted        the resource affects no connected client
+  applied         every affected client has the latest version
+  pending         some clients have not acknowledged it yet
+  rejected        some clients rejected it; the reason is shown below the table
+  target-missing  the policy's target does not exist
+  conflict        another policy for the same target wins: two regions wrote one concurrently
+  ended           the fault has expired
+  rolling-out     some proxies have a new version of the policy; see "rollout status"
+  rolled-back     the latest version of the policy was rolled back; APPLIED counts the previous version
 
-With --wait the command ends well once nothing is pending, and fails when something is rejected, rolled back, in conflict or not there in time.`,
+With --wait, the command succeeds once nothing is pending. It fails if a resource is rejected, rolled back or in
+conflict, or is not applied in time.`,
 		Example: "  supercluster traffic status\n  supercluster traffic status resilience web\n" +
 			"  supercluster apply -f shop.yaml && supercluster traffic status route shop --wait 30s", Args: args(0, 2),
 	}
 	watch := watchFlag(cmd)
-	wait := cmd.Flags().Duration("wait", 0, "wait so long until every client has it; then the exit code is 0")
+	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait until every client is up to date; exits with 0 when they are")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		req := &pb.ListTrafficStatusRequest{}
 		if len(args) > 0 {
@@ -113,12 +114,12 @@ func waitingFor(r *pb.ListTrafficStatusResponse, named bool) (pending string, er
 		what := x.GetKind() + " " + x.GetName()
 		switch x.GetState() {
 		case pb.TrafficState_TRAFFIC_STATE_REJECTED:
-			return "", fault.New(fault.Conflict, "%s is rejected by %s: %s", what, x.GetRejections()[0].GetProxy(), x.GetRejections()[0].GetReason())
+			return "", fault.New(fault.Conflict, "%s was rejected by %s: %s", what, x.GetRejections()[0].GetProxy(), x.GetRejections()[0].GetReason())
 		case pb.TrafficState_TRAFFIC_STATE_CONFLICT:
-			return "", fault.New(fault.Conflict, "%s is in conflict with %s, which counts", what, x.GetConflicts()[0])
+			return "", fault.New(fault.Conflict, "%s conflicts with %s, which takes precedence", what, x.GetConflicts()[0])
 		case pb.TrafficState_TRAFFIC_STATE_ENDED:
 			if named {
-				return "", fault.New(fault.Conflict, "%s is over", what)
+				return "", fault.New(fault.Conflict, "%s has expired", what)
 			}
 		case pb.TrafficState_TRAFFIC_STATE_TARGET_MISSING:
 			pending = what + " has no target"
@@ -129,7 +130,7 @@ func waitingFor(r *pb.ListTrafficStatusResponse, named bool) (pending string, er
 		}
 	}
 	if silent := r.GetSilentNodes(); pending == "" && len(silent) > 0 {
-		pending = "these nodes do not answer: " + strings.Join(silent, ", ")
+		pending = "these nodes are not responding: " + strings.Join(silent, ", ")
 	}
 	return pending, nil
 }
@@ -144,10 +145,10 @@ func (a *App) printStatuses(r *pb.ListTrafficStatusResponse, named bool) error {
 				t.note("%s: %s", what, x.GetRollout())
 			}
 			if len(x.GetConflicts()) > 0 {
-				t.note("%s: there is another one for its target, and the first by name counts: %s", what, strings.Join(x.GetConflicts(), ", "))
+				t.note("%s: another policy has the same target, and the first by name takes precedence: %s", what, strings.Join(x.GetConflicts(), ", "))
 			}
 			for _, w := range x.GetRejections() {
-				t.note("%s: %s rejects %s since %s: %s", what, w.GetProxy(), strings.TrimSpace(w.GetType()+" "+w.GetResource()), timeText(w.GetTime()), strings.Join(strings.Fields(w.GetReason()), " "))
+				t.note("%s: %s has been rejecting %s since %s: %s", what, w.GetProxy(), strings.TrimSpace(w.GetType()+" "+w.GetResource()), timeText(w.GetTime()), strings.Join(strings.Fields(w.GetReason()), " "))
 				if w.GetHeldBack() {
 					t.note("%s", heldBackText(w))
 				}
@@ -159,10 +160,10 @@ func (a *App) printStatuses(r *pb.ListTrafficStatusResponse, named bool) error {
 			}
 		}
 		for _, node := range r.GetSilentNodes() {
-			t.note("node %s does not answer: its clients are not counted", node)
+			t.note("node %s is not responding: its clients are not counted", node)
 		}
 		if len(r.GetStatuses()) == 0 {
-			t.note("nothing here configures proxies")
+			t.note("no resources that configure proxies")
 		}
 	})
 }

@@ -12,17 +12,17 @@ import (
 
 func (a *App) txnCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "txn [FILE|-]", Short: "Compare, then run one of two lists of operations on config entries, atomically",
-		Long: `Compare, then run one of two lists of operations on config entries, atomically. The file (default: the standard
-input) is JSON or YAML:
+		Use: "txn [FILE|-]", Short: "Run an atomic compare-then-else transaction on config entries",
+		Long: `Evaluate comparisons, then run one of two lists of operations on config entries, all atomically. The file (standard
+input by default) is JSON or YAML:
 
   compare: [{name: shop/limits, target: modify_revision, operator: "=", number: 12}]
   then:    [{put: {name: shop/limits, value: '{"limit": 20}', format: json}}]
   else:    [{get: {name: shop/limits}}]
 
-Targets are modify_revision, create_revision (0: it does not exist), version and value; operators =, !=, > and <.
-The target value is compared with "value", the others with "number".
-A transaction whose comparisons do not hold runs "else" and is no error.`,
+The targets are modify_revision, create_revision (0 if the entry does not exist), version and value. The operators are
+=, !=, > and <. The target value is compared with the "value" field, and the other targets with "number".
+If a comparison is false, the transaction runs "else"; this is not an error.`,
 		Example: `  supercluster txn swap.json
   echo '{"compare": [{"name": "lock", "target": "version", "number": 0}], "then": [{"put": {"name": "lock", "value": "me"}}]}' | supercluster txn`,
 		Args: args(0, 1),
@@ -42,7 +42,7 @@ A transaction whose comparisons do not hold runs "else" and is no error.`,
 			return err
 		}
 		if len(docs) != 1 {
-			return fault.New(fault.Invalid, "%s: holds %d transactions, not one", file, len(docs))
+			return fault.New(fault.Invalid, "%s: contains %d transactions, expected one", file, len(docs))
 		}
 		var request pb.TxnRequest
 		if err := docs[0].message(&request); err != nil {

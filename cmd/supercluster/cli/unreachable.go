@@ -21,18 +21,18 @@ func (p *pool) explain(err error, write bool) error {
 	}
 	e, ok := fault.As(err)
 	if ok && e.Kind == fault.Unauthenticated && p.secure && !p.certificate {
-		return fault.New(fault.Unauthenticated, "%s wants a certificate", server).WithHint(tlsHint)
+		return fault.New(fault.Unauthenticated, "%s requires a client certificate", server).WithHint(tlsHint)
 	}
 	if !ok || fromServer(e) {
 		return err
 	}
 	switch {
 	case e.Kind == fault.Unsupported && (strings.HasPrefix(text, "unknown service ") || strings.HasPrefix(text, "unknown method ")):
-		return fault.New(fault.Unsupported, "%s does not know this command: its version is an earlier one", server).
-			WithHint("upgrade it, or use the commands of its version, such as `config get`")
+		return fault.New(fault.Unsupported, "%s runs an earlier version that does not support this command", server).
+			WithHint("upgrade the server, or use a command that its version supports, such as `config get`")
 	case !unsent && (e.Kind == fault.Deadline || e.Kind == fault.Canceled && strings.Contains(text, "RST_STREAM")):
 		// At the deadline of a call the server resets its stream, which may arrive before this side's own clock is there.
-		return fault.Wrap(fault.Deadline, e.Err, "%s gave no answer in time", server).WithHint("--timeout gives it more")
+		return fault.Wrap(fault.Deadline, e.Err, "%s did not respond in time", server).WithHint("increase --timeout")
 	case !unsent && e.Kind != fault.Unavailable && e.Kind != fault.OutcomeUnknown:
 		return err
 	case strings.Contains(text, "tls: ") || strings.Contains(text, "x509: "):
@@ -45,13 +45,13 @@ func (p *pool) explain(err error, write bool) error {
 		_, why, _ := strings.Cut(text, "dialing: ")
 		return &fault.Error{
 			Kind: fault.Unavailable, Message: "cannot reach " + server + ": " + strings.TrimSuffix(why, `"`),
-			Hint: "`supercluster dev` starts a server; --server or SUPERCLUSTER_SERVER names another",
+			Hint: "start a server with `supercluster dev`, or specify another with --server or SUPERCLUSTER_SERVER",
 		}
 	case unsent && silent(text):
-		return fault.New(fault.Unavailable, "%s does not answer; nothing was done", server).
-			WithHint("does its process hang, or a firewall drop packets? --server takes several servers, separated by commas")
+		return fault.New(fault.Unavailable, "%s is not responding; nothing was changed", server).
+			WithHint("check whether its process is hung or a firewall is dropping packets; --server accepts a comma-separated list of servers")
 	case strings.Contains(text, "server preface") && !p.secure:
-		return fault.New(fault.Unauthenticated, "%s does not talk plain gRPC", server).WithHint("does it want TLS? then %s", tlsHint)
+		return fault.New(fault.Unauthenticated, "%s does not accept plaintext gRPC", server).WithHint("if it requires TLS, %s", tlsHint)
 	case p.secure && !p.certificate && !p.answered:
 		// The server refuses after the handshake, so that its reason may or may not arrive before the end.
 		return fault.New(fault.Unauthenticated, "TLS with %s failed: the server closed the connection", server).WithHint(tlsHint)

@@ -80,7 +80,7 @@ func TestInvoke_ASilentServerDidNothing(t *testing.T) {
 	for args, timeout := range map[string]string{"config put a 1": "1s", "config get a": "3s"} {
 		server := silentServer(t)
 		_, errOut, code := runCLI(t, nil, append(strings.Fields(args), "--server", server, "--timeout", timeout)...)
-		if want := fmt.Sprintf("error: %s does not answer; nothing was done (", server); code != status.ExitCode(fault.Unavailable) || !strings.HasPrefix(errOut, want) {
+		if want := fmt.Sprintf("error: %s is not responding; nothing was changed (", server); code != status.ExitCode(fault.Unavailable) || !strings.HasPrefix(errOut, want) {
 			t.Errorf("%s --timeout %s: exit code %d, error output %q", args, timeout, code, errOut)
 		}
 	}
@@ -90,7 +90,7 @@ func TestInvoke_ASilentServerDidNothing(t *testing.T) {
 func TestInvoke_AnEarlierServerLacksACommand(t *testing.T) {
 	address := (&fake{}).start(t)
 	_, errOut, code := runCLI(t, nil, "get", "route", "a", "--server", address)
-	if want := "error: " + address + " does not know this command: its version is an earlier one"; code == 0 || !strings.HasPrefix(errOut, want) {
+	if want := "error: " + address + " runs an earlier version that does not support this command"; code == 0 || !strings.HasPrefix(errOut, want) {
 		t.Errorf("exit code %d: %s", code, errOut)
 	}
 }

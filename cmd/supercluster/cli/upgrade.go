@@ -17,23 +17,23 @@ import (
 )
 
 func (a *App) upgradeCommand() *cobra.Command {
-	return group("upgrade", "Upgrade a region one node after the other", "  supercluster upgrade check\n  supercluster upgrade finish",
+	return group("upgrade", "Perform a rolling upgrade of a region", "  supercluster upgrade check\n  supercluster upgrade finish",
 		a.upgradeCheckCommand(), a.upgradeFinishCommand())
 }
 
 func (a *App) upgradeFinishCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "finish", Short: "Raise the feature level by hand; the version before can not run afterwards", Args: args(0, 0),
+		Use: "finish", Short: "Raise the feature level manually; the previous version cannot run afterwards", Args: args(0, 0),
 		Example: "  supercluster upgrade finish\n  supercluster upgrade finish --without n2",
 	}
-	without := cmd.Flags().StringSlice("without", nil, "a dead node whose version does not count, so that it can be replaced")
+	without := cmd.Flags().StringSlice("without", nil, "dead node whose version is ignored, so that it can be replaced")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.call(cmd, func(ctx context.Context, c *client) error {
 			resp, err := pb.NewMemberServiceClient(c.pool).FinishUpgrade(ctx, &pb.FinishUpgradeRequest{Without: *without})
 			if err != nil {
 				return err
 			}
-			return a.print(resp, func(t *table) { t.note("the region has feature level %d", resp.GetFeatureLevel()) })
+			return a.print(resp, func(t *table) { t.note("the region is at feature level %d", resp.GetFeatureLevel()) })
 		})
 	}
 	return cmd
@@ -63,17 +63,20 @@ type upgradeVerdict struct {
 
 func (a *App) upgradeCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "check [NODE]", Short: "Say whether the next node may be stopped, and which one it is", Args: args(0, 1),
-		Long: `Say whether the next node may be stopped, and which one it is: one that does not run the version of this program, the
-leader last. It may when all other nodes are up to date, they are a majority, and no member joins or leaves; the exit code
-is 0 then. Each node is asked at its own gRPC address, and may be of the version before. docs/operations/upgrade.md has the procedure.`,
+		Use: "check [NODE]", Short: "Show which node to upgrade next and whether it is safe to stop", Args: args(0, 1),
+		Long: `Show which node to upgrade next and whether it is safe to stop. The next node is one that does not run the version of
+this binary; the leader comes last. It is safe to stop, and the exit code is 0, if all other nodes are up to date and
+form a majority, and no member is joining or leaving.
+
+Each node is queried at its own gRPC address and can run the previous version. See docs/operations/upgrade.md for the
+procedure.`,
 		Example: "  supercluster upgrade check\n  supercluster upgrade check n2 --wait 2m",
 	}
-	wait := cmd.Flags().Duration("wait", 0, "look again until the answer is yes, for this long at most")
-	to := cmd.Flags().String("to", "", "the version that the nodes are to have (default: that of this program)")
+	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait until the node is safe to stop")
+	to := cmd.Flags().String("to", "", "target version (defaults to the version of this binary)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 && args[0] == "" {
-			return fault.Field("NODE", "is empty").WithHint("name a node, or leave the argument out")
+			return fault.Field("NODE", "is empty").WithHint("specify a node, or omit the argument")
 		}
 		for until := time.Now().Add(*wait); ; {
 			v, err := a.checkUpgrade(cmd, strings.Join(args, ""), cmp.Or(*to, a.Version))
@@ -109,7 +112,7 @@ func (a *App) printVerdict(v *upgradeVerdict) error {
 	if err := a.printPlain(v, &t); err != nil || v.OK {
 		return err
 	}
-	return fault.New(fault.Conflict, "%s", v.Verdict).WithHint("--wait looks again until the answer is yes")
+	return fault.New(fault.Conflict, "%s", v.Verdict).WithHint("use --wait to retry until the check passes")
 }
 
 func (a *App) checkUpgrade(cmd *cobra.Command, node, version string) (v upgradeVerdict, err error) {
@@ -122,7 +125,7 @@ func (a *App) checkUpgrade(cmd *cobra.Command, node, version string) (v upgradeV
 		return v, err
 	}
 	if node != "" && memberNamed(members, node) == nil {
-		return v, fault.New(fault.NotFound, "the region has no node %q", node).WithHint("`supercluster members` lists them")
+		return v, fault.New(fault.NotFound, "the region has no node %q", node).WithHint("`supercluster members` lists the nodes")
 	}
 	// A node is up to date when it has applied, a moment later, what any had applied at the first look.
 	var newest uint64
@@ -174,9 +177,9 @@ func problemOf(m *pb.Member, s *pb.GetStatusResponse, newest uint64) string {
 	case !m.GetAlive():
 		return "is dead"
 	case s == nil:
-		return "does not answer at " + cmp.Or(m.GetNode().GetGrpcAddress(), "any address yet")
+		return "is not responding at " + cmp.Or(m.GetNode().GetGrpcAddress(), "any known address")
 	case s.GetLeader() == "":
-		return "knows no leader"
+		return "has no leader"
 	case s.GetAppliedIndex() < newest:
 		return fmt.Sprintf("is %d entries behind", newest-s.GetAppliedIndex())
 	}
@@ -204,12 +207,12 @@ func (v *upgradeVerdict) judge(node, version string) {
 	}
 	switch {
 	case len(problems) > 0:
-		v.Verdict = "no node may stop now: " + strings.Join(problems, ", ")
+		v.Verdict = "no node can be stopped now: " + strings.Join(problems, ", ")
 	case v.Next == "":
-		v.OK, v.Verdict = true, fmt.Sprintf("all nodes run %s, and the region has feature level %d", version, v.FeatureLevel)
+		v.OK, v.Verdict = true, fmt.Sprintf("all nodes run %s, and the region is at feature level %d", version, v.FeatureLevel)
 	case votes && voters < 3:
-		v.Verdict = fmt.Sprintf("the region takes no writes while %s is stopped: that needs 3 voters, and it has %d", v.Next, voters)
+		v.Verdict = fmt.Sprintf("the region cannot accept writes while %s is stopped: that requires 3 voters, and it has %d", v.Next, voters)
 	default:
-		v.OK, v.Verdict = true, v.Next+" may stop now"
+		v.OK, v.Verdict = true, v.Next+" can be stopped now"
 	}
 }

@@ -9,13 +9,13 @@ import (
 
 func TestUpgradeCheck_Order(t *testing.T) {
 	for _, tt := range []struct{ versions, problem, asked, want string }{
-		{"old old old", "", "", "n2 may stop"},
-		{"old new old", "", "", "n3 may stop"},
-		{"old new new", "", "", "n1 may stop"},
+		{"old old old", "", "", "n2 can be stopped"},
+		{"old new old", "", "", "n3 can be stopped"},
+		{"old new new", "", "", "n1 can be stopped"},
 		{"new new new", "", "", "all nodes run new"},
-		{"old old new", "is 9 entries behind", "", "no node may stop"},
-		{"new new new", "is dead", "", "no node may stop"},
-		{"old old old", "is dead", "n3", "n3 may stop"},
+		{"old old new", "is 9 entries behind", "", "no node can be stopped"},
+		{"new new new", "is dead", "", "no node can be stopped"},
+		{"old old old", "is dead", "n3", "n3 can be stopped"},
 	} {
 		var v upgradeVerdict
 		for i, version := range strings.Fields(tt.versions) {

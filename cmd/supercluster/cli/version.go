@@ -20,7 +20,7 @@ func (a *App) build() build {
 
 func (a *App) versionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "Show the version of this program", Example: "  supercluster version -o json", Args: args(0, 0),
+		Use: "version", Short: "Show the version of this binary", Example: "  supercluster version -o json", Args: args(0, 0),
 		RunE: func(*cobra.Command, []string) error {
 			v, t := a.build(), table{}
 			t.note("supercluster %s (%s, %s), commit %s", v.Version, v.Go, v.System, v.Commit)

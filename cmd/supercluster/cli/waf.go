@@ -31,16 +31,16 @@ type firewall struct {
 func (a *App) wafCommand() *cobra.Command {
 	f := firewall{beside: beside{name: "waf", title: "the firewall", maxRequest: 2 << 20}}
 	cmd := &cobra.Command{
-		Use: "waf", Short: "Run the web application firewall, which proxies ask about requests",
-		Long: `Run the web application firewall, which proxies ask about requests.
+		Use: "waf", Short: "Run the web application firewall, which inspects requests for proxies",
+		Long: `Run the web application firewall, which inspects requests for proxies.
 
-It registers itself as an instance of the service waf. Policies of the kind waf say which requests proxies ask about and what is refused;
-each request brings the rules that hold for it. Run it beside the proxies, not on the machines of the servers: a request costs 1 ms of a core
-or more. Several share the requests.
+It registers itself as an instance of the service waf. Policies of kind waf specify which requests are inspected and
+which are blocked; the proxy sends the applicable rule settings with each request. Run the firewall near the proxies and
+not on the server machines, because each request takes 1 ms of CPU time or more. Multiple instances share the load.
 
-Requests that match a rule are logged, and shown by ` + "`supercluster waf events`" + `.
+Requests that match a rule are logged and listed by ` + "`supercluster waf events`" + `.
 
-SIGHUP reloads --rules and the certificates of --tls-cert, --tls-key and --tls-ca.`,
+SIGHUP reloads --rules and the certificates in --tls-cert, --tls-key and --tls-ca.`,
 		Example: `  supercluster waf
   supercluster waf --listen 10.0.0.7:8510 --tls-cert waf.pem --tls-key waf.key --tls-ca ca.pem
   supercluster waf --rules shop=/etc/waf/shop.conf
@@ -50,11 +50,11 @@ SIGHUP reloads --rules and the certificates of --tls-cert, --tls-key and --tls-c
 	}
 	flags := cmd.Flags()
 	f.addFlags(flags, 8510)
-	flags.StringVar(&f.service, "service", "waf", "service to register it as")
-	flags.StringToStringVar(&f.rules, "rules", nil, "rule set as NAME=FILE with SecRule directives, for rule_sets of policies; may be given several times")
+	flags.StringVar(&f.service, "service", "waf", "service name to register as")
+	flags.StringToStringVar(&f.rules, "rules", nil, "rule set as NAME=FILE with SecRule directives, for use in a policy's rule_sets; can be repeated")
 	f.ruleNames.Value, flags.Lookup("rules").Value = flags.Lookup("rules").Value, &f.ruleNames
-	flags.IntVar(&f.atOnce, "at-once", 0, "requests that are judged at a time (default one for each core)")
-	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register it, and tell the servers of no events")
+	flags.IntVar(&f.atOnce, "at-once", 0, "number of requests to inspect concurrently (default one per core)")
+	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register as a service instance or report events to the servers")
 	cmd.AddCommand(a.wafEventsCommand())
 	return cmd
 }
@@ -79,7 +79,7 @@ func (a *App) runFirewall(cmd *cobra.Command, f *firewall) error {
 			Event: func(e waf.Event) { logFinding(t.Log(), &e); reporter.Take(e) },
 		})
 		if err != nil {
-			t.Log().Warn("waf: a metric cannot be made", "error", err)
+			t.Log().Warn("waf: cannot create a metric", "error", err)
 		}
 		reload := func() error {
 			files, err := a.ruleSets(f.rules)
@@ -119,11 +119,11 @@ func (g *namesGiven) Set(text string) error {
 func (f *firewall) check(cmd *cobra.Command) error {
 	for n, name := range f.ruleNames.names {
 		if slices.Contains(f.ruleNames.names[:n], name) {
-			return fault.Field("--rules", "%q is given twice", name).WithHint("use another name, a pattern such as *.conf, or Include")
+			return fault.Field("--rules", "%q is specified twice", name).WithHint("use another name, a pattern such as *.conf, or Include")
 		}
 	}
 	if f.unregistered && flagSet(cmd, "service") {
-		return fault.Field("--service", "has no effect with --unregistered").WithHint("leave one of them out")
+		return fault.Field("--service", "has no effect with --unregistered").WithHint("omit one of the flags")
 	}
 	return registry.Label("--service", f.service)
 }
@@ -137,10 +137,10 @@ func (a *App) ruleSets(paths map[string]string) (map[string]*rules.Set, error) {
 		}
 		set, err := waf.ReadRuleSet(path)
 		if err != nil {
-			return nil, fault.Field("--rules", "rule set %q cannot be used: %v", name, err)
+			return nil, fault.Field("--rules", "cannot load rule set %q: %v", name, err)
 		}
 		if all[name] = set; len(set.Ignored) > 0 {
-			fmt.Fprintf(a.Err, "warning: rule set %q: settings are ignored, since policies say them: %q\n", name, set.Ignored)
+			fmt.Fprintf(a.Err, "warning: rule set %q: these settings are ignored because policies control them: %q\n", name, set.Ignored)
 		}
 	}
 	return all, nil
@@ -159,21 +159,21 @@ func logFinding(log *slog.Logger, e *waf.Event) {
 	for _, m := range e.Matches {
 		matched = append(matched, fmt.Sprintf("%d %s in %s", m.Rule, m.Message, m.Where))
 	}
-	log.Info("waf: a request matches", "refused", e.Refused, "status", e.Status, "policy", e.Tenant+"/"+e.Namespace+"/"+e.Policy, "client", e.Client,
+	log.Info("waf: request matched a rule", "refused", e.Refused, "status", e.Status, "policy", e.Tenant+"/"+e.Namespace+"/"+e.Policy, "client", e.Client,
 		"method", e.Method, "host", e.Host, "path", e.Path, "request", e.RequestID, "rules", strings.Join(matched, "; "))
 }
 
 func (a *App) wafEventsCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "events", Short: "Show the last requests that matched rules of the firewall",
+		Use: "events", Short: "Show recent requests that matched firewall rules",
 		Example: "  supercluster waf events\n  supercluster waf events --refused --policy shop\n  supercluster waf events --rule 942100 -o json", Args: args(0, 0),
 	}
 	req := &pb.ListFirewallEventsRequest{}
 	f := cmd.Flags()
-	f.StringVar(&req.Policy, "policy", "", "only those of this policy")
-	f.Uint32Var(&req.Rule, "rule", 0, "only those that match this rule")
-	f.BoolVar(&req.Refused, "refused", false, "only refused requests")
-	f.Uint32Var(&req.Limit, "limit", 0, "how many at most, up to 1000 (default 100)")
+	f.StringVar(&req.Policy, "policy", "", "show only events of this policy")
+	f.Uint32Var(&req.Rule, "rule", 0, "show only requests that matched this rule")
+	f.BoolVar(&req.Refused, "refused", false, "show only blocked requests")
+	f.Uint32Var(&req.Limit, "limit", 0, "maximum number of events, up to 1000 (default 100)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.call(cmd, func(ctx context.Context, c *client) error {
 			req.Tenant, req.Namespace = c.tenant, c.namespace
@@ -187,7 +187,7 @@ func (a *App) wafEventsCommand() *cobra.Command {
 					t.add(findingCells(e)...)
 				}
 				if len(r.GetEvents()) == 0 {
-					t.note("no request matched a rule since the servers started")
+					t.note("no request has matched a rule since the servers started")
 				}
 			})
 		})

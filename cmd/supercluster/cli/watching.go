@@ -25,7 +25,7 @@ type view func(ctx context.Context, c *client) (*pb.ReadHeader, error)
 
 // watchFlag adds --watch to a command.
 func watchFlag(cmd *cobra.Command) *bool {
-	return cmd.Flags().BoolP("watch", "w", false, "show it again at every change, until interrupted")
+	return cmd.Flags().BoolP("watch", "w", false, "print again after every change, until interrupted")
 }
 
 // show shows a view once, or with watch again whenever records of its kind change.
@@ -186,9 +186,9 @@ func (r *redraw) separator() string {
 // watchCommand makes a command that prints the events of kinds whose names match its argument, as they happen.
 func (a *App) watchCommand(use, short, example string, kinds []pb.Kind, match func(name, arg string) bool) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short, Example: example, Args: args(0, 1)}
-	from := cmd.Flags().Uint64("from-revision", 0, "first revision wanted; 0 starts after the newest")
-	incarnation := cmd.Flags().Uint64("from-incarnation", 0, "the incarnation of the region that --from-revision is of, as the last event or answer said; 0 judges nothing")
-	progress := cmd.Flags().Bool("progress", false, "also show progress marks: how far the watch has come, here and with each other region")
+	from := cmd.Flags().Uint64("from-revision", 0, "first revision to show; 0 starts after the latest")
+	incarnation := cmd.Flags().Uint64("from-incarnation", 0, "region incarnation that --from-revision belongs to, from the last event or response; 0 skips the check")
+	progress := cmd.Flags().Bool("progress", false, "also show progress events, which report the watch's position in this region and each other region")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		arg := strings.Join(args, "")
 		wanted := func(e *pb.Event) bool {
@@ -219,7 +219,7 @@ func (a *App) warnNoService(ctx context.Context, c *client, name string) {
 	service, _, _ := strings.Cut(name, "/")
 	_, err := c.registry.GetService(ctx, &pb.GetServiceRequest{Tenant: c.tenant, Namespace: c.namespace, Name: service, PageSize: 1})
 	if fault.Is(err, fault.NotFound) {
-		a.remark("warning: there is no service %q now; its changes are shown once it is registered", service)
+		a.remark("warning: service %q does not exist yet; its changes are shown once it is registered", service)
 	}
 }
 

@@ -40,9 +40,9 @@ type Local struct {
 func Machine(ctx context.Context, l Local) []Finding {
 	found := run("configuration", func(c *check) {
 		if l.Err != nil {
-			c.add(Failed, "correct it; run doctor as the server's user, who owns the keys", "%v", l.Err)
+			c.add(Failed, "fix the configuration; run doctor as the server's user, who owns the keys", "%v", l.Err)
 		}
-		c.pass("valid, with the certificates and keys that it names")
+		c.pass("valid, including the certificates and keys that it references")
 	})
 	if l.Config == nil || l.Config.DataDir == "" {
 		return found
@@ -69,7 +69,7 @@ func existingParent(dir string) string {
 func syncTime(ctx context.Context, c *check, dir string) {
 	times, err := measureSync(ctx, dir)
 	if err != nil {
-		c.add(Failed, "data-dir must be a folder that the server's user can write; run doctor as that user", "%v", err)
+		c.add(Failed, "data-dir must be a directory that the server's user can write to; run doctor as that user", "%v", err)
 		return
 	}
 	judgeSync(c, times)
@@ -79,7 +79,7 @@ func judgeSync(c *check, times []time.Duration) {
 	slices.Sort(times)
 	median, p90 := times[len(times)/2].Round(time.Microsecond), times[len(times)*9/10].Round(time.Microsecond)
 	if p90 > slowSync {
-		c.add(Warning, "every write waits for this: put data-dir on an SSD of its own", "median %v, p90 %v, above %v", median, p90, slowSync)
+		c.add(Warning, "every write waits for fsync: put data-dir on a dedicated SSD", "median %v, p90 %v, above %v", median, p90, slowSync)
 	}
 	c.pass("median %v, p90 %v", median, p90)
 }
@@ -112,7 +112,7 @@ func measureSync(ctx context.Context, dir string) (times []time.Duration, err er
 
 func (l Local) ports(c *check) {
 	if l.Running {
-		c.pass("a server runs and answers at %s", l.Config.Listen.Probe)
+		c.pass("a server is running and responds at %s", l.Config.Listen.Probe)
 		return
 	}
 	for _, one := range l.Config.Listeners() {
@@ -124,12 +124,12 @@ func (l Local) ports(c *check) {
 			err = bind("udp", one.Addr)
 		}
 		if errors.Is(err, syscall.EACCES) {
-			c.add(Warning, "the server needs CAP_NET_BIND_SERVICE, which the unit of the package grants", "%s: %v", one.Key, err)
+			c.add(Warning, "the server requires CAP_NET_BIND_SERVICE, which the packaged systemd unit grants", "%s: %v", one.Key, err)
 		} else if err != nil {
-			c.add(Failed, "stop the program that has the port, or choose another address of this machine", "%s: %v", one.Key, err)
+			c.add(Failed, "stop the program that uses the port, or choose another address of this machine", "%s: %v", one.Key, err)
 		}
 	}
-	c.pass("all are free")
+	c.pass("all ports are available")
 }
 
 func bind(network, address string) (err error) {

@@ -5,7 +5,7 @@ import "golang.org/x/sys/unix"
 func timeSync(c *check) {
 	state, err := unix.Adjtimex(&unix.Timex{}) // without modes the call only reads
 	if err != nil {
-		c.add(Skipped, syncClocks, "the kernel does not tell: %v", err)
+		c.add(Skipped, syncClocks, "cannot query the kernel: %v", err)
 	} else if state == unix.TIME_ERROR {
 		c.add(Warning, syncClocks, "the clock of this machine is not synchronized")
 	}
@@ -23,7 +23,7 @@ func localRoom(c *check, dir string) {
 	}
 	free := float64(disk.Bavail) * float64(disk.Bsize)
 	if free < minRoom {
-		c.add(Warning, "enlarge the disk; docs/reference/limits.md has sizes", "%s has only %s free", dir, gibibytes(free))
+		c.add(Warning, "enlarge the disk; see docs/reference/limits.md for sizing", "%s has only %s free", dir, gibibytes(free))
 	}
 	c.pass("%s has %s free", dir, gibibytes(free))
 }
@@ -33,7 +33,7 @@ func localFiles(c *check) {
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		c.add(Skipped, "see `ulimit -Hn`", "%v", err)
 	} else if limit.Max < minFiles {
-		c.add(Warning, raiseFiles, "a server started from this shell may open %d files; it should be allowed %d", limit.Max, minFiles)
+		c.add(Warning, raiseFiles, "a server started from this shell can open %d files; the recommended limit is %d", limit.Max, minFiles)
 	}
-	c.pass("a server started from this shell may open %d files", limit.Max)
+	c.pass("a server started from this shell can open %d files", limit.Max)
 }

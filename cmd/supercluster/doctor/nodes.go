@@ -15,7 +15,7 @@ const (
 	raiseFiles = "raise LimitNOFILE= in the unit, or `ulimit -Hn`, and restart the node"
 	// maxNodeOffset is above the resolution of HTTP's Date header, one second.
 	maxNodeOffset = 2 * time.Second
-	syncClocks    = "run an NTP client on every machine: certificates, tokens and restores to a moment go by the clock"
+	syncClocks    = "run an NTP client on every machine: certificates, tokens and point-in-time restores depend on the clock"
 )
 
 // Node is what one member answered at its advertised addresses. Dead members are not asked.
@@ -50,7 +50,7 @@ func (s *Survey) compare(c *check, first, second string, judge func(node string,
 		a, hasA := n.gauge(first)
 		b, hasB := n.gauge(second)
 		if !hasA || !hasB {
-			c.add(Skipped, "run doctor on its machine, with --config", "%s did not report it", n.Name())
+			c.add(Skipped, "run doctor with --config on the node's machine", "%s did not report this value", n.Name())
 			continue
 		}
 		least = min(least, a)
@@ -63,12 +63,12 @@ func (s *Survey) ports(c *check) {
 	answered := 0
 	for _, n := range s.Nodes {
 		if n.Err != nil {
-			c.add(Warning, "check firewalls, advertise.grpc and advertise.http: clients are given these addresses", "%s cannot be asked from here: %v", n.Name(), n.Err)
+			c.add(Warning, "check firewalls, advertise.grpc and advertise.http: clients connect to these addresses", "%s is unreachable from this machine: %v", n.Name(), n.Err)
 		} else if n.Status != nil {
 			answered++
 		}
 	}
-	c.pass("gRPC and HTTP of %d node(s) answer at their advertised addresses", answered)
+	c.pass("%d node(s) respond to gRPC and HTTP at their advertised addresses", answered)
 }
 
 func (s *Survey) clock(c *check) {
@@ -76,7 +76,7 @@ func (s *Survey) clock(c *check) {
 		ahead, behind := n.Date.Sub(n.Received), n.Sent.Sub(n.Date)
 		switch {
 		case n.Date.IsZero():
-			c.add(Skipped, "run doctor on its machine, with --config", "%s did not report it", n.Name())
+			c.add(Skipped, "run doctor with --config on the node's machine", "%s did not report this value", n.Name())
 		case ahead > maxNodeOffset:
 			c.add(Warning, syncClocks, "%s is %v ahead of this machine", n.Name(), ahead.Round(time.Second))
 		case behind > maxNodeOffset:
@@ -102,18 +102,18 @@ func (s *Survey) room(c *check) {
 			result = Failed
 		}
 		if free < 2*reserve {
-			c.add(result, advice, "%s has %s free; below %s the region refuses growth", node, gibibytes(free), gibibytes(reserve))
+			c.add(result, advice, "%s has %s free; below %s the region rejects writes that add data", node, gibibytes(free), gibibytes(reserve))
 		}
 	})
-	c.pass("every node has %s or more free", gibibytes(least))
+	c.pass("every node has at least %s free", gibibytes(least))
 }
 
 func (s *Survey) files(c *check) {
 	least := s.compare(c, "process_max_fds", "process_open_fds", func(node string, limit, open float64) {
 		// Go raises its limit to one below the hard limit. A third in use is near the two fifths at which a listener refuses.
 		if limit+1 < minFiles || open > limit/3 {
-			c.add(Warning, raiseFiles, "%s has %.0f of %.0f files open; it should be allowed %.0f", node, open, limit, max(minFiles, 4*open))
+			c.add(Warning, raiseFiles, "%s has %.0f of %.0f files open; the recommended limit is %.0f", node, open, limit, max(minFiles, 4*open))
 		}
 	})
-	c.pass("every node may open %.0f files or more", least)
+	c.pass("every node can open at least %.0f files", least)
 }

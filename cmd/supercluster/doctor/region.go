@@ -37,7 +37,7 @@ type Survey struct {
 // Region judges a survey.
 func Region(s *Survey) []Finding {
 	if s.Err != nil {
-		return []Finding{{"region", Failed, s.Err.Error(), "nothing of the region was checked; before a node's first start, use --config FILE --offline"}}
+		return []Finding{{"region", Failed, s.Err.Error(), "the region was not checked; before a node's first start, use --config FILE --offline"}}
 	}
 	return slices.Concat(
 		run("members", s.members), run("ports", s.ports), run("clock", s.clock), run("disk room", s.room), run("file limits", s.files),
@@ -46,7 +46,7 @@ func Region(s *Survey) []Finding {
 
 func (s *Survey) members(c *check) {
 	if s.Status.GetLeader() == "" {
-		c.add(Failed, "bring more than half of the voters back; see docs/operations/runbook.md", "%s knows no leader and takes no writes", s.Status.GetNode())
+		c.add(Failed, "restore a majority of the voters; see docs/operations/runbook.md", "%s has no leader and cannot accept writes", s.Status.GetNode())
 	}
 	voters := 0
 	for _, n := range s.Nodes {
@@ -54,20 +54,20 @@ func (s *Survey) members(c *check) {
 		case "", "voter":
 			voters++
 		case "joining", "leaving":
-			c.add(Warning, "let it finish before you stop a node: `supercluster members --watch`", "%s is %s: %s", n.Name(), role, n.Member.GetProgress())
+			c.add(Warning, "wait for the change to finish before you stop a node: `supercluster members --watch`", "%s is %s: %s", n.Name(), role, n.Member.GetProgress())
 		}
 		if !n.Member.GetAlive() {
-			c.add(Failed, "start it and check its Raft port; if its disk is lost: supercluster members replace "+n.Name()+
-				"; if a majority is lost: supercluster backup create --level local, then restore",
-				"%s is not heard at %s", n.Name(), n.Member.GetNode().GetRaftAddress())
+			c.add(Failed, "start the node and check its Raft port; if its disk is lost: supercluster members replace "+n.Name()+
+				"; if the quorum is lost: supercluster backup create --level local, then restore",
+				"%s is not responding at %s", n.Name(), n.Member.GetNode().GetRaftAddress())
 		}
 	}
 	if voters < 3 {
-		c.add(Warning, "run three voters: `supercluster members add NAME`", "with %d voter(s) the loss of one stops the region", voters)
+		c.add(Warning, "run three voters: `supercluster members add NAME`", "with %d voter(s), losing one stops the region", voters)
 	} else if voters%2 == 0 {
-		c.add(Warning, "add or remove one", "%d voters survive no more losses than %d", voters, voters-1)
+		c.add(Warning, "add or remove one voter", "%d voters tolerate no more failures than %d", voters, voters-1)
 	}
-	c.pass("%d voters are alive, %s leads", voters, s.Status.GetLeader())
+	c.pass("%d voters are alive, %s is the leader", voters, s.Status.GetLeader())
 }
 
 func (s *Survey) certificates(c *check) {
@@ -77,13 +77,13 @@ func (s *Survey) certificates(c *check) {
 			end := cert.GetNotAfter().AsTime()
 			ends = append(ends, end)
 			if cert.GetProblem() != "" {
-				c.add(Failed, "correct the files of tls.* before the node restarts", "%s refuses its new certificate: %s", n.Name(), cert.GetProblem())
+				c.add(Failed, "fix the tls.* files before the node restarts", "%s cannot load its new certificate: %s", n.Name(), cert.GetProblem())
 			}
 			const renew = "renew it; see docs/guides/tls.md"
 			if end.Before(s.Now) {
-				c.add(Failed, renew, "the %s certificate of %s ended %s", cert.GetUse(), n.Name(), end.Format(time.RFC3339))
+				c.add(Failed, renew, "the %s certificate of %s expired %s", cert.GetUse(), n.Name(), end.Format(time.RFC3339))
 			} else if cert.GetEndsSoon() {
-				c.add(Warning, renew, "the %s certificate of %s ends %s", cert.GetUse(), n.Name(), end.Format(time.RFC3339))
+				c.add(Warning, renew, "the %s certificate of %s expires %s", cert.GetUse(), n.Name(), end.Format(time.RFC3339))
 			}
 		}
 	}
@@ -91,7 +91,7 @@ func (s *Survey) certificates(c *check) {
 		c.pass("none in use: the API is on loopback only")
 		return
 	}
-	c.pass("the first ends %s", slices.MinFunc(ends, time.Time.Compare).Format(time.DateOnly))
+	c.pass("the earliest expiry is %s", slices.MinFunc(ends, time.Time.Compare).Format(time.DateOnly))
 }
 
 func (s *Survey) peers(c *check) {
@@ -105,9 +105,9 @@ func (s *Survey) peers(c *check) {
 	}
 	for _, p := range f.GetPeers() {
 		name, current := p.GetRegion().GetName(), p.GetAge() != nil && p.GetAge().AsDuration() <= maxCopyAge
-		const links = "let UDP through to its federation port; `supercluster federation links` has the last error"
+		const links = "allow UDP traffic to its federation port; `supercluster federation links` shows the last error"
 		if !current {
-			c.add(Failed, links, "nothing came from %s in the last %v", name, maxCopyAge)
+			c.add(Failed, links, "nothing was received from %s in the last %v", name, maxCopyAge)
 		} else if p.GetLink() != "up" {
 			c.add(Warning, links, "the link to %s is %s", name, cmp.Or(p.GetLink(), "down"))
 		}
@@ -134,23 +134,23 @@ func (s *Survey) backups(c *check) {
 		case "ok":
 			c.add(OK, "", "schedule %s covers all writes until %s", b.GetName(), b.GetCoveredUntil().AsTime().Format(time.RFC3339))
 		case "failing":
-			c.add(Failed, status, "schedule %s fails: %s", b.GetName(), strings.Join(b.GetProblems(), "; "))
+			c.add(Failed, status, "schedule %s is failing: %s", b.GetName(), strings.Join(b.GetProblems(), "; "))
 		default:
 			c.add(Warning, status, "schedule %s is %s", b.GetName(), b.GetState())
 		}
 	}
 	for _, n := range s.Nodes {
 		if last := n.Status.GetBackup().GetLast(); last != nil && s.Now.Sub(last.AsTime()) < maxBackupAge {
-			c.pass("no schedule; %s made one on request at %s", n.Name(), last.AsTime().Format(time.RFC3339))
+			c.pass("no schedule; %s created a manual backup at %s", n.Name(), last.AsTime().Format(time.RFC3339))
 		}
 	}
 	if len(c.found) == 0 {
-		c.add(Warning, "apply a backup-schedule; see docs/operations/backup.md", "no schedule, and no running node made a backup in %.0f hours", maxBackupAge.Hours())
+		c.add(Warning, "apply a backup-schedule; see docs/operations/backup.md", "no schedule, and no running node has created a backup in %.0f hours", maxBackupAge.Hours())
 	}
 }
 
 func (s *Survey) versions(c *check) {
-	const upgrade = "go on with `supercluster upgrade check`; see docs/operations/upgrade.md"
+	const upgrade = "continue with `supercluster upgrade check`; see docs/operations/upgrade.md"
 	nodes := map[string][]string{}
 	for _, n := range s.Nodes {
 		if n.Status != nil {
@@ -167,9 +167,9 @@ func (s *Survey) versions(c *check) {
 	} else if level < s.Status.GetVersionLevel() {
 		advice := upgrade
 		if s.Status.GetManualFinish() {
-			advice = "once you will not go back: `supercluster upgrade finish`"
+			advice = "when you no longer need to roll back, run `supercluster upgrade finish`"
 		}
-		c.add(Warning, advice, "the feature level is %d, and this version can do %d", level, s.Status.GetVersionLevel())
+		c.add(Warning, advice, "the feature level is %d, and this version supports %d", level, s.Status.GetVersionLevel())
 	}
 	c.pass("%s; feature level %d", strings.Join(lines, "; "), level)
 }

@@ -10,21 +10,21 @@ import (
 // secrets finds nodes that cannot decrypt what the region stores, or that could not decrypt what
 // another node will write.
 func (s *Survey) secrets(c *check) {
-	const advice = "give every node the same file as secrets.key, and restart it"
+	const advice = "use the same secrets.key file on every node, and restart the changed nodes"
 	nodes := map[string][]string{} // by key
 	for _, n := range s.Nodes {
 		status := n.Status.GetSecrets()
 		if status == nil {
-			c.add(Skipped, "run doctor again when it runs this version and can be reached", "%s did not report it", n.Name())
+			c.add(Skipped, "run doctor again when the node runs this version and is reachable", "%s did not report this value", n.Name())
 			continue
 		}
 		for _, problem := range status.GetProblems() {
-			c.add(Failed, "gateways get no such certificate from this node: correct secrets.key and restart it", "on %s, %s", n.Name(), problem)
+			c.add(Failed, "this node cannot send the affected certificates to gateways: fix secrets.key and restart the node", "on %s, %s", n.Name(), problem)
 		}
 		key := cmp.Or(status.GetKeyId(), "none")
 		if l := s.Local; l.Config != nil && l.Err == nil && l.Config.Node == n.Name() && status.GetKeyId() != "" && l.SecretsKeyID != status.GetKeyId() {
-			c.add(Warning, "unless you are correcting the key, put the old file back: after a restart the node cannot decrypt what this key encrypted",
-				"%s runs with key %s, and secrets.key in its configuration now gives %s", n.Name(), key, cmp.Or(l.SecretsKeyID, "none"))
+			c.add(Warning, "restore the previous file unless you are correcting the key: after a restart, the node cannot decrypt secrets encrypted with the running key",
+				"%s is running with key %s, but its configured secrets.key now contains %s", n.Name(), key, cmp.Or(l.SecretsKeyID, "none"))
 		}
 		nodes[key] = append(nodes[key], n.Name())
 	}
@@ -35,5 +35,5 @@ func (s *Survey) secrets(c *check) {
 	if len(nodes) > 1 {
 		c.add(Warning, advice, "secrets.key differs: %s", strings.Join(lines, "; "))
 	}
-	c.pass("every node can decrypt all that is stored")
+	c.pass("every node can decrypt all stored secrets")
 }
