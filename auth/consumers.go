@@ -116,7 +116,7 @@ func (all *consumers) find(cred credential) (*consumer, error) {
 	all.mu.RLock()
 	defer all.mu.RUnlock()
 	if all.current.byName == nil {
-		return nil, fault.New(fault.Unavailable, "no server has sent the consumers yet")
+		return nil, fault.New(fault.Unavailable, "the consumers have not been received from a server yet")
 	}
 	if found := all.current.byCredential[cred]; len(found) == 1 && !found[0].GetDisabled() {
 		return found[0], nil

@@ -105,7 +105,7 @@ func (i *issuers) provider(ctx context.Context, from source, keep time.Duration,
 		case <-wait:
 			return nil
 		case <-ctx.Done():
-			return fault.Wrap(fault.Unavailable, ctx.Err(), "the keys of %s did not come in time", from.issuer)
+			return fault.Wrap(fault.Unavailable, ctx.Err(), "timed out fetching the keys of %s", from.issuer)
 		}
 	})
 	if err != nil && p == nil {
@@ -134,7 +134,7 @@ func (i *issuers) lookup(from source, keep time.Duration, keyID string) (p *prov
 		wait = s.fetching
 	}
 	if p == nil {
-		err = cmp.Or[error](s.err, fault.New(fault.Unavailable, "the keys of %s are not there yet", from.issuer))
+		err = cmp.Or[error](s.err, fault.New(fault.Unavailable, "the keys of %s have not been fetched yet", from.issuer))
 	}
 	return p, wait, err
 }
@@ -169,7 +169,7 @@ func (i *issuers) bounded(from source, wait func() error) error {
 	}
 	defer count(-1)
 	if count(1) > maxPending {
-		return fault.New(fault.Exhausted, "%d requests wait for %s", maxPending, from.issuer)
+		return fault.New(fault.Exhausted, "%d requests are already waiting for %s", maxPending, from.issuer)
 	}
 	return wait()
 }
@@ -177,7 +177,7 @@ func (i *issuers) bounded(from source, wait func() error) error {
 func (i *issuers) refresh(from source, s *issuerState) {
 	p, err := i.fetch(i.life, from)
 	if err != nil && i.life.Err() == nil {
-		i.log.Warn("auth: the keys of an issuer cannot be fetched", "issuer", from.issuer, "error", err)
+		i.log.Warn("auth: cannot fetch the keys of an issuer", "issuer", from.issuer, "error", err)
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -195,10 +195,10 @@ func (i *issuers) fetch(ctx context.Context, from source) (*provider, error) {
 			return nil, err
 		}
 		if strings.Contains(p.Issuer, "{tenantid}") {
-			return nil, fault.New(fault.Unavailable, "%s stands for several tenants, and a policy has exactly one issuer", from.issuer).WithHint(registry.OneTenantHint)
+			return nil, fault.New(fault.Unavailable, "%s is a multi-tenant issuer, but a policy must have exactly one issuer", from.issuer).WithHint(registry.OneTenantHint)
 		}
 		if p.Issuer != from.issuer {
-			return nil, fault.New(fault.Unavailable, "%s calls itself %.200q", from.issuer, p.Issuer).WithHint("write exactly that as the issuer")
+			return nil, fault.New(fault.Unavailable, "the discovery document of %s specifies the issuer %.200q", from.issuer, p.Issuer).WithHint("set the issuer to exactly that value")
 		}
 	}
 	var set struct {
@@ -208,7 +208,7 @@ func (i *issuers) fetch(ctx context.Context, from source) (*provider, error) {
 		return nil, err
 	}
 	if set.Keys == nil { // an empty list withdraws all keys
-		return nil, fault.New(fault.Unavailable, "%.200q answers with no JWKS document", p.JWKS)
+		return nil, fault.New(fault.Unavailable, "%.200q did not return a JWKS document", p.JWKS)
 	}
 	for _, text := range set.Keys {
 		var k jose.JSONWebKey
@@ -224,7 +224,7 @@ func (i *issuers) fetch(ctx context.Context, from source) (*provider, error) {
 func (i *issuers) ask(ctx context.Context, url, credentials, form string, into any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, strings.NewReader(form))
 	if err != nil || !registry.IsHTTPS(url) {
-		return fault.New(fault.Unavailable, "%.200q is no https URL", url)
+		return fault.New(fault.Unavailable, "%.200q is not an https URL", url)
 	}
 	req.Header.Set("accept", "application/json")
 	if credentials != "" {
@@ -236,7 +236,7 @@ func (i *issuers) ask(ctx context.Context, url, credentials, form string, into a
 	}
 	res, err := i.client.Do(req)
 	if err != nil {
-		return fault.Wrap(fault.Unavailable, err, "the issuer does not answer")
+		return fault.Wrap(fault.Unavailable, err, "the issuer is unreachable")
 	}
 	defer res.Body.Close()
 	body := json.NewDecoder(withoutMark(io.LimitReader(res.Body, maxDocument)))
@@ -245,14 +245,14 @@ func (i *issuers) ask(ctx context.Context, url, credentials, form string, into a
 	}
 	switch {
 	case res.StatusCode/100 == 3:
-		return fault.New(fault.Unavailable, "%.200q redirects, which is not followed", url).WithHint("write the URL that it leads to")
+		return fault.New(fault.Unavailable, "%.200q returned a redirect, and redirects are not followed", url).WithHint("use the URL that it redirects to")
 	case res.StatusCode != http.StatusOK:
 		if body.Decode(&problem) == nil && form != "" && problem.Code == "invalid_grant" {
-			return fault.New(fault.Invalid, "the login was used already or is too old: open the page again")
+			return fault.New(fault.Invalid, "the login has expired or was already used: reload the page")
 		}
-		return fault.New(fault.Unavailable, "%.200q answers %d %.40q", url, res.StatusCode, problem.Code)
+		return fault.New(fault.Unavailable, "%.200q returned status %d %.40q", url, res.StatusCode, problem.Code)
 	case body.Decode(into) != nil:
-		return fault.New(fault.Unavailable, "%.200q answers with no JSON of at most %s", url, fault.Size(maxDocument))
+		return fault.New(fault.Unavailable, "%.200q did not return valid JSON of at most %s", url, fault.Size(maxDocument))
 	}
 	return nil
 }

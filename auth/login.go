@@ -58,7 +58,7 @@ func (s *Server) bySession(ctx context.Context, r *request) (*authv3.CheckRespon
 		return nil, nil
 	}
 	if r.secrets == nil {
-		return nil, fault.New(fault.Unsupported, "a login needs a key for its sessions").WithHint("start supercluster auth with --secrets")
+		return nil, fault.New(fault.Unsupported, "login requires a session key").WithHint("start supercluster auth with --secrets")
 	}
 	switch path, rawQuery, _ := strings.Cut(r.http.GetPath(), "?"); path {
 	case l.GetLogout():
@@ -71,7 +71,7 @@ func (s *Server) bySession(ctx context.Context, r *request) (*authv3.CheckRespon
 		if answer, err := r.admitSession(r.secrets); answer != nil || err != nil {
 			return answer, err // it may be the callback of a later policy
 		}
-		return nil, fault.New(fault.Invalid, "this login was begun in another browser, or too long ago: allow cookies and open the page again")
+		return nil, fault.New(fault.Invalid, "this login has expired or was started in another browser: allow cookies and reload the page")
 	default:
 		return r.admitSession(r.secrets)
 	}
@@ -89,7 +89,7 @@ func (s *Server) beginLogin(ctx context.Context, r *request) (*authv3.CheckRespo
 		return nil, err
 	}
 	if !registry.IsHTTPS(p.Authorization) {
-		return nil, fault.New(fault.Unavailable, "%s names no authorization_endpoint with https", l.GetIssuer())
+		return nil, fault.New(fault.Unavailable, "%s does not advertise an https authorization_endpoint", l.GetIssuer())
 	}
 	a := attempt{browser: rand.Text(), verifier: rand.Text() + rand.Text(), nonce: rand.Text(), target: r.http.GetPath()}
 	if own, _ := r.cookies(); len(own[browserCookie]) == len(a.browser) {
@@ -105,7 +105,7 @@ func (s *Server) beginLogin(ctx context.Context, r *request) (*authv3.CheckRespo
 		"state": {r.secrets.seal(r.purpose("state"), a.encode(), r.now)}, "nonce": {a.nonce},
 		"code_challenge": {base64.RawURLEncoding.EncodeToString(sum[:])}, "code_challenge_method": {"S256"},
 	})
-	return reply(http.StatusFound, "log in first", "location", to, setCookie, r.cookie(browserCookie, a.browser, loginTime)), nil
+	return reply(http.StatusFound, "login required", "location", to, setCookie, r.cookie(browserCookie, a.browser, loginTime)), nil
 }
 
 func withQuery(endpoint string, query url.Values) string {
@@ -120,9 +120,9 @@ func (s *Server) completeLogin(ctx context.Context, r *request, a attempt, query
 	issuer := r.policy.GetLogin().GetIssuer()
 	switch {
 	case query.Has("iss") && query.Get("iss") != issuer: // RFC 9207
-		return nil, fault.New(fault.Invalid, "the login comes from another provider")
+		return nil, fault.New(fault.Invalid, "the login response is from a different provider")
 	case query.Get("code") == "":
-		return nil, fault.New(fault.Denied, "the provider refused the login: %.40q", query.Get("error"))
+		return nil, fault.New(fault.Denied, "the provider rejected the login: %.40q", query.Get("error"))
 	}
 	var claims []byte
 	var idToken string
@@ -134,7 +134,7 @@ func (s *Server) completeLogin(ctx context.Context, r *request, a attempt, query
 	}
 	sealed := r.secrets.seal(r.purpose("session"), claims, r.now)
 	if len(sealed) > sessionParts*partSize {
-		return nil, fault.New(fault.TooLarge, "the claims of a user have %d bytes, too many for cookies", len(claims)).WithHint("ask for fewer scopes or groups")
+		return nil, fault.New(fault.TooLarge, "the user's claims are %d bytes long, too large to store in cookies", len(claims)).WithHint("request fewer scopes or groups")
 	}
 	cookies := slices.Concat(r.sessionCookies(sealed), r.idTokenCookies(r.secrets.seal(r.purpose("id_token"), []byte(idToken), r.now)))
 	// The origin goes first: a browser would take a target such as //other.example for another host.
@@ -163,7 +163,7 @@ func (s *Server) redeem(ctx context.Context, r *request, a attempt, code string)
 	}
 	var claims claimSet
 	if json.Unmarshal(payload, &claims) != nil || claims.text("nonce") != a.nonce || claims.text("sub") == "" || claims["azp"] != nil && claims.text("azp") != l.GetClientId() {
-		return nil, "", fault.New(fault.Denied, "the provider's token is not for this login")
+		return nil, "", fault.New(fault.Denied, "the provider's token does not belong to this login")
 	}
 	claims = s.withUserinfo(ctx, p, tokens.Access, claims)
 	for _, name := range []string{"nonce", "at_hash", "c_hash", "exp", "nbf", "jti"} { // about the token, which the session outlives
@@ -199,7 +199,7 @@ func (s *Server) withUserinfo(ctx context.Context, p *provider, accessToken stri
 	}
 	var more claimSet
 	if err := s.issuers.ask(ctx, p.Userinfo, "Bearer "+accessToken, "", &more); err != nil || more.text("sub") != claims.text("sub") {
-		s.cfg.Log.Warn("auth: a session has only the claims of the ID token, since userinfo failed or is of another subject", "issuer", p.Issuer, "error", err)
+		s.cfg.Log.Warn("auth: userinfo failed or returned a different subject; the session has only the claims of the ID token", "issuer", p.Issuer, "error", err)
 		return claims
 	}
 	maps.Copy(more, claims)

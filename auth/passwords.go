@@ -37,7 +37,7 @@ func (s *Server) byPassword(ctx context.Context, r *request) (*authv3.CheckRespo
 	text, err := base64.StdEncoding.DecodeString(encoded)
 	name, password, ok := strings.Cut(string(text), ":")
 	if err != nil || !ok {
-		return nil, fault.New(fault.Unauthenticated, "the credentials are not NAME:PASSWORD in base64")
+		return nil, fault.New(fault.Unauthenticated, "the credentials must be NAME:PASSWORD encoded as base64")
 	}
 	c, err := s.consumers.find(credential{in: r.namespace(), username: name})
 	if err != nil {
@@ -67,7 +67,7 @@ func (p *passwords) verify(ctx context.Context, tenant string, c *consumer, pass
 		hash := []byte(c.GetPasswordHash())
 		cost, _ := bcrypt.Cost(hash) // records of other regions were not validated here
 		if cost > registry.MaxPasswordCost || bcrypt.CompareHashAndPassword(hash, password) != nil {
-			return fault.New(fault.Unauthenticated, "the name or the password is wrong")
+			return fault.New(fault.Unauthenticated, "invalid user name or password")
 		}
 		c.verified.Store(&sum)
 		return nil

@@ -114,7 +114,7 @@ func (r *request) admitConsumer(c *pb.Consumer, header string) *authv3.CheckResp
 func (r *request) admitClaims(payload []byte) (*authv3.CheckResponse, error) {
 	claims := &structpb.Struct{}
 	if json.Unmarshal(payload, claims) != nil {
-		return nil, fault.New(fault.Unauthenticated, "the claims are no JSON object")
+		return nil, fault.New(fault.Unauthenticated, "the claims are not a JSON object")
 	}
 	for _, name := range registry.ScopeClaims() {
 		if text := claims.GetFields()[name].GetStringValue(); text != "" {
@@ -127,7 +127,7 @@ func (r *request) admitClaims(payload []byte) (*authv3.CheckResponse, error) {
 	}
 	subject := claims.GetFields()["sub"].GetStringValue()
 	if !httpguts.ValidHeaderFieldValue(subject) {
-		return nil, fault.New(fault.Unauthenticated, "the subject has control characters")
+		return nil, fault.New(fault.Unauthenticated, "the subject contains control characters")
 	}
 	ok := &authv3.OkHttpResponse{Headers: headers(registry.HeaderSubject, subject, registry.HeaderClaims, base64.RawURLEncoding.EncodeToString(payload))}
 	return admit(ok, map[string]*structpb.Value{r.check.GetClaimsKey(): structpb.NewStructValue(claims)}), nil

@@ -34,17 +34,17 @@ func ParseSecrets(text []byte) (*Secrets, error) {
 		key, undecoded := base64.StdEncoding.DecodeString(encoded)
 		aead, err := chacha20poly1305.NewX(key) // its nonces are long enough to be random, however many logins strangers begin
 		if undecoded != nil || err != nil {
-			return nil, fault.Field("--secrets", "session_keys[%d] is not 32 bytes in base64", n).WithHint("make one with `openssl rand -base64 32`")
+			return nil, fault.Field("--secrets", "session_keys[%d] must be 32 bytes encoded as base64", n).WithHint("generate a key with `openssl rand -base64 32`")
 		}
 		s.keys = append(s.keys, aead)
 	}
 	for n, c := range file.Clients {
 		if !registry.IsHTTPS(c.Issuer) || c.ID == "" || c.Secret == "" {
-			return nil, fault.Field("--secrets", "clients[%d] needs an https URL as issuer, a client_id and a secret", n)
+			return nil, fault.Field("--secrets", "clients[%d] requires an https issuer URL, a client_id and a secret", n)
 		}
 		key := client{cmp.Or(c.Tenant, registry.DefaultTenant), c.Issuer, c.ID}
 		if earlier := s.clients[key]; earlier != "" && earlier != c.Secret {
-			return nil, fault.Field("--secrets", "clients[%d] has the tenant, issuer and client_id of an earlier client", n).WithHint("keep one secret for each client")
+			return nil, fault.Field("--secrets", "clients[%d] has the same tenant, issuer and client_id as an earlier client", n).WithHint("specify one secret per client")
 		}
 		s.clients[key] = c.Secret
 	}

@@ -27,11 +27,11 @@ func readSecretsFile(data []byte) (file secretsFile, err error) {
 			WithHint(`write session_keys: ["KEY"] and clients: [{issuer: URL, client_id: "ID", secret: "SECRET"}]`)
 	}
 	if flaw := syntax.Flaw(data); flaw != nil {
-		return file, fault.Field("--secrets", "is no YAML with session_keys: %v", flaw)
+		return file, fault.Field("--secrets", "is not a valid YAML file with session_keys: %v", flaw)
 	}
 	documents, err := syntax.Documents("", data)
 	if len(documents) > 1 {
-		return file, wrong("has %d documents instead of one", len(documents))
+		return file, wrong("contains %d documents instead of one", len(documents))
 	}
 	if len(documents) == 1 {
 		var fields *yaml.LoadErrors
@@ -40,7 +40,7 @@ func readSecretsFile(data []byte) (file secretsFile, err error) {
 		}
 	}
 	if err != nil || len(file.SessionKeys) == 0 {
-		return file, wrong("is no YAML with session_keys")
+		return file, wrong("is not a valid YAML file with session_keys")
 	}
 	return file, nil
 }

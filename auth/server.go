@@ -68,11 +68,11 @@ func New(cfg Config) (*Server, error) {
 	s.secrets.Store(cfg.Secrets)
 	var errs [3]error
 	s.checked, errs[0] = cfg.Meter.Float64Histogram("supercluster.auth.duration", metric.WithUnit("s"),
-		metric.WithDescription("How long proxies waited for a check of credentials, by tenant and status."),
+		metric.WithDescription("Time that proxies waited for a credential check, by tenant and status."),
 		metric.WithExplicitBucketBoundaries(.0001, .001, .01, .1, .5, 2))
 	_, errs[1] = cfg.Meter.Int64ObservableGauge("supercluster.auth.consumers", metric.WithDescription("Consumers that have credentials."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error { o.Observe(s.consumers.count()); return nil }))
-	_, errs[2] = cfg.Meter.Int64ObservableGauge("supercluster.auth.following", metric.WithDescription("1 while a server sends the changes of consumers."),
+	_, errs[2] = cfg.Meter.Int64ObservableGauge("supercluster.auth.following", metric.WithDescription("1 while consumer changes are being received from a server, otherwise 0."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			o.Observe(s.consumers.following.Load())
 			return nil
@@ -116,13 +116,13 @@ func checkOf(ctx context.Context) (*pb.AuthCheck, error) {
 			return check, nil
 		}
 	}
-	return nil, fault.New(fault.Invalid, "the call has no policy").WithHint("proxies ask this service for policies of the kind access; it is not for `external`")
+	return nil, fault.New(fault.Invalid, "the call has no policy").WithHint("this service handles policies of kind access; it cannot be used as `external`")
 }
 
 // answer tries the kinds of credentials that the policy takes, the cheapest first. Each returns nil, nil for a request without its kind.
 func (s *Server) answer(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
 	if name := r.repeated(); name != "" {
-		return nil, fault.New(fault.Invalid, "the request has more than one header %s", name)
+		return nil, fault.New(fault.Invalid, "the request has more than one %s header", name)
 	}
 	var refused error
 	for _, try := range []func(context.Context, *request) (*authv3.CheckResponse, error){s.byKey, s.byToken, s.byPassword, s.bySession} {
@@ -142,7 +142,7 @@ func (s *Server) answer(ctx context.Context, r *request) (*authv3.CheckResponse,
 	case r.policy.GetLogin() != nil && r.navigates():
 		return s.beginLogin(ctx, r)
 	case r.policy.GetApiKey() != nil:
-		return nil, fault.New(fault.Unauthenticated, "credentials are missing: a key belongs into the header %s, never into the URL", r.policy.GetApiKey().GetHeader())
+		return nil, fault.New(fault.Unauthenticated, "credentials are missing: send the API key in the %s header, not in the URL", r.policy.GetApiKey().GetHeader())
 	default:
 		return nil, fault.New(fault.Unauthenticated, "credentials are missing")
 	}
@@ -160,9 +160,9 @@ func (s *Server) refusal(r *request, err error) *authv3.CheckResponse {
 		return reply(http.StatusBadRequest, e.Message, r.tokenError(invalidRequest)...)
 	}
 	if s.logged.Allow() {
-		s.cfg.Log.Warn("auth: credentials cannot be checked", "policy", r.policyName(), "error", err)
+		s.cfg.Log.Warn("auth: cannot verify credentials", "policy", r.policyName(), "error", err)
 	}
-	return reply(http.StatusServiceUnavailable, "credentials cannot be checked now", "retry-after", "1")
+	return reply(http.StatusServiceUnavailable, "credentials cannot be verified at the moment", "retry-after", "1")
 }
 
 func (s *Server) byKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {

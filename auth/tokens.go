@@ -48,7 +48,7 @@ func (s *Server) byToken(ctx context.Context, r *request) (*authv3.CheckResponse
 func (s *Server) verify(ctx context.Context, j *pb.Jwt, token string, now time.Time) ([]byte, error) {
 	signed, err := jose.ParseSignedCompact(token, algorithms)
 	if err != nil {
-		return nil, fault.New(fault.Unauthenticated, "the token is no JWT that a public key verifies")
+		return nil, fault.New(fault.Unauthenticated, "the token is not a JWT signed with a public-key algorithm")
 	}
 	header, keep := signed.Signatures[0].Header, cmp.Or(j.GetKeys().GetKeep().AsDuration(), registry.DefaultKeepKeys)
 	p, err := s.issuers.provider(ctx, source{j.GetIssuer(), j.GetKeys().GetUrl()}, keep, header.KeyID)
@@ -63,7 +63,7 @@ func (s *Server) verify(ctx context.Context, j *pb.Jwt, token string, now time.T
 			return payload, checkClaims(j, payload, now)
 		}
 	}
-	return nil, fault.New(fault.Unauthenticated, "the token is not signed by a key of the issuer")
+	return nil, fault.New(fault.Unauthenticated, "the token is not signed by any of the issuer's keys")
 }
 
 func checkClaims(j *pb.Jwt, payload []byte, now time.Time) error {
@@ -71,15 +71,15 @@ func checkClaims(j *pb.Jwt, payload []byte, now time.Time) error {
 	skew := cmp.Or(j.GetClockSkew().AsDuration(), registry.DefaultClockSkew)
 	switch {
 	case josejson.Unmarshal(payload, &c) != nil: // unlike encoding/json it does not take EXP for exp
-		return fault.New(fault.Unauthenticated, "the claims of the token are malformed")
+		return fault.New(fault.Unauthenticated, "the token has malformed claims")
 	case c.Issuer != j.GetIssuer():
-		return fault.New(fault.Unauthenticated, "the token is of another issuer")
+		return fault.New(fault.Unauthenticated, "the token is from a different issuer")
 	case c.Expiry == nil || now.Add(-skew).After(c.Expiry.Time()):
-		return fault.New(fault.Unauthenticated, "the token has expired, or has no end")
+		return fault.New(fault.Unauthenticated, "the token has expired or has no exp claim")
 	case c.NotBefore != nil && now.Add(skew).Before(c.NotBefore.Time()):
 		return fault.New(fault.Unauthenticated, "the token is not valid yet")
 	case len(j.GetAudiences()) > 0 && !slices.ContainsFunc(j.GetAudiences(), c.Audience.Contains):
-		return fault.New(fault.Denied, "the token is for another audience")
+		return fault.New(fault.Denied, "the token is for a different audience")
 	}
 	return nil
 }

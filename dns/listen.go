@@ -66,9 +66,9 @@ func listenFault(network, addr string, err error) error {
 	f := fault.Wrap(fault.Unavailable, err, "cannot listen for DNS on %s %s", network, addr)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return f.WithHint("another program uses the port; stop it or set listen.dns")
+		return f.WithHint("the port is in use by another program; stop that program or change listen.dns")
 	case errors.Is(err, syscall.EACCES):
-		return f.WithHint("ports below 1024 need a privilege (CAP_NET_BIND_SERVICE)")
+		return f.WithHint("ports below 1024 require the CAP_NET_BIND_SERVICE capability")
 	default:
 		return f.WithHint("check listen.dns")
 	}

@@ -51,13 +51,13 @@ func newMetrics(meter metric.Meter) *metrics {
 				return nil
 			}))
 	}
-	plain("truncated", "Answers that did not fit into their message.", &m.truncated)
-	plain("ignored", "Packets that were no query.", &m.ignored)
-	plain("limited", "UDP queries over the rate of their source.", &m.limited)
-	plain("connections.refused", "TCP connections over a limit.", &m.refusedConns)
-	plain("stale", "Answers marked as stale: from an old copy of another region, or of endpoints that were last known.", &m.stale)
+	plain("truncated", "Responses that were truncated to fit the message size.", &m.truncated)
+	plain("ignored", "Packets ignored because they were not queries.", &m.ignored)
+	plain("limited", "UDP queries that exceeded the rate limit of their source.", &m.limited)
+	plain("connections.refused", "TCP connections rejected because of a connection limit.", &m.refusedConns)
+	plain("stale", "Responses marked as stale because they use an outdated copy of another region or last known endpoints.", &m.stale)
 	_, _ = meter.Int64ObservableCounter("supercluster.dns.answers",
-		metric.WithDescription("Answers sent, by transport and code."),
+		metric.WithDescription("Responses sent, by transport and response code."),
 		metric.WithInt64Callback(m.observeAnswers))
 	return m
 }

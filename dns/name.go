@@ -23,7 +23,7 @@ func newZone(field, name string) (zone, error) {
 	var z zone
 	for label := range strings.SplitSeq(strings.TrimSuffix(strings.ToLower(name), "."), ".") {
 		if label == "" || len(label) > 63 || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
-			return zone{}, fault.Field(field, "%q is not a domain name", name)
+			return zone{}, fault.Field(field, "%q is not a valid domain name", name)
 		}
 		z.wire += string(rune(len(label))) + label
 		z.depth++

@@ -40,7 +40,7 @@ func (t *tcpServer) serve(ctx context.Context) error {
 			if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return nil
 			}
-			t.log.Warn("dns: accept", "error", err)
+			t.log.Warn("dns: cannot accept a TCP connection", "error", err)
 			pause(ctx, 10*time.Millisecond)
 			continue
 		}

@@ -29,7 +29,7 @@ func (s *Server) serveUDP(ctx context.Context, conn *net.UDPConn) error {
 			if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return nil
 			}
-			s.log.Warn("dns: receive", "error", err)
+			s.log.Warn("dns: cannot receive a UDP packet", "error", err)
 			pause(ctx, 10*time.Millisecond)
 			continue
 		}

@@ -58,7 +58,7 @@ func refuse(addr netip.Addr, allowLinkLocal bool) error {
 }
 
 func refused(addr netip.Addr, why string) error {
-	return fault.New(fault.Denied, "checks do not connect to %v: it %s", addr, why)
+	return fault.New(fault.Denied, "health checks must not connect to %v: it %s", addr, why)
 }
 
 // Dialer returns a dialer for addresses that users supply. It refuses the addresses that checks must not connect to.
@@ -87,7 +87,7 @@ type addressFilter struct {
 func (g *addressFilter) permit(kind pb.CheckType, address string) error {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
-		return fault.Wrap(fault.Denied, err, "checks connect to IP addresses only")
+		return fault.Wrap(fault.Denied, err, "health checks can only connect to IP addresses")
 	}
 	if err := refuse(to.Addr(), g.allowLinkLocal); err != nil {
 		return err
@@ -97,11 +97,11 @@ func (g *addressFilter) permit(kind pb.CheckType, address string) error {
 	}
 	name := strings.ToUpper(registry.CheckTypeName(kind))
 	if g.isOwn(to) {
-		return fault.New(fault.Denied, "%s checks do not ask this server's own ports, such as %v", name, to).WithHint("check it with grpc or tcp")
+		return fault.New(fault.Denied, "%s checks must not target this server's own ports, such as %v", name, to).WithHint("use a grpc or tcp check instead")
 	}
 	if node := g.nodeAt(to); node != "" {
-		return fault.New(fault.Denied, "%s checks do not ask the servers of this region, and %v is one of node %s", name, to, node).
-			WithHint("check it with grpc or tcp")
+		return fault.New(fault.Denied, "%s checks must not target the servers of this region, and %v belongs to node %s", name, to, node).
+			WithHint("use a grpc or tcp check instead")
 	}
 	return nil
 }

@@ -32,9 +32,9 @@ func reason(ctx context.Context, t target, err error) string {
 // timedOut describes a time-out. Without a connection the cause is a firewall or a dead host, else a busy server.
 func timedOut(t target, connecting bool) string {
 	if connecting {
-		return fmt.Sprintf("connecting timed out after %v", t.timeout)
+		return fmt.Sprintf("connection timed out after %v", t.timeout)
 	}
-	return fmt.Sprintf("connected, but the answer timed out after %v", t.timeout)
+	return fmt.Sprintf("connected, but the response timed out after %v", t.timeout)
 }
 
 // lasting reports whether a failed write would fail again if retried.

@@ -70,7 +70,7 @@ func (f *forwarder) add(r *Runner, b *batch) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.queued+len(b.targets) > maxQueued {
-		return fault.New(fault.Busy, "%d heartbeats wait for node %s already", f.queued, f.node).WithRetryAfter(time.Second)
+		return fault.New(fault.Busy, "%d heartbeats are already queued for node %s", f.queued, f.node).WithRetryAfter(time.Second)
 	}
 	if !f.busy && !r.tasks.Go(func() { f.run(r) }) {
 		return fault.New(fault.Unavailable, "this node is stopping").WithHint("send heartbeats to another node")
@@ -154,7 +154,7 @@ func (f *forwarder) call(r *Runner, hops byte, targets []*pb.HeartbeatTarget) (u
 	}
 	payload, err := proto.MarshalOptions{}.MarshalAppend([]byte{hops}, req)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "encode heartbeats")
+		return nil, fault.Wrap(fault.Invalid, err, "cannot encode heartbeats")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
@@ -164,12 +164,12 @@ func (f *forwarder) call(r *Runner, hops byte, targets []*pb.HeartbeatTarget) (u
 	}
 	var res pb.HeartbeatResponse
 	if err := proto.Unmarshal(answer, &res); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the answer of node %s to heartbeats does not parse", f.node)
+		return nil, fault.Wrap(fault.Internal, err, "cannot decode the heartbeat response from node %s", f.node)
 	}
 	unknown = res.GetUnknown()
 	slices.Sort(unknown)
 	if n := len(unknown); n > 0 && int(unknown[n-1]) >= len(targets) {
-		return nil, fault.New(fault.Internal, "node %s answered heartbeats that were not sent", f.node)
+		return nil, fault.New(fault.Internal, "node %s responded to heartbeats that were not sent", f.node)
 	}
 	return unknown, nil
 }

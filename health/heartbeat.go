@@ -35,11 +35,11 @@ func (r *Runner) Heartbeat(ctx context.Context, targets []*pb.HeartbeatTarget) (
 // in one byte, and a HeartbeatRequest; the answer is a HeartbeatResponse.
 func (r *Runner) HandleHeartbeat(ctx context.Context, from string, payload []byte) ([]byte, error) {
 	if len(payload) == 0 {
-		return nil, fault.New(fault.Invalid, "an empty heartbeat message from node %s", from)
+		return nil, fault.New(fault.Invalid, "node %s sent an empty heartbeat message", from)
 	}
 	var req pb.HeartbeatRequest
 	if err := proto.Unmarshal(payload[1:], &req); err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "a heartbeat message from node %s does not parse", from)
+		return nil, fault.Wrap(fault.Invalid, err, "cannot decode a heartbeat message from node %s", from)
 	}
 	if err := valid(req.GetTargets()); err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (r *Runner) HandleHeartbeat(ctx context.Context, from string, payload []byt
 	}
 	answer, err := proto.Marshal(&pb.HeartbeatResponse{Unknown: unknown})
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "encode the answer to heartbeats")
+		return nil, fault.Wrap(fault.Internal, err, "cannot encode the heartbeat response")
 	}
 	return answer, nil
 }
@@ -62,7 +62,7 @@ func valid(targets []*pb.HeartbeatTarget) error {
 	}
 	for i, t := range targets {
 		if _, ok := pb.Health_name[int32(t.GetHealth())]; !ok {
-			return fault.Field(fmt.Sprintf("targets[%d].health", i), "%d is not a health", t.GetHealth())
+			return fault.Field(fmt.Sprintf("targets[%d].health", i), "%d is not a valid health status", t.GetHealth())
 		}
 	}
 	return nil
@@ -147,7 +147,7 @@ func (r *Runner) retryAdopted(ctx context.Context, targets []*pb.HeartbeatTarget
 		select {
 		case <-adopted:
 		case <-ctx.Done():
-			return fault.New(fault.Unavailable, "this node has not taken in %d new checks yet", len(targets)).WithHint("retry")
+			return fault.New(fault.Unavailable, "this node has not loaded %d new checks yet", len(targets)).WithHint("retry")
 		}
 	}
 }

@@ -106,7 +106,7 @@ func (l *loop) run() error {
 func (l *loop) detectPause(now time.Duration) {
 	if gap := now - l.last; gap > maxGap {
 		l.paused, l.gap = now, max(l.gap, gap)
-		l.log.Warn("health: this process paused; failures seen over the pause do not count", "pause", gap)
+		l.log.Warn("health: this process was paused; ignoring failures observed during the pause", "pause", gap)
 	}
 	l.last = now
 }
@@ -119,7 +119,7 @@ func (l *loop) onTick(now time.Duration) {
 	l.writer.add(changed...)
 	if held > 0 {
 		l.metrics.held.Add(l.ctx, int64(held))
-		l.log.Warn("health: TTL checks that expired together are held for one more TTL", "checks", held)
+		l.log.Warn("health: many TTL checks expired at once; extending them by one TTL", "checks", held)
 	}
 	l.removeDue(now)
 	if now-l.reasonsQueued >= reasonsPeriod {
@@ -131,7 +131,7 @@ func (l *loop) onTick(now time.Duration) {
 	}
 	l.nodesRead = now
 	if names := l.alive(); !slices.Equal(names, l.nodes.names) {
-		l.log.Info("health: the live nodes of the region changed; checks move", "before", l.nodes.names, "now", names)
+		l.log.Info("health: the live nodes of the region changed; reassigning checks", "before", l.nodes.names, "now", names)
 		l.nodes = newNodeSet(names)
 		l.Runner.nodes.Store(l.nodes)
 		l.dropForwarders(names)

@@ -34,15 +34,15 @@ func newMetrics(m metric.Meter, r *Runner) *metrics {
 		return c
 	}
 	out := &metrics{
-		probes:      counter("probes", "Probes that ended, by type of check and result."),
-		transitions: counter("transitions", "Transitions written, by the new health."),
-		writes:      counter("writes", "Operations proposed and applied; one holds several transitions."),
+		probes:      counter("probes", "Completed probes, by check type and result."),
+		transitions: counter("transitions", "Health transitions written, by new health status."),
+		writes:      counter("writes", "Write operations proposed and applied. One operation can contain several transitions."),
 		heartbeats:  counter("heartbeats", "Heartbeats received, from clients and from other nodes."),
-		held:        counter("expiries.held", "Expiries of TTL checks that were held for one TTL."),
+		held:        counter("expiries.held", "TTL check expirations that were postponed by one TTL."),
 		results:     map[pb.CheckType]map[pb.Health]metric.MeasurementOption{},
 	}
 	out.delay, _ = m.Float64Histogram("supercluster.health.probe.delay", metric.WithUnit("s"),
-		metric.WithDescription("How late probes start."), metric.WithExplicitBucketBoundaries(0.001, 0.01, 0.1, 0.5, 1, 5))
+		metric.WithDescription("Delay between the scheduled and the actual start of a probe."), metric.WithExplicitBucketBoundaries(0.001, 0.01, 0.1, 0.5, 1, 5))
 	for kind := range pb.CheckType_name {
 		byHealth := map[pb.Health]metric.MeasurementOption{}
 		for h := range pb.Health_name {
@@ -54,14 +54,14 @@ func newMetrics(m metric.Meter, r *Runner) *metrics {
 	}
 	out.zero()
 	_, _ = m.Int64ObservableGauge("supercluster.health.sessions",
-		metric.WithDescription("TTL checks of this node."),
+		metric.WithDescription("TTL checks assigned to this node."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			count, _ := r.sessions.counts()
 			o.Observe(int64(count))
 			return nil
 		}))
 	_, _ = m.Int64ObservableGauge("supercluster.health.checks",
-		metric.WithDescription("Active checks of this node."),
+		metric.WithDescription("Active checks assigned to this node."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			o.Observe(r.active.Load())
 			return nil

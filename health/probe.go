@@ -92,7 +92,7 @@ func (p prober) probe(ctx context.Context, t target, conn io.Closer) outcome {
 	case pb.CheckType_CHECK_TYPE_UDP:
 		return p.datagram(ctx, t)
 	default:
-		return failed("this version does not know checks of type %d: upgrade this node", t.kind)
+		return failed("this version does not support checks of type %d: upgrade this node", t.kind)
 	}
 }
 

@@ -90,9 +90,9 @@ func (l *grpcConn) reason(ctx context.Context, t target, err error) string {
 	case s.Code() == codes.Unimplemented:
 		return "the server does not implement grpc.health.v1"
 	case s.Code() == codes.NotFound:
-		return "the server does not know this service"
+		return "the server reports that the service is unknown"
 	case strings.Contains(s.Message(), "server preface"): // the answer to the first bytes was not that of HTTP/2
-		return "no gRPC answer; perhaps the server wants TLS, which grpc checks do not speak; check it with tls"
+		return "no gRPC response; the server may require TLS, which grpc checks do not support; use a tls check instead"
 	default:
 		return fmt.Sprintf("%v: %s", s.Code(), s.Message())
 	}

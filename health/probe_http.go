@@ -26,7 +26,7 @@ const (
 // tlsAlert is the first byte that a TLS server answers to plain text. No HTTP response begins with it.
 const tlsAlert = 21
 
-var errWantsTLS = errors.New("TLS error: the server wants TLS; check it with https")
+var errWantsTLS = errors.New("TLS error: the server requires TLS; use an https check instead")
 
 // httpConn is a connection that is reused between probes. Unlike one of http.Transport it has no goroutine, so 10,000
 // idle checks cost only sockets and small buffers.
@@ -121,7 +121,7 @@ func exchange(ctx context.Context, t target, l *httpConn, request []byte) (out o
 	first, err := l.reader.Peek(1)
 	if err != nil {
 		if errors.Is(err, io.EOF) {
-			err = errors.New("the server closed the connection without an answer")
+			err = errors.New("the server closed the connection without a response")
 		}
 		return fail(err), false
 	}
@@ -130,7 +130,7 @@ func exchange(ctx context.Context, t target, l *httpConn, request []byte) (out o
 	}
 	res, err := readResponse(l.reader)
 	if err != nil {
-		return fail(fmt.Errorf("not an HTTP answer: %w", err)), true
+		return fail(fmt.Errorf("invalid HTTP response: %w", err)), true
 	}
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxHTTPBody+1))
 	whole := err == nil && len(body) <= maxHTTPBody
@@ -153,7 +153,7 @@ func readResponse(r *bufio.Reader) (*http.Response, error) {
 			return res, err
 		}
 	}
-	return nil, errors.New("only informational answers")
+	return nil, errors.New("the server sent only informational (1xx) responses")
 }
 
 // brokenBody describes the error of reading a body; empty if the body is acceptable. A body without
@@ -161,9 +161,9 @@ func readResponse(r *bufio.Reader) (*http.Response, error) {
 func brokenBody(t target, res *http.Response, err error) string {
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Sprintf("its body timed out after %v", t.timeout)
+		return fmt.Sprintf("reading the body timed out after %v", t.timeout)
 	case err != nil && (res.ContentLength >= 0 || len(res.TransferEncoding) > 0):
-		return "its body is incomplete: " + reason(context.Background(), t, err)
+		return "the body is incomplete: " + reason(context.Background(), t, err)
 	default:
 		return ""
 	}
@@ -173,14 +173,14 @@ func brokenBody(t target, res *http.Response, err error) string {
 // critical.
 func outcomeOf(t target, res *http.Response, body []byte) outcome {
 	out := outcome{health: pb.Health_HEALTH_CRITICAL}
-	note := ", wanted 2xx"
+	note := ", expected 2xx"
 	switch to := res.Header.Get("Location"); {
 	case res.StatusCode >= 200 && res.StatusCode < 300:
 		out.health, note = pb.Health_HEALTH_PASSING, ""
 	case res.StatusCode == http.StatusTooManyRequests:
 		out.health = pb.Health_HEALTH_WARNING
 	case res.StatusCode >= 300 && res.StatusCode < 400 && to != "":
-		note = " to " + to[:min(len(to), shownBody)] + ", which checks do not follow"
+		note = " to " + to[:min(len(to), shownBody)] + "; checks do not follow redirects"
 	case res.StatusCode == http.StatusBadRequest && (bytes.Contains(body, []byte("HTTPS")) || bytes.Contains(body, []byte("SSL"))):
 		note += " (" + errWantsTLS.Error() + ")" // as net/http, nginx and Apache answer
 	}

@@ -61,7 +61,7 @@ func (p prober) tls(ctx context.Context, t target) outcome {
 	}
 	out := passed(fmt.Sprintf("TLS handshake with %v: ok", t.addr))
 	if t.verify.skip {
-		out.output += ", the certificate is not verified"
+		out.output += ", the certificate was not verified"
 	}
 	if note, _ := ending(leaf, time.Now()); note != "" {
 		out.health = pb.Health_HEALTH_WARNING
@@ -75,11 +75,11 @@ func ending(leaf *x509.Certificate, now time.Time) (note string, valid bool) {
 	soon := min(soonest, leaf.NotAfter.Sub(leaf.NotBefore)/10)
 	switch {
 	case now.Before(leaf.NotBefore):
-		return "is valid only from " + leaf.NotBefore.UTC().Format(time.RFC3339), false
+		return "is not valid before " + leaf.NotBefore.UTC().Format(time.RFC3339), false
 	case now.After(leaf.NotAfter):
-		return "ended at " + leaf.NotAfter.UTC().Format(time.RFC3339), false
+		return "expired at " + leaf.NotAfter.UTC().Format(time.RFC3339), false
 	case now.After(leaf.NotAfter.Add(-soon)):
-		return "ends soon, at " + leaf.NotAfter.UTC().Format(time.RFC3339), true
+		return "expires soon, at " + leaf.NotAfter.UTC().Format(time.RFC3339), true
 	}
 	return "", true
 }
@@ -88,7 +88,7 @@ func ending(leaf *x509.Certificate, now time.Time) (note string, valid bool) {
 type errClientCertificate struct{ server *x509.Certificate }
 
 func (errClientCertificate) Error() string {
-	return "the server wants a client certificate, which checks do not have; check it with tls"
+	return "the server requires a client certificate, which checks cannot present; use a tls check instead"
 }
 
 // handshake secures a connection, or closes it.
@@ -121,7 +121,7 @@ func handshake(ctx context.Context, t target, conn net.Conn, protocols ...string
 	}
 	var plain tls.RecordHeaderError
 	if errors.As(err, &plain) {
-		return nil, errors.New("the server does not speak TLS on this port")
+		return nil, errors.New("the server does not use TLS on this port")
 	}
 	return nil, err
 }
@@ -162,11 +162,11 @@ func (v verification) check(chain []*x509.Certificate, addr netip.Addr) error {
 	case !valid:
 		return errors.New("the certificate " + note)
 	case errors.As(err, &stranger) && v.ca == registry.SystemCA:
-		return errors.New("the certificate is signed by nobody whom this machine trusts; give the service or the check its CA (tls.ca)")
+		return errors.New("the certificate is not signed by a CA that this machine trusts; set tls.ca on the service or the check")
 	case errors.As(err, &stranger):
 		return errors.New("the certificate is not signed by the CA in tls.ca")
 	case errors.As(err, &other):
-		return fmt.Errorf("the certificate is not for %s, but for %s; tls.name sets the name", options.DNSName, namesOf(chain[0]))
+		return fmt.Errorf("the certificate is not valid for %s, only for %s; set the expected name in tls.name", options.DNSName, namesOf(chain[0]))
 	}
 	return err
 }

@@ -48,14 +48,14 @@ func (p prober) datagram(ctx context.Context, t target) outcome {
 	case errors.Is(err, os.ErrDeadlineExceeded) && t.udp.oneWay && !errors.Is(ctx.Err(), context.Canceled):
 		return passed(fmt.Sprintf("UDP %v: sent, and no error within %v", t.addr, t.timeout))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return failed("UDP %v: no answer to %d bytes within %v; udp.send sets what the server answers, udp.one_way that it never does",
+		return failed("UDP %v: no response to %d bytes within %v; set udp.send to a payload that the server responds to, or udp.one_way if it never responds",
 			t.addr, len(t.udp.send), t.timeout)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return failed("UDP %v: nobody listens on this port", t.addr)
+		return failed("UDP %v: nothing is listening on this port", t.addr)
 	case err != nil:
 		return failed("UDP %v: %s", t.addr, reason(ctx, t, err))
 	case !strings.HasPrefix(got, t.udp.expect):
-		return failed("UDP %v: the answer begins with %.*q, not with %.*q", t.addr, shownBody, got, shownBody, t.udp.expect)
+		return failed("UDP %v: the response starts with %.*q, expected %.*q", t.addr, shownBody, got, shownBody, t.udp.expect)
 	}
-	return passed(fmt.Sprintf("UDP %v: answered", t.addr))
+	return passed(fmt.Sprintf("UDP %v: response received", t.addr))
 }

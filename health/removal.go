@@ -117,7 +117,7 @@ func (l *loop) limit(due []*registry.InstanceView, leaving map[registry.ServiceK
 			return false
 		}
 		if !held[k] && !l.removals.held[k] {
-			l.log.Warn("health: too many critical instances would be removed at once; none is", "service", cmp.Or(k.Name, "all of the region"), "critical", leaving[k], "instances", of)
+			l.log.Warn("health: too many critical instances are due for removal at once; removing none", "service", cmp.Or(k.Name, "all services"), "critical", leaving[k], "instances", of)
 		}
 		held[k] = true
 		return true
@@ -140,11 +140,11 @@ func (l *loop) removeCritical(ctx context.Context, in *registry.InstanceView) {
 	}
 	switch {
 	case err == nil:
-		l.log.Info("health: an instance that stayed critical is removed", "service", in.Key.Service.Name, "instance", in.Key.ID, "after", after)
+		l.log.Info("health: removed an instance that stayed critical", "service", in.Key.Service.Name, "instance", in.Key.ID, "after", after)
 	case !lasting(err):
 		l.removals.failed.Store(true)
 		fallthrough
 	default:
-		l.log.Debug("health: a critical instance was not removed", "service", in.Key.Service.Name, "instance", in.Key.ID, "error", err)
+		l.log.Debug("health: cannot remove a critical instance", "service", in.Key.Service.Name, "instance", in.Key.ID, "error", err)
 	}
 }

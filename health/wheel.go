@@ -13,7 +13,7 @@ import (
 
 // writtenAgain is the output of a transition that is written again because another node overwrote it. The original
 // output is not kept.
-const writtenAgain = "written again: the store showed something else"
+const writtenAgain = "rewritten because the stored status differed"
 
 // link puts a session into the slot of its deadline, or into the farthest slot if the deadline is more than one
 // revolution away.

@@ -173,7 +173,7 @@ func (w *writer) group(queued []transition) [][]item {
 			Writer: record.Writer{Time: time.Now().UnixNano(), Actor: "health/" + w.cfg.Node},
 		})
 		if err != nil {
-			w.log.Debug("health: a transition has no check any more", "check", t.key, "error", err)
+			w.log.Debug("health: dropping a transition whose check no longer exists", "check", t.key, "error", err)
 			w.done(t.key)
 			continue
 		}
@@ -201,7 +201,7 @@ func (w *writer) write(ctx context.Context, items []item) []item {
 		}
 		return nil
 	case !lasting(err):
-		w.log.Debug("health: writing transitions will be tried again", "checks", len(items), "error", err)
+		w.log.Debug("health: cannot write transitions; retrying", "checks", len(items), "error", err)
 		return items
 	case len(items) > 1:
 		// One of the checks was deleted, which fails the whole operation: write each transition alone.
@@ -211,7 +211,7 @@ func (w *writer) write(ctx context.Context, items []item) []item {
 		}
 		return again
 	default:
-		w.log.Debug("health: a transition was not written, its check is gone", "check", items[0].key, "error", err)
+		w.log.Debug("health: cannot write a transition because its check was deleted", "check", items[0].key, "error", err)
 		w.done(items[0].key)
 		return nil
 	}

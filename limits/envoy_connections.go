@@ -30,7 +30,7 @@ func (c connectionServer) Process(stream extprocv3.ExternalProcessor_ProcessServ
 	s, ctx := c.s, stream.Context()
 	defer s.streams.Add(-1)
 	if s.streams.Add(1) > maxStreams {
-		return fault.New(fault.Busy, "this server counts %d connections, its limit", maxStreams)
+		return fault.New(fault.Busy, "this server has reached its limit of %d tracked connections", maxStreams)
 	}
 	all, err := s.connectionsOf(ctx)
 	if err != nil {

@@ -33,7 +33,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 			}
 			var call pb.RateCall
 			if err := proto.Unmarshal(raw.ProtoReflect().GetUnknown(), &call); err != nil {
-				return nil, fault.Wrap(fault.Invalid, err, "the call does not decode")
+				return nil, fault.Wrap(fault.Invalid, err, "cannot decode the request")
 			}
 			return s.shouldRateLimit(ctx, &call)
 		},
@@ -72,7 +72,7 @@ func (s *Service) shouldRateLimit(ctx context.Context, call *pb.RateCall) (*rlsv
 // chargesOf reads the rates of a call, without those for other plans.
 func (s *Service) chargesOf(ctx context.Context, call *pb.RateCall) ([]charge, error) {
 	if n := len(call.GetRates()); n > maxCharges {
-		return nil, fault.New(fault.TooLarge, "the call has %d rates, the limit is %d", n, maxCharges)
+		return nil, fault.New(fault.TooLarge, "the request has %d rates, the limit is %d", n, maxCharges)
 	}
 	var all []charge
 	for _, rate := range call.GetRates() {
@@ -106,7 +106,7 @@ func (s *Service) chargeOf(ctx context.Context, text string, rate bool, values .
 		return charge{}, err
 	}
 	if t.rule.IsRate() != rate {
-		return charge{}, fault.New(fault.Invalid, "the call mixes up a rate and a limit of connections")
+		return charge{}, fault.New(fault.Invalid, "the request confuses a rate limit with a connection limit")
 	}
 	return charge{t, keyOf(append(values, []byte(text))...), 1}, nil
 }

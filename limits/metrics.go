@@ -22,11 +22,11 @@ func (s *Service) measure(m metric.Meter) error {
 	s.metrics.decisions, errs[0] = m.Int64Counter("supercluster.limits.decisions",
 		metric.WithDescription("Requests that this node counted for global limits, by tenant, namespace, policy, unit (requests, connections) and result (admitted, refused, failed)."))
 	_, errs[1] = m.Int64ObservableGauge("supercluster.limits.keys", value(&s.keys),
-		metric.WithDescription("Keys of global limits that this node has a count of."))
+		metric.WithDescription("Global limit keys that this node is tracking."))
 	_, errs[2] = m.Int64ObservableGauge("supercluster.limits.connections", value(&s.streams),
-		metric.WithDescription("Open connections that this node counts for limits."))
+		metric.WithDescription("Open connections that this node is tracking for connection limits."))
 	_, errs[3] = m.Int64ObservableCounter("supercluster.limits.evicted", value(&s.metrics.evicted),
-		metric.WithDescription("Keys of global limits that were forgotten to make room for others."))
+		metric.WithDescription("Global limit keys evicted to make room for new keys."))
 	return errors.Join(errs[:]...)
 }
 

@@ -49,9 +49,9 @@ func (o *outbox) add(node string, p pending) error {
 	queue, sending := o.queues[node]
 	switch {
 	case o.closed:
-		return fault.New(fault.Unavailable, "this server is stopping").WithHint("ask another")
+		return fault.New(fault.Unavailable, "this server is stopping").WithHint("retry on another server")
 	case len(queue) >= maxQueue:
-		return fault.New(fault.Busy, "%d questions about limits wait for node %q", maxQueue, node)
+		return fault.New(fault.Busy, "%d limit requests are already queued for node %q", maxQueue, node)
 	case !sending:
 		o.senders.Go(func() { o.drain(node) })
 	}
@@ -90,7 +90,7 @@ func (o *outbox) drain(node string) {
 
 // fail ends a batch and all that waits behind it, which would wait callTimeout for each maxBatch.
 func (o *outbox) fail(node string, batch []pending, cause error) {
-	err := fault.Wrap(fault.Unavailable, cause, "node %q, which counts this key, does not answer", node)
+	err := fault.Wrap(fault.Unavailable, cause, "node %q, which owns the counter for this key, is not responding", node)
 	for ; len(batch) > 0; batch = o.next(node, maxQueue) {
 		for _, p := range batch {
 			p.finish(reply{err: err})
@@ -116,7 +116,7 @@ func (o *outbox) call(node string, asks []*pb.CounterAsk) (*pb.CounterGrants, er
 	}
 	answer := &pb.CounterGrants{}
 	if proto.Unmarshal(payload, answer) != nil || len(answer.GetGrants()) != len(asks) {
-		return nil, fault.New(fault.Invalid, "the answer of node %q about limits does not fit the question", node)
+		return nil, fault.New(fault.Invalid, "the limit response from node %q does not match the request", node)
 	}
 	return answer, nil
 }

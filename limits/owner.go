@@ -16,7 +16,7 @@ import (
 func (s *Service) members() ([]string, error) {
 	others, majority := s.cfg.Nodes.Connected()
 	if !majority {
-		return nil, fault.New(fault.Unavailable, "this server reaches no majority of its region, so it counts no requests").WithHint("ask another")
+		return nil, fault.New(fault.Unavailable, "this server cannot reach a majority of its region, so it cannot count requests").WithHint("retry on another server")
 	}
 	return append(slices.Clip(others), s.cfg.Node), nil
 }
@@ -56,12 +56,12 @@ func (s *Service) submit(node string, t *table, k key, a *pb.CounterAsk, done fu
 func (s *Service) Handle(_ context.Context, from string, payload []byte) ([]byte, error) {
 	var in pb.CounterAsks
 	if err := proto.Unmarshal(payload, &in); err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "a question about limits does not decode")
+		return nil, fault.Wrap(fault.Invalid, err, "cannot decode a limit request")
 	}
 	all, heirs := make([]charge, len(in.GetAsks())), []charge(nil)
 	for n, a := range in.GetAsks() {
 		if len(a.GetKey()) != len(key{}) {
-			return nil, fault.New(fault.Invalid, "the key of a limit has %d bytes", len(a.GetKey()))
+			return nil, fault.New(fault.Invalid, "invalid limit key of %d bytes", len(a.GetKey()))
 		}
 		t, err := s.tableOf(a.GetRule(), func(string) error { return nil }) // the node that the proxy asked has decided
 		if err != nil {

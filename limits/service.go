@@ -105,5 +105,5 @@ func (s *Service) authorize(p access.Principal, tenant string) error {
 	if d.Allow || p.Role == access.RoleProxy && s.cfg.View().Serves(p.Tenant, p.Name, tenant) {
 		return nil
 	}
-	return fault.New(fault.Denied, "%q may not count requests of tenant %q: %s", p.Name, tenant, d.Reason)
+	return fault.New(fault.Denied, "%q is not allowed to count requests of tenant %q: %s", p.Name, tenant, d.Reason)
 }

@@ -88,7 +88,7 @@ func (s *Service) tableOf(text string, may func(tenant string) error) (*table, e
 	defer s.mu.Unlock()
 	if t = s.tables[text]; t == nil {
 		if len(s.tables) >= maxRules {
-			return nil, fault.New(fault.Busy, "this server counts for %d rates, its limit", maxRules)
+			return nil, fault.New(fault.Busy, "this server has reached its limit of %d tracked rates", maxRules)
 		}
 		t = &table{text: text, rule: r, counters: map[key]*counter{}}
 		s.tables[text] = t

@@ -68,7 +68,7 @@ func decodePolicy(encoded string) (*pb.Waf, error) {
 		err = proto.Unmarshal(value, p)
 	}
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "the policy of a request does not decode")
+		return nil, fault.Wrap(fault.Invalid, err, "cannot decode the policy of the request")
 	}
 	return p, nil
 }

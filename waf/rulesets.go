@@ -36,7 +36,7 @@ func ReadRuleSet(path string) (*rules.Set, error) {
 	}
 	all := len(r.set.Before) + len(r.set.After)
 	if all == 0 {
-		return nil, fault.New(fault.Invalid, "%s has no rule", path)
+		return nil, fault.New(fault.Invalid, "%s contains no rules", path)
 	}
 	if loads(r.set, all) == nil {
 		return r.set, nil
@@ -64,7 +64,7 @@ type setReader struct {
 
 func (r *setReader) include(pattern string, depth int, optional bool) error {
 	if depth > maxIncludes {
-		return fault.New(fault.Invalid, "%s: files include each other more than %d deep", pattern, maxIncludes)
+		return fault.New(fault.Invalid, "%s: includes are nested more than %d levels deep", pattern, maxIncludes)
 	}
 	paths, _ := filepath.Glob(pattern)
 	if len(paths) == 0 && !optional {
@@ -92,7 +92,7 @@ func (r *setReader) read(path string) ([]byte, error) {
 	defer f.Close()
 	text, err := io.ReadAll(io.LimitReader(f, maxRuleSet+1))
 	if r.bytes += len(text); r.bytes > maxRuleSet {
-		return nil, fault.New(fault.TooLarge, "%s: the files of a rule set have more than %d MiB", path, maxRuleSet>>20)
+		return nil, fault.New(fault.TooLarge, "%s: the files of a rule set must not exceed %d MiB in total", path, maxRuleSet>>20)
 	}
 	if err == nil {
 		text, err = syntax.Text(text)
@@ -131,7 +131,7 @@ func (r *setReader) take(d rules.Directive, folder string, depth int) error {
 		return filepath.Join(folder, path)
 	}
 	if len(d.Text) > maxDirective {
-		return fault.New(fault.TooLarge, "%s: the directive has more than %d KiB", d.At, maxDirective>>10)
+		return fault.New(fault.TooLarge, "%s: a directive must not exceed %d KiB", d.At, maxDirective>>10)
 	}
 	name := strings.Fields(d.Text)[0]
 	if optional := strings.EqualFold(name, "IncludeOptional"); optional || strings.EqualFold(name, "Include") {
@@ -148,7 +148,7 @@ func (r *setReader) take(d rules.Directive, folder string, depth int) error {
 		d.Text = d.Text[:m[2]] + path + d.Text[m[3]:]
 	}
 	if !r.set.Add(d) {
-		return fault.New(fault.Invalid, "%s: %.40q is no directive that the firewall knows", d.At, name)
+		return fault.New(fault.Invalid, "%s: %.40q is not a supported directive", d.At, name)
 	}
 	return nil
 }

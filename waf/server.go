@@ -90,7 +90,7 @@ func New(cfg Config) (*Server, error) {
 		cfg.Meter = noop.Meter{}
 	}
 	judged, err := cfg.Meter.Float64Histogram("supercluster.waf.duration", metric.WithUnit("s"),
-		metric.WithDescription("How long proxies waited for the firewall, by tenant and by what became of the request."),
+		metric.WithDescription("Time that proxies waited for the firewall, by tenant and result."),
 		metric.WithExplicitBucketBoundaries(.0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1))
 	s := &Server{
 		cfg: cfg, judged: judged, engines: engines{files: cfg.Files, all: map[string]*made{}},
@@ -111,7 +111,7 @@ func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Ch
 	about, _ := metadata.FromIncomingContext(ctx)
 	policy, name := policyOf(about), about.Get(rules.NameMetadata)
 	if policy == "" || len(name) != 1 {
-		return nil, fault.New(fault.Invalid, "the call has no policy: proxies get the firewall by a policy of the kind waf")
+		return nil, fault.New(fault.Invalid, "the call has no policy: configure proxies to use the firewall with a policy of kind waf")
 	}
 	r := requestOf(in)
 	if client := about.Get(rules.ClientMetadata); len(client) == 1 && net.ParseIP(client[0]) != nil {
@@ -146,12 +146,12 @@ func policyOf(about metadata.MD) string {
 func (s *Server) check(ctx context.Context, policy, name string, in *authv3.CheckRequest, r *engine.Request) (answer *authv3.CheckResponse, became string, err error) {
 	e, err := s.engines.of(policy)
 	if err != nil {
-		s.cfg.Log.Error("waf: a policy cannot be used", "policy", name, "error", err)
-		return nil, failed, fault.Wrap(fault.Unavailable, err, "the policy %s cannot be used", name)
+		s.cfg.Log.Error("waf: cannot load a policy", "policy", name, "error", err)
+		return nil, failed, fault.Wrap(fault.Unavailable, err, "cannot load policy %s", name)
 	}
 	v, err := e.Judge(ctx, r)
 	if err != nil {
-		return nil, failed, fault.Wrap(fault.Internal, err, "the request cannot be judged")
+		return nil, failed, fault.Wrap(fault.Internal, err, "cannot inspect the request")
 	}
 	s.tell(name, in, r, v)
 	if !v.Refused {
@@ -162,7 +162,7 @@ func (s *Server) check(ctx context.Context, policy, name string, in *authv3.Chec
 		HttpResponse: &authv3.CheckResponse_DeniedResponse{DeniedResponse: &authv3.DeniedHttpResponse{
 			Status:  &typev3.HttpStatus{Code: typev3.StatusCode(v.Status)},
 			Headers: []*corev3.HeaderValueOption{{Header: &corev3.HeaderValue{Key: "content-type", Value: "text/plain"}}},
-			Body:    "The request was refused. Its number is " + idOf(in) + ".\n",
+			Body:    "The request was blocked. Request ID: " + idOf(in) + ".\n",
 		}},
 	}, refused, nil
 }

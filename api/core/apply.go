@@ -57,6 +57,6 @@ func (w *Writes) Supported(op record.Op) error {
 	if need <= s.FeatureLevel || len(s.Behind) == 0 && !s.ManualFinish { // it is about to rise
 		return nil
 	}
-	return fault.New(fault.Unsupported, "this needs feature level %d; the region has %d until its upgrade is finished", need, s.FeatureLevel).
-		WithHint("upgrade every node of the region; `supercluster upgrade check` names the next one")
+	return fault.New(fault.Unsupported, "this operation requires feature level %d; the region stays at level %d until its upgrade is finished", need, s.FeatureLevel).
+		WithHint("upgrade every node of the region; `supercluster upgrade check` shows which node is next")
 }

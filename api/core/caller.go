@@ -50,12 +50,12 @@ func (c *Caller) Decide(r access.Request) error {
 	case d.Allow:
 		return nil
 	case c.Forwarded():
-		return fault.New(fault.Denied, "%q is refused: %s", c.Principal.Name, d.Reason).WithHint("%s", c.Admission())
+		return fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, d.Reason).WithHint("%s", c.Admission())
 	case c.Principal.Role == access.RoleAnonymous:
-		return fault.New(fault.Unauthenticated, "the caller is not known: %s", d.Reason).
-			WithHint("use a client certificate whose name is listed among operators, readers or proxies")
+		return fault.New(fault.Unauthenticated, "the caller is not authenticated: %s", d.Reason).
+			WithHint("use a client certificate whose name is listed in operators, readers or proxies")
 	default:
-		return fault.New(fault.Denied, "%q is refused: %s", c.Principal.Name, d.Reason)
+		return fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, d.Reason)
 	}
 }
 

@@ -124,10 +124,10 @@ func New(cfg Config) (*Core, error) {
 		watches, err = newWatches(cfg, reads)
 	}
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the API's metrics cannot be made")
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
 	}
 	return &Core{
-		Quotas: NewQuotas(cfg.Limits, ""), Refusals: NewQuotas(cfg.Limits, "refused "),
+		Quotas: NewQuotas(cfg.Limits, ""), Refusals: NewQuotas(cfg.Limits, "denied "),
 		Reads: reads, Records: records, Writes: &Writes{cfg: cfg, reads: reads},
 		Forwards: &Forwards{cfg: cfg, records: records, metrics: metrics},
 		Watches:  watches,

@@ -88,24 +88,24 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	case p.write != nil && !p.staged && (!home.Known || c.stays(ctx)):
 		return nil, nil // the region refuses it, unless it is what stands in the way of the home's record
 	case !home.Known:
-		return nil, notHome(&p, home, "it is no peer of this region")
+		return nil, notHome(&p, home, "that region is not a peer of this region")
 	case c.stays(ctx):
-		return nil, notHome(&p, home, "ask there, or let this region ask")
+		return nil, notHome(&p, home, "send the request to that region, or allow forwarding")
 	case p.write != nil && p.txn == nil && p.verb == access.VerbDelete:
 		return &Away{home, p}, nil // what the caller sees here may be a record of this region that stands in the way of the home's
 	}
 	return nil, &Away{home, p}
 }
 
-const placementsDiffer = "the placements of the two regions differ: `supercluster placement ls` in both, then say the same in both; " +
-	"what was forwarded is not forwarded again"
+const placementsDiffer = "the two regions have different placements: compare `supercluster placement ls` in both and make them match; " +
+	"a request is forwarded only once"
 
 func notHome(p *placed, home federation.Home, hint string) error {
 	if len(p.items) > 1 {
-		return fault.New(fault.NotHome, "the home of %q and %d more is region %q", p.name, len(p.items)-1, home.Name).WithHint("%s", hint)
+		return fault.New(fault.NotHome, "the home of %q and %d other records is region %q", p.name, len(p.items)-1, home.Name).WithHint("%s", hint)
 	}
 	if p.txn != nil {
-		return fault.New(fault.NotHome, "the home of what the transaction is about is region %q", home.Name).WithHint("%s", hint)
+		return fault.New(fault.NotHome, "the home of the records in the transaction is region %q", home.Name).WithHint("%s", hint)
 	}
 	return fault.New(fault.NotHome, "the home of %q is region %q", p.name, home.Name).WithHint("%s", hint)
 }
@@ -124,7 +124,7 @@ func (f *Forwards) homeOf(p *placed) (federation.Home, error) {
 	}
 	if p.regional {
 		if p.region == "" {
-			return here, fault.Field("region", "is needed at level home: each region is the home of its own instances")
+			return here, fault.Field("region", "is required at consistency level home, because each region is the home of its own instances")
 		}
 		r, ok := v.RegionNamed(p.region)
 		if !ok || r.IsLocal() {
@@ -135,8 +135,8 @@ func (f *Forwards) homeOf(p *placed) (federation.Home, error) {
 	if p.prefix {
 		homes := f.cfg.Homes.Homes(tenant, namespace, p.name)
 		if len(homes) > 1 {
-			return here, fault.Field("prefix", "what begins with %q has %d homes, %q and %q among them", p.name, len(homes), homes[0].Name, homes[1].Name).
-				WithHint("ask for longer prefixes, each of one home")
+			return here, fault.Field("prefix", "the records with prefix %q have %d homes, including %q and %q", p.name, len(homes), homes[0].Name, homes[1].Name).
+				WithHint("use longer prefixes that each have a single home")
 		}
 		return homes[0], nil
 	}
@@ -145,8 +145,8 @@ func (f *Forwards) homeOf(p *placed) (federation.Home, error) {
 	for i, name := range names {
 		h := f.cfg.Homes.Home(tenant, namespace, name)
 		if i > 0 && h.Region != home.Region {
-			return here, fault.New(fault.Invalid, "a transaction has one home: that of %q is region %q, that of %q region %q", names[0], home.Name, name, h.Name).
-				WithHint("make one transaction for each")
+			return here, fault.New(fault.Invalid, "all records in a transaction must have the same home: %q belongs to region %q, but %q belongs to region %q", names[0], home.Name, name, h.Name).
+				WithHint("split it into separate transactions")
 		}
 		home = h
 	}
@@ -184,7 +184,7 @@ func (f *Forwards) Redirect(ctx context.Context, c Call, tried *Away, err error)
 			return nil, err
 		}
 		if c.stays(ctx) || p.txn != nil {
-			return nil, notHome(&p, home, "write it there, or let this region forward it")
+			return nil, notHome(&p, home, "send the write to that region, or allow forwarding")
 		}
 		return f.forward(ctx, &c, &p, home)
 	case p.read.GetForward() && errors.Is(err, errTooOld) && !c.Forwarded() && !c.stays(ctx):
@@ -200,7 +200,7 @@ func (f *Forwards) Redirect(ctx context.Context, c Call, tried *Away, err error)
 // forward makes a call in its home. It goes one hop: the home answers, or says that it is not the home.
 func (f *Forwards) forward(ctx context.Context, c *Call, p *placed, home federation.Home) (any, error) {
 	if p.write != nil && c.Wish(ctx) == WishAsk {
-		e, _ := fault.As(notHome(p, home, "send it without "+WishField+" to have it done there"))
+		e, _ := fault.As(notHome(p, home, "repeat the request without "+WishField+" to forward it to that region"))
 		e.Field = WishField
 		return nil, e
 	}
@@ -228,7 +228,7 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 	guarded := guardRoutes(request)
 	body, err := proto.Marshal(request)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the request does not encode")
+		return nil, fault.Wrap(fault.Internal, err, "cannot encode the request")
 	}
 	call := &federation.ForwardedCall{
 		Principal: c.Principal.Name, Role: c.Principal.Role.String(), RequestID: c.ID(), Method: method, Request: body, Tenant: tenant,
@@ -241,16 +241,16 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 	began := time.Now()
 	answer, err := f.cfg.Homes.Forward(ctx, home.Region, call)
 	if p.write == nil && fault.Is(err, fault.OutcomeUnknown) {
-		err = fault.Wrap(fault.Unavailable, err, "region %q did not answer", home.Name).
-			WithHint("level local shows what is here of it, with its age")
+		err = fault.Wrap(fault.Unavailable, err, "region %q did not respond", home.Name).
+			WithHint("use consistency level local to read this region's copy and its age")
 	}
 	if e, ok := fault.As(err); ok && e.Kind == fault.Unsupported && strings.HasPrefix(e.Message, "there is no method ") {
-		err = fault.Wrap(fault.Unsupported, err, "the version of region %q does not know this call", home.Name).
-			WithHint("upgrade it, or use the commands of the kind, such as `config put`")
+		err = fault.Wrap(fault.Unsupported, err, "region %q runs a version that does not support this call", home.Name).
+			WithHint("upgrade that region, or use a kind-specific command such as `config put`")
 	}
 	if e, ok := fault.As(err); ok && guarded && e.Field == "route.hosts" {
-		err = fault.Wrap(fault.Unsupported, err, "the version of region %q knows only hosts, prefix, service and port of a route", home.Name).
-			WithHint("upgrade it first")
+		err = fault.Wrap(fault.Unsupported, err, "region %q runs a version that supports only the route fields hosts, prefix, service and port", home.Name).
+			WithHint("upgrade that region first")
 	}
 	f.metrics.count(ctx, home.Name, p.write != nil, err, time.Since(began))
 	if err != nil {
@@ -304,7 +304,7 @@ func linearizable(request proto.Message) error {
 	m := request.ProtoReflect()
 	field := m.Descriptor().Fields().ByName("read")
 	if field == nil {
-		return fault.New(fault.Internal, "a read without options was to be forwarded")
+		return fault.New(fault.Internal, "cannot forward a read that has no read options")
 	}
 	m.Set(field, protoreflect.ValueOfMessage((&pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEARIZABLE}).ProtoReflect()))
 	return nil
@@ -319,11 +319,11 @@ func answerOf(method string, body []byte) (proto.Message, error) {
 	}
 	kind, err := protoregistry.GlobalTypes.FindMessageByName(d.(protoreflect.MethodDescriptor).Output().FullName())
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the answer of %s has no type", method)
+		return nil, fault.Wrap(fault.Internal, err, "the response type of %s is unknown", method)
 	}
 	resp := kind.New().Interface()
 	if err := proto.Unmarshal(body, resp); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the answer of the home does not decode")
+		return nil, fault.Wrap(fault.Internal, err, "cannot decode the response from the home region")
 	}
 	return resp, nil
 }
@@ -335,7 +335,7 @@ func (f *Forwards) TenantHere(m proto.Message, c *federation.ForwardedCall) erro
 		p, ok = placedDocuments(check.GetDocuments(), nil)
 	}
 	if !ok {
-		return fault.New(fault.Unsupported, "%s is not forwarded", c.Method)
+		return fault.New(fault.Unsupported, "%s cannot be forwarded", c.Method)
 	}
 	for t := range f.cfg.Views.View().Tenants() {
 		if t.GetId() == c.Tenant {
@@ -343,5 +343,5 @@ func (f *Forwards) TenantHere(m proto.Message, c *federation.ForwardedCall) erro
 			return setItemsTenant(p.items, t.GetName())
 		}
 	}
-	return fault.New(fault.NotFound, "the tenant that region %q asks about is gone", c.OriginName)
+	return fault.New(fault.NotFound, "the tenant requested by region %q no longer exists", c.OriginName)
 }

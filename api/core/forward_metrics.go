@@ -18,11 +18,11 @@ type forwardMetrics struct {
 
 func newForwardMetrics(meter metric.Meter) (m forwardMetrics, err error) {
 	if m.out, err = meter.Int64Counter("supercluster.api.forwards",
-		metric.WithDescription("Calls that were handed to another region, by home, kind and outcome.")); err != nil {
+		metric.WithDescription("Calls forwarded to another region, by home, kind and outcome.")); err != nil {
 		return m, err
 	}
 	m.seconds, err = meter.Float64Histogram("supercluster.api.forward.duration", metric.WithUnit("s"),
-		metric.WithDescription("Time from handing a call to another region to its answer."))
+		metric.WithDescription("Time from forwarding a call to another region until its response arrives."))
 	return m, err
 }
 

@@ -51,7 +51,7 @@ func (r *Reads) Plan(ctx context.Context, q Question) (*Planned, error) {
 	})
 	if !ok {
 		e := fault.New(fault.NotFound, "service %q has no port %q", q.GetService(), q.GetPort()).
-			WithHint("ports are named by the service's definition or by its instances")
+			WithHint("port names come from the service definition or from its instances")
 		e.Field = "port"
 		return nil, e
 	}
@@ -62,7 +62,7 @@ func (r *Reads) Plan(ctx context.Context, q Question) (*Planned, error) {
 // regionsAsked checks which regions a lookup is for.
 func regionsAsked(v *registry.View, req Question) error {
 	if req.GetRegion() != "" && req.GetAllRegions() {
-		return fault.Field("all_regions", "cannot stand beside `region`").WithHint("send one of the two")
+		return fault.Field("all_regions", "cannot be combined with `region`").WithHint("set only one of the two fields")
 	}
 	_, err := FindRegion(v, req.GetRegion())
 	return err
@@ -85,7 +85,7 @@ func FindRegion(v *registry.View, name string) (uint32, error) {
 			break
 		}
 	}
-	err := fault.New(fault.NotFound, "there is no region %q", name).WithHint("known are %s", strings.Join(known, ", "))
+	err := fault.New(fault.NotFound, "region %q not found", name).WithHint("known regions: %s", strings.Join(known, ", "))
 	err.Field = "region"
 	return 0, err
 }
@@ -100,7 +100,7 @@ func FindService(v *registry.View, tenant, namespace, field, name string) (*regi
 	}
 	sv, ok := v.Service(registry.ServiceOf(tenant, namespace, name))
 	if !ok {
-		e := fault.New(fault.NotFound, "there is no service %q", name).
+		e := fault.New(fault.NotFound, "service %q not found", name).
 			WithHint("a service exists once it has an instance or a definition: supercluster service register %s --address ADDRESS --port PORT", name)
 		e.Field = field
 		return nil, e

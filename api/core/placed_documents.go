@@ -28,7 +28,7 @@ func placedDocuments(documents []*pb.Document, write **pb.WriteOptions) (placed,
 func setItemsTenant(items []registry.Item, tenant string) error {
 	for _, x := range items {
 		if !hasHome(x.Kind) {
-			return fault.New(fault.Unsupported, "a %s is not forwarded", x.Kind.Name())
+			return fault.New(fault.Unsupported, "a %s cannot be forwarded", x.Kind.Name())
 		}
 		there, _ := placeIn(x.Resource())
 		*there = tenant
@@ -65,11 +65,11 @@ func (f *Forwards) homeOfItems(items []registry.Item) (federation.Home, error) {
 		case err != nil:
 			return home, err
 		case other.Region != home.Region:
-			return home, fault.New(fault.Invalid, "a transaction has one home: that of %s is region %q, that of %s region %q",
-				items[0].Ref, home.Name, x.Ref, other.Name).WithHint("make one transaction for each")
+			return home, fault.New(fault.Invalid, "all records in a transaction must have the same home: %s belongs to region %q, but %s belongs to region %q",
+				items[0].Ref, home.Name, x.Ref, other.Name).WithHint("split it into separate transactions")
 		case !home.Here && x.Tenant != items[0].Tenant:
-			return home, fault.New(fault.Invalid, "a transaction for region %q has one tenant, not %q and %q",
-				home.Name, items[0].Tenant, x.Tenant).WithHint("make one transaction for each")
+			return home, fault.New(fault.Invalid, "a transaction that is forwarded to region %q must have a single tenant, not both %q and %q",
+				home.Name, items[0].Tenant, x.Tenant).WithHint("split it into separate transactions")
 		}
 	}
 	return home, nil
@@ -87,9 +87,9 @@ func (f *Forwards) CheckAtHome(ctx context.Context, c Call, home federation.Home
 	case c.Forwarded():
 		return nil, notHome(p, home, placementsDiffer)
 	case !home.Known:
-		return nil, notHome(p, home, "it is no peer of this region")
+		return nil, notHome(p, home, "that region is not a peer of this region")
 	case c.stays(ctx):
-		return nil, notHome(p, home, "write it there, or let this region forward it")
+		return nil, notHome(p, home, "send the write to that region, or allow forwarding")
 	}
 	resp, err := f.hand(ctx, &c, p, home, pb.ResourceService_CheckResources_FullMethodName, req)
 	if fault.Is(err, fault.Unsupported) {
@@ -100,7 +100,7 @@ func (f *Forwards) CheckAtHome(ctx context.Context, c Call, home federation.Home
 	}
 	results := resp.(*pb.CheckResourcesResponse).GetResults()
 	if len(results) != len(items) {
-		return nil, fault.New(fault.Internal, "region %q checked %d of %d documents", home.Name, len(results), len(items))
+		return nil, fault.New(fault.Internal, "region %q validated only %d of %d documents", home.Name, len(results), len(items))
 	}
 	return results, nil
 }

@@ -120,7 +120,7 @@ func (q *Quotas) Peek(c Class, principal string) error {
 
 func (q *Quotas) busy(c Class, principal string) error {
 	perSecond := float64(q.rates[c])
-	return fault.New(fault.Busy, "%q is over its quota of %g %s%s calls a second", principal, perSecond, q.what, c).
+	return fault.New(fault.Busy, "%q exceeded its quota of %g %s%s calls per second", principal, perSecond, q.what, c).
 		WithRetryAfter(time.Duration(float64(time.Second) / perSecond))
 }
 
@@ -140,8 +140,8 @@ func (w *watchCounts) enter(principal string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.open[principal] >= w.limit {
-		return fault.New(fault.Busy, "%q has %d watches open on this node, the limit", principal, w.limit).
-			WithHint("close some, or watch a common prefix once").WithRetryAfter(time.Second)
+		return fault.New(fault.Busy, "%q has reached the limit of %d open watches on this node", principal, w.limit).
+			WithHint("close some watches, or use a single watch on a common prefix").WithRetryAfter(time.Second)
 	}
 	w.open[principal]++
 	return nil

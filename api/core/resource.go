@@ -126,7 +126,7 @@ func (e *Records) Versions(ctx context.Context, c *Caller, ref registry.Ref, lim
 		return nil, nil, nil, err
 	}
 	if len(versions) == 0 {
-		e := fault.New(fault.NotFound, "there is no history of %s", ref)
+		e := fault.New(fault.NotFound, "no history found for %s", ref)
 		e.Field = "name"
 		return nil, nil, nil, e
 	}
@@ -188,8 +188,8 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 func mayServe(c *Caller, ref registry.Ref, g *pb.Gateway) error {
 	for _, in := range registry.ServedNamespaces(ref.NamespaceKey, g) {
 		if in.Tenant != ref.Tenant && c.Forwarded() {
-			return fault.Field("gateway.serves", "has tenant %q, and a tenant of that name may be another one in this region", in.Tenant).
-				WithHint("write the gateway by a server of this region")
+			return fault.Field("gateway.serves", "refers to tenant %q, and that name may identify a different tenant in this region", in.Tenant).
+				WithHint("send the gateway directly to a server of this region")
 		}
 		for _, kind := range []access.Thing{access.KindRoute, access.KindService} {
 			if err := c.Decide(On(access.VerbList, kind, in.Tenant, in.Namespace, "")); err != nil {

@@ -24,12 +24,12 @@ func (e *Records) Listed(ctx context.Context, key registry.Ref, revision uint64)
 	case err != nil:
 		return record.Record{}, err
 	case found == nil:
-		missing := fault.New(fault.NotFound, "no version of %q with revision %d is kept", key.Name, revision).
-			WithHint("list the kept versions: %s", historyOf(key))
+		missing := fault.New(fault.NotFound, "%q has no retained version with revision %d", key.Name, revision).
+			WithHint("list the retained versions: %s", historyOf(key))
 		missing.Field = "to_revision"
 		return record.Record{}, missing
 	case found.Deleted:
-		return *found, fault.Field("to_revision", "revision %d deleted %q: there is no content to write again", revision, key.Name)
+		return *found, fault.Field("to_revision", "revision %d deleted %q, so it has no content to restore", revision, key.Name)
 	}
 	return *found, nil
 }
@@ -59,9 +59,9 @@ func (e *Records) versionAt(key registry.Ref, versions []record.Record, revision
 			found = v
 		case v.Origin.Home != found.Origin.Home && !v.Deleted:
 			view := e.reads.cfg.Views.View()
-			both := fault.New(fault.Conflict, "%q has a version with revision %d of region %q and one of region %q", key.Name, revision,
+			both := fault.New(fault.Conflict, "%q has two versions with revision %d, one from region %q and one from region %q", key.Name, revision,
 				view.RegionOf(found), view.RegionOf(v)).
-				WithHint("`%s -o yaml` has both: put the one that is meant", historyOf(key))
+				WithHint("`%s -o yaml` shows both; put the version that you want to restore", historyOf(key))
 			both.Field = "to_revision"
 			return nil, both
 		}

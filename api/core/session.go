@@ -41,24 +41,24 @@ func (t session) String() string {
 func sessionsOf(text string) ([]session, error) {
 	parts := strings.Split(text, ",")
 	if text == "" || len(parts) > maxTokens {
-		return nil, badSession("one token to %d are needed", maxTokens)
+		return nil, badSession("must contain between 1 and %d tokens", maxTokens)
 	}
 	all := make([]session, len(parts))
 	for i, part := range parts {
 		raw, err := base64.RawURLEncoding.DecodeString(strings.TrimSpace(part))
 		if err != nil || len(raw) < 20 || raw[0] != sessionVersion || raw[17] > byte(record.ShardData) {
-			return nil, badSession("%q is not a token of this API", part)
+			return nil, badSession("%q is not a valid session token", part)
 		}
 		t := &all[i]
 		copy(t.region[:], raw[1:])
 		t.shard = uint32(raw[17])
 		incarnation, n := binary.Uvarint(raw[18:])
 		if n <= 0 {
-			return nil, badSession("%q is not a token of this API", part)
+			return nil, badSession("%q is not a valid session token", part)
 		}
 		revision, k := binary.Uvarint(raw[18+n:])
 		if k <= 0 || 18+n+k != len(raw) {
-			return nil, badSession("%q is not a token of this API", part)
+			return nil, badSession("%q is not a valid session token", part)
 		}
 		t.incarnation, t.revision = incarnation, revision
 	}
@@ -66,7 +66,7 @@ func sessionsOf(text string) ([]session, error) {
 }
 
 func badSession(format string, args ...any) error {
-	return fault.Field("read.session", format, args...).WithHint("send `session_token` of the header of a write's answer, as it is")
+	return fault.Field("read.session", format, args...).WithHint("pass `session_token` from the header of a write response unchanged")
 }
 
 // Stamp says in the header of a write's answer which region applied it, and gives the token of its revision. kind is what was written. The
@@ -110,7 +110,7 @@ func (r *Reads) Level(ctx context.Context, o *pb.ReadOptions, unspecified record
 	}
 	if isBounded(o) {
 		if o.GetMaxAge().AsDuration() <= 0 {
-			return 0, fault.Field("read.max_age", "is needed for a bounded read, and more than 0")
+			return 0, fault.Field("read.max_age", "is required for a bounded read and must be greater than 0")
 		}
 		if r.cfg.Region.Freshness().AgeNanos > int64(o.GetMaxAge().AsDuration()) {
 			return record.LevelLinearizable, nil // one question to the region makes it younger
@@ -156,7 +156,7 @@ func (r *Reads) awaitSession(ctx context.Context, o *pb.ReadOptions, classes []r
 			continue
 		}
 		if r.cfg.Homes == nil {
-			return badSession("it is of another region, and this one exchanges nothing with others")
+			return badSession("the token was issued by another region, and this region is not federated")
 		}
 		waited := classes
 		if t.shard == record.ShardSystem {
@@ -172,8 +172,8 @@ func (r *Reads) awaitSession(ctx context.Context, o *pb.ReadOptions, classes []r
 // awaitOwn waits for a revision of this region.
 func (r *Reads) awaitOwn(ctx context.Context, t session, incarnation uint64) error {
 	if t.incarnation != 0 && t.incarnation < incarnation {
-		return fault.New(fault.Compacted, "this region has been restored since: what it was at revision %d before may be lost", t.revision).
-			WithHint("read without the token, and go on with the one of your next write")
+		return fault.New(fault.Compacted, "this region was restored after the token was issued: the write at revision %d may have been lost", t.revision).
+			WithHint("read without the token, then continue with the token of your next write")
 	}
 	if r.cfg.Region.Freshness().Positions.Of(t.shard) < t.revision {
 		if _, err := r.cfg.Region.Linearize(ctx); err != nil {
@@ -182,7 +182,7 @@ func (r *Reads) awaitOwn(ctx context.Context, t session, incarnation uint64) err
 	}
 	err := r.cfg.Views.Wait(ctx, record.Positions{}.With(t.shard, t.revision))
 	if err != nil && ctx.Err() != nil {
-		return fault.Wrap(fault.Deadline, err, "this node does not show revision %d yet", t.revision)
+		return fault.Wrap(fault.Deadline, err, "this node has not applied revision %d yet", t.revision)
 	}
 	return err
 }
@@ -262,11 +262,11 @@ func (r *Reading) Bounded(o *pb.ReadOptions, show func(t Touched)) error {
 		name := r.HomeOf(&record.Origin{Home: id})
 		switch {
 		case !known:
-			return fault.Wrap(fault.Unavailable, errTooOld, "nobody knows how old the copy of region %q is", name).
-				WithHint("level local answers all the same, level home asks there")
+			return fault.Wrap(fault.Unavailable, errTooOld, "the age of the copy of region %q is unknown", name).
+				WithHint("use consistency level local to read the copy anyway, or home to read from that region")
 		case age > limit:
-			return fault.Wrap(fault.Unavailable, errTooOld, "the copy of region %q is %s old, over the %s allowed", name,
-				age.Round(time.Millisecond), limit).WithHint("level local answers all the same, level home asks there")
+			return fault.Wrap(fault.Unavailable, errTooOld, "the copy of region %q is %s old, which exceeds the maximum age of %s", name,
+				age.Round(time.Millisecond), limit).WithHint("use consistency level local to read the copy anyway, or home to read from that region")
 		}
 	}
 	return nil

@@ -47,7 +47,7 @@ type Watches struct {
 }
 
 func newWatches(cfg Config, reads *Reads) (*Watches, error) {
-	slow, err := cfg.Meter.Int64Counter("supercluster.api.slow_consumers", metric.WithDescription("Streams ended because the client did not read."))
+	slow, err := cfg.Meter.Int64Counter("supercluster.api.slow_consumers", metric.WithDescription("Streams closed because the client stopped reading."))
 	if err != nil {
 		return nil, err
 	}
@@ -108,12 +108,12 @@ func (w *Watches) stands(to Watcher, first uint64) error {
 }
 
 // errIncarnationEnded is why a watch ends that began in an incarnation of the region which is over.
-var errIncarnationEnded = errors.New("a new incarnation began")
+var errIncarnationEnded = errors.New("a new incarnation started")
 
 // otherIncarnation refuses to go on from a revision of an incarnation that is over.
 func otherIncarnation(revision uint64) error {
-	return fault.New(fault.Compacted, "this region was put back in time and began a new incarnation since: what it was before revision %d may be lost",
-		revision).WithHint("read the current state, then watch from the revision after it, with the incarnation of that answer")
+	return fault.New(fault.Compacted, "this region was restored to an earlier state and started a new incarnation: changes before revision %d may have been lost",
+		revision).WithHint("read the current state, then watch from the next revision with the incarnation from that response")
 }
 
 // sameIncarnation judges whether the region still is in the incarnation in which the client saw what is before the revision that it
@@ -125,7 +125,7 @@ func (w *Watches) sameIncarnation(ctx context.Context, req *pb.WatchRequest) (<-
 	case known == 0:
 		return nil, nil
 	case req.GetFromRevision() == 0:
-		return nil, fault.Field("from_incarnation", "goes with from_revision").WithHint("leave both out to start after the newest")
+		return nil, fault.Field("from_incarnation", "requires from_revision").WithHint("omit both fields to start after the latest revision")
 	case w.cfg.Homes == nil:
 		return nil, otherIncarnation(req.GetFromRevision())
 	}
@@ -157,14 +157,14 @@ func (w *Watches) start(ctx context.Context, fromRevision uint64, shard uint32) 
 		}
 		at, err := w.cfg.Region.Linearize(ctx)
 		if e, ok := fault.As(err); ok && e.Kind == fault.Unavailable {
-			err = e.WithHint("only a leader knows what is newest; a watch from a revision begins without one")
+			err = e.WithHint("starting at the latest revision requires a leader; a watch from a specific revision does not")
 		}
 		return at, at.Of(shard) + 1, err
 	}
 	// Follow judges too, when it reads; a refusal before the header is one that HTTP has a status for.
 	if floor := w.cfg.Region.Status().Compacted.Of(shard); fromRevision < floor {
-		return now, 0, fault.New(fault.Compacted, "revision %d is no longer kept", fromRevision).WithRevision(floor).
-			WithHint("read the current state, then watch from the revision after it; the oldest kept is %d", floor)
+		return now, 0, fault.New(fault.Compacted, "revision %d has been compacted", fromRevision).WithRevision(floor).
+			WithHint("read the current state, then watch from the next revision; the oldest retained revision is %d", floor)
 	}
 	return now.With(shard, min(fromRevision-1, now.Of(shard))), fromRevision, nil
 }
@@ -223,7 +223,7 @@ func (w *Watches) end(client context.Context, out *sender, err error) error {
 		return err
 	case err == nil || errors.Is(err, context.Canceled):
 		return fault.New(fault.Unavailable, "this node is stopping").
-			WithHint("watch again on another node from revision %d", out.resume).WithRevision(out.resume)
+			WithHint("resume the watch on another node from revision %d", out.resume).WithRevision(out.resume)
 	default:
 		return err
 	}

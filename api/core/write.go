@@ -82,12 +82,12 @@ func (w *Writes) outcome(op record.Op, res record.Result) error {
 	if res.Status != record.StatusNotHome || res.Home == ([16]byte{}) {
 		return registry.Outcome(op, res)
 	}
-	what := "what the transaction is about"
+	what := "the records in the transaction"
 	if op.Txn != nil && (len(op.Txn.Then) == 1 || len(op.Txn.Then) == 2 && op.Txn.Then[1].Key.Kind == record.KindRollout) {
 		what = strconv.Quote(op.Txn.Then[0].Key.Name)
 	}
 	return fault.New(fault.NotHome, "the home of %s is region %q", what, w.cfg.Views.View().HomeOf(&record.Origin{Home: res.Home})).
-		WithHint("write it there: this region holds a copy").WithRevision(res.Revision)
+		WithHint("send the write to that region; this region only has a copy").WithRevision(res.Revision)
 }
 
 // Build makes an operation of a view.
@@ -137,7 +137,7 @@ func (w *Writes) Txn(ctx context.Context, build Build) (record.Op, record.Result
 	case res.Status != record.StatusOK:
 		err = w.outcome(op, res)
 	case fault.Is(err, fault.TooLarge):
-		err = fault.New(fault.TooLarge, "a transaction has at most %s, names included", fault.Size(record.MaxEntryBytes)).WithHint("write it in parts")
+		err = fault.New(fault.TooLarge, "a transaction must not exceed %s, including names", fault.Size(record.MaxEntryBytes)).WithHint("split it into smaller transactions")
 	}
 	return op, res, err
 }
@@ -147,7 +147,7 @@ func (w *Writes) Settle(ctx context.Context, op record.Op, res record.Result) {
 	ctx, cancel := context.WithTimeout(ctx, SettleTimeout)
 	defer cancel()
 	if err := w.cfg.Views.Wait(ctx, record.Positions{}.With(shardOf(op), res.Revision)); err != nil {
-		w.cfg.Log.Debug("the view is late", "revision", res.Revision, "error", err)
+		w.cfg.Log.Debug("timed out waiting for the view to apply a write", "revision", res.Revision, "error", err)
 	}
 }
 

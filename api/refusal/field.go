@@ -28,7 +28,7 @@ func Field(m proto.Message, text []byte) *fault.Error {
 func wrongField(path string, of protoreflect.MessageType, text []byte) *fault.Error {
 	fields, ok := fieldsOf(text)
 	if !ok {
-		return wrong(path, "is not an object with fields")
+		return wrong(path, "is not a JSON object")
 	}
 	seen, chosen := map[protoreflect.Name]bool{}, map[protoreflect.Name]string{}
 	for _, x := range fields {
@@ -38,12 +38,12 @@ func wrongField(path string, of protoreflect.MessageType, text []byte) *fault.Er
 			return Near(wrong(at, "unknown field %q", x.name), of.Descriptor(), x.name)
 		}
 		if seen[f.Name()] {
-			return wrong(at, "is there twice")
+			return wrong(at, "is specified twice")
 		}
 		seen[f.Name()] = true
 		if one := f.ContainingOneof(); one != nil && !one.IsSynthetic() {
 			if other := chosen[one.Name()]; other != "" {
-				return wrong(at, "stands beside %s: there can be only one of them", other)
+				return wrong(at, "cannot be combined with %s", other)
 			}
 			chosen[one.Name()] = x.name
 		}
@@ -94,7 +94,7 @@ func wrongValue(at string, of protoreflect.MessageType, f protoreflect.FieldDesc
 	default:
 		return Value(at, f, value)
 	}
-	return wrong(at, "cannot be read")
+	return wrong(at, "cannot be parsed")
 }
 
 // plainMessage reports whether a field holds a message that is an object in JSON; a duration and a time are strings.
@@ -120,24 +120,24 @@ func taken(f protoreflect.FieldDescriptor) string {
 	case protoreflect.BoolKind:
 		return "true or false"
 	case protoreflect.StringKind:
-		return "a string of valid UTF-8"
+		return "a valid UTF-8 string"
 	case protoreflect.BytesKind:
-		return "a string in base64"
+		return "a base64 string"
 	case protoreflect.Uint32Kind:
-		return "a whole number from 0 to " + strconv.FormatUint(math.MaxUint32, 10)
+		return "an integer from 0 to " + strconv.FormatUint(math.MaxUint32, 10)
 	case protoreflect.Uint64Kind:
-		return "a whole number from 0 to " + strconv.FormatUint(math.MaxUint64, 10)
+		return "an integer from 0 to " + strconv.FormatUint(math.MaxUint64, 10)
 	case protoreflect.Int32Kind, protoreflect.Int64Kind:
-		return "a whole number"
+		return "an integer"
 	case protoreflect.MessageKind:
 		switch f.Message().Name() {
 		case "Duration":
 			return `a duration such as "5s"`
 		case "Timestamp":
-			return `a time such as "2006-01-02T15:04:05Z"`
+			return `a timestamp such as "2006-01-02T15:04:05Z"`
 		}
 	}
-	return "what this field takes"
+	return "a valid value for this field"
 }
 
 func wrong(at, format string, args ...any) *fault.Error {

@@ -18,7 +18,7 @@ var patterns = map[string]func(field, value string) error{
 	`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`:    registry.Label,
 	`^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$`: registry.Label,
 	`^[0-9a-f]{32}$`: func(field, value string) error {
-		return fault.Field(field, "%.80q is not the id of a region", value).WithHint("it has 32 digits, 0 to 9 and a to f")
+		return fault.Field(field, "%.80q is not a valid region ID", value).WithHint("a region ID has 32 hex digits (0-9, a-f)")
 	},
 }
 
@@ -30,7 +30,7 @@ func Rules(m proto.Message, found error) []*fault.Error {
 	of := m.ProtoReflect().Descriptor()
 	var broken *protovalidate.ValidationError
 	if !errors.As(found, &broken) || len(broken.Violations) == 0 {
-		return []*fault.Error{fault.Wrap(fault.Internal, found, "the rules of %s cannot be evaluated", of.Name())}
+		return []*fault.Error{fault.Wrap(fault.Internal, found, "cannot evaluate the validation rules of %s", of.Name())}
 	}
 	all := make([]*fault.Error, 0, len(broken.Violations))
 	for _, v := range broken.Violations {
@@ -47,7 +47,7 @@ func rule(of protoreflect.MessageDescriptor, v *protovalidate.Violation) *fault.
 	switch id {
 	case "required":
 		if v.FieldDescriptor == nil {
-			return fault.Field(field, "is missing").WithHint("it is one of %s", strings.Join(choices(of, v), ", "))
+			return fault.Field(field, "is missing").WithHint("specify one of %s", strings.Join(choices(of, v), ", "))
 		}
 		return fault.Field(field, "is missing")
 	case "string.min_len", "repeated.min_items":
@@ -58,7 +58,7 @@ func rule(of protoreflect.MessageDescriptor, v *protovalidate.Violation) *fault.
 				return e
 			}
 		}
-		return fault.Field(field, "%.80q is not in the form that is described at /openapi.yaml", value.String())
+		return fault.Field(field, "%.80q does not match the pattern described at /openapi.yaml", value.String())
 	case "string.max_len", "string.max_bytes":
 		// The rules count characters, the registry bytes: a text over the one limit is over the other.
 		return tooLarge(field, "is %d bytes long, the limit is %d", len(value.String()), v.RuleValue.Uint())
@@ -71,16 +71,16 @@ func rule(of protoreflect.MessageDescriptor, v *protovalidate.Violation) *fault.
 	case "enum.defined_only", "enum.not_in":
 		known := enumNames(v.FieldDescriptor.Enum())
 		if value.Enum() == 0 {
-			return fault.Field(field, "is missing").WithHint("it is one of %s", known)
+			return fault.Field(field, "is missing").WithHint("specify one of %s", known)
 		}
 		return fault.Field(field, "%d is not one of %s", value.Enum(), known)
 	}
 	text := spoken.Replace(v.Proto.GetMessage())
 	if text == "" {
-		text = "breaks the rule " + id
+		text = "violates the rule " + id
 	}
 	if v.FieldDescriptor != nil && v.FieldDescriptor.Message() == nil && value.IsValid() {
-		text = fmt.Sprintf("%s (this is %v)", text, value)
+		text = fmt.Sprintf("%s (got %v)", text, value)
 	}
 	return fault.Field(field, "%s", text)
 }

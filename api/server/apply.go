@@ -208,5 +208,5 @@ func (c *documentCheck) placement(ctx context.Context, draft *registry.Draft, x 
 			return err
 		}
 	}
-	return notFederated(fault.New(fault.NotFound, "namespace %q is not federated; declare that first", x.Namespace), x.Ref)
+	return notFederated(fault.New(fault.NotFound, "namespace %q is not federated; federate it first", x.Namespace), x.Ref)
 }

@@ -8,7 +8,7 @@ import (
 	"supercluster/xds/ir"
 )
 
-const firstRolloutWarning = "this is its first version: until it is promoted, proxies other than the canaries go without the policy"
+const firstRolloutWarning = "this is the first version of the policy: until it is promoted, only the canary proxies apply it"
 
 // acceptedItem is an item as it would be stored, and the result that gets its warnings.
 type acceptedItem struct {

@@ -35,7 +35,7 @@ func (s *Server) askLeader(ctx context.Context, c *call, req, resp proto.Message
 	case c.asked || leader == s.cfg.Node:
 		return false, nil
 	case leader == "":
-		return false, fault.New(fault.Unavailable, "no node of the region leads now, and the links to other regions are on the one that does").
+		return false, fault.New(fault.Unavailable, "the region has no leader, and only the leader has links to other regions").
 			WithRetryAfter(time.Second)
 	}
 	ctx, cancel := core.WithDefaultDeadline(ctx, askTimeout)
@@ -44,18 +44,18 @@ func (s *Server) askLeader(ctx context.Context, c *call, req, resp proto.Message
 	}
 	m := &pb.ForwardedCall{Principal: c.Principal.Name, Role: c.Principal.Role.String(), RequestId: c.ID(), Method: c.row.method}
 	if m.Request, err = proto.Marshal(req); err != nil {
-		return false, fault.Wrap(fault.Internal, err, "the call cannot be handed to node %q", leader)
+		return false, fault.Wrap(fault.Internal, err, "cannot forward the call to node %q", leader)
 	}
 	payload, err := proto.Marshal(m)
 	if err != nil {
-		return false, fault.Wrap(fault.Internal, err, "the call cannot be handed to node %q", leader)
+		return false, fault.Wrap(fault.Internal, err, "cannot forward the call to node %q", leader)
 	}
 	answer, err := s.cfg.Region.Call(ctx, leader, MethodAsk, payload)
 	if err != nil {
 		return false, err
 	}
 	if err := proto.Unmarshal(answer, resp); err != nil {
-		return false, fault.Wrap(fault.Internal, err, "node %q answered what does not decode", leader)
+		return false, fault.Wrap(fault.Internal, err, "cannot decode the response from node %q", leader)
 	}
 	return true, nil
 }
@@ -64,7 +64,7 @@ func (s *Server) askLeader(ctx context.Context, c *call, req, resp proto.Message
 func (s *Server) askLeaderIfThere(ctx context.Context, c *call, req, resp proto.Message) bool {
 	asked, err := s.askLeader(ctx, c, req, resp)
 	if err != nil {
-		s.log.Debug("the node that leads does not answer; this one does", "method", c.row.method, "error", err)
+		s.log.Debug("the leader did not respond; serving the call on this node", "method", c.row.method, "error", err)
 	}
 	return asked && err == nil
 }
@@ -75,14 +75,14 @@ func (s *Server) askLeaderIfThere(ctx context.Context, c *call, req, resp proto.
 func (s *Server) HandleAsk(ctx context.Context, from string, payload []byte) (answer []byte, err error) {
 	m := &pb.ForwardedCall{}
 	if err := proto.Unmarshal(payload, m); err != nil {
-		return nil, fault.New(fault.Invalid, "a call of node %q does not decode", from)
+		return nil, fault.New(fault.Invalid, "cannot decode a call from node %q", from)
 	}
 	u, ok := s.unaries[m.GetMethod()]
 	role, known := access.RoleNamed(m.GetRole())
 	known = known && (role != access.RoleDev || s.cfg.Dev) // no configuration gives that role
 	if !ok || !known || !leaderMethods[m.GetMethod()] {
-		return nil, fault.New(fault.Unsupported, "this node answers no call of %s for role %q", m.GetMethod(), m.GetRole()).
-			WithHint("do the nodes run different versions?")
+		return nil, fault.New(fault.Unsupported, "this node does not accept forwarded calls to %s for role %q", m.GetMethod(), m.GetRole()).
+			WithHint("check whether the nodes run different versions")
 	}
 	c := &call{
 		Caller: core.Caller{

@@ -43,7 +43,7 @@ func (k clusterService) Backup(req *pb.BackupRequest, stream grpc.ServerStreamin
 	if err != nil {
 		return err
 	}
-	k.s.log.Info("a backup was made", "principal", c.Principal.Name, "rows", trailer.Rows, "size", size, "took", took, "state_hash", hex.EncodeToString(trailer.Hash[:]))
+	k.s.log.Info("backup created", "principal", c.Principal.Name, "rows", trailer.Rows, "size", size, "took", took, "state_hash", hex.EncodeToString(trailer.Hash[:]))
 	return nil
 }
 
@@ -62,15 +62,15 @@ func (k clusterService) backupWriter(req *pb.BackupRequest) (backupFunc, error) 
 	if r, ok := k.s.cfg.Region.(localBackups); ok {
 		return r.BackupLocal, nil
 	}
-	return nil, fault.New(fault.Unsupported, "this server cannot make a backup at level local")
+	return nil, fault.New(fault.Unsupported, "this server does not support backups at consistency level local")
 }
 
 // sendBackup sends a backup and gives its end and the bytes that were sent.
 func (k clusterService) sendBackup(stream grpc.ServerStreamingServer[pb.BackupResponse], write backupFunc) (t backup.Trailer, size uint64, err error) {
 	limit := k.s.cfg.Limits.BackupTimeout
 	ctx, cancel := context.WithTimeoutCause(stream.Context(), limit, fault.New(fault.SlowConsumer,
-		"the client did not take the whole backup within %s: it was given up, so that the disk of this node gets its space back", limit).
-		WithHint("take it to a machine with a faster connection to this node"))
+		"the client did not download the whole backup within %s; the backup was aborted to free disk space on this node", limit).
+		WithHint("download it on a machine with a faster connection to this node"))
 	defer cancel()
 	ctx, stopped := core.UntilStop(ctx, k.s.stopping, nil)
 	defer stopped()
@@ -89,7 +89,7 @@ func (k clusterService) sendBackup(stream grpc.ServerStreamingServer[pb.BackupRe
 	case late && ctx.Err() != nil:
 		err = slow
 	case errors.Is(err, context.Canceled):
-		err = fault.New(fault.Unavailable, "this node is stopping").WithHint("ask another node for the backup")
+		err = fault.New(fault.Unavailable, "this node is stopping").WithHint("request the backup from another node")
 	}
 	return t, chunks.sent, err
 }
@@ -97,8 +97,8 @@ func (k clusterService) sendBackup(stream grpc.ServerStreamingServer[pb.BackupRe
 // readWhole lets one caller at a time read all of the state.
 func (k clusterService) readWhole() (done func(), err error) {
 	if !k.s.whole.TryLock() {
-		return nil, fault.New(fault.Busy, "this node is reading its whole state for somebody else").
-			WithHint("wait for the backup that is under way, or ask another node")
+		return nil, fault.New(fault.Busy, "this node is already reading its full state for another client").
+			WithHint("wait for the running backup to finish, or use another node")
 	}
 	return k.s.whole.Unlock, nil
 }

@@ -42,24 +42,24 @@ func newBackupMetrics(meter metric.Meter) (*backupMetrics, error) {
 	m := &backupMetrics{}
 	var err error
 	if m.failures, err = meter.Int64Counter("supercluster.backup.failures",
-		metric.WithDescription("Backups that this node began and a client did not get, by outcome.")); err != nil {
+		metric.WithDescription("Backups that this node started but did not deliver to the client, by outcome.")); err != nil {
 		return nil, err
 	}
 	for _, k := range fault.Kinds() {
 		m.failures.Add(context.Background(), 0, metric.WithAttributes(attribute.String("outcome", k.String())))
 	}
 	at, err := meter.Float64ObservableGauge("supercluster.backup.last_time", metric.WithUnit("s"),
-		metric.WithDescription("When the last backup began that this node made, in seconds since 1970; none before the first."))
+		metric.WithDescription("Start time of the last backup created by this node, in seconds since the Unix epoch. Absent until the first backup."))
 	if err != nil {
 		return nil, err
 	}
 	size, err := meter.Int64ObservableGauge("supercluster.backup.last_size", metric.WithUnit("By"),
-		metric.WithDescription("Bytes of the last backup that this node made."))
+		metric.WithDescription("Size of the last backup created by this node, in bytes."))
 	if err != nil {
 		return nil, err
 	}
 	took, err := meter.Float64ObservableGauge("supercluster.backup.last_duration", metric.WithUnit("s"),
-		metric.WithDescription("How long the last backup took that this node made."))
+		metric.WithDescription("Duration of the last backup created by this node."))
 	if err != nil {
 		return nil, err
 	}
@@ -98,9 +98,9 @@ func whyFailed(err error) string {
 	}
 	switch fault.KindOf(err) {
 	case fault.Canceled:
-		return "the client left before its end: what it printed says why"
+		return "the client disconnected before the backup finished; see the client's output for the reason"
 	case fault.Deadline:
-		return "the time of the client was over before its end"
+		return "the client's deadline expired before the backup finished"
 	default:
 		return err.Error()
 	}

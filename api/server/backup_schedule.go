@@ -32,7 +32,7 @@ func (s *Server) scheduleWarnings(ctx context.Context, schedule *pb.BackupSchedu
 		return nil
 	}
 	if err := s.cfg.Schedules.Probe(ctx, schedule); err != nil {
-		return []string{"node " + s.cfg.Node + " cannot make these backups now: " + whyFailed(err)}
+		return []string{"node " + s.cfg.Node + " cannot currently create these backups: " + whyFailed(err)}
 	}
 	return nil
 }

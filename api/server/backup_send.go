@@ -48,7 +48,7 @@ func (c *chunkSender) Write(p []byte) (int, error) {
 
 func (c *chunkSender) send(msg *pb.BackupResponse) error {
 	if c.late {
-		return fault.New(fault.SlowConsumer, "the backup was given up")
+		return fault.New(fault.SlowConsumer, "the backup was aborted")
 	}
 	timer := time.NewTimer(c.timeout)
 	defer timer.Stop()
@@ -58,7 +58,7 @@ func (c *chunkSender) send(msg *pb.BackupResponse) error {
 		return err
 	case <-timer.C:
 		c.late = true
-		return fault.New(fault.SlowConsumer, "the client did not take the backup for %s", c.timeout).WithHint("begin the backup again")
+		return fault.New(fault.SlowConsumer, "the client did not read the backup for %s", c.timeout).WithHint("start the backup again")
 	case <-c.ctx.Done():
 		c.late = true
 		return c.ctx.Err()

@@ -22,7 +22,7 @@ func beside(req proto.Message, rawQuery string) error {
 	}
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
-		return fault.New(fault.Invalid, "the query of the request cannot be read: %v", err)
+		return fault.New(fault.Invalid, "cannot parse the query string: %v", err)
 	}
 	for _, key := range slices.Sorted(maps.Keys(query)) {
 		p := placeOf(req.ProtoReflect(), key)
@@ -30,12 +30,12 @@ func beside(req proto.Message, rawQuery string) error {
 			continue
 		}
 		if !p.scope() {
-			return fault.Field(key, "is no query parameter here: the request takes it in its body, as %s", p.path).WithHint(refusal.TypesHint)
+			return fault.Field(key, "is not a query parameter of this request; set %s in the body instead", p.path).WithHint(refusal.TypesHint)
 		}
 		said := p.in.Get(p.field).String()
 		for _, value := range query[key] {
 			if said != "" && value != said {
-				return fault.Field(key, "the query says %q, and the request has %q already", value, said)
+				return fault.Field(key, "the query specifies %q, but the request already specifies %q", value, said)
 			}
 			said = value
 		}

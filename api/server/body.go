@@ -32,7 +32,7 @@ func (t jsonText) NewDecoder(r io.Reader) runtime.Decoder {
 
 func (t jsonText) decode(data []byte, v any) error {
 	if syntax.IsUTF16(data) {
-		return told{fault.New(fault.Invalid, "the body of the request is UTF-16").WithHint("send it as UTF-8")}
+		return told{fault.New(fault.Invalid, "the request body is encoded as UTF-16").WithHint("send it as UTF-8")}
 	}
 	data = bytes.TrimPrefix(data, []byte(syntax.Mark))
 	err := t.Unmarshal(data, v)
@@ -58,14 +58,14 @@ func notJSON(data []byte, err error) error {
 	case errors.Is(err, io.EOF):
 		return err // an empty body is an empty message
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return told{fault.New(fault.Invalid, "the body of the request is not whole JSON: it ends too early")}
+		return told{fault.New(fault.Invalid, "the request body is not valid JSON: unexpected end of input")}
 	case !errors.As(err, &wrong):
 		return err
 	}
 	before := data[:min(max(int(wrong.Offset)-1, 0), len(data))]
 	line, column := 1+bytes.Count(before, []byte("\n")), len([]rune(string(before[bytes.LastIndexByte(before, '\n')+1:])))+1
 	flaw := syntax.Explain(syntax.LanguageJSON, data, line, column, wrong.Error())
-	e := fault.New(fault.Invalid, "the body of the request is not JSON: line %d, column %d: %s", line, column, flaw.Text)
+	e := fault.New(fault.Invalid, "the request body is not valid JSON: line %d, column %d: %s", line, column, flaw.Text)
 	return told{e.WithHint("%s", flaw.Hint)}
 }
 

@@ -107,8 +107,8 @@ func (s *Server) check(r *row, in *envelope) error {
 		return s.oversized(r, in)
 	}
 	if in.err != nil {
-		return fault.Wrap(fault.Invalid, in.err, "the request cannot be decoded: %v", in.err).
-			WithHint("strings must be valid UTF-8, and the message that of the method")
+		return fault.Wrap(fault.Invalid, in.err, "cannot decode the request: %v", in.err).
+			WithHint("strings must be valid UTF-8, and the message type must match the method")
 	}
 	if msg, ok := in.msg.(proto.Message); ok {
 		return s.validate(msg)
@@ -123,7 +123,7 @@ func (s *Server) oversized(r *row, in *envelope) error {
 			return err
 		}
 	}
-	what := "a request of this kind"
+	what := "a request of this type"
 	if _, ok := in.msg.(*pb.TxnRequest); ok {
 		what = "a transaction"
 	}
@@ -188,7 +188,7 @@ func (s *Server) logCall(ctx context.Context, c *call, level slog.Level, elapsed
 // recovered turns a panic into an internal error. The stack goes to the log alone.
 func (s *Server) recovered(c *call, p any) error {
 	s.log.Error("a handler panicked", "method", c.row.method, "request_id", c.ID(), "panic", p, "stack", string(debug.Stack()))
-	return fault.New(fault.Internal, "internal error").WithHint("the server's log has the cause under the request id")
+	return fault.New(fault.Internal, "internal error").WithHint("search the server log for the request ID to find the cause")
 }
 
 // serveStream is the chain of a stream. Its deadline is that of each single send.

@@ -104,7 +104,7 @@ func (k clusterService) Compact(ctx context.Context, req *pb.CompactRequest) (*p
 func alarmText(a record.Alarm, nodes []region.NodeStatus) string {
 	what := "unknown alarm"
 	if a.Kind == record.AlarmNoSpace {
-		what = "no space: growth is refused, deletes and compaction still work"
+		what = "no space: writes that use more space are rejected, deletes and compaction still work"
 	}
 	for _, n := range nodes {
 		if n.Replica == a.Replica {

@@ -70,8 +70,8 @@ func conditions(req proto.Message, header http.Header) (*core.Condition, error) 
 			noneMatch = ""
 		}
 		if noneMatch != "*" {
-			return nil, fault.Field("If-None-Match", "a write takes only *, and only the put of a config entry or resource").
-				WithHint("send If-Match with the ETag of the answer before to change what you read")
+			return nil, fault.Field("If-None-Match", "on a write, only * is supported, and only when putting a config entry or resource").
+				WithHint("to update a record that you have read, send its ETag in If-Match")
 		}
 	}
 	if match == "" {
@@ -82,7 +82,7 @@ func conditions(req proto.Message, header http.Header) (*core.Condition, error) 
 	case err != nil:
 		return nil, err
 	case *expect != 0 && !m.Holds(*expect):
-		return nil, fault.Field("If-Match", "the header says %s and expect_revision %d", match, *expect)
+		return nil, fault.Field("If-Match", "the header specifies %s, but expect_revision is %d", match, *expect)
 	case *expect != 0:
 		return nil, nil
 	}
@@ -94,7 +94,7 @@ func conditions(req proto.Message, header http.Header) (*core.Condition, error) 
 func unconditional(req proto.Message, header http.Header) error {
 	for _, name := range []string{"If-Match", "If-None-Match"} {
 		if listed(header, name) != "" && core.ExpectRevision(req) == nil {
-			return fault.Field(name, "this write takes no condition").WithHint("leave the header out; a transaction has its conditions in `compare`")
+			return fault.Field(name, "this write does not support conditions").WithHint("remove the header; a transaction specifies its conditions in `compare`")
 		}
 	}
 	return nil
@@ -115,12 +115,12 @@ func readMatching(match string) (*core.Condition, error) {
 		case err == nil && revision > 0:
 			m.Revisions = append(m.Revisions, revision)
 		case tag != "" && !strings.Contains(tag, `"`):
-			return nil, fault.Field("If-Match", "%q is no ETag", tag).WithHint("send the ETag header of a get or put, as it is")
+			return nil, fault.Field("If-Match", "%q is not a valid ETag", tag).WithHint("send the ETag header of a get or put response unchanged")
 		}
 	}
 	if !m.Any && len(m.Revisions) == 0 {
-		return nil, fault.New(fault.Conflict, "If-Match has no ETag of this API: %s", match).
-			WithHint("send the ETag header of a get or put, as it is; a weak one (W/), as proxies that compress make them, matches nothing")
+		return nil, fault.New(fault.Conflict, "If-Match contains no ETag issued by this API: %s", match).
+			WithHint("send the ETag header of a get or put response unchanged; weak ETags (W/), which compressing proxies create, never match")
 	}
 	return m, nil
 }
@@ -131,7 +131,7 @@ func unmatched(m *core.Condition, err error) error {
 	if m == nil || !m.Any || !ok || e.Kind != fault.Conflict || e.Revision != 0 {
 		return err
 	}
-	return e.WithHint("If-Match: * changes only what is there")
+	return e.WithHint("If-Match: * requires an existing record")
 }
 
 // notModified answers 304 instead of a body that the client has already: it knows by the ETag.

@@ -41,7 +41,7 @@ func (s *Server) droppedFormat(ctx context.Context, ref registry.Ref, given pb.F
 	if was == pb.Format_FORMAT_UNSPECIFIED || was == pb.Format_FORMAT_TEXT {
 		return nil
 	}
-	return []string{"the format changed from " + registry.FormatName(was) + " to text, so the value was not checked: give a format to keep one"}
+	return []string{"the format changed from " + registry.FormatName(was) + " to text, so the value was not validated; specify the format to keep it"}
 }
 
 // put writes an entry and gives it without its value.
@@ -101,7 +101,7 @@ func (s configService) ListConfigs(ctx context.Context, req *pb.ListConfigsReque
 	if l.KeysOnly, l.CountOnly = req.GetKeysOnly(), req.GetCountOnly(); p.revision == 0 {
 		l.Revision = req.GetRevision()
 	} else if req.GetRevision() != 0 && req.GetRevision() != p.revision {
-		return nil, badToken("it continues a list at another revision")
+		return nil, badToken("the token belongs to a list at a different revision")
 	}
 	v, header, res, err := s.s.core.Records.List(ctx, &callFrom(ctx).Caller, l, req.GetRead())
 	if err != nil {

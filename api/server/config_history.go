@@ -26,8 +26,8 @@ func (s configService) ListConfigHistory(ctx context.Context, req *pb.ListConfig
 			break
 		}
 		if left < 0 {
-			return nil, fault.New(fault.TooLarge, "the versions of %q have more than %s together", req.GetName(), fault.Size(maxAnswer)).
-				WithHint("ask for pages with page_size, for fewer with limit, or without their values with keys_only")
+			return nil, fault.New(fault.TooLarge, "the combined size of the versions of %q exceeds %s", req.GetName(), fault.Size(maxAnswer)).
+				WithHint("use page_size to paginate, limit to request fewer versions, or keys_only to omit the values")
 		}
 		resp.Versions = append(resp.Versions, &pb.ConfigVersion{Config: configEntry(h.reading, ns, version, req.GetKeysOnly()), Deleted: version.Deleted})
 	}

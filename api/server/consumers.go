@@ -56,7 +56,7 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 	}); err != nil || stream.Context().Err() != nil {
 		return err
 	}
-	return fault.New(fault.Unavailable, "this node is stopping or has no leader").WithHint("follow another one")
+	return fault.New(fault.Unavailable, "this node is stopping or has no leader").WithHint("connect to another node")
 }
 
 // awaitLeaderless returns when ctx ends or the node has had no leader for followLeaderless.

@@ -173,6 +173,6 @@ func (d *drains) removeOne(ctx context.Context, in *registry.InstanceView) error
 		d.mu.Unlock()
 		return nil
 	}
-	d.s.log.Warn("a drained instance was not removed", "service", in.Key.Service.Name, "instance", in.Key.ID, "error", err)
+	d.s.log.Warn("cannot remove a drained instance", "service", in.Key.Service.Name, "instance", in.Key.ID, "error", err)
 	return err
 }

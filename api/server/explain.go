@@ -73,21 +73,21 @@ func (e *explainer) answer() *pb.ExplainResponse {
 func definitionSays(d *pb.Service) string {
 	text := "protocol " + strings.ToLower(strings.TrimPrefix(d.GetProtocol().String(), "PROTOCOL_"))
 	if d.GetProtocol() == pb.Protocol_PROTOCOL_UNSPECIFIED {
-		text = "no protocol: http"
+		text = "protocol not set, defaults to http"
 	}
 	if d.GetTls() != nil {
-		text += "; " + registry.TLSText(d.GetTls()) + ", not for gRPC clients, which get no instance"
+		text += "; " + registry.TLSText(d.GetTls()) + ", which gRPC clients do not support, so they receive no instances"
 	}
 	if d.GetFailClosed() {
-		return text + "; nobody is used when no instance is healthy (fail-closed)"
+		return text + "; when no instance is healthy, none is used (fail-closed)"
 	}
-	return text + "; the last known are used when no instance is healthy"
+	return text + "; when no instance is healthy, the last known instances are used"
 }
 
 // region says where a region stands, and why.
 func (e *explainer) region(r *plan.Region) *pb.ExplainedRegion {
 	out := &pb.ExplainedRegion{
-		Region: r.Reach.Region, State: pb.RegionState_REGION_STATE_UP, Why: "this region comes first",
+		Region: r.Reach.Region, State: pb.RegionState_REGION_STATE_UP, Why: "the local region comes first",
 		Instances: uint32(r.Instances), Serving: uint32(r.Serving),
 	}
 	out.Age = e.Reading.Source(r.Alias, r.Reach.Region, 0, 0).GetAge()
@@ -95,18 +95,18 @@ func (e *explainer) region(r *plan.Region) *pb.ExplainedRegion {
 		return out
 	}
 	out.State = stateOf[r.Reach.State]
-	out.Why = "its cost is not known, so it stands by its name behind those whose cost is"
+	out.Why = "its cost is unknown, so it is ordered by name after the regions with a known cost"
 	if r.Reach.Cost >= 0 {
 		out.Cost = durationpb.New(r.Reach.Cost)
-		out.Why = "by its cost"
+		out.Why = "ordered by cost"
 	}
 	switch {
 	case r.Reach.State == plan.StateAway && e.Plan.Island:
-		out.Why += "; it is away, which counts for nothing while this region reaches nobody"
+		out.Why += "; it is away, which is ignored while this region cannot reach any other region"
 	case r.Reach.State == plan.StateAway:
-		out.Why = "it is away, so it stands behind all that are not"
+		out.Why = "it is away, so it is ordered after all regions that are not away"
 	case r.Reach.State == plan.StateSuspect:
-		out.Why += "; it is suspect, which moves nothing yet"
+		out.Why += "; it is suspect, which does not affect the order yet"
 	}
 	if r.Reach.Why != "" {
 		out.Why += " (" + r.Reach.Why + ")"
@@ -186,7 +186,7 @@ func recordSays(in *registry.InstanceView, w registry.Written) string {
 			return strings.ToLower(strings.TrimPrefix(status.GetHealth().String(), "HEALTH_")) + colon(status.GetOutput())
 		}
 	}
-	return "a status of a check that is not there"
+	return "the status of a check that does not exist"
 }
 
 func colon(s string) string {

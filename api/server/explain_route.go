@@ -23,7 +23,7 @@ const maxOthers = 20
 func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteRequest) (*pb.ExplainRouteResponse, error) {
 	path := cmp.Or(req.GetPath(), "/")
 	if !strings.HasPrefix(path, "/") {
-		return nil, fault.Field("path", "%q does not begin with `/`", path).WithHint("the host stands in `host`")
+		return nil, fault.Field("path", "%q must start with `/`", path).WithHint("specify the host in `host`")
 	}
 	if err := mayExplain(ctx, registry.NamespaceOf(req.GetTenant(), req.GetNamespace())); err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 		resp.Warnings = v.NotServed(ns, []string{ir.PlainHost(req.GetHost())})
 	} else if owner, _ := v.OwnersOf(registry.GatewayKey{NamespaceKey: ns, Name: req.GetGateway()}).Of(ir.PlainHost(req.GetHost())); owner != ns {
 		if owner.Tenant == "" {
-			resp.Warnings = []string{"the host belongs to another tenant, and the gateway serves those only in the region that wrote it"}
+			resp.Warnings = []string{"the host belongs to another tenant, and a gateway serves other tenants only in the region where it was written"}
 			return resp, nil
 		}
 		if err := mayExplain(ctx, owner); err != nil {

@@ -28,8 +28,8 @@ func (f federationService) begin(ctx context.Context, r access.Request) (*call, 
 		return c, nil, err
 	}
 	if f.s.cfg.Federation == nil {
-		return c, nil, fault.New(fault.Unsupported, "region %q has no identity, so it exchanges nothing with others", f.s.cfg.RegionName).
-			WithHint("make one with `supercluster region init` and name it in the configuration, identity.dir; see docs/guides/federation.md")
+		return c, nil, fault.New(fault.Unsupported, "region %q has no identity, so it cannot federate with other regions", f.s.cfg.RegionName).
+			WithHint("create an identity with `supercluster region init` and set identity.dir in the configuration; see docs/guides/federation.md")
 	}
 	return c, f.s.cfg.Federation, nil
 }
@@ -91,7 +91,7 @@ func (f federationService) Verify(ctx context.Context, req *pb.VerifyRequest) (*
 	}
 	timeout := req.GetTimeout().AsDuration()
 	if timeout < 0 || timeout > maxVerify {
-		return nil, fault.Field("timeout", "is %s; it is between 0 and %s", timeout, maxVerify)
+		return nil, fault.Field("timeout", "%s is not between 0 and %s", timeout, maxVerify)
 	}
 	if timeout > 0 {
 		var cancel context.CancelFunc
@@ -186,7 +186,7 @@ func (f federationService) RemovePeer(ctx context.Context, req *pb.RemovePeerReq
 		return nil, err
 	}
 	if region == f.s.cfg.Region.Status().RegionID {
-		return nil, fault.Field("region", "%q is this region itself", req.GetRegion()).WithHint("name a peer: `supercluster region peer ls` lists them")
+		return nil, fault.Field("region", "%q is the local region", req.GetRegion()).WithHint("specify a peer; `supercluster region peer ls` lists the peers")
 	}
 	warnings, err := f.shown(region, 0)
 	if err != nil {

@@ -107,7 +107,7 @@ func (a adoptionService) supersededPage(space adoption.Space, req *pb.ListSupers
 	}
 	resp, count := &pb.ListSupersededResponse{Total: total}, strconv.FormatUint(total, 10)
 	if before > 0 && p.last != count {
-		return nil, nil, fault.New(fault.Conflict, "the superseded records changed since the first page").WithHint("list them again")
+		return nil, nil, fault.New(fault.Conflict, "the superseded records have changed since the first page was read").WithHint("restart the listing from the first page")
 	}
 	if before += uint64(len(all)); before < total {
 		resp.NextPageToken = p.next(before, count)

@@ -66,14 +66,14 @@ func (s *Server) hidesNothing(ctx context.Context, tenant, namespace uint32, p *
 		if h.Own {
 			where = "in other regions"
 		}
-		all = append(all, fmt.Sprintf("%s of region %q would no longer be shown %s", countsOf(h), h.Region, where))
+		all = append(all, fmt.Sprintf("%s of region %q would no longer be visible %s", countsOf(h), h.Region, where))
 	}
 	what := fmt.Sprintf("namespace %q", p.GetNamespace())
 	if p.GetPrefix() != "" {
 		what = fmt.Sprintf("%q in %s", p.GetPrefix(), what)
 	}
-	return fault.New(fault.Conflict, "another home of %s begins without the records that are there: %s", what, strings.Join(all, "; ")).
-		WithHint("keep copies of what is needed, to write it anew in the new home, then repeat this with --force (`force` in the API); if the home is lost for good, --adopt takes its records over")
+	return fault.New(fault.Conflict, "the new home of %s would start without the existing records: %s", what, strings.Join(all, "; ")).
+		WithHint("save the records that you need so that you can write them to the new home, then repeat the command with --force (`force` in the API); if the current home is permanently lost, use --adopt to take over its records")
 }
 
 // shown says how many routes, config entries and service definitions the end of an exchange takes out of sight: those of a region, under
@@ -84,7 +84,7 @@ func (f federationService) shown(region [16]byte, tenant uint32) ([]string, erro
 	if err != nil || counts == "" {
 		return nil, err
 	}
-	return []string{fmt.Sprintf("no longer shown here: %s of region %q", counts, h.Region)}, nil
+	return []string{fmt.Sprintf("no longer visible here: %s of region %q", counts, h.Region)}, nil
 }
 
 // countsOf says how many records of each kind are hidden.

@@ -30,7 +30,7 @@ func (f federationService) LinkTenant(ctx context.Context, req *pb.LinkTenantReq
 	remote, isUID := uidOf(req.GetRemote())
 	switch {
 	case req.GetRemote() == "" && !req.GetRemove():
-		return nil, fault.Field("remote", "is missing: name the tenant of region %q", req.GetRegion())
+		return nil, fault.Field("remote", "is missing; specify a tenant of region %q", req.GetRegion())
 	case req.GetRemote() == "":
 		if remote, err = linked(fed, region, req.GetRegion(), tenant); err != nil {
 			return nil, err
@@ -80,9 +80,9 @@ func remoteTenant(ctx context.Context, fed Federation, region [16]byte, req *pb.
 		}
 		names = append(names, t.GetName())
 	}
-	e := fault.New(fault.NotFound, "region %q has no tenant %q", req.GetRegion(), req.GetRemote()).WithHint("`supercluster tenant ls` in region %[1]q lists them", req.GetRegion())
+	e := fault.New(fault.NotFound, "region %q has no tenant %q", req.GetRegion(), req.GetRemote()).WithHint("run `supercluster tenant ls` in region %[1]q to list its tenants", req.GetRegion())
 	if len(names) > 0 {
-		e = e.WithHint("linked are %s; `supercluster tenant ls` in region %q lists all", strings.Join(names, ", "), req.GetRegion())
+		e = e.WithHint("linked tenants: %s; run `supercluster tenant ls` in region %q to list all tenants", strings.Join(names, ", "), req.GetRegion())
 	}
 	e.Field = "remote"
 	return [16]byte{}, e
@@ -123,7 +123,7 @@ func notFederated(err error, ref registry.Ref) error {
 	if !ok || ref.Kind != record.KindPlacement || e.Kind != fault.NotFound || e.Hint != "" {
 		return err
 	}
-	return e.WithHint("`supercluster placement ls` lists what is placed; `supercluster namespace federate %s --home REGION` declares the namespace federated", ref.Namespace)
+	return e.WithHint("`supercluster placement ls` lists the placements; `supercluster namespace federate %s --home REGION` federates the namespace", ref.Namespace)
 }
 
 func (f federationService) ListPlacements(ctx context.Context, req *pb.ListPlacementsRequest) (*pb.ListPlacementsResponse, error) {
@@ -174,7 +174,7 @@ func (f federationService) placeOf(ctx context.Context, message, tenant, namespa
 		stored, _ := v.Tenant(k.Tenant)
 		uid, ok := uidOf(stored.GetUid())
 		if !ok {
-			return place{}, fault.New(fault.Unsupported, "tenant %q has no id that other regions know", k.Tenant)
+			return place{}, fault.New(fault.Unsupported, "tenant %q has no global ID that other regions can refer to", k.Tenant)
 		}
 		_, id, _ := v.NamespaceIDs(k.Tenant, k.Namespace)
 		return place{federation.Tenant{ID: stored.GetId(), UID: uid, Name: k.Tenant}, namespaceID{id, k.Namespace}}, nil

@@ -129,7 +129,7 @@ func (f firewallService) ListFirewallEvents(ctx context.Context, req *pb.ListFir
 func (s *Server) HandleFirewall(_ context.Context, from string, payload []byte) ([]byte, error) {
 	req := &pb.ListFirewallEventsRequest{}
 	if err := proto.Unmarshal(payload, req); err != nil {
-		return nil, fault.New(fault.Invalid, "a question of node %q does not decode", from)
+		return nil, fault.New(fault.Invalid, "cannot decode a request from node %q", from)
 	}
 	return proto.Marshal(&pb.ListFirewallEventsResponse{Events: s.findings.list(req)})
 }

@@ -51,7 +51,7 @@ func (v visit) serve(ctx context.Context) ([]byte, error) {
 		e.size = len(f.Request)
 		m, ok := e.msg.(proto.Message)
 		if !ok {
-			return fault.New(fault.Unsupported, "%s is not forwarded", f.Method)
+			return fault.New(fault.Unsupported, "%s cannot be forwarded", f.Method)
 		}
 		e.err = proto.Unmarshal(f.Request, m)
 		if e.err != nil {
@@ -64,7 +64,7 @@ func (v visit) serve(ctx context.Context) ([]byte, error) {
 	}
 	answer, err := proto.Marshal(resp.(proto.Message))
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the answer does not encode")
+		return nil, fault.Wrap(fault.Internal, err, "cannot encode the response")
 	}
 	return answer, nil
 }
@@ -73,7 +73,7 @@ func (v visit) serve(ctx context.Context) ([]byte, error) {
 func (v visit) principal() (access.Principal, error) {
 	s, f := v.s, v.f
 	if s.cfg.ForwardedRole == nil {
-		return access.Principal{}, fault.New(fault.Unsupported, "this region takes no calls of others")
+		return access.Principal{}, fault.New(fault.Unsupported, "this region does not accept calls from other regions")
 	}
 	claimed, _ := access.RoleNamed(f.Role)
 	if claimed == access.RoleAuthenticator { // it ranks below a reader, yet writes instances: in its own region only
@@ -88,10 +88,10 @@ func (v visit) listing() string {
 	region, why := f.OriginName, ""
 	if f.RuleName != f.OriginName {
 		region = hex.EncodeToString(f.Origin[:])
-		why = "; it goes by its id, since its name is not, or not alone, the one that it had when it joined"
+		why = "; the region is identified by its ID because its name is ambiguous or has changed since it joined"
 	}
-	return fmt.Sprintf("the operator of region %q decides: the configuration of each of its servers needs the line `operators: [%q]`, "+
-		"or %q for everybody of region %q; `readers` for those who only read%s", s.cfg.RegionName, f.Principal+"@"+region, "*@"+region, f.OriginName, why)
+	return fmt.Sprintf("to allow this, an operator of region %q must add `operators: [%q]` to the configuration of each of its servers, "+
+		"or %q for all callers from region %q; use `readers` for read-only access%s", s.cfg.RegionName, f.Principal+"@"+region, "*@"+region, f.OriginName, why)
 }
 
 // ForwardedAs gives the role function of a region that lists who of other regions may do what: who is listed as NAME@REGION, or as

@@ -63,7 +63,7 @@ func (s *Server) newGateway() (http.Handler, error) {
 		pb.RegisterFirewallServiceHandlerClient(ctx, mux, pb.NewFirewallServiceClient(conn)),
 	)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the HTTP form of the API cannot be made")
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the HTTP gateway")
 	}
 	return mux, nil
 }
@@ -99,7 +99,7 @@ func decodeFault(err error) error {
 		return bodyTooLarge()
 	}
 	if strings.Contains(text, "i/o timeout") {
-		return fault.New(fault.Deadline, "the request did not arrive in time")
+		return fault.New(fault.Deadline, "timed out reading the request")
 	}
 	if e, ok := untold(text); ok {
 		return e
@@ -114,8 +114,8 @@ func decodeFault(err error) error {
 }
 
 func bodyTooLarge() error {
-	return fault.New(fault.TooLarge, "the body of a request has at most %s", fault.Size(maxBody)).
-		WithHint("a value has at most %s", fault.Size(registry.MaxConfigValue))
+	return fault.New(fault.TooLarge, "the request body must not exceed %s", fault.Size(maxBody)).
+		WithHint("a value must not exceed %s", fault.Size(registry.MaxConfigValue))
 }
 
 // routingError answers paths and methods that the API does not have.
@@ -126,13 +126,13 @@ func routingError(ctx context.Context, _ *runtime.ServeMux, _ runtime.Marshaler,
 	}
 	switch code {
 	case http.StatusMethodNotAllowed:
-		body := status.NewBody(fault.New(fault.Unsupported, "%s is not a method of %s", r.Method, r.URL.Path).
+		body := status.NewBody(fault.New(fault.Unsupported, "method %s is not allowed for %s", r.Method, r.URL.Path).
 			WithHint("the API is described at /openapi.yaml"), id)
 		writeJSON(w, code, body)
 	case http.StatusBadRequest:
-		writeError(w, r, fault.New(fault.Invalid, "the path %q cannot be read", r.URL.Path), id)
+		writeError(w, r, fault.New(fault.Invalid, "cannot parse the path %q", r.URL.Path), id)
 	default:
-		writeError(w, r, fault.New(fault.NotFound, "there is nothing at %s", r.URL.Path).
+		writeError(w, r, fault.New(fault.NotFound, "path %s not found", r.URL.Path).
 			WithHint("the API is described at /openapi.yaml"), id)
 	}
 }

@@ -31,14 +31,14 @@ func RefuseForeign(next http.Handler) http.Handler {
 	})
 }
 
-const byAddress = "call it by its address or as localhost"
+const byAddress = "use the server's IP address or localhost"
 
 func newGuard(hosts []string) *guard {
 	g := &guard{names: map[string]bool{"localhost": true}, hint: func(host string) string {
 		if host == "" {
 			return byAddress
 		}
-		return "add " + host + " to http.hosts in its configuration, or call it by its address"
+		return "add " + host + " to http.hosts in the server's configuration, or use the server's IP address"
 	}}
 	for _, h := range hosts {
 		g.names[hostOnly(h)] = true
@@ -50,19 +50,19 @@ func newGuard(hosts []string) *guard {
 func (g *guard) check(r *http.Request) error {
 	local := localAddr(r)
 	if !g.allows(r.Host, local) {
-		return fault.New(fault.Denied, "this server does not answer for the host %q", r.Host).
+		return fault.New(fault.Denied, "this server does not accept requests for the host %q", r.Host).
 			WithHint("%s", g.hint(hostOnly(r.Host)))
 	}
 	for _, origin := range r.Header.Values("Origin") {
 		u, err := url.Parse(origin)
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || !g.allows(u.Host, local) {
-			return fault.New(fault.Denied, "pages of the origin %q may not call this server", origin).
-				WithHint("only pages of this server's own names may")
+			return fault.New(fault.Denied, "requests from the origin %q are not allowed", origin).
+				WithHint("the origin must be one of this server's own host names")
 		}
 	}
 	// A picture or a script of another site's page brings no Origin.
 	if r.Header.Get("Sec-Fetch-Site") == "cross-site" {
-		return fault.New(fault.Denied, "pages of other sites may not call this server").WithHint("open %s by itself, not by a link", r.URL.Path)
+		return fault.New(fault.Denied, "cross-site requests are not allowed").WithHint("open %s directly instead of following a link", r.URL.Path)
 	}
 	return nil
 }

@@ -38,13 +38,13 @@ func (s *Server) leaderless() []string {
 	if d < region.OutageAfter {
 		return nil
 	}
-	return []string{"the region has had no leader for " + d.Round(time.Second).String() + ": it takes no writes"}
+	return []string{"the region has had no leader for " + d.Round(time.Second).String() + ": it cannot accept writes"}
 }
 
 // measureReady makes the metric of what /readyz says.
 func (s *Server) measureReady(meter metric.Meter) error {
 	_, err := meter.Int64ObservableGauge("supercluster.api.ready",
-		metric.WithDescription("1: /readyz of this node is 200; 0: it is not."),
+		metric.WithDescription("1 if /readyz on this node returns 200, otherwise 0."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			ready := int64(1)
 			if len(s.notReady())+len(s.leaderless()) > 0 {

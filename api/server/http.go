@@ -68,7 +68,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err := h.guard.check(r); err != nil {
-		h.s.log.Warn("refused an HTTP request", "host", r.Host, "origin", r.Header.Get("Origin"), "request_id", id)
+		h.s.log.Warn("rejected an HTTP request", "host", r.Host, "origin", r.Header.Get("Origin"), "request_id", id)
 		writeError(w, r, err, id)
 		return
 	}
@@ -89,8 +89,8 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case strings.HasPrefix(path, "/api/v1/"):
 		h.api(w, r)
 	default:
-		writeError(w, r, fault.New(fault.NotFound, "there is nothing at %s", path).
-			WithHint("the API is under /api/v1, its description at /openapi.yaml"), id)
+		writeError(w, r, fault.New(fault.NotFound, "path %s not found", path).
+			WithHint("the API is served under /api/v1 and described at /openapi.yaml"), id)
 	}
 }
 

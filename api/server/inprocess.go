@@ -21,7 +21,7 @@ type httpCallKey struct{}
 func httpCallFrom(ctx context.Context) (*httpCall, error) {
 	h, ok := ctx.Value(httpCallKey{}).(*httpCall)
 	if !ok {
-		return nil, fault.New(fault.Internal, "a call came in without its HTTP request")
+		return nil, fault.New(fault.Internal, "the call has no associated HTTP request")
 	}
 	return h, nil
 }
@@ -65,5 +65,5 @@ func (p inProcess) Invoke(ctx context.Context, method string, args, reply any, _
 
 // NewStream is never called: the one stream over HTTP, Watch, is served by watchHTTP.
 func (p inProcess) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
-	return nil, fault.New(fault.Unsupported, "streams over HTTP are served one by one")
+	return nil, fault.New(fault.Unsupported, "the HTTP gateway does not support streams")
 }

@@ -36,7 +36,7 @@ func endpointAnswer(v *core.Reading, e *plan.Endpoint, priority uint32) *pb.Endp
 }
 
 // drainsReason is why a draining instance is left out.
-const drainsReason = "draining: it ends what is in flight and gets nothing new"
+const drainsReason = "draining: it finishes requests in flight and receives no new requests"
 
 func planAnswer(v *core.Reading, p plan.Plan, header *pb.ReadHeader) *pb.LookupResponse {
 	resp := &pb.LookupResponse{Header: header, Rule: p.Rule, Protocol: p.Protocol, LastKnown: p.LastKnown()}

@@ -33,7 +33,7 @@ func (m memberService) admit(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if m.s.cfg.Members == nil {
-		return "", fault.New(fault.Unsupported, "the members of this region can not change")
+		return "", fault.New(fault.Unsupported, "this region does not support membership changes")
 	}
 	return c.Principal.Name, nil
 }

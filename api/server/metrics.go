@@ -22,7 +22,7 @@ func newCallMetrics(meter metric.Meter) (*callMetrics, error) {
 	m := &callMetrics{ok: map[string][]metric.RecordOption{}, failed: map[string]map[fault.Kind][]metric.RecordOption{}}
 	var err error
 	m.seconds, err = meter.Float64Histogram("supercluster.api.duration", metric.WithUnit("s"),
-		metric.WithDescription("Time from a decoded request head to its answer, by method and outcome."),
+		metric.WithDescription("Time from decoding the request headers to the response, by method and outcome."),
 		metric.WithExplicitBucketBoundaries(0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5, 10))
 	if err != nil {
 		return nil, err

@@ -51,17 +51,17 @@ func pageOf(size uint32, token string, selects ...string) (page, error) {
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || len(raw) < 17 || raw[0] != tokenVersion {
-		return p, badToken("it is not one that this server made")
+		return p, badToken("the token was not issued by this server")
 	}
 	if binary.BigEndian.Uint64(raw[1:]) != p.list {
-		return p, badToken("it belongs to a request with other names or filters")
+		return p, badToken("the token belongs to a request with different names or filters")
 	}
 	p.revision, p.last = binary.BigEndian.Uint64(raw[9:]), string(raw[17:])
 	return p, nil
 }
 
 func badToken(why string) error {
-	return fault.Field("page_token", "%s", why).WithHint("send next_page_token of the answer before, with the same request")
+	return fault.Field("page_token", "%s", why).WithHint("repeat the same request with next_page_token from the previous response")
 }
 
 // next makes the token of the page after this one.

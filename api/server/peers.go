@@ -34,7 +34,7 @@ func (s *Server) askPeersWithin(ctx context.Context, limit time.Duration, method
 				err = take(node, answer)
 			}
 			if err != nil {
-				s.log.Debug("a node is left out of an answer", "node", node, "method", method, "error", err)
+				s.log.Debug("omitting a node that did not respond", "node", node, "method", method, "error", err)
 			}
 		})
 	}

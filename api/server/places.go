@@ -44,7 +44,7 @@ func (p *places) Accept() (net.Conn, error) {
 		_ = conn.Close()
 		if now := time.Now(); now.Sub(p.warned) > time.Minute {
 			p.warned = now
-			p.log.Warn("connections are refused: as many are open as there may be", "listener", p.Addr().String(), "limit", p.most)
+			p.log.Warn("rejecting connections: the connection limit is reached", "listener", p.Addr().String(), "limit", p.most)
 		}
 	}
 }

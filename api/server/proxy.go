@@ -43,8 +43,8 @@ func (p proxyService) GetProxy(ctx context.Context, req *pb.GetProxyRequest) (*p
 		}
 	}
 	if len(resp.Proxies) == 0 {
-		e := fault.New(fault.NotFound, "no connected proxy calls itself %q", req.GetId()).
-			WithHint("list those that are connected: supercluster proxy ls")
+		e := fault.New(fault.NotFound, "no connected proxy has the ID %q", req.GetId()).
+			WithHint("list the connected proxies: supercluster proxy ls")
 		e.Field = "id"
 		return nil, e
 	}
@@ -63,7 +63,7 @@ func (p proxyService) MakeBootstrap(ctx context.Context, _ *pb.MakeBootstrapRequ
 		}
 	}
 	if len(resp.Servers) == 0 {
-		return nil, fault.New(fault.Unavailable, "no node of the region has said yet where it listens").WithRetryAfter(time.Second)
+		return nil, fault.New(fault.Unavailable, "no node of the region has advertised its address yet").WithRetryAfter(time.Second)
 	}
 	return resp, nil
 }

@@ -37,11 +37,11 @@ func (q strictQuery) Parse(msg proto.Message, values url.Values, filter *utiliti
 		}
 		f, _ := parameter(msg.ProtoReflect().Descriptor(), key)
 		if len(values[key]) > 1 && !f.IsList() {
-			return told{fault.Field(key, "is there %d times", len(values[key])).WithHint(refusal.TypesHint)}
+			return told{fault.Field(key, "is specified %d times", len(values[key])).WithHint(refusal.TypesHint)}
 		}
 		return told{refusal.Value(key, f, []byte(strconv.Quote(values.Get(key))))}
 	}
-	return told{fault.New(fault.Invalid, "the query parameters contradict each other: %v", err)}
+	return told{fault.New(fault.Invalid, "the query parameters conflict: %v", err)}
 }
 
 // parameter finds the field that a dotted path names.
@@ -51,7 +51,7 @@ func parameter(d protoreflect.MessageDescriptor, path string) (f protoreflect.Fi
 			f = refusal.Named(d, part)
 		}
 		if d == nil || f == nil {
-			e := fault.Field(path, "there is no such query parameter").WithHint("parameters are described at /openapi.yaml")
+			e := fault.Field(path, "unknown query parameter").WithHint("parameters are described at /openapi.yaml")
 			if d != nil {
 				e = refusal.Near(e, d, part)
 			}

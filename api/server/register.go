@@ -90,7 +90,7 @@ func (s *Server) rowFor(full string) *row {
 
 func (s *Server) checkTable() error {
 	if len(s.missing) > 0 {
-		return fault.New(fault.Internal, "methods without a row in the table of methods: %v", s.missing)
+		return fault.New(fault.Internal, "registered methods have no authorization row: %v", s.missing)
 	}
 	return nil
 }

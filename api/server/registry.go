@@ -87,7 +87,7 @@ func (r registryService) Heartbeat(ctx context.Context, req *pb.HeartbeatRequest
 		}
 	}
 	if r.s.cfg.Heartbeats == nil {
-		return nil, fault.New(fault.Unsupported, "this node takes no heartbeats")
+		return nil, fault.New(fault.Unsupported, "this node does not accept heartbeats")
 	}
 	unknown, err := r.s.cfg.Heartbeats.Heartbeat(ctx, req.GetTargets())
 	if err != nil {
@@ -135,8 +135,8 @@ func (r registryService) GetService(ctx context.Context, req *pb.GetServiceReque
 	for _, in := range sv.Instances {
 		answer := instanceAnswer(v, in)
 		if left -= proto.Size(answer); left < 0 {
-			return nil, fault.New(fault.TooLarge, "the %d instances of %q have more than %s together", len(sv.Instances), req.GetName(), fault.Size(maxAnswer)).
-				WithHint("list them in pages: GET /api/v1/services/%s/instances", req.GetName())
+			return nil, fault.New(fault.TooLarge, "the combined size of the %d instances of %q exceeds %s", len(sv.Instances), req.GetName(), fault.Size(maxAnswer)).
+				WithHint("use the paginated list: GET /api/v1/services/%s/instances", req.GetName())
 		}
 		resp.Instances = append(resp.Instances, answer)
 	}

@@ -166,8 +166,8 @@ func (r resourceService) ListResourceHistory(ctx context.Context, req *pb.ListRe
 			break
 		}
 		if left < 0 {
-			return nil, fault.New(fault.TooLarge, "the versions of %s have more than %s together", ref, fault.Size(maxAnswer)).
-				WithHint("ask for pages with page_size, or for fewer with limit")
+			return nil, fault.New(fault.TooLarge, "the combined size of the versions of %s exceeds %s", ref, fault.Size(maxAnswer)).
+				WithHint("use page_size to paginate, or limit to request fewer versions")
 		}
 		resp.Versions = append(resp.Versions, &pb.ResourceVersion{Resource: answer, Deleted: h.versions[i].Deleted})
 	}

@@ -40,7 +40,7 @@ func rolloutKinds(kind, name string) ([]record.Kind, error) {
 	for _, k := range all {
 		names = append(names, k.Name())
 	}
-	return nil, fault.Field("kind", "%q is no kind of traffic policies", kind).WithHint("use %s", strings.Join(names, ", "))
+	return nil, fault.Field("kind", "%q is not a traffic policy kind", kind).WithHint("use %s", strings.Join(names, ", "))
 }
 
 func (x rolloutService) ListRollouts(ctx context.Context, req *pb.ListRolloutsRequest) (*pb.ListRolloutsResponse, error) {

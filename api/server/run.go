@@ -95,5 +95,5 @@ func servingEnded(err error) error {
 	if err == nil || errors.Is(err, http.ErrServerClosed) || errors.Is(err, net.ErrClosed) {
 		return nil
 	}
-	return fault.Wrap(fault.Unavailable, err, "a listener of the API failed: %v", err)
+	return fault.Wrap(fault.Unavailable, err, "an API listener failed: %v", err)
 }

@@ -139,7 +139,7 @@ type Server struct {
 // New makes a server with the native services, health and reflection registered. It starts nothing.
 func New(cfg Config) (*Server, error) {
 	if cfg.Region == nil || cfg.Views == nil || cfg.Principal == nil {
-		return nil, fault.New(fault.Internal, "server.New needs a region, views and a principal function")
+		return nil, fault.New(fault.Internal, "server.New requires a region, views and a principal function")
 	}
 	cfg.Limits = cfg.Limits.withDefaults()
 	if cfg.Log == nil {
@@ -160,20 +160,20 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.drains = newDrains(s)
 	if s.validator, err = newValidator(); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the rules of the API's messages do not compile")
+		return nil, fault.Wrap(fault.Internal, err, "cannot compile the validation rules of the API")
 	}
 	if s.metrics, err = newCallMetrics(cfg.Meter); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the API's metrics cannot be made")
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
 	}
 	if s.forwarded, err = cfg.Meter.Int64Counter("supercluster.api.forwarded",
-		metric.WithDescription("Calls that other regions handed to this one, by origin and outcome.")); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the API's metrics cannot be made")
+		metric.WithDescription("Calls forwarded to this region by other regions, by origin and outcome.")); err != nil {
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
 	}
 	if s.backups, err = newBackupMetrics(cfg.Meter); err == nil {
 		err = s.measureReady(cfg.Meter)
 	}
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the API's metrics cannot be made")
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
 	}
 	s.registerServices()
 	if s.http, err = s.newHTTP(); err != nil {

@@ -27,8 +27,8 @@ const (
 )
 
 func errStranger() error {
-	return fault.New(fault.Unauthenticated, "the caller is not known: it shows no certificate of this server's CA").
-		WithHint("use a client certificate of tls.client-ca whose name is listed among operators, readers or proxies")
+	return fault.New(fault.Unauthenticated, "the caller is not authenticated: it presented no certificate signed by this server's CA").
+		WithHint("use a client certificate signed by tls.client-ca whose name is listed in operators, readers or proxies")
 }
 
 // stranger reports whether a request came over TLS without a certificate.
@@ -75,7 +75,7 @@ func (c *openCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.A
 	if c.open.Add(1) > maxStrangers {
 		c.open.Add(-1)
 		_ = conn.Close()
-		return nil, nil, fault.New(fault.Busy, "%d clients without a certificate are connected, the limit", maxStrangers)
+		return nil, nil, fault.New(fault.Busy, "the limit of %d connections without a client certificate is reached", maxStrangers)
 	}
 	s := &strangerConn{Conn: conn, open: c.open}
 	s.end = time.AfterFunc(strangerLife, func() {

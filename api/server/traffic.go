@@ -45,7 +45,7 @@ func (p proxyService) ListTraffic(ctx context.Context, req *pb.ListTrafficReques
 func (s *Server) HandleTraffic(_ context.Context, from string, payload []byte) ([]byte, error) {
 	req := &pb.ListTrafficRequest{}
 	if err := proto.Unmarshal(payload, req); err != nil {
-		return nil, fault.New(fault.Invalid, "a question of node %q does not decode", from)
+		return nil, fault.New(fault.Invalid, "cannot decode a request from node %q", from)
 	}
 	return proto.Marshal(&pb.ListTrafficResponse{Traffic: proxyService{s: s}.ownTraffic(req)})
 }

@@ -103,7 +103,7 @@ func (s *Server) preview(ctx context.Context, req *pb.PreviewTrafficRequest) *pb
 func (s *Server) HandlePreview(ctx context.Context, from string, payload []byte) ([]byte, error) {
 	req := &pb.PreviewTrafficRequest{}
 	if err := proto.Unmarshal(payload, req); err != nil {
-		return nil, fault.New(fault.Invalid, "a question of node %q does not decode", from)
+		return nil, fault.New(fault.Invalid, "cannot decode a request from node %q", from)
 	}
 	return proto.Marshal(s.preview(ctx, req))
 }

@@ -69,7 +69,7 @@ func (p proxyService) catchUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	if err := p.s.core.Reads.CatchUp(ctx); err != nil {
-		p.s.log.Debug("the status of traffic is that of an older view", "error", err)
+		p.s.log.Debug("reporting traffic status from a stale view", "error", err)
 	}
 }
 
@@ -86,7 +86,7 @@ func statusKinds(name string) ([]record.Kind, error) {
 			names = append(names, k.Name())
 		}
 		slices.Sort(names)
-		return nil, fault.Field("kind", "%q configures no proxies", name).WithHint("use %s", strings.Join(names, ", "))
+		return nil, fault.Field("kind", "%q is not a kind that configures proxies", name).WithHint("use %s", strings.Join(names, ", "))
 	}
 	return []record.Kind{kind}, nil
 }
@@ -167,7 +167,7 @@ func stateNow(x *pb.TrafficStatus) pb.TrafficState {
 func (s *Server) HandleApplied(ctx context.Context, from string, payload []byte) ([]byte, error) {
 	question := &pb.ListTrafficStatusResponse{}
 	if err := proto.Unmarshal(payload, question); err != nil {
-		return nil, fault.New(fault.Invalid, "a question of node %q does not decode", from)
+		return nil, fault.New(fault.Invalid, "cannot decode a request from node %q", from)
 	}
 	if s.cfg.Proxies != nil {
 		if err := s.cfg.Proxies.Applied(ctx, question.GetStatuses()); err != nil {

@@ -64,7 +64,7 @@ func ownWarnings(v *registry.View, answer *pb.Resource) []string {
 func missingNamespaces(v *registry.View, g *pb.Gateway) (all []string) {
 	for _, in := range registry.ServedNamespaces(registry.NamespaceOf(g.GetTenant(), g.GetNamespace()), g) {
 		if _, ok := v.Namespace(in.Tenant, in.Namespace); !ok {
-			all = append(all, fmt.Sprintf("tenant %q has no namespace %q: its hosts are answered with 404 until there are routes", in.Tenant, in.Namespace))
+			all = append(all, fmt.Sprintf("tenant %q has no namespace %q: requests for its hosts get 404 until it has routes", in.Tenant, in.Namespace))
 		}
 	}
 	return all
@@ -74,7 +74,7 @@ func missingNamespaces(v *registry.View, g *pb.Gateway) (all []string) {
 func missingCertificates(v *registry.View, g *pb.Gateway) (all []string) {
 	for _, name := range registry.CertificatesOf(g) {
 		if _, ok := v.Certificate(registry.NamespaceOf(g.GetTenant(), g.GetNamespace()), name); !ok {
-			all = append(all, fmt.Sprintf("there is no certificate %q in this region: its hosts are served without it", name))
+			all = append(all, fmt.Sprintf("certificate %q does not exist in this region: its hosts are served without it", name))
 		}
 	}
 	return all

@@ -47,7 +47,7 @@ func (s *Server) exportsOf(v *registry.View, tenant string) *exported {
 // said returns some warnings, and says if there may be more.
 func (x *exported) said(all []string) []string {
 	if x.err != nil {
-		all = append(all, fmt.Sprintf("cannot tell whether the policies reach other regions: %v", x.err))
+		all = append(all, fmt.Sprintf("cannot determine whether the policies reach other regions: %v", x.err))
 	}
 	return ir.Bounded(all)
 }
@@ -105,14 +105,14 @@ func (x *exported) withoutTenants(guards []*registry.PolicyView, namespaces ...s
 		for _, p := range guards {
 			name := ir.Described(p, p.Target.NamespaceKey)
 			if !x.federates(registry.DefaultNamespace) {
-				all = append(all, fmt.Sprintf("%s for the tenant stays in region %q, because namespace \"default\" is not federated, and other regions serve namespace %q without it: "+
+				all = append(all, fmt.Sprintf("tenant-wide %s applies only in region %q because namespace \"default\" is not federated, so other regions serve namespace %q without it: "+
 					"federate \"default\", or write the policy in each region", name, x.view.Region(), ns))
 				continue
 			}
 			have := x.peersFederating(registry.DefaultNamespace)
 			for _, region := range x.peersFederating(ns) {
 				if !slices.Contains(have, region) {
-					all = append(all, fmt.Sprintf("region %q serves namespace %q without %s for the tenant: federate namespace \"default\" there too", region, ns, name))
+					all = append(all, fmt.Sprintf("region %q serves namespace %q without the tenant-wide %s: federate namespace \"default\" there too", region, ns, name))
 				}
 			}
 		}
@@ -129,7 +129,7 @@ func (x *exported) ofPlacement(namespace string) []string {
 	all := append(x.withoutTenants(guards, served...), x.notSent(x.guardsIn(namespace))...)
 	if !x.federates(registry.DefaultNamespace) {
 		for _, region := range x.peersFederating(registry.DefaultNamespace) {
-			all = append(all, fmt.Sprintf("policies for the tenant that region %q has do not apply to namespace %q here: federate namespace \"default\" too", region, namespace))
+			all = append(all, fmt.Sprintf("the tenant-wide policies of region %q do not apply to namespace %q here: federate namespace \"default\" too", region, namespace))
 		}
 	}
 	return all
@@ -161,7 +161,7 @@ func (x *exported) notSent(guards []*registry.PolicyView) (all []string) {
 		to := offerTo(region.Name, channels)
 		for _, p := range guards {
 			if !to.has(p.Kind, p.Target.Namespace, p.Policy.GetName()) && to.hasTarget(p.Target, x.federated) {
-				all = append(all, fmt.Sprintf("no channel sends %s of namespace %q to region %q, which gets what it protects: select %s in a channel of class config for that region",
+				all = append(all, fmt.Sprintf("no channel sends %s of namespace %q to region %q, although that region receives the policy's target: select %s in a channel of class config for that region",
 					ir.Described(p, p.Target.NamespaceKey), p.Target.Namespace, region.Name, p.Kind.Name()))
 			}
 		}
@@ -242,6 +242,6 @@ func importWarnings(region string, selector []*pb.Term) []string {
 	if len(hidden) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("proxies here serve the routes and instances of region %q without those of its policies that are not selected: also select %s",
+	return []string{fmt.Sprintf("proxies in this region serve the routes and instances of region %q without the policies that the selector omits: also select %s",
 		region, strings.Join(hidden, ", "))}
 }

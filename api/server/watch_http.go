@@ -30,7 +30,7 @@ func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := (strictQuery{}).Parse(req, r.URL.Query(), &utilities.DoubleArray{}); err != nil {
 		e, ok := untold(err.Error())
 		if !ok {
-			e = fault.Wrap(fault.Invalid, err, "a query parameter cannot be read: %v", err)
+			e = fault.Wrap(fault.Invalid, err, "cannot parse a query parameter: %v", err)
 		}
 		writeError(w, r, e, h.requestID)
 		return
@@ -82,7 +82,7 @@ var lineForm = protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: 
 func (n *ndjson) SendMsg(m any) error {
 	line, err := lineForm.Marshal(m.(proto.Message))
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "an event cannot be shown as JSON")
+		return fault.Wrap(fault.Internal, err, "cannot encode an event as JSON")
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -101,7 +101,7 @@ func (n *ndjson) writeLine(line []byte) error {
 	}
 	if err != nil {
 		n.broken = true
-		return fault.Wrap(fault.SlowConsumer, err, "the client did not read")
+		return fault.Wrap(fault.SlowConsumer, err, "the client stopped reading")
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (n *ndjson) SendHeader(md metadata.MD) error {
 	n.start()
 	if err := n.control.Flush(); err != nil {
 		n.broken = true
-		return fault.Wrap(fault.Canceled, err, "the client went away")
+		return fault.Wrap(fault.Canceled, err, "the client disconnected")
 	}
 	return nil
 }

@@ -39,11 +39,11 @@ func Public(err error) *fault.Error {
 	}
 	switch kind := fault.KindOf(err); kind {
 	case fault.Canceled:
-		return fault.New(kind, "the caller went away")
+		return fault.New(kind, "the caller canceled the request")
 	case fault.Deadline:
-		return fault.New(kind, "the time-out passed")
+		return fault.New(kind, "the request timed out")
 	default:
-		return fault.New(fault.Internal, "internal error").WithHint("the server's log has the cause under the request id")
+		return fault.New(fault.Internal, "internal error").WithHint("search the server log for the request ID to find the cause")
 	}
 }
 
@@ -138,8 +138,8 @@ func FromGRPCWrite(err error) error {
 	if !lost || Unsent(err) {
 		return FromGRPC(err)
 	}
-	return fault.Wrap(fault.OutcomeUnknown, err, "the answer was lost: the write may or may not have been applied").
-		WithHint("retry with the same request id, or read to find out")
+	return fault.Wrap(fault.OutcomeUnknown, err, "the response was lost: the write may or may not have been applied").
+		WithHint("retry with the same request ID, or read the record to check")
 }
 
 // unsent are parts of what gRPC says of a call that found no connection: it sends none before the server has answered the preface.
@@ -216,7 +216,7 @@ func foreignText(st *grpcstatus.Status) string {
 	if _, err := fmt.Sscanf(numbers, "%d vs. %d)", &size, &limit); !found || err != nil {
 		return st.Message()
 	}
-	return fault.Oversized("", "what is sent at once", size, limit).Message
+	return fault.Oversized("", "a message", size, limit).Message
 }
 
 // foreignKind finds the kind of a status that carries none.

@@ -36,7 +36,7 @@ func New(places, waiting int) *Places {
 func (p *Places) With(ctx context.Context, tenant string, work func() error) error {
 	q := p.join(tenant)
 	if q == nil {
-		return fault.New(fault.Exhausted, "%d requests wait for a processor", p.waiting).WithHint("limit the requests of each client, or run more of this program")
+		return fault.New(fault.Exhausted, "%d requests are already waiting for a CPU", p.waiting).WithHint("limit the request rate per client, or run more instances of this program")
 	}
 	defer p.leave(tenant, q)
 	for _, turn := range []chan struct{}{q.front, p.all} {
@@ -44,7 +44,7 @@ func (p *Places) With(ctx context.Context, tenant string, work func() error) err
 		case turn <- struct{}{}:
 			defer func() { <-turn }()
 		case <-ctx.Done():
-			return fault.Wrap(fault.Unavailable, ctx.Err(), "a request waited too long for a processor")
+			return fault.Wrap(fault.Unavailable, ctx.Err(), "the request timed out waiting for a CPU")
 		}
 	}
 	return work()

@@ -25,5 +25,5 @@ func Oversized(field, what string, n, limit int) *Error {
 	if size == Size(limit) {
 		size = strconv.Itoa(n) + " bytes"
 	}
-	return &Error{Kind: TooLarge, Field: field, Message: fmt.Sprintf("%s has at most %s (this one has %s)", what, Size(limit), size)}
+	return &Error{Kind: TooLarge, Field: field, Message: fmt.Sprintf("%s must not exceed %s (got %s)", what, Size(limit), size)}
 }

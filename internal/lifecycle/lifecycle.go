@@ -43,7 +43,7 @@ type StuckError struct{ Parts []string }
 
 // Error gives the text.
 func (e *StuckError) Error() string {
-	return "did not stop in time: " + strings.Join(e.Parts, ", ")
+	return "timed out waiting for components to stop: " + strings.Join(e.Parts, ", ")
 }
 
 // running is a part that was started.
@@ -102,7 +102,7 @@ func (r *running) wasReady() bool {
 }
 
 // errAsked says that the start was given up because the caller's context ended.
-var errAsked = errors.New("asked to stop")
+var errAsked = errors.New("stop requested")
 
 func start(ctx context.Context, p Part, ended chan<- *running) *running {
 	// The parts must not see the caller's context end: they are stopped one by one, in reverse.
@@ -133,7 +133,7 @@ func awaitReady(ctx context.Context, log *slog.Logger, r *running, ended <-chan 
 		case <-ctx.Done():
 			return errAsked
 		case <-tick.C:
-			log.Info("still waiting for a part to be ready", "part", r.Name, "waited", time.Since(began).Round(time.Second))
+			log.Info("still waiting for a component to become ready", "part", r.Name, "waited", time.Since(began).Round(time.Second))
 			wait = min(2*wait, waitLogLast)
 			tick.Reset(wait)
 		}
@@ -142,7 +142,7 @@ func awaitReady(ctx context.Context, log *slog.Logger, r *running, ended <-chan 
 
 func endError(r *running) error {
 	if r.err == nil {
-		return fmt.Errorf("%s ended by itself", r.Name)
+		return fmt.Errorf("%s exited unexpectedly", r.Name)
 	}
 	return fmt.Errorf("%s: %w", r.Name, r.err)
 }
@@ -168,14 +168,14 @@ func stopAll(log *slog.Logger, parts []*running, cause error) error {
 			case r.err == nil || errors.Is(r.err, context.Canceled) || errors.Is(cause, r.err):
 			case !r.wasReady():
 				// It was told to stop while it started: that it could not is no failure.
-				log.Info("part gave up its start", "part", r.Name, "error", r.err)
+				log.Info("component aborted its startup", "part", r.Name, "error", r.err)
 			default:
 				errs = append(errs, fmt.Errorf("stop %s: %w", r.Name, r.err))
 			}
-			log.Debug("part stopped", "part", r.Name, "took", time.Since(began))
+			log.Debug("component stopped", "part", r.Name, "took", time.Since(began))
 		case <-limit.C:
 			stuck = append(stuck, r.Name)
-			log.Error("part did not stop in time", "part", r.Name, "limit", within)
+			log.Error("component did not stop in time", "part", r.Name, "limit", within)
 		}
 	}
 	if len(stuck) > 0 {

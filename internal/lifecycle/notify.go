@@ -60,6 +60,6 @@ func (n *Notifier) send(state string) {
 		_, err = conn.Write([]byte(state))
 	}
 	if err != nil {
-		n.log.Warn("systemd cannot be notified; check NOTIFY_SOCKET", "error", err)
+		n.log.Warn("cannot notify systemd; check NOTIFY_SOCKET", "error", err)
 	}
 }

@@ -77,7 +77,7 @@ func readBlock(text string) (block string, size int, err error) {
 	}
 	body, after, found := strings.Cut(rest, end+label+dashes)
 	if !found || strings.Contains(body, begin) {
-		return "", 0, errors.New("has no matching END line; the text may have been cut off")
+		return "", 0, errors.New("has no matching END line; the text may be truncated")
 	}
 	size = len(text) - len(after)
 	if strings.Contains(body, "Proc-Type:") { // encrypted in the old format: callers report that
@@ -88,7 +88,7 @@ func readBlock(text string) (block string, size int, err error) {
 	}
 	data, err := base64.StdEncoding.DecodeString(strings.Join(strings.FieldsFunc(body, invisible), ""))
 	if err != nil {
-		return "", 0, errors.New("is not valid base64; a character is missing or does not belong there")
+		return "", 0, errors.New("is not valid base64; a character is missing or invalid")
 	}
 	return string(pem.EncodeToMemory(&pem.Block{Type: label, Bytes: data})), size, nil
 }

@@ -76,7 +76,7 @@ func (s *source) otherFile() *Error {
 	case htmlStart.Match(s.text):
 		return &Error{Line: 1, Text: fmt.Sprintf("the text is an HTML page, not %s: download the raw file", s.language)}
 	case s.language == LanguageTOML && strings.Contains(strings.TrimSuffix(s.lines[s.at], "\r"), "\r") && !bytes.Contains(s.text, []byte("\n")):
-		return &Error{Line: 1, Text: "lines end with a carriage return (CR) alone: save the text with LF or CRLF line ends"}
+		return &Error{Line: 1, Text: "lines end with a bare carriage return (CR): save the text with LF or CRLF line endings"}
 	}
 	return nil
 }
@@ -87,9 +87,9 @@ var foreignLines = []struct {
 	start *regexp.Regexp
 	text  string
 }{
-	{regexp.MustCompile("^\\s*(```|~~~)"), "the line is a Markdown code fence: remove it and the other fence"},
+	{regexp.MustCompile("^\\s*(```|~~~)"), "the line is a Markdown code fence: remove the opening and closing fences"},
 	{regexp.MustCompile(`^(<{7}|>{7})( |$)`), "the line is a merge conflict marker: resolve the conflict"},
-	{regexp.MustCompile(`^(\$ \w|cat .*<<|EOF\s*$)`), "the line belongs to a shell command: remove it"},
+	{regexp.MustCompile(`^(\$ \w|cat .*<<|EOF\s*$)`), "the line is part of a shell command: remove it"},
 	{regexp.MustCompile(`^\s*(\{\{[- ]|\{%)`), "the line is a template directive: render the template first"},
 }
 
@@ -107,7 +107,7 @@ func (s *source) foreignLine() *Error {
 	return nil
 }
 
-const tabFix = "YAML is indented with spaces, not tabs: replace the tab"
+const tabFix = "YAML must be indented with spaces, not tabs: replace the tab"
 
 var tabIndent = regexp.MustCompile(`^( *- )* *-?\t`)
 
@@ -159,7 +159,7 @@ var (
 	jsonStart   = regexp.MustCompile(`(?s)^(\s|//[^\r\n]*|/\*.*?\*/)*[\[{]`)
 )
 
-const noJSONComments = "JSON has no comments: remove the comment"
+const noJSONComments = "JSON does not allow comments: remove the comment"
 
 func (s *source) comment() *Error {
 	if s.language == LanguageJSON {
@@ -177,7 +177,7 @@ func (s *source) comment() *Error {
 	}
 	for _, i := range s.suspects() {
 		if commentLine.MatchString(s.lines[i]) || i == s.at && s.language == LanguageTOML && commentLine.MatchString(s.after) {
-			return &Error{Line: i + 1, Text: fmt.Sprintf("comments in %s begin with #", s.language)}
+			return &Error{Line: i + 1, Text: fmt.Sprintf("comments in %s start with #", s.language)}
 		}
 	}
 	return nil
@@ -194,7 +194,7 @@ func OddCharacter(text string) string {
 	return ""
 }
 
-const oddPrefix = "the line has "
+const oddPrefix = "the line contains "
 
 func describe(r rune) string {
 	name, fix := "", "remove it"
@@ -218,7 +218,7 @@ func describe(r rune) string {
 	case r >= '\u2010' && r <= '\u2015' || r == '\u2212' || r == '\u2022':
 		name, fix = "a typographic dash or bullet", "replace it with -"
 	case r == '\uff1a' || r == '\uff0c' || r == '\uff1d':
-		name, fix = "a full-width sign", fmt.Sprintf("replace it with %q", r-0xfee0)
+		name, fix = "a full-width character", fmt.Sprintf("replace it with %q", r-0xfee0)
 	default:
 		return ""
 	}

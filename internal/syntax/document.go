@@ -79,7 +79,7 @@ func (p plain) node(n *yaml.Node) (*yaml.Node, error) {
 	}
 	if done, seen := p[n]; seen {
 		if !done {
-			return nil, fail(at, "an alias stands in what it stands for")
+			return nil, fail(at, "an alias refers to a node that contains it")
 		}
 		return n, nil
 	}
@@ -113,9 +113,9 @@ func merge(n *yaml.Node) error {
 		key, value := n.Content[i], n.Content[i+1]
 		switch {
 		case key.Kind == yaml.MappingNode && key.Style == yaml.FlowStyle && n.Style == yaml.FlowStyle:
-			return fail(key.Line, "a key must be text (render a template first, or put a value that begins with {{ in quotes)")
+			return fail(key.Line, "a key must be a string (render the template first, or quote a value that starts with {{)")
 		case key.Kind != yaml.ScalarNode:
-			return fail(key.Line, "a key must be text")
+			return fail(key.Line, "a key must be a string")
 		case key.ShortTag() != "!!merge":
 			if !add(key, value) {
 				return twice(key)
@@ -140,7 +140,7 @@ func merge(n *yaml.Node) error {
 
 func twice(key *yaml.Node) error {
 	if key.Value == "kind" && key.Column == 1 {
-		return fail(key.Line, "kind stands there twice (separate documents with a line of ---)")
+		return fail(key.Line, "duplicate key kind (separate documents with a --- line)")
 	}
-	return fail(key.Line, "%s stands there twice", key.Value)
+	return fail(key.Line, "duplicate key %s", key.Value)
 }

@@ -64,7 +64,7 @@ func unambiguous(b []byte) ([]*yaml.Node, error) {
 	return documents, nil
 }
 
-const notAMap = "a document must hold keys and values"
+const notAMap = "a document must be a map of keys and values"
 
 // misread reports whether YAML takes a flaw of JSON for a part of a value. A comment with # means
 // the same in both.
@@ -86,7 +86,7 @@ func plainKeys(n *yaml.Node) error {
 	for i, c := range n.Content {
 		if n.Kind == yaml.MappingNode && i%2 == 0 && c.Kind == yaml.ScalarNode && c.Style == 0 {
 			if strings.HasPrefix(c.Value, "// ") || strings.HasPrefix(c.Value, "/* ") {
-				return fail(c.Line, "comments in YAML begin with #, and JSON has no comments")
+				return fail(c.Line, "YAML comments start with #, and JSON does not allow comments")
 			}
 			if m := oddKey.FindStringSubmatch(c.Value); m != nil {
 				if text := OddCharacter(m[1] + m[2] + m[3]); text != "" {

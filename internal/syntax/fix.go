@@ -18,48 +18,48 @@ type rule struct {
 var (
 	noSpace     = regexp.MustCompile(`^[ -]*[A-Za-z_][\w-]*:[^\s:/]\S*\s*$`)
 	assignment  = regexp.MustCompile(`^\s*([\w.-]+ *=|\[[\w.-]+\]\s*$)`)
-	spaceFix    = "a colon after a key needs a space after it"
-	assignedFix = "this looks like TOML or INI; YAML has `key: value`"
+	spaceFix    = "add a space after the colon that follows the key"
+	assignedFix = "this looks like TOML or INI; YAML uses `key: value`"
 )
 
 var yamlRules = []rule{
 	{message: "a tab character", fix: tabFix},
-	{after: regexp.MustCompile(`^\*(\.|[\s,\]}]|$)`), fix: "put a value that begins with * in quotes"},
-	{message: "expected alphabetic or numeric", line: regexp.MustCompile(`[\s\[,]\*([.\s,\]}]|$)`), fix: "put a value that begins with * in quotes"},
-	{message: "cannot start any token", after: regexp.MustCompile("^[@%`]"), fix: "put a value that begins with @, % or ` in quotes"},
-	{message: "unknown escape character", fix: "in double quotes a backslash begins an escape: use single quotes"},
-	{message: "expected hexd", fix: "in double quotes a backslash begins an escape: use single quotes"},
+	{after: regexp.MustCompile(`^\*(\.|[\s,\]}]|$)`), fix: "quote a value that starts with *"},
+	{message: "expected alphabetic or numeric", line: regexp.MustCompile(`[\s\[,]\*([.\s,\]}]|$)`), fix: "quote a value that starts with *"},
+	{message: "cannot start any token", after: regexp.MustCompile("^[@%`]"), fix: "quote a value that starts with @, % or `"},
+	{message: "unknown escape character", fix: "a backslash starts an escape sequence in double quotes: use single quotes"},
+	{message: "expected hexd", fix: "a backslash starts an escape sequence in double quotes: use single quotes"},
 	{message: "unexpected end of stream", fix: "a quote is not closed"},
 	{message: "unexpected document indicator", fix: "a quote is not closed"},
 	{line: noSpace, fix: spaceFix},
 	{line: assignment, fix: assignedFix},
-	{message: "mapping values are not allowed", line: regexp.MustCompile(`: .*:( |$)`), fix: `put a value that contains ": " in quotes`},
-	{previous: noSpace, fix: "in the line before, " + spaceFix},
+	{message: "mapping values are not allowed", line: regexp.MustCompile(`: .*:( |$)`), fix: `quote a value that contains ": "`},
+	{previous: noSpace, fix: "on the previous line, " + spaceFix},
 	{previous: assignment, fix: assignedFix},
-	{message: "mapping values are not allowed", fix: "the line is indented too far, or the line before lacks its colon"},
+	{message: "mapping values are not allowed", fix: "the line is indented too far, or the previous line is missing a colon"},
 }
 
 var jsonRules = []rule{
-	{after: regexp.MustCompile(`^'`), fix: "JSON strings are in double quotes"},
+	{after: regexp.MustCompile(`^'`), fix: "JSON strings require double quotes"},
 	{message: "in string escape code", fix: `write a backslash in a JSON string as \\`},
 	{message: `'\n' in string`, fix: `a quote is not closed; write a line break in a JSON string as \n`},
 	{message: `'\r' in string`, fix: `a quote is not closed; write a line break in a JSON string as \n`},
-	{message: "looking for beginning of", after: regexp.MustCompile(`^[\]}]`), previous: regexp.MustCompile(`,\s*$`), fix: "JSON allows no comma after the last item"},
-	{after: regexp.MustCompile(`^(True|False|None|NaN|Infinity|undefined)\b`), fix: "JSON has only true, false, null and finite numbers"},
-	{message: "beginning of object key", after: regexp.MustCompile(`^\w`), fix: "JSON keys are in double quotes"},
-	{message: "after object key:value pair", after: regexp.MustCompile(`^"`), fix: "a comma is missing before it"},
-	{message: "after array element", after: regexp.MustCompile(`^["{\[]`), fix: "a comma is missing before it"},
-	{message: "after top-level value", after: regexp.MustCompile(`^[{\[]`), fix: "there must be one JSON value: put several in a list"},
-	{message: "unexpected EOF", fix: "the text is cut off, or a bracket or quote is not closed"},
+	{message: "looking for beginning of", after: regexp.MustCompile(`^[\]}]`), previous: regexp.MustCompile(`,\s*$`), fix: "JSON does not allow a trailing comma"},
+	{after: regexp.MustCompile(`^(True|False|None|NaN|Infinity|undefined)\b`), fix: "JSON allows only true, false, null and finite numbers"},
+	{message: "beginning of object key", after: regexp.MustCompile(`^\w`), fix: "JSON keys require double quotes"},
+	{message: "after object key:value pair", after: regexp.MustCompile(`^"`), fix: "a comma is missing before this item"},
+	{message: "after array element", after: regexp.MustCompile(`^["{\[]`), fix: "a comma is missing before this item"},
+	{message: "after top-level value", after: regexp.MustCompile(`^[{\[]`), fix: "only one top-level JSON value is allowed: put multiple values in a list"},
+	{message: "unexpected EOF", fix: "the text is truncated, or a bracket or quote is not closed"},
 	{line: regexp.MustCompile(`^(---|[\w-]+:( |$))`), fix: "this looks like YAML, not JSON"},
 }
 
 var tomlRules = []rule{
-	{line: regexp.MustCompile(`^\s*[\w.-]+:( |\s*$)`), fix: "TOML has `key = value`"},
+	{line: regexp.MustCompile(`^\s*[\w.-]+:( |\s*$)`), fix: "TOML uses `key = value`"},
 	{line: regexp.MustCompile(`^\s*\{`), fix: "this looks like JSON, not TOML"},
-	{message: "escape", fix: "in double quotes a backslash begins an escape: use single quotes"},
-	{line: regexp.MustCompile(`^[^=#]+= *(True|False|TRUE|FALSE)\b`), fix: "TOML has true and false in lower case"},
-	{line: regexp.MustCompile(`^[^=#]+= *[A-Za-z/]`), after: regexp.MustCompile(`^[A-Za-z/]`), fix: "TOML strings are in quotes"},
+	{message: "escape", fix: "a backslash starts an escape sequence in double quotes: use single quotes"},
+	{line: regexp.MustCompile(`^[^=#]+= *(True|False|TRUE|FALSE)\b`), fix: "TOML requires true and false in lower case"},
+	{line: regexp.MustCompile(`^[^=#]+= *[A-Za-z/]`), after: regexp.MustCompile(`^[A-Za-z/]`), fix: "TOML strings require quotes"},
 }
 
 // fix returns advice for the parser's error; empty if no rule recognizes the mistake.

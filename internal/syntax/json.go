@@ -26,7 +26,7 @@ func readJSON(b []byte) ([]*yaml.Node, error) {
 		}
 	}
 	if at, ok := LoneSurrogate(b); ok {
-		return nil, fail(lineOf(b, at), "half a surrogate pair")
+		return nil, fail(lineOf(b, at), "unpaired UTF-16 surrogate")
 	}
 	r := &jsonReader{text: b, dec: json.NewDecoder(bytes.NewReader(b)), line: 1}
 	r.dec.UseNumber()

@@ -48,7 +48,7 @@ func marked16(b []byte) bool {
 func Text(b []byte) ([]byte, error) {
 	switch {
 	case bytes.HasPrefix(b, []byte("\x1f\x8b")), bytes.HasPrefix(b, []byte("PK\x03\x04")):
-		return nil, fail(1, "the file is compressed, or an office document: it must be plain text")
+		return nil, fail(1, "the file is compressed or is an office document: it must be plain text")
 	case bytes.HasPrefix(b, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(b, []byte("\x00\x00\xfe\xff")):
 		return nil, fail(1, "the text is UTF-32: save it as UTF-8")
 	case marked16(b) && len(b)%2 == 0:

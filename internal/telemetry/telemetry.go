@@ -81,7 +81,7 @@ func New(cfg Config) (*Telemetry, error) {
 	t.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	exporter, err := otelprometheus.New(otelprometheus.WithRegisterer(t.registry), otelprometheus.WithoutScopeInfo(), otelprometheus.WithoutTargetInfo())
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the metrics exporter cannot be made")
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the metrics exporter")
 	}
 	t.meters = sdkmetric.NewMeterProvider(append(seriesLimit(), sdkmetric.WithReader(exporter), sdkmetric.WithView(t.note),
 		// Prometheus text has no exemplars, and looking for a span costs every measurement.
@@ -171,7 +171,7 @@ func (t *Telemetry) Run(ctx context.Context) error {
 			otlptracegrpc.WithTimeout(exportWithin), otlptracegrpc.WithRetry(otlptracegrpc.RetryConfig{}))
 		exporter, err := otlptrace.New(context.WithoutCancel(ctx), client)
 		if err != nil {
-			return fault.Wrap(fault.Invalid, err, "otlp.endpoint: %s cannot be used", t.cfg.Endpoint)
+			return fault.Wrap(fault.Invalid, err, "otlp.endpoint: cannot use %s", t.cfg.Endpoint)
 		}
 		t.tracers.RegisterSpanProcessor(sdktrace.NewBatchSpanProcessor(exporter))
 	}
@@ -180,11 +180,11 @@ func (t *Telemetry) Run(ctx context.Context) error {
 	defer cancel()
 	if t.tracers != nil {
 		if err := t.tracers.Shutdown(flush); err != nil {
-			t.log.Warn("some spans were lost at the end", "error", err)
+			t.log.Warn("some spans were lost during shutdown", "error", err)
 		}
 	}
 	if err := t.meters.Shutdown(flush); err != nil {
-		t.log.Warn("metrics did not end cleanly", "error", err)
+		t.log.Warn("the metrics exporter did not shut down cleanly", "error", err)
 	}
 	return nil
 }

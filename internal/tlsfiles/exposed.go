@@ -20,11 +20,11 @@ func Exposed(keyPath string) (warnings []string) {
 	who := ""
 	switch {
 	case mode&0o004 != 0:
-		who = "every user of this machine"
+		who = "every user on this machine"
 	case mode&0o040 != 0 && needless:
 		who = "its group"
 	default:
 		return nil
 	}
-	return []string{fmt.Sprintf("%s has mode %04o: %s can read this private key (chmod 600, or defaultMode: 0400 of a Kubernetes secret)", keyPath, mode, who)}
+	return []string{fmt.Sprintf("%s has mode %04o: %s can read this private key (run chmod 600, or set defaultMode: 0400 on the Kubernetes secret)", keyPath, mode, who)}
 }

@@ -23,7 +23,7 @@ func (id *Identity) Run(ctx context.Context, log *slog.Logger) error {
 	for {
 		if now := time.Now(); id.Certificate().Soon(now) && now.Sub(reminded) >= remindEvery {
 			reminded = now
-			log.Warn("the certificate of this node ends soon: issue a new one in its place", "file", id.names().Cert, "until", id.Certificate().Until)
+			log.Warn("this node's certificate expires soon: replace it with a new one", "file", id.names().Cert, "until", id.Certificate().Until)
 		}
 		select {
 		case <-ctx.Done():
@@ -54,9 +54,9 @@ func (id *Identity) look(log *slog.Logger) {
 	before := id.refused.Load()
 	switch err := id.take(c, now); {
 	case err == nil:
-		log.Info("the certificate of this node was read again", "file", id.files.Cert, "until", id.Certificate().Until)
+		log.Info("reloaded this node's certificate", "file", id.files.Cert, "until", id.Certificate().Until)
 	case before == nil || (*before).Error() != err.Error():
-		log.Error("the certificate files changed and can not be used: the old ones stay in use", "error", err, "until", id.Certificate().Until)
+		log.Error("the changed certificate files are invalid; continuing with the previous ones", "error", err, "until", id.Certificate().Until)
 	}
 }
 

@@ -60,10 +60,10 @@ func NewAuthority(lifetime time.Duration, now time.Time) (Pair, error) {
 func LoadAuthority(certPath, keyPath string, now time.Time) (*Authority, error) {
 	info, err := os.Stat(keyPath)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "cannot read the key of the CA, %s", keyPath).WithHint("`supercluster tls ca` makes a CA")
+		return nil, fault.Wrap(fault.Invalid, err, "cannot read CA key %s", keyPath).WithHint("create a CA with `supercluster tls ca`")
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return nil, fault.New(fault.Invalid, "%s has mode %04o: others can issue certificates with it", keyPath, mode).WithHint("chmod 600 %s", keyPath)
+		return nil, fault.New(fault.Invalid, "%s has mode %04o: other users can issue certificates with it", keyPath, mode).WithHint("chmod 600 %s", keyPath)
 	}
 	c := read(Files{Cert: certPath, Key: keyPath})
 	pair, err := c.pair(now)
@@ -71,7 +71,7 @@ func LoadAuthority(certPath, keyPath string, now time.Time) (*Authority, error) 
 		return nil, err
 	}
 	if !pair.Leaf.IsCA {
-		return nil, fault.New(fault.Invalid, "%s is no CA: it may issue no certificates", certPath)
+		return nil, fault.New(fault.Invalid, "%s is not a CA certificate and cannot issue certificates", certPath)
 	}
 	return &Authority{cert: pair.Leaf, key: pair.PrivateKey.(crypto.Signer)}, nil // every key of a pair signs
 }
@@ -127,8 +127,8 @@ func addName(template *x509.Certificate, name string) error {
 	case dnsName.MatchString(name) && !lastNumber.MatchString(name) && len(name) <= 253:
 		template.DNSNames = append(template.DNSNames, name)
 	default:
-		return fault.New(fault.Invalid, "%q is not a name of a certificate", name).
-			WithHint("take a host name or an address without a port, a mail address, or a URI")
+		return fault.New(fault.Invalid, "%q is not a valid certificate name", name).
+			WithHint("use a host name or IP address without a port, an email address, or a URI")
 	}
 	return nil
 }
@@ -137,22 +137,22 @@ func addName(template *x509.Certificate, name string) error {
 func sign(template *x509.Certificate, by *Authority) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Pair{}, fault.Wrap(fault.Internal, err, "a key can not be made")
+		return Pair{}, fault.Wrap(fault.Internal, err, "cannot generate a key")
 	}
 	if by == nil {
 		by = &Authority{cert: template, key: key}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, by.cert, key.Public(), by.key)
 	if err != nil {
-		return Pair{}, fault.Wrap(fault.Internal, err, "a certificate can not be made")
+		return Pair{}, fault.Wrap(fault.Internal, err, "cannot create a certificate")
 	}
 	leaf, err := x509.ParseCertificate(der)
 	if err != nil {
-		return Pair{}, fault.Wrap(fault.Internal, err, "a certificate can not be made")
+		return Pair{}, fault.Wrap(fault.Internal, err, "cannot create a certificate")
 	}
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return Pair{}, fault.New(fault.Internal, "a new key can not be encoded")
+		return Pair{}, fault.New(fault.Internal, "cannot encode the new key")
 	}
 	return Pair{
 		Leaf: leaf, Cert: pem.EncodeToMemory(&pem.Block{Type: pemCertificate, Bytes: der}),
@@ -180,12 +180,12 @@ func NamesOf(certPath, owner string) ([]string, error) {
 	}
 	all, err := certificates(data)
 	if err != nil || len(all) == 0 {
-		return nil, fault.New(fault.Invalid, "%s holds no certificate", certPath)
+		return nil, fault.New(fault.Invalid, "%s contains no certificate", certPath)
 	}
 	names := Names(all[0])
 	if !slices.Contains(names, Names(&asked)[0]) {
-		return nil, fault.New(fault.Exists, "%s is the certificate of %s, not of %s", certPath, strings.Join(names, ", "), owner).
-			WithHint("--out names another folder")
+		return nil, fault.New(fault.Exists, "%s is a certificate for %s, not for %s", certPath, strings.Join(names, ", "), owner).
+			WithHint("use --out to choose another directory")
 	}
 	return names, nil
 }

@@ -30,12 +30,12 @@ func (id *Identity) CheckPeer(now time.Time) error {
 		switch {
 		case err == nil:
 		case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-			return fault.New(fault.Invalid, "certificate %s is not good for %s: a node is server and client of the other nodes", f.Cert, use.name).
-				WithHint("issue it with the extended key usages serverAuth and clientAuth; `supercluster tls issue` does")
+			return fault.New(fault.Invalid, "certificate %s is not valid for %s: each node is both a server and a client of the other nodes", f.Cert, use.name).
+				WithHint("issue it with the extended key usages serverAuth and clientAuth, as `supercluster tls issue` does")
 		default:
-			return fault.New(fault.Invalid, "certificate %s does not come from the CA in %s (%s), which is all that the other nodes trust",
+			return fault.New(fault.Invalid, "certificate %s is not signed by the CA in %s (%s), and the other nodes trust only that CA",
 				f.Cert, f.CA, strings.TrimPrefix(err.Error(), "x509: ")).
-				WithHint("name the CA that issued it in tls.client-ca")
+				WithHint("set tls.client-ca to the CA that issued it")
 		}
 	}
 	return nil
@@ -45,9 +45,9 @@ func (id *Identity) CheckPeer(now time.Time) error {
 func (id *Identity) CheckHost(host string) error {
 	leaf, f := id.current.Load().certificate.Leaf, id.names()
 	if err := leaf.VerifyHostname(host); err != nil {
-		return fault.New(fault.Invalid, "certificate %s does not name %s, the host of this node in members: it names %s",
+		return fault.New(fault.Invalid, "certificate %s is not valid for %s, the host of this node in members: it is valid for %s",
 			f.Cert, host, orNothing(strings.Join(Names(leaf), ", "))).
-			WithHint("`supercluster tls issue NAME --host %s` makes one that does", host)
+			WithHint("create a matching certificate with `supercluster tls issue NAME --host %s`", host)
 	}
 	return nil
 }

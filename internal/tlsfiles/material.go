@@ -98,11 +98,11 @@ func (c *content) pair(now time.Time) (tls.Certificate, error) {
 	}
 	if now.After(cert.Leaf.NotAfter) {
 		return cert, fault.New(fault.Invalid, "certificate %s expired at %s", c.files.Cert, cert.Leaf.NotAfter.UTC().Format(time.RFC3339)).
-			WithHint("issue a new one")
+			WithHint("issue a new certificate")
 	}
 	if now.Before(cert.Leaf.NotBefore) {
 		return cert, fault.New(fault.Invalid, "certificate %s is not valid before %s", c.files.Cert, cert.Leaf.NotBefore.UTC().Format(time.RFC3339)).
-			WithHint("is the clock of this machine right?")
+			WithHint("check the clock of this machine")
 	}
 	return cert, nil
 }
@@ -114,10 +114,10 @@ func (c *content) authorities() ([]*x509.Certificate, error) {
 	}
 	all, err := certificates(c.ca.data)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "CA file %s holds a certificate that does not parse", c.files.CA)
+		return nil, fault.Wrap(fault.Invalid, err, "CA file %s contains a certificate that cannot be parsed", c.files.CA)
 	}
 	if len(all) == 0 {
-		return nil, fault.New(fault.Invalid, "CA file %s holds no PEM certificate", c.files.CA)
+		return nil, fault.New(fault.Invalid, "CA file %s contains no PEM certificate", c.files.CA)
 	}
 	return all, nil
 }

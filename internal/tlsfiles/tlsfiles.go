@@ -42,7 +42,7 @@ type Identity struct {
 func Load(f Files, now time.Time) (*Identity, error) {
 	for _, need := range []struct{ what, path string }{{"certificate", f.Cert}, {"key", f.Key}, {"CA", f.CA}} {
 		if need.path == "" {
-			return nil, fault.New(fault.Invalid, "the %s file is missing: certificate, key and CA belong together", need.what)
+			return nil, fault.New(fault.Invalid, "the %s file is missing: certificate, key and CA must be specified together", need.what)
 		}
 	}
 	c := read(f)
@@ -60,7 +60,7 @@ func Load(f Files, now time.Time) (*Identity, error) {
 func ClientConfig(f Files, now time.Time) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS13}
 	if (f.Cert == "") != (f.Key == "") {
-		return nil, fault.New(fault.Invalid, "certificate and key belong together: only one of them is named")
+		return nil, fault.New(fault.Invalid, "certificate and key must be specified together")
 	}
 	c := read(f)
 	if f.CA != "" {

@@ -89,7 +89,7 @@ func inherit(part, path string, mode fs.FileMode) {
 }
 
 func existsFault(path string) error {
-	return fault.New(fault.Exists, "%s exists, and is not overwritten", path)
+	return fault.New(fault.Exists, "%s already exists and will not be overwritten", path)
 }
 
 func writeFault(path string, err error) error {

@@ -60,7 +60,7 @@ func Parse(text string) (Rule, error) {
 			return r, nil
 		}
 	}
-	return Rule{}, fault.New(fault.Invalid, "the call names no limit").WithHint("proxies are told what to ask by policies of the kind limit")
+	return Rule{}, fault.New(fault.Invalid, "the request does not specify a limit").WithHint("configure proxies to call this service with a policy of kind limit")
 }
 
 func isText(s string) bool {

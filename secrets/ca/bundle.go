@@ -25,7 +25,7 @@ func EncodeBundle(roots ...*x509.Certificate) []byte {
 // region or one that is no root. One that has expired, or is not valid yet, is refused too.
 func ParseBundle(bundle []byte, region [16]byte, now time.Time) ([]*x509.Certificate, error) {
 	if len(bundle) > maxFile {
-		return nil, fault.New(fault.TooLarge, "the bundle of region %s has more than %d bytes", RegionText(region), maxFile)
+		return nil, fault.New(fault.TooLarge, "the bundle of region %s exceeds %d bytes", RegionText(region), maxFile)
 	}
 	roots, err := decodeBundle("the bundle of region "+RegionText(region), bundle)
 	if err != nil {
@@ -56,18 +56,18 @@ func decodeBundle(what string, data []byte) ([]*x509.Certificate, error) {
 		}
 		data = rest
 		if block.Type != pemCertificate {
-			return nil, fault.New(fault.Invalid, "%s holds a PEM block %q, not only certificates", what, block.Type)
+			return nil, fault.New(fault.Invalid, "%s contains a PEM block of type %q; only certificates are allowed", what, block.Type)
 		}
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fault.New(fault.Invalid, "%s holds a certificate that does not parse", what)
+			return nil, fault.New(fault.Invalid, "%s contains a certificate that cannot be parsed", what)
 		}
 		if roots = append(roots, cert); len(roots) > maxRoots {
-			return nil, fault.New(fault.TooLarge, "%s holds more than %d certificates", what, maxRoots)
+			return nil, fault.New(fault.TooLarge, "%s contains more than %d certificates", what, maxRoots)
 		}
 	}
 	if len(roots) == 0 {
-		return nil, fault.New(fault.Invalid, "%s holds no PEM certificate", what)
+		return nil, fault.New(fault.Invalid, "%s contains no PEM certificate", what)
 	}
 	return roots, nil
 }
@@ -75,21 +75,21 @@ func decodeBundle(what string, data []byte) ([]*x509.Certificate, error) {
 // checkRoot refuses a certificate that is not a root of the region, and gives its trust domain.
 func checkRoot(root *x509.Certificate, region [16]byte) (trustDomain string, err error) {
 	refuse := func(why string, args ...any) (string, error) {
-		return "", fault.New(fault.Invalid, "certificate "+Fingerprint(root)+" is no root of region "+RegionText(region)+": "+why, args...)
+		return "", fault.New(fault.Invalid, "certificate "+Fingerprint(root)+" is not a valid root for region "+RegionText(region)+": "+why, args...)
 	}
 	switch {
 	case !root.BasicConstraintsValid || !root.IsCA || root.KeyUsage&x509.KeyUsageCertSign == 0:
-		return refuse("it may not issue certificates")
+		return refuse("it is not allowed to issue certificates")
 	case root.CheckSignatureFrom(root) != nil:
-		return refuse("it is not signed by itself")
+		return refuse("it is not self-signed")
 	case root.Subject.SerialNumber != RegionText(region):
-		return refuse("it is of region %q", root.Subject.SerialNumber)
+		return refuse("it belongs to region %q", root.Subject.SerialNumber)
 	case len(root.URIs) != 1:
-		return refuse("it has %d URI names, not one", len(root.URIs))
+		return refuse("it has %d URI SANs instead of one", len(root.URIs))
 	}
 	uri := root.URIs[0]
 	if checkTrustDomain(uri.Host) != nil || uri.String() != "spiffe://"+uri.Host {
-		return refuse("%q is not the SPIFFE id of a trust domain", uri)
+		return refuse("%q is not the SPIFFE ID of a trust domain", uri)
 	}
 	return uri.Host, nil
 }

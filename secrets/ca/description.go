@@ -35,17 +35,17 @@ func describe(id *Identity) []byte {
 func parseDescription(path string, data []byte) (id *Identity, feed []byte, err error) {
 	broken := func(format string, args ...any) error {
 		return fault.New(fault.Invalid, "region file %s: %s", path, fmt.Sprintf(format, args...)).
-			WithHint("it is the %s that `supercluster region init` wrote", RegionFile)
+			WithHint("use the %s that `supercluster region init` created", RegionFile)
 	}
 	if bytes.Contains(data, []byte("-----BEGIN")) {
-		return nil, nil, broken("is a key or a certificate")
+		return nil, nil, broken("contains a key or a certificate")
 	}
 	var d description
 	if err := yaml.Unmarshal(data, &d); err != nil {
 		if flaw := syntax.Flaw(data); flaw != nil {
-			return nil, nil, broken("does not parse as YAML: %v", flaw)
+			return nil, nil, broken("is not valid YAML: %v", flaw)
 		}
-		return nil, nil, broken("does not parse as YAML")
+		return nil, nil, broken("is not valid YAML")
 	}
 	id = &Identity{Name: d.Name, TrustDomain: d.TrustDomain}
 	if id.RegionID, err = ParseRegion(d.ID); err != nil {
@@ -58,7 +58,7 @@ func parseDescription(path string, data []byte) (id *Identity, feed []byte, err 
 		return nil, nil, broken("trust-domain is not a DNS name")
 	}
 	if id.Created, err = time.Parse(time.RFC3339, d.Created); err != nil {
-		return nil, nil, broken("created is not a time such as 2026-11-22T12:00:00Z")
+		return nil, nil, broken("created is not a timestamp such as 2026-11-22T12:00:00Z")
 	}
 	if feed, err = hex.DecodeString(d.FeedKey); err != nil || len(feed) != len(id.Feed.public) {
 		return nil, nil, broken("feed-key is not 64 hex digits")

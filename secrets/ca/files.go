@@ -40,7 +40,7 @@ func readFile(what, path string, secret bool) ([]byte, error) {
 	if info, err := os.Stat(path); err != nil {
 		return nil, readFault(what, path, err)
 	} else if !info.Mode().IsRegular() {
-		return nil, fault.New(fault.Invalid, "%s %s is no regular file", what, path)
+		return nil, fault.New(fault.Invalid, "%s %s is not a regular file", what, path)
 	}
 	file, err := os.Open(path)
 	if err != nil {
@@ -61,7 +61,7 @@ func readFile(what, path string, secret bool) ([]byte, error) {
 		return nil, readFault(what, path, err)
 	}
 	if len(data) > maxFile {
-		return nil, fault.New(fault.Invalid, "%s %s has more than %d bytes", what, path, maxFile)
+		return nil, fault.New(fault.Invalid, "%s %s exceeds %d bytes", what, path, maxFile)
 	}
 	return data, nil
 }
@@ -69,10 +69,10 @@ func readFile(what, path string, secret bool) ([]byte, error) {
 // ownersAlone refuses a key that another user of the machine could have read.
 func ownersAlone(what, path string, info fs.FileInfo) error {
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return fault.New(fault.Invalid, "%s %s has mode %04o: others can use it", what, path, mode).WithHint("chmod 600 %s", path)
+		return fault.New(fault.Invalid, "%s %s has mode %04o: other users can access it", what, path, mode).WithHint("chmod 600 %s", path)
 	}
 	if user, _, ok := fileowner.Of(info); ok && user != 0 && user != os.Geteuid() {
-		return fault.New(fault.Invalid, "%s %s belongs to user %d, and this process is user %d", what, path, user, os.Geteuid()).
+		return fault.New(fault.Invalid, "%s %s is owned by user %d, but this process runs as user %d", what, path, user, os.Geteuid()).
 			WithHint("chown %d %s", os.Geteuid(), path)
 	}
 	return nil
@@ -82,9 +82,9 @@ func readFault(what, path string, err error) error {
 	e := fault.Wrap(fault.Invalid, err, "cannot read %s %s", what, path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return e.WithHint("`supercluster region init` makes it for a new region; for a further server copy it from another one of the region")
+		return e.WithHint("for a new region, create it with `supercluster region init`; for an additional server, copy it from another server of the region")
 	case errors.Is(err, fs.ErrPermission):
-		return e.WithHint("it must belong to the user that runs the server: chown %d %s", os.Geteuid(), path)
+		return e.WithHint("it must be owned by the user that runs the server: chown %d %s", os.Geteuid(), path)
 	}
 	return e
 }
@@ -159,8 +159,8 @@ func syncFolder(dir string) error {
 }
 
 func existsFault(path string) error {
-	return fault.New(fault.Exists, "%s exists, and an identity is never overwritten", path).
-		WithHint("choose another folder; if %s is left from an attempt that was cut short, remove it", path)
+	return fault.New(fault.Exists, "%s already exists, and an identity is never overwritten", path).
+		WithHint("choose another directory, or remove %s if it is left over from an interrupted attempt", path)
 }
 
 func writeFault(path string, err error) error {

@@ -68,11 +68,11 @@ func Init(dir string, o Options) (*Identity, error) {
 func (id *Identity) generate(p Paths) ([]newFile, error) {
 	_, feed, err := ed25519.GenerateKey(nil)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "a feed key can not be made")
+		return nil, fault.Wrap(fault.Internal, err, "cannot generate a feed key")
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "a CA key can not be made")
+		return nil, fault.Wrap(fault.Internal, err, "cannot generate a CA key")
 	}
 	id.Feed, id.signer = newFeedKey(feed), seal(key)
 	if id.Root, err = id.makeRoot(); err != nil {
@@ -107,11 +107,11 @@ func (id *Identity) makeRoot() (*x509.Certificate, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, id.signer.public, id.signer)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the CA certificate can not be made")
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the CA certificate")
 	}
 	root, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the CA certificate can not be made")
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the CA certificate")
 	}
 	return root, nil
 }

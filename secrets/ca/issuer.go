@@ -81,7 +81,7 @@ func (i *Issuer) Run(ctx context.Context) error {
 			continue
 		}
 		if err := i.renew(); err != nil {
-			i.cfg.Log.Error("the certificate of this server can not be renewed", "server", i.id, "error", err)
+			i.cfg.Log.Error("cannot renew this server's certificate", "server", i.id, "error", err)
 			wait = retryAfter
 			continue
 		}
@@ -118,7 +118,7 @@ func (id *Identity) issue(server *url.URL, name string, now time.Time) (*tls.Cer
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "a key can not be made")
+		return nil, fault.Wrap(fault.Internal, err, "cannot generate a key")
 	}
 	end := now.Add(lifetime)
 	if end.After(id.Root.NotAfter) {
@@ -132,11 +132,11 @@ func (id *Identity) issue(server *url.URL, name string, now time.Time) (*tls.Cer
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, id.Root, key.Public(), id.signer)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "a certificate for %s can not be issued", server)
+		return nil, fault.Wrap(fault.Internal, err, "cannot issue a certificate for %s", server)
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "a certificate for %s can not be issued", server)
+		return nil, fault.Wrap(fault.Internal, err, "cannot issue a certificate for %s", server)
 	}
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: seal(key), Leaf: cert}, nil
 }

@@ -81,21 +81,21 @@ func parseKey(what, path string, data []byte) (crypto.Signer, error) {
 	block, rest := pem.Decode([]byte(text))
 	switch {
 	case block == nil:
-		return nil, fault.New(fault.Invalid, "%s %s holds no PEM block", what, path)
+		return nil, fault.New(fault.Invalid, "%s %s contains no PEM block", what, path)
 	case block.Type != pemKey:
-		return nil, fault.New(fault.Invalid, "%s %s holds a PEM block %q, not %q", what, path, block.Type, pemKey)
+		return nil, fault.New(fault.Invalid, "%s %s contains a PEM block of type %q, expected %q", what, path, block.Type, pemKey)
 	}
 	defer clear(block.Bytes)
 	if next, _ := pem.Decode(rest); next != nil {
-		return nil, fault.New(fault.Invalid, "%s %s holds more than one PEM block", what, path)
+		return nil, fault.New(fault.Invalid, "%s %s contains more than one PEM block", what, path)
 	}
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%s %s is damaged: it is no PKCS #8 key", what, path)
+		return nil, fault.New(fault.Invalid, "%s %s is damaged: it is not a valid PKCS #8 key", what, path)
 	}
 	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return nil, fault.New(fault.Invalid, "%s %s holds %s, which can not sign", what, path, keyType(key))
+		return nil, fault.New(fault.Invalid, "%s %s contains %s, which cannot be used for signing", what, path, keyType(key))
 	}
 	return signer, nil
 }
@@ -110,7 +110,7 @@ func usableForCA(key crypto.Signer) (problem string) {
 			return ""
 		}
 	}
-	return "is " + keyType(key) + "; a CA key is ECDSA with P-256 or P-384, or ed25519"
+	return "is " + keyType(key) + "; a CA key must be ECDSA with P-256 or P-384, or ed25519"
 }
 
 func keyType(key any) string {
@@ -120,7 +120,7 @@ func keyType(key any) string {
 	case *ecdsa.PrivateKey:
 		return "an ECDSA key with " + k.Curve.Params().Name
 	default:
-		return "a key of another type"
+		return "a key of an unsupported type"
 	}
 }
 
@@ -128,7 +128,7 @@ func keyType(key any) string {
 func encodeKey(key crypto.Signer) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return nil, fault.New(fault.Internal, "a new key can not be encoded")
+		return nil, fault.New(fault.Internal, "cannot encode the new key")
 	}
 	defer clear(der)
 	return pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: der}), nil

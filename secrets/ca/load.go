@@ -40,13 +40,13 @@ func (id *Identity) loadFeedKey(p Paths, public []byte) error {
 	}
 	feed, ok := key.(ed25519.PrivateKey)
 	if !ok {
-		return fault.New(fault.Invalid, "feed key %s is %s; a feed key is an ed25519 key", p.FeedKey, keyType(key)).
-			WithHint("name the %s that `supercluster region init` wrote", FeedKeyFile)
+		return fault.New(fault.Invalid, "feed key %s is %s; a feed key must be an ed25519 key", p.FeedKey, keyType(key)).
+			WithHint("use the %s that `supercluster region init` created", FeedKeyFile)
 	}
 	id.Feed = newFeedKey(feed)
 	if !bytes.Equal(id.Feed.public[:], public) {
-		return fault.New(fault.Invalid, "feed key %s is not that of region file %s: it is the key of another region", p.FeedKey, p.Region).
-			WithHint("name files that one `supercluster region init` wrote")
+		return fault.New(fault.Invalid, "feed key %s does not match region file %s: it belongs to another region", p.FeedKey, p.Region).
+			WithHint("use files from a single run of `supercluster region init`")
 	}
 	return nil
 }
@@ -61,8 +61,8 @@ func (id *Identity) loadCAKey(p Paths) error {
 	}
 	public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
 	if !ok || !public.Equal(id.Root.PublicKey) {
-		return fault.New(fault.Invalid, "CA key %s is not the key of CA certificate %s", p.CAKey, p.CACert).
-			WithHint("name files that one `supercluster region init` wrote")
+		return fault.New(fault.Invalid, "CA key %s does not match CA certificate %s", p.CAKey, p.CACert).
+			WithHint("use files from a single run of `supercluster region init`")
 	}
 	id.signer = seal(key)
 	return nil
@@ -84,15 +84,15 @@ func parseRoot(path string, data []byte, region [16]byte, trustDomain string, no
 		return nil, err
 	}
 	if len(roots) != 1 {
-		return nil, fault.New(fault.Invalid, "CA certificate %s holds %d certificates, not one", path, len(roots))
+		return nil, fault.New(fault.Invalid, "CA certificate %s contains %d certificates instead of one", path, len(roots))
 	}
 	root := roots[0]
 	have, err := checkRoot(root, region)
 	switch {
 	case err != nil:
-		return nil, fault.Wrap(fault.Invalid, err, "CA certificate %s can not be used", path)
+		return nil, fault.Wrap(fault.Invalid, err, "cannot use CA certificate %s", path)
 	case have != trustDomain:
-		return nil, fault.New(fault.Invalid, "CA certificate %s is of trust domain %q, the region file says %q", path, have, trustDomain)
+		return nil, fault.New(fault.Invalid, "CA certificate %s belongs to trust domain %q, but the region file specifies %q", path, have, trustDomain)
 	}
 	return root, checkTime("CA certificate "+path, root, now)
 }
@@ -101,12 +101,12 @@ func parseRoot(path string, data []byte, region [16]byte, trustDomain string, no
 func checkTime(what string, cert *x509.Certificate, now time.Time) error {
 	if now.After(cert.NotAfter) {
 		return fault.New(fault.Invalid, "%s expired at %s", what, cert.NotAfter.UTC().Format(time.RFC3339)).
-			WithHint("is the clock of this machine right? Else make a new CA for the region in a new folder, with " +
-				"`supercluster region init --region-id`, and give it to every server and every peer")
+			WithHint("check the clock of this machine; if it is correct, create a new CA for the region in a new directory with " +
+				"`supercluster region init --region-id` and distribute it to every server and every peer")
 	}
 	if now.Before(cert.NotBefore) {
 		return fault.New(fault.Invalid, "%s is not valid before %s", what, cert.NotBefore.UTC().Format(time.RFC3339)).
-			WithHint("is the clock of this machine right?")
+			WithHint("check the clock of this machine")
 	}
 	return nil
 }

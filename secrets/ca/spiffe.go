@@ -47,11 +47,11 @@ func (s ServerID) url() (*url.URL, error) {
 func ParseServerID(text string) (ServerID, error) {
 	id, err := spiffeid.FromString(text)
 	if err != nil {
-		return ServerID{}, fault.New(fault.Invalid, "%q is no SPIFFE id: %v", text, err)
+		return ServerID{}, fault.New(fault.Invalid, "%q is not a valid SPIFFE ID: %v", text, err)
 	}
 	path := serverPath.FindStringSubmatch(id.Path())
 	if path == nil {
-		return ServerID{}, fault.New(fault.Invalid, "%q is not the id of a server: its path is not /region/REGION-ID/server/NAME", text)
+		return ServerID{}, fault.New(fault.Invalid, "%q is not a valid server ID: its path must be /region/REGION-ID/server/NAME", text)
 	}
 	region, err := ParseRegion(path[1])
 	if err != nil {
@@ -67,10 +67,10 @@ func RegionText(id [16]byte) string { return hex.EncodeToString(id[:]) }
 func ParseRegion(text string) (id [16]byte, err error) {
 	raw, err := hex.DecodeString(text)
 	if err != nil || len(raw) != len(id) || hex.EncodeToString(raw) != text {
-		return id, fault.New(fault.Invalid, "%q is not a region id: 32 hex digits (0-9, a-f)", text)
+		return id, fault.New(fault.Invalid, "%q is not a valid region ID: it must be 32 hex digits (0-9, a-f)", text)
 	}
 	if id = [16]byte(raw); id == [16]byte{} {
-		return id, fault.New(fault.Invalid, "a region id is not 0")
+		return id, fault.New(fault.Invalid, "a region ID must not be 0")
 	}
 	return id, nil
 }
@@ -85,7 +85,7 @@ func checkName(what, name string) error {
 func checkTrustDomain(name string) error {
 	_, bad := netip.ParseAddr(name)
 	if len(name) > 253 || !domain.MatchString(name) || bad == nil {
-		return fault.New(fault.Invalid, "%q is not a trust domain: a DNS name in lower case such as %s", name, DefaultTrustDomain)
+		return fault.New(fault.Invalid, "%q is not a valid trust domain: it must be a lower-case DNS name such as %s", name, DefaultTrustDomain)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ type roots struct {
 // refused, and then nothing changes. Time is looked at when a certificate is verified, and by ParseBundle.
 func (t *Trust) SetRegion(id [16]byte, certs []*x509.Certificate) error {
 	if len(certs) == 0 || len(certs) > maxRoots {
-		return fault.New(fault.Invalid, "region %s has 1 to %d roots, not %d", RegionText(id), maxRoots, len(certs))
+		return fault.New(fault.Invalid, "region %s must have between 1 and %d roots, not %d", RegionText(id), maxRoots, len(certs))
 	}
 	r := &roots{pool: x509.NewCertPool()}
 	for _, cert := range certs {
@@ -65,7 +65,7 @@ func (t *Trust) roots(id [16]byte) *roots {
 // is not looked at: the root of a region issues the certificates of its servers itself.
 func (t *Trust) Verify(chain []*x509.Certificate, now time.Time) (ServerID, error) {
 	if len(chain) == 0 {
-		return ServerID{}, refused("the other side has no certificate")
+		return ServerID{}, refused("the remote side presented no certificate")
 	}
 	cert := chain[0]
 	id, err := serverOf(cert)
@@ -75,21 +75,21 @@ func (t *Trust) Verify(chain []*x509.Certificate, now time.Time) (ServerID, erro
 	r := t.roots(id.Region)
 	switch {
 	case r == nil:
-		return ServerID{}, refused("%s: region %s is no peer of this one", id, RegionText(id.Region)).
-			WithHint("peer with it first, or again if it was removed")
+		return ServerID{}, refused("%s: region %s is not a peer of this region", id, RegionText(id.Region)).
+			WithHint("peer with that region first, or peer again if it was removed")
 	case !slices.Contains(r.trustDomains, id.TrustDomain):
-		return ServerID{}, refused("%s: trust domain %q is not that of the region's roots", id, id.TrustDomain)
+		return ServerID{}, refused("%s: trust domain %q does not match the region's roots", id, id.TrustDomain)
 	case cert.IsCA || cert.KeyUsage&x509.KeyUsageDigitalSignature == 0:
-		return ServerID{}, refused("%s: the certificate is not one of a server", id)
+		return ServerID{}, refused("%s: the certificate is not a server certificate", id)
 	case !slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageServerAuth) || !slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageClientAuth):
-		return ServerID{}, refused("%s: the certificate is not for both ends of a connection (serverAuth and clientAuth)", id)
+		return ServerID{}, refused("%s: the certificate must allow both serverAuth and clientAuth", id)
 	}
 	_, err = cert.Verify(x509.VerifyOptions{Roots: r.pool, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
 	if err != nil {
 		if wrong := outsideItsTime(id, cert, now); wrong != nil {
 			return ServerID{}, wrong
 		}
-		return ServerID{}, fault.Wrap(fault.Unauthenticated, err, "%s: the certificate does not come from a root of that region that holds now", id)
+		return ServerID{}, fault.Wrap(fault.Unauthenticated, err, "%s: the certificate is not signed by a currently valid root of that region", id)
 	}
 	return id, nil
 }
@@ -97,22 +97,22 @@ func (t *Trust) Verify(chain []*x509.Certificate, now time.Time) (ServerID, erro
 // outsideItsTime says that a certificate does not hold by the clock of this server; nil: it does. Servers renew theirs every
 // day, so a clock is the likelier reason.
 func outsideItsTime(id ServerID, cert *x509.Certificate, now time.Time) error {
-	what := "it has not begun"
+	what := "the certificate is not valid yet"
 	switch {
 	case now.After(cert.NotAfter):
-		what = "it is over"
+		what = "the certificate has expired"
 	case !now.Before(cert.NotBefore):
 		return nil
 	}
-	return refused("%s: its certificate holds from %s to %s, and the clock of this server shows %s: %s, or that clock is wrong", id,
+	return refused("%s: its certificate is valid from %s to %s, and this server's clock shows %s: %s, or the clock is wrong", id,
 		cert.NotBefore.UTC().Format(time.RFC3339), cert.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339), what).
-		WithHint("set the clocks of both right")
+		WithHint("synchronize the clocks of both servers")
 }
 
 // PeerOf says which server is at the other end of a connection, after the handshake checked it.
 func PeerOf(state tls.ConnectionState) (ServerID, error) {
 	if len(state.PeerCertificates) == 0 {
-		return ServerID{}, refused("the other side has no certificate")
+		return ServerID{}, refused("the remote side presented no certificate")
 	}
 	return serverOf(state.PeerCertificates[0])
 }
@@ -120,11 +120,11 @@ func PeerOf(state tls.ConnectionState) (ServerID, error) {
 // serverOf reads the one SPIFFE id of a certificate.
 func serverOf(cert *x509.Certificate) (ServerID, error) {
 	if len(cert.URIs) != 1 {
-		return ServerID{}, refused("a server's certificate has one URI name, and this one has %d", len(cert.URIs))
+		return ServerID{}, refused("a server certificate must have exactly one URI SAN, but this one has %d", len(cert.URIs))
 	}
 	id, err := ParseServerID(cert.URIs[0].String())
 	if err != nil {
-		return ServerID{}, fault.Wrap(fault.Unauthenticated, err, "the certificate of the other side is not one of a server")
+		return ServerID{}, fault.Wrap(fault.Unauthenticated, err, "the remote certificate is not a server certificate")
 	}
 	return id, nil
 }
@@ -158,7 +158,7 @@ func (t *Trust) ClientTLS(own *Issuer, region [16]byte, protocols ...string) *tl
 		VerifyConnection: func(state tls.ConnectionState) error {
 			id, err := t.check(own, state, protocols)
 			if err == nil && id.Region != region {
-				return refused("%s answers where a server of region %s is expected", id, RegionText(region)).
+				return refused("connected to %s, but expected a server of region %s", id, RegionText(region)).
 					WithHint("check the address of the peer")
 			}
 			return err
@@ -169,7 +169,7 @@ func (t *Trust) ClientTLS(own *Issuer, region [16]byte, protocols ...string) *tl
 // check verifies the other side of a handshake.
 func (t *Trust) check(own *Issuer, state tls.ConnectionState, protocols []string) (ServerID, error) {
 	if len(protocols) > 0 && state.NegotiatedProtocol == "" {
-		return ServerID{}, refused("the other side speaks none of the protocols %q", protocols)
+		return ServerID{}, refused("the remote side supports none of the protocols %q", protocols)
 	}
 	return t.Verify(state.PeerCertificates, own.cfg.Now())
 }

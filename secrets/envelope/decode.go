@@ -16,7 +16,7 @@ func decodeKey(file []byte) (key []byte, flaw string) {
 	text, err := syntax.Text(file)
 	switch {
 	case err != nil && len(file) == keySize:
-		return nil, "it holds raw bytes, which `base64 FILE` encodes"
+		return nil, "it contains raw bytes; encode them with `base64 FILE`"
 	case err != nil && syntax.IsUTF16(file):
 		return nil, "it is UTF-16; save it as UTF-8"
 	case err != nil:
@@ -41,16 +41,16 @@ func keyFlaw(text, joined string, decoded int, isBase64 bool) string {
 	case joined == "":
 		return "it is empty"
 	case err == nil && len(raw) == keySize:
-		return "it is in hexadecimal, which `xxd -r -p FILE | base64` converts"
+		return "it is hexadecimal; convert it with `xxd -r -p FILE | base64`"
 	case strings.Contains(text, "-----BEGIN"), strings.Contains(text, "AGE-SECRET-KEY-"):
-		return "it holds a PEM block or an age key"
+		return "it contains a PEM block or an age key"
 	case foreign >= 0:
-		return fmt.Sprintf("it contains %#U; the file holds the key alone, without quotes or comments", []rune(joined[foreign:])[0])
+		return fmt.Sprintf("it contains %#U; the file must contain only the key, without quotes or comments", []rune(joined[foreign:])[0])
 	case isBase64:
-		return fmt.Sprintf("it holds %d bytes", decoded)
+		return fmt.Sprintf("it contains %d bytes", decoded)
 	case strings.Contains(strings.TrimRight(joined, "="), "="):
-		return "it holds more than one value"
+		return "it contains more than one value"
 	default:
-		return "it is cut off"
+		return "it is truncated"
 	}
 }

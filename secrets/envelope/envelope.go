@@ -60,8 +60,8 @@ func NewKey(random Random) []byte {
 func Parse(text []byte) (*Key, error) {
 	key, flaw := decodeKey(text)
 	if flaw != "" {
-		return nil, fault.New(fault.Invalid, "it does not hold %d bytes in base64: %s", keySize, flaw).
-			WithHint("copy the file from another node; for a new region, make one with `openssl rand -base64 %d`", keySize)
+		return nil, fault.New(fault.Invalid, "expected %d bytes encoded as base64, but %s", keySize, flaw).
+			WithHint("copy the file from another node; for a new region, generate a key with `openssl rand -base64 %d`", keySize)
 	}
 	shared, err := aead(key)
 	if err != nil {
@@ -88,8 +88,8 @@ func (k *Key) Seal(name string, secret []byte, random Random) (Sealed, error) {
 // Open decrypts the secret of a name.
 func (k *Key) Open(name string, s Sealed) ([]byte, error) {
 	if s.Key != k.id {
-		return nil, fault.New(fault.Invalid, "it is encrypted with the key %s, and this server has the key %s", s.Key, k.id).
-			WithHint("give every server of the region the same file secrets.key")
+		return nil, fault.New(fault.Invalid, "it is encrypted with key %s, but this server has key %s", s.Key, k.id).
+			WithHint("use the same secrets.key file on every server of the region")
 	}
 	if len(s.DataKey) < nonceSize {
 		return nil, damaged()
@@ -110,7 +110,7 @@ func (k *Key) Open(name string, s Sealed) ([]byte, error) {
 }
 
 func damaged() error {
-	return fault.New(fault.Corrupt, "what is stored of it is damaged, or of another name").WithHint("write it again")
+	return fault.New(fault.Corrupt, "the stored secret is damaged or belongs to a different name").WithHint("write the secret again")
 }
 
 // once is the nonce of a secret: its data key encrypts nothing else.
@@ -119,7 +119,7 @@ var once [nonceSize]byte
 func aead(key []byte) (cipher.AEAD, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "no cipher")
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the cipher")
 	}
 	return cipher.NewGCM(block)
 }

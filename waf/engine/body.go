@@ -30,7 +30,7 @@ func (e *Engine) plain(r *Request) (*Request, *Verdict) {
 	case "deflate,":
 		from, err = zlib.NewReader(bytes.NewReader(r.Body))
 	default:
-		return nil, e.unread(415, rules.NotDecoded, "the body is compressed in another way than gzip or deflate")
+		return nil, e.unread(415, rules.NotDecoded, "the body uses an encoding other than gzip or deflate")
 	}
 	if err == nil && from != nil {
 		out.Body, err = io.ReadAll(io.LimitReader(from, int64(e.body)+1))

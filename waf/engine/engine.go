@@ -68,7 +68,7 @@ func New(p *pb.Waf, files map[string]*rules.Set) (*Engine, error) {
 	for _, name := range p.GetRuleSets() {
 		set, ok := files[name]
 		if !ok {
-			return nil, fmt.Errorf("there is no rule set %q here: start supercluster waf with --rules %s=FILE", name, name)
+			return nil, fmt.Errorf("rule set %q is not loaded: start supercluster waf with --rules %s=FILE", name, name)
 		}
 		own = append(own, set)
 	}

@@ -79,10 +79,10 @@ func Of(p *pb.Waf, sets []*Set) string {
 	line("SecRequestBodyJsonDepthLimit 64\nSecArgumentsLimit %d", maxValues)
 	b.WriteString(bodyDirectives(InspectsBody(p)))
 	// What a parser gave up on has not been looked at.
-	line(`SecRule URI_PARSE_ERROR "@eq 1" "id:%d,phase:1,t:none,log,deny,status:400,msg:'the address cannot be parsed'"`, BadURI)
+	line(`SecRule URI_PARSE_ERROR "@eq 1" "id:%d,phase:1,t:none,log,deny,status:400,msg:'the URI cannot be parsed'"`, BadURI)
 	line(`SecRule ARGUMENTS_LIMIT_REACHED "@eq 1" "id:%d,phase:2,t:none,log,deny,status:413,msg:'more than %d values'"`, TooManyValues, maxValues)
 	line(`SecRule REQBODY_ERROR "!@eq 0" "id:%d,phase:2,t:none,log,deny,status:400,msg:'the body cannot be parsed'"`, NotParsed)
-	line(`SecRule MULTIPART_STRICT_ERROR "!@eq 0" "id:%d,phase:2,t:none,log,deny,status:400,msg:'the parts of the body are malformed'"`, NotStrict)
+	line(`SecRule MULTIPART_STRICT_ERROR "!@eq 0" "id:%d,phase:2,t:none,log,deny,status:400,msg:'the multipart body is malformed'"`, NotStrict)
 
 	methods := p.GetMethods()
 	if len(methods) == 0 {
@@ -206,7 +206,7 @@ func own(r *pb.WafRule, earlier uint32) string {
 	default:
 		does = "pass," + points
 	}
-	return fmt.Sprintf(`SecRule %s "@rx %s" "id:%d,phase:2,%s,log,severity:'%s',%s,tag:'own-%[7]d',msg:'own rule %[7]d'"%s`,
+	return fmt.Sprintf(`SecRule %s "@rx %s" "id:%d,phase:2,%s,log,severity:'%s',%s,tag:'own-%[7]d',msg:'custom rule %[7]d'"%s`,
 		ownTargets(r), quoted(r.GetPattern()), ownFrom+earlier*ownNumbers+r.GetId(), transform, severity[0], does, r.GetId(), chained)
 }
 
