@@ -136,11 +136,11 @@ const (
 
 func TestIssuers_BadDocuments(t *testing.T) {
 	for want, text := range map[string]string{
-		"calls itself":       `{"issuer": "https://other.example"}`,
-		"is no https URL":    `{"issuer": "https://id.example", "jwks_uri": "http://id.example/keys"}`,
-		"no JWKS document":   `{"issuer": "https://id.example", "jwks_uri": "` + discoveryURL + `"}`,
-		"no JSON":            `<html>`,
-		"of at most 256 KiB": strings.Repeat(" ", maxDocument) + `{}`,
+		"specifies the issuer":       `{"issuer": "https://other.example"}`,
+		"is not an https URL":        `{"issuer": "https://id.example", "jwks_uri": "http://id.example/keys"}`,
+		"not return a JWKS document": `{"issuer": "https://id.example", "jwks_uri": "` + discoveryURL + `"}`,
+		"not return valid JSON":      `<html>`,
+		"of at most 256 KiB":         strings.Repeat(" ", maxDocument) + `{}`,
 	} {
 		s := newServer(t, Config{Issuers: documents{discoveryURL: text}})
 		if _, err := s.issuers.provider(t.Context(), source{issuer: issuerURL}, time.Minute, ""); err == nil || !strings.Contains(err.Error(), want) {

@@ -135,7 +135,7 @@ func TestParseSecrets_TakesValuesAsWritten(t *testing.T) {
 	}
 	for more, want := range map[string]string{
 		"\ttenant: hunter2": "tab", "  hunter2: a": "line 7 has an unknown field", "  tenant: *hunter2": "YAML",
-		"---\nhunter2: a": "2 documents", "- {issuer: 'https://id.example', client_id: 123456789012345678901, secret: hunter2}": "of an earlier client",
+		"---\nhunter2: a": "2 documents", "- {issuer: 'https://id.example', client_id: 123456789012345678901, secret: hunter2}": "as an earlier client",
 	} {
 		if _, err := ParseSecrets([]byte(file + more)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v, want %q", more, err, want)

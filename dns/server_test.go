@@ -231,7 +231,7 @@ func TestServer_PortInUse(t *testing.T) {
 	cfg := exampleConfig(t)
 	cfg.Addr = s.Addr()
 	err := New(cfg).Run(context.Background())
-	if !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "another program uses the port") {
+	if !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "the port is in use by another program") {
 		t.Errorf("second server on one port: %v", err)
 	}
 }

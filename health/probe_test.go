@@ -84,12 +84,12 @@ func TestHTTP(t *testing.T) {
 		{"/big", "", passing, "200 OK: xxx"},
 		{"/host?a=b", "", passing, ": " + addr + " supercluster-health/1 a=b"},
 		{"/host", "shop.example", passing, ": shop.example supercluster-health/1"},
-		{"/slow-down", "", warning, "429 Too Many Requests, wanted 2xx: busy"},
-		{"/missing", "", critical, "404 Not Found, wanted 2xx"},
-		{"", "", critical, "404 Not Found, wanted 2xx"},
-		{"/broken", "", critical, "500 Internal Server Error, wanted 2xx: oh"},
+		{"/slow-down", "", warning, "429 Too Many Requests, expected 2xx: busy"},
+		{"/missing", "", critical, "404 Not Found, expected 2xx"},
+		{"", "", critical, "404 Not Found, expected 2xx"},
+		{"/broken", "", critical, "500 Internal Server Error, expected 2xx: oh"},
 		{"/moved", "", critical, "302 Found to /target, which checks do not follow"},
-		{"/hang", "", critical, "connected, but the answer timed out after 300ms"},
+		{"/hang", "", critical, "connected, but the response timed out after 300ms"},
 		{"/ok\r\nX-Smuggled: 1", "", critical, "invalid"},
 	}
 	for _, tt := range tests {
@@ -112,20 +112,20 @@ func TestHTTP_BadServers(t *testing.T) {
 		answer func(net.Conn)
 		output string
 	}{
-		{"closes", func(net.Conn) {}, "closed the connection without an answer"},
-		{"not HTTP", func(c net.Conn) { _, _ = io.WriteString(c, "SSH-2.0-OpenSSH\r\n\r\n") }, "not an HTTP answer"},
+		{"closes", func(net.Conn) {}, "closed the connection without a response"},
+		{"not HTTP", func(c net.Conn) { _, _ = io.WriteString(c, "SSH-2.0-OpenSSH\r\n\r\n") }, "invalid HTTP response"},
 		{"endless head", func(c net.Conn) {
 			_, err := io.WriteString(c, "HTTP/1.1 200 OK\r\n")
 			for err == nil {
 				_, err = io.WriteString(c, "X-Filler: "+strings.Repeat("x", 1000)+"\r\n")
 			}
-		}, "not an HTTP answer"},
+		}, "invalid HTTP response"},
 		{"endless informational answers", func(c net.Conn) {
 			var err error
 			for err == nil {
 				_, err = io.WriteString(c, "HTTP/1.1 103 Early Hints\r\n\r\n")
 			}
-		}, "only informational answers"},
+		}, "only informational (1xx) responses"},
 		{"endless body", func(c net.Conn) {
 			_, err := io.WriteString(c, "HTTP/1.1 503 Service Unavailable\r\nTransfer-Encoding: chunked\r\n\r\n")
 			for err == nil {
@@ -236,8 +236,8 @@ func TestHTTP_EndedConnections(t *testing.T) {
 	}{
 		{"408", timeout, "HTTP/1.1 200 OK\r\n\r\n", passing, "200 OK"},
 		{"closed", "", "HTTP/1.1 200 OK\r\n\r\n", passing, "200 OK"},
-		{"408 twice", timeout, timeout, critical, "408 Request Timeout, wanted 2xx"},
-		{"closed twice", "", "", critical, "closed the connection without an answer"},
+		{"408 twice", timeout, timeout, critical, "408 Request Timeout, expected 2xx"},
+		{"closed twice", "", "", critical, "closed the connection without a response"},
 		{"500", "HTTP/1.1 500 Oh\r\n\r\n", "HTTP/1.1 200 OK\r\n\r\n", critical, "500 Oh"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -312,15 +312,15 @@ func TestProbes_SayWhy(t *testing.T) {
 		{tcp, closed, ": connection refused"},
 		{http, closed, ": connection refused"},
 		{grpc, closed, ": connection refused"},
-		{tcp, silent, ": connecting timed out after 200ms"},
-		{http, silent, ": connecting timed out after 200ms"},
-		{grpc, silent, ": connecting timed out after 200ms"},
-		{http, mute, ": connected, but the answer timed out after 200ms"},
-		{grpc, mute, ": connected, but the answer timed out after 200ms"},
-		{http, alert, ": TLS error: the server wants TLS; check it with https"},
-		{http, web.Listener.Addr().String(), "400 Bad Request, wanted 2xx (TLS error: "},
-		{grpc, web.Listener.Addr().String(), ": no gRPC answer; perhaps the server wants TLS"},
-		{grpc, alert, ": no gRPC answer; perhaps the server wants TLS"},
+		{tcp, silent, ": connection timed out after 200ms"},
+		{http, silent, ": connection timed out after 200ms"},
+		{grpc, silent, ": connection timed out after 200ms"},
+		{http, mute, ": connected, but the response timed out after 200ms"},
+		{grpc, mute, ": connected, but the response timed out after 200ms"},
+		{http, alert, ": TLS error: the server requires TLS; use an https check instead"},
+		{http, web.Listener.Addr().String(), "400 Bad Request, expected 2xx (TLS error: "},
+		{grpc, web.Listener.Addr().String(), ": no gRPC response; the server may require TLS"},
+		{grpc, alert, ": no gRPC response; the server may require TLS"},
 	} {
 		to := targetAt(tt.addr, tt.kind, "")
 		to.timeout = 200 * time.Millisecond
@@ -391,7 +391,7 @@ func TestGRPC(t *testing.T) {
 	}{
 		{at(l.Addr(), ""), passing, "SERVING"},
 		{at(l.Addr(), "shop"), critical, "of shop: NOT_SERVING"},
-		{at(l.Addr(), "none"), critical, "does not know this service"},
+		{at(l.Addr(), "none"), critical, "the service is unknown"},
 		{at(lb.Addr(), ""), critical, "does not implement grpc.health.v1"},
 	}
 	for _, tt := range tests {
@@ -505,7 +505,7 @@ func TestAddressFilter_Permit(t *testing.T) {
 		{strict, tcp, "169.254.169.254:80", "it is link-local"},
 		{strict, grpc, "[fe80::1%lo]:80", "it is link-local"},
 		{strict, tcp, "0.0.0.0:80", "unspecified"},
-		{strict, tcp, "metadata.example:80", "IP addresses only"},
+		{strict, tcp, "metadata.example:80", "can only connect to IP addresses"},
 		{loose, http, "169.254.169.254:80", ""},
 		{strict, https, "169.254.169.254:443", "it is link-local"},
 		{strict, tls, "169.254.169.254:443", "it is link-local"},
@@ -514,8 +514,8 @@ func TestAddressFilter_Permit(t *testing.T) {
 		{strict, udp, "255.255.255.255:53", "multicast"},
 		{strict, udp, "224.0.0.1:53", "multicast"},
 
-		{strict, https, "127.0.0.1:8505", "HTTPS checks do not ask this server's own ports"},
-		{strict, https, "10.1.1.3:8302", "one of node n3"},
+		{strict, https, "127.0.0.1:8505", "HTTPS checks must not target this server's own ports"},
+		{strict, https, "10.1.1.3:8302", "belongs to node n3"},
 		{strict, udp, "10.1.1.1:53", ""},
 		{strict, tls, "127.0.0.1:8505", ""},
 
@@ -535,11 +535,11 @@ func TestAddressFilter_Permit(t *testing.T) {
 		{strict, http, "10.1.1.1:8303", "own ports"},
 		{strict, http, "[::1]:8600", "own ports"},
 
-		{strict, http, "127.0.0.1:18500", "one of node n2"},
-		{strict, http, "[::ffff:127.0.0.1]:18500", "one of node n2"},
-		{strict, http, "[::1]:18502", "one of node n2"},
-		{strict, http, "[fd00::6]:8500", "one of node n3"},
-		{strict, http, "10.1.1.3:8302", "one of node n3"},
+		{strict, http, "127.0.0.1:18500", "belongs to node n2"},
+		{strict, http, "[::ffff:127.0.0.1]:18500", "belongs to node n2"},
+		{strict, http, "[::1]:18502", "belongs to node n2"},
+		{strict, http, "[fd00::6]:8500", "belongs to node n3"},
+		{strict, http, "10.1.1.3:8302", "belongs to node n3"},
 		{strict, tcp, "127.0.0.1:18500", ""},
 		{strict, grpc, "127.0.0.1:18502", ""},
 		{strict, http, "127.0.0.1:18503", ""},

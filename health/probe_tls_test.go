@@ -77,28 +77,28 @@ func TestTLS(t *testing.T) {
 		{https, web, "/", "web.internal:443", trust(""), passing, `HTTP/1.1 web.internal:443 "web.internal"`},
 		{https, web, "/", "", trust(""), passing, `""`},
 		{https, web, "/moved", "", trust(""), critical, "302 Found to /, which checks do not follow"},
-		{https, named, "/", "", trust(""), critical, "the certificate is not for 127.0.0.1, but for web.internal; tls.name sets the name"},
-		{https, web, "/", "", nil, critical, "signed by nobody whom this machine trusts; give the service or the check its CA (tls.ca)"},
+		{https, named, "/", "", trust(""), critical, "the certificate is not valid for 127.0.0.1, only for web.internal; set the expected name in tls.name"},
+		{https, web, "/", "", nil, critical, "not signed by a CA that this machine trusts; set tls.ca on the service or the check"},
 		{https, web, "/", "", &pb.BackendTLS{Ca: pemOf(other.Certificate)}, critical, "is not signed by the CA in tls.ca"},
 		{https, web, "/", "", &pb.BackendTLS{InsecureSkipVerify: true, Sni: "x.example"}, passing, `"x.example"`},
-		{https, expired, "/", "", trust("web.internal"), critical, "the certificate ended at 2"},
-		{https, mutual12, "/", "", trust("web.internal"), critical, "the server wants a client certificate, which checks do not have; check it with tls"},
+		{https, expired, "/", "", trust("web.internal"), critical, "the certificate expired at 2"},
+		{https, mutual12, "/", "", trust("web.internal"), critical, "the server requires a client certificate, which checks cannot present; use a tls check instead"},
 		{https, mutual13, "/", "", trust("web.internal"), critical, "certificate required"},
-		{https, plain.Listener.Addr().String(), "/", "", nil, critical, "the server does not speak TLS on this port"},
+		{https, plain.Listener.Addr().String(), "/", "", nil, critical, "the server does not use TLS on this port"},
 
 		{handshake, web, "", "", trust("web.internal"), passing, "TLS handshake with " + web + ": ok"},
 		{handshake, web, "", "", trust("shop.example"), critical, "is not for shop.example, but for web.internal, 127.0.0.1"},
-		{handshake, web, "", "", nil, critical, "signed by nobody whom this machine trusts"},
-		{handshake, web, "", "", &pb.BackendTLS{InsecureSkipVerify: true}, passing, "ok, the certificate is not verified"},
-		{handshake, expired, "", "", trust("web.internal"), critical, "the certificate ended at 2"},
-		{handshake, expired, "", "", &pb.BackendTLS{InsecureSkipVerify: true}, warning, "the certificate ended at 2"},
-		{handshake, future, "", "", trust("web.internal"), critical, "the certificate is valid only from 2"},
-		{handshake, soon, "", "", trust("web.internal"), warning, "the certificate ends soon, at 2"},
+		{handshake, web, "", "", nil, critical, "not signed by a CA that this machine trusts"},
+		{handshake, web, "", "", &pb.BackendTLS{InsecureSkipVerify: true}, passing, "ok, the certificate was not verified"},
+		{handshake, expired, "", "", trust("web.internal"), critical, "the certificate expired at 2"},
+		{handshake, expired, "", "", &pb.BackendTLS{InsecureSkipVerify: true}, warning, "the certificate expired at 2"},
+		{handshake, future, "", "", trust("web.internal"), critical, "the certificate is not valid before 2"},
+		{handshake, soon, "", "", trust("web.internal"), warning, "the certificate expires soon, at 2"},
 		{handshake, short, "", "", trust("web.internal"), passing, "ok"},
 		{handshake, mutual12, "", "", trust("web.internal"), passing, "ok"},
 		{handshake, mutual12, "", "", trust("shop.example"), critical, "is not for shop.example"},
 		{handshake, mutual13, "", "", trust("web.internal"), passing, "ok"},
-		{handshake, plain.Listener.Addr().String(), "", "", nil, critical, "the server does not speak TLS on this port"},
+		{handshake, plain.Listener.Addr().String(), "", "", nil, critical, "the server does not use TLS on this port"},
 	} {
 		def := &pb.Check{Type: tt.kind, Host: tt.host}
 		for source, service := range map[string]*pb.Service{"service": {Tls: tt.tls}, "check": nil} {
@@ -140,7 +140,7 @@ func TestTLS_Connections(t *testing.T) {
 	for _, kind := range []pb.CheckType{pb.CheckType_CHECK_TYPE_HTTPS, pb.CheckType_CHECK_TYPE_TLS} {
 		to := targetAt(silent, kind, "/")
 		to.timeout = 100 * time.Millisecond
-		if out := once(t, to); out.health != critical || !strings.Contains(out.output, "connected, but the answer timed out after 100ms") {
+		if out := once(t, to); out.health != critical || !strings.Contains(out.output, "connected, but the response timed out after 100ms") {
 			t.Errorf("%v: %+v", kind, out)
 		}
 	}

@@ -92,9 +92,9 @@ func TestProbe_BrokenBody(t *testing.T) {
 		want           pb.Health
 		output         string
 	}{
-		{"never comes", "HTTP/1.1 200 OK\r\nContent-Length: 40\r\n\r\n", true, critical, "200 OK, but its body timed out after 500ms"},
-		{"of a warning", "HTTP/1.1 429 Busy\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n", true, critical, "its body timed out"},
-		{"cut short", "HTTP/1.1 200 OK\r\nContent-Length: 40\r\n\r\nok", false, critical, "its body is incomplete"},
+		{"never comes", "HTTP/1.1 200 OK\r\nContent-Length: 40\r\n\r\n", true, critical, "200 OK, but reading the body timed out after 500ms"},
+		{"of a warning", "HTTP/1.1 429 Busy\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n", true, critical, "reading the body timed out"},
+		{"cut short", "HTTP/1.1 200 OK\r\nContent-Length: 40\r\n\r\nok", false, critical, "the body is incomplete"},
 		{"ends with the connection", "HTTP/1.0 200 OK\r\n\r\nok", false, passing, "200 OK: ok"},
 		{"longer than is read", "HTTP/1.1 200 OK\r\nContent-Length: 99999\r\n\r\n" + strings.Repeat("x", 20000), true, passing, "200 OK"},
 	} {

@@ -109,7 +109,7 @@ func TestCertificate_IsNeverShown(t *testing.T) {
 	if got, err := OpenKey(secrets, NamespaceOf("", ""), stored); err != nil || got != key {
 		t.Errorf("the key opens as %q: %v", got, err)
 	}
-	if _, err := OpenKey(secretsKey(t), NamespaceOf("", ""), stored); err == nil || !strings.Contains(err.Error(), "the same file secrets.key") {
+	if _, err := OpenKey(secretsKey(t), NamespaceOf("", ""), stored); err == nil || !strings.Contains(err.Error(), "the same secrets.key file") {
 		t.Errorf("with the key of another region: %v", err)
 	}
 	moved := proto.CloneOf(stored)

@@ -550,7 +550,7 @@ func TestConfig(t *testing.T) {
 
 	large := &pb.Config{Name: "big", Value: make([]byte, MaxConfigValue+1)}
 	_, _, err = PutConfigOp(s.view, large, Condition{}, Write{})
-	wantFault(t, err, fault.TooLarge, "config.value", "a value has at most 1 MiB")
+	wantFault(t, err, fault.TooLarge, "config.value", "a value must not exceed 1 MiB")
 	if bare := ConfigAnswer(k, testRegion, record.Record{}); bare.GetDigest() != "" {
 		t.Error("an entry without its value has a digest")
 	}

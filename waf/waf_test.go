@@ -69,13 +69,13 @@ SecRuleRemoveByTag attack-lfi`,
 func TestReadRuleSet_NamesWhatIsWrong(t *testing.T) {
 	const good = "SecRule ARGS \"a\" \"id:1,deny\"\n\n"
 	for text, want := range map[string]string{
-		"# nothing":         "has no rule",
-		"Include main.conf": "include each other",
+		"# nothing":         "contains no rules",
+		"Include main.conf": "includes are nested more than",
 		"Include none.conf": "none.conf: no such file",
 		good + `SecRule ARGS "(?=a)" "id:2,deny"`:          "main.conf:3: ",
 		good + `SecRule ARGS "@pmf none.data" "id:2,deny"`: "none.data: no such file",
-		good + "<Location /admin>":                         `main.conf:3: "<Location" is no directive`,
-		good + "SecRule " + strings.Repeat("a", 70_000):    "main.conf:3: the directive has more than",
+		good + "<Location /admin>":                         `main.conf:3: "<Location" is not a supported directive`,
+		good + "SecRule " + strings.Repeat("a", 70_000):    "main.conf:3: a directive must not exceed",
 	} {
 		if _, err := readFiles(t, map[string]string{"main.conf": text}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.60q: %v, want %s", text, err, want)

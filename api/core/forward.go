@@ -102,7 +102,7 @@ const placementsDiffer = "the two regions have different placements: compare `su
 
 func notHome(p *placed, home federation.Home, hint string) error {
 	if len(p.items) > 1 {
-		return fault.New(fault.NotHome, "the home of %q and %d other records is region %q", p.name, len(p.items)-1, home.Name).WithHint("%s", hint)
+		return fault.New(fault.NotHome, "the home of %q and %d more is region %q", p.name, len(p.items)-1, home.Name).WithHint("%s", hint)
 	}
 	if p.txn != nil {
 		return fault.New(fault.NotHome, "the home of the records in the transaction is region %q", home.Name).WithHint("%s", hint)

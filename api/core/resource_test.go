@@ -25,12 +25,12 @@ func TestMayServe(t *testing.T) {
 		want   string
 	}{
 		{"everything", Caller{Principal: everything}, []*pb.ServedHosts{other, own}, ""},
-		{"another tenant", Caller{Principal: ofShop}, []*pb.ServedHosts{own, other}, `"ann" is refused: its permissions are limited to tenant shop`},
+		{"another tenant", Caller{Principal: ofShop}, []*pb.ServedHosts{own, other}, `permission denied for "ann": its permissions are limited to tenant shop`},
 		{"another namespace", Caller{Principal: ofShop}, []*pb.ServedHosts{own}, ""},
-		{"rights for one namespace", Caller{Principal: ofProd}, []*pb.ServedHosts{own}, `"ann" is refused: its permissions are limited to tenant shop, namespace prod`},
+		{"rights for one namespace", Caller{Principal: ofProd}, []*pb.ServedHosts{own}, `permission denied for "ann": its permissions are limited to tenant shop, namespace prod`},
 		{"nothing else", Caller{Principal: ofProd}, nil, ""},
 		{"a role that reads neither", Caller{Principal: access.Principal{Name: "p", Role: access.RoleProxy}}, []*pb.ServedHosts{own}, "role proxy may not list route"},
-		{"by another region", Caller{Principal: everything, Admission: there}, []*pb.ServedHosts{other}, "may be another one in this region"},
+		{"by another region", Caller{Principal: everything, Admission: there}, []*pb.ServedHosts{other}, "may identify a different tenant in this region"},
 	} {
 		err := mayServe(&tt.caller, ref, &pb.Gateway{Name: "edge", Serves: tt.serves})
 		if got := errorText(err); tt.want == "" && err != nil || !strings.Contains(got, tt.want) {

@@ -167,7 +167,7 @@ func TestApplyResources_CostIsLinear(t *testing.T) {
 }
 
 func TestBody_NamesTheFlaw(t *testing.T) {
-	if err := jsonForm.decode([]byte("// c\n{}"), &pb.PutConfigRequest{}); err == nil || !strings.Contains(err.Error(), "JSON has no comments") {
+	if err := jsonForm.decode([]byte("// c\n{}"), &pb.PutConfigRequest{}); err == nil || !strings.Contains(err.Error(), "JSON does not allow comments") {
 		t.Errorf("got %v", err)
 	}
 }

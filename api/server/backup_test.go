@@ -152,7 +152,7 @@ func TestBackup_OneAtATime(t *testing.T) {
 		_, ended, leave := r.begin(access.RoleOperator)
 		_, second, done := r.begin(access.RoleOperator)
 		defer done()
-		if err := <-second; !fault.Is(err, fault.Busy) || !strings.Contains(err.Error(), "wait for the backup that is under way, or ask another node") {
+		if err := <-second; !fault.Is(err, fault.Busy) || !strings.Contains(err.Error(), "wait for the running backup to finish, or use another node") {
 			t.Errorf("the second one: %v", err)
 		}
 		ctx := context.WithValue(t.Context(), callKey{}, &call{Caller: core.Caller{Principal: access.Principal{Name: "x", Role: access.RoleOperator}}})
@@ -206,7 +206,7 @@ func TestBackup_SlowClients(t *testing.T) {
 		stream, ended, leave = r.begin(access.RoleOperator)
 		<-stream.sent
 		close(r.s.stopping)
-		if err := <-ended; !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "ask another node") {
+		if err := <-ended; !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "request the backup from another node") {
 			t.Errorf("while the node stops: %v", err)
 		}
 		leave()
@@ -243,7 +243,7 @@ func TestBackup_Metrics(t *testing.T) {
 		}
 		s := r.s.backups.status()
 		if !s.GetLast().AsTime().Equal(began) || s.GetSize() < 16<<20 || s.GetFailures() != 2 || !s.GetFailed().AsTime().After(began) ||
-			!strings.Contains(s.GetFailure(), "before its end") && !strings.Contains(s.GetFailure(), "did not take") {
+			!strings.Contains(s.GetFailure(), "before the backup finished") && !strings.Contains(s.GetFailure(), "did not read the backup") && !strings.Contains(s.GetFailure(), "did not download") {
 			t.Errorf("the status says %v", s)
 		}
 	})

@@ -38,7 +38,7 @@ func TestHTTP_QueryBesideABodyIsRefused(t *testing.T) {
 	h := newHarness(t)
 	const shop = `{"config":{"tenant":"shop","value":"e30=","format":"FORMAT_JSON"}}`
 	for _, tt := range []struct{ method, path, body, field, says string }{
-		{"PUT", "/config/a?create_only=true", config(`{}`), "create_only", "in its body, as create_only"},
+		{"PUT", "/config/a?create_only=true", config(`{}`), "create_only", "set create_only in the body"},
 		{"PUT", "/config/a?createOnly=true", config(`{}`), "createOnly", "as create_only"},
 		{"PUT", "/config/a?expect_revision=7", config(`{}`), "expect_revision", "as expect_revision"},
 		{"PUT", "/config/a?config.tenant=shop", config(`{}`), "config.tenant", "as config.tenant"},
@@ -46,9 +46,9 @@ func TestHTTP_QueryBesideABodyIsRefused(t *testing.T) {
 		{"PUT", "/config/a?message=why", config(`{}`), "message", "as options.message"},
 		{"PUT", "/config/a?format=FORMAT_JSON", config(`{}`), "format", "as config.format"},
 		{"PUT", "/resources?format=FORMAT_JSON", `{"resource":{"config":{"name":"a","value":"e30="}}}`, "format", "as resource.config.format"},
-		{"PUT", "/config/a?tenant=default", shop, "tenant", `the query says "default", and the request has "shop" already`},
-		{"PUT", "/config/a?tenant=a&tenant=b", config(`{}`), "tenant", `the query says "b", and the request has "a" already`},
-		{"PUT", "/config/a?tenant=%zz", config(`{}`), "", "the query of the request cannot be read"},
+		{"PUT", "/config/a?tenant=default", shop, "tenant", `the query specifies "default", but the request already specifies "shop"`},
+		{"PUT", "/config/a?tenant=a&tenant=b", config(`{}`), "tenant", `the query specifies "b", but the request already specifies "a"`},
+		{"PUT", "/config/a?tenant=%zz", config(`{}`), "", "cannot parse the query string"},
 		{"POST", "/heartbeat?tenant=shop", `{"targets":[{"service":"web","instance":"a"}]}`, "tenant", "as targets[].tenant"},
 		{"POST", "/instances?tenant=shop", `{}`, "tenant", "as instance.tenant"},
 		{"POST", "/tenants?tenant=shop", `{"tenant":{"name":"shop"}}`, "tenant", "as tenant"},

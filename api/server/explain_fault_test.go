@@ -72,8 +72,8 @@ func TestExplain_NobodyIsHealthy(t *testing.T) {
 		rule      string
 		says      string
 	}{
-		{false, 1, nobody + "the service is not fail-closed, so the last known instances receive requests", "no protocol: http; the last known are used when no instance is healthy"},
-		{true, 0, nobody + "the service is fail-closed, so no instance receives requests", "no protocol: http; nobody is used when no instance is healthy (fail-closed)"},
+		{false, 1, nobody + "the service is not fail-closed, so the last known instances receive requests", "protocol not set, defaults to http; when no instance is healthy, the last known instances are used"},
+		{true, 0, nobody + "the service is fail-closed, so no instance receives requests", "protocol not set, defaults to http; when no instance is healthy, none is used (fail-closed)"},
 	} {
 		if _, err := h.registry.PutService(ctx, &pb.PutServiceRequest{Service: &pb.Service{Name: "web", FailClosed: tt.closed}}); err != nil {
 			t.Fatal(err)

@@ -50,15 +50,15 @@ func TestExplain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = `region dc1 REGION_STATE_UP cost 0s age 0s 2/2: this region comes first
-region dc2 REGION_STATE_SUSPECT cost 40ms age 7s 2/3: by its cost; it is suspect, which moves nothing yet (not heard of for 3s)
+	const want = `region dc1 REGION_STATE_UP cost 0s age 0s 2/2: the local region comes first
+region dc2 REGION_STATE_SUSPECT cost 40ms age 7s 2/3: ordered by cost; it is suspect, which does not affect the order yet (not heard of for 3s)
 tier 0 dc1/ 2*200 1.00
 tier 1 dc2/ 2*200 1.00
 endpoint 0 dc1/a 0.50 "" [instance web/a dc1: 10.1.0.1 port 80, weight 100]
 endpoint 0 dc1/z 0.50 "" [instance web/z dc1: 10.1.0.2 port 80, weight 100]
 endpoint 1 dc2/a 0.50 "" [instance web/a dc2: 10.2.0.1 port 80, weight 100]
 endpoint 1 dc2/b 0.50 "" [instance web/b dc2: 10.2.0.2 port 80, weight 100]
-endpoint 0 dc2/gone 0.00 "draining: it ends what is in flight and gets nothing new" [instance web/gone dc2: 10.2.0.3 port 80, weight 100, draining]
+endpoint 0 dc2/gone 0.00 "draining: it finishes requests in flight and receives no new requests" [instance web/gone dc2: 10.2.0.3 port 80, weight 100, draining]
 `
 	if text := explained(got); text != want {
 		t.Errorf("got\n%swant\n%s", text, want)
@@ -93,11 +93,11 @@ func TestExplain_StatesOfRegions(t *testing.T) {
 		reach plan.Reach
 		want  string
 	}{
-		{plan.Reach{}, "its cost is not known, so it stands by its name behind those whose cost is"},
-		{plan.Reach{Regions: []plan.RegionReach{{ID: [16]byte{2}, State: plan.StateAway}}}, "it is away, so it stands behind all that are not"},
+		{plan.Reach{}, "its cost is unknown, so it is ordered by name after the regions with a known cost"},
+		{plan.Reach{Regions: []plan.RegionReach{{ID: [16]byte{2}, State: plan.StateAway}}}, "it is away, so it is ordered after all regions that are not away"},
 		{
 			plan.Reach{Island: true, Regions: []plan.RegionReach{{ID: [16]byte{2}, State: plan.StateAway}}},
-			"by its cost; it is away, which counts for nothing while this region reaches nobody",
+			"ordered by cost; it is away, which is ignored while this region cannot reach any other region",
 		},
 	}
 	for n := range tests {

@@ -249,7 +249,7 @@ func TestFederation_Calls(t *testing.T) {
 	wantFault(t, err, fault.NotFound, "region")
 	f.shown = map[uint32]int{0: 3}
 	removed, err := c.RemovePeer(ctx, &pb.RemovePeerRequest{Region: "dc2"})
-	if want := []string{`no longer shown here: 3 routes of region "dc2"`}; err != nil || !slices.Equal(removed.GetWarnings(), want) {
+	if want := []string{`no longer visible here: 3 routes of region "dc2"`}; err != nil || !slices.Equal(removed.GetWarnings(), want) {
 		t.Errorf("%q, %v, want %q", removed.GetWarnings(), err, want)
 	}
 	f.wantAsked(t, "invite 1m0s by dev", "accept dc2 by dev", "await 02 true", "accept  by dev", "rename eu by dev", "cost of dc2 30ms by dev", "cost of dc2 as measured by dev", "unfence by dev", "remove "+idText([16]byte{2})+" by dev", "await 02 false")
@@ -321,9 +321,9 @@ func TestFederation_Placements(t *testing.T) {
 		t.Errorf("hint %q", e.Hint)
 	}
 	e := wantFault(t, put(&pb.Placement{Prefix: "full/", Home: "dc2"}), fault.Conflict, "")
-	if want := `"full/" in namespace "default" begins without the records that are there: ` +
-		`3 routes, 12 config entries and 1 service definition of region "dc2" would no longer be shown here; ` +
-		`1 config entry of region "dc1" would no longer be shown in other regions`; !strings.HasSuffix(e.Message, want) || !strings.Contains(e.Hint, "force") {
+	if want := `"full/" in namespace "default" would start without the existing records: ` +
+		`3 routes, 12 config entries and 1 service definition of region "dc2" would no longer be visible here; ` +
+		`1 config entry of region "dc1" would no longer be visible in other regions`; !strings.HasSuffix(e.Message, want) || !strings.Contains(e.Hint, "force") {
 		t.Errorf("%q, hint %q", e.Message, e.Hint)
 	}
 	_, err = c.DeletePlacement(ctx, &pb.DeletePlacementRequest{Prefix: "full/"})

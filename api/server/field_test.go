@@ -15,30 +15,30 @@ func TestHTTP_NamesTheField(t *testing.T) {
 		{"PUT", "/config/a", `{"confg":{}}`, "confg", `unknown field "confg"`, `did you mean "config"?`},
 		{"PUT", "/config/a", `{"config":{"vlue":""}}`, "config.vlue", `unknown field "vlue"`, `did you mean "value"?`},
 		{"PUT", "/config/a", `{"config":{"zzz":""}}`, "config.zzz", `unknown field "zzz"`, refusal.TypesHint},
-		{"PUT", "/config/a", `{"config":{"value":"%"}}`, "config.value", "is not a string in base64", refusal.TypesHint},
-		{"PUT", "/config/a", `{"config":[]}`, "config", "is not an object with fields", refusal.TypesHint},
-		{"PUT", "/config/a", `[]`, "", "is not an object with fields", refusal.TypesHint},
-		{"PUT", "/config/a", `{"config":{}, "create_only":true, "createOnly":true}`, "createOnly", "is there twice", refusal.TypesHint},
+		{"PUT", "/config/a", `{"config":{"value":"%"}}`, "config.value", "is not a base64 string", refusal.TypesHint},
+		{"PUT", "/config/a", `{"config":[]}`, "config", "is not a JSON object", refusal.TypesHint},
+		{"PUT", "/config/a", `[]`, "", "is not a JSON object", refusal.TypesHint},
+		{"PUT", "/config/a", `{"config":{}, "create_only":true, "createOnly":true}`, "createOnly", "is specified twice", refusal.TypesHint},
 		{
 			"PUT", "/config/a", `{"config":{"format":"JSN"}}`, "config.format",
 			`"JSN" is not one of FORMAT_JSON, FORMAT_YAML, FORMAT_TOML, FORMAT_TEXT`, refusal.TypesHint,
 		},
-		{"PUT", "/config/a", "{\n \"config\": }", "", "the body of the request is not JSON: line 2, column 12: invalid character '}' looking for beginning of value", ""},
-		{"PUT", "/config/a", `{"config":`, "", "the body of the request is not whole JSON: it ends too early", ""},
-		{"POST", "/instances", `{"instance":{"port":"many"}}`, "instance.port", `"many" is not a whole number from 0 to 4294967295`, refusal.TypesHint},
-		{"POST", "/instances", `{"instance":{"ports":{"a":1,"b":"x"}}}`, "instance.ports[b]", `"x" is not a whole number from 0 to 4294967295`, refusal.TypesHint},
+		{"PUT", "/config/a", "{\n \"config\": }", "", "the request body is not valid JSON: line 2, column 12: invalid character '}' looking for beginning of value", ""},
+		{"PUT", "/config/a", `{"config":`, "", "the request body is not valid JSON: unexpected end of input", ""},
+		{"POST", "/instances", `{"instance":{"port":"many"}}`, "instance.port", `"many" is not an integer from 0 to 4294967295`, refusal.TypesHint},
+		{"POST", "/instances", `{"instance":{"ports":{"a":1,"b":"x"}}}`, "instance.ports[b]", `"x" is not an integer from 0 to 4294967295`, refusal.TypesHint},
 		{"POST", "/instances", `{"instance":{"tags":"a"}}`, "instance.tags", "is not a list", refusal.TypesHint},
-		{"POST", "/instances", `{"instance":{"tags":["a",5]}}`, "instance.tags[1]", `5 is not a string of valid UTF-8`, refusal.TypesHint},
+		{"POST", "/instances", `{"instance":{"tags":["a",5]}}`, "instance.tags[1]", `5 is not a valid UTF-8 string`, refusal.TypesHint},
 		{
 			"POST", "/instances", `{"instance":{"checks":[{"type":"CHECK_TYPE_TCP"},{"interval":"5"}]}}`, "instance.checks[1].interval",
 			`"5" is not a duration such as "5s"`, refusal.TypesHint,
 		},
-		{"POST", "/txn", `{"then":[{"put":{"name":"a"},"get":{"name":"b"}}]}`, "then[0].get", "stands beside put: there can be only one of them", refusal.TypesHint},
-		{"GET", "/services?pagesize=5", "", "pagesize", "there is no such query parameter", `did you mean "page_size"?`},
-		{"GET", "/services?page_size=abc", "", "page_size", `"abc" is not a whole number from 0 to 4294967295`, refusal.TypesHint},
-		{"GET", "/services?page_size=1&page_size=2", "", "page_size", "is there 2 times", refusal.TypesHint},
+		{"POST", "/txn", `{"then":[{"put":{"name":"a"},"get":{"name":"b"}}]}`, "then[0].get", "cannot be combined with put", refusal.TypesHint},
+		{"GET", "/services?pagesize=5", "", "pagesize", "unknown query parameter", `did you mean "page_size"?`},
+		{"GET", "/services?page_size=abc", "", "page_size", `"abc" is not an integer from 0 to 4294967295`, refusal.TypesHint},
+		{"GET", "/services?page_size=1&page_size=2", "", "page_size", "is specified 2 times", refusal.TypesHint},
 		{"GET", "/services?read.max_age=5", "", "read.max_age", `"5" is not a duration such as "5s"`, refusal.TypesHint},
-		{"GET", "/watch?from_revision=-1", "", "from_revision", `"-1" is not a whole number from 0 to 18446744073709551615`, refusal.TypesHint},
+		{"GET", "/watch?from_revision=-1", "", "from_revision", `"-1" is not an integer from 0 to 18446744073709551615`, refusal.TypesHint},
 		{"DELETE", "/services/web/instances/x?drain=zz", "", "drain", `"zz" is not a duration such as "5s"`, refusal.TypesHint},
 	} {
 		a := h.do(t, tt.method, "/api/v1"+tt.path, tt.body)
@@ -62,7 +62,7 @@ func TestHTTP_ByteOrderMarks(t *testing.T) {
 	for _, body := range []string{"\xff\xfe" + wide.String(), wide.String()} {
 		a := h.do(t, "PUT", "/api/v1/config/a", body)
 		a.wantError(t, 400, fault.Invalid, "")
-		if a.json["message"] != "the body of the request is UTF-16" {
+		if a.json["message"] != "the request body is encoded as UTF-16" {
 			t.Error(a.text)
 		}
 	}

@@ -348,7 +348,7 @@ func TestForward_RulesGoById(t *testing.T) {
 		{"by id", "ops", "any", "any", id, fault.Internal, ""},
 		{"by id, another caller", "eve", "any", "any", id, fault.Denied, `operators: ["eve@any"]`},
 		{"a caller with a name like a rule", "x@trusted", "any", "any", id, fault.Denied, ""},
-		{"a reader", "eve", "old", "old", [16]byte{3}, fault.Denied, `configuration of each of its servers needs the line`},
+		{"a reader", "eve", "old", "old", [16]byte{3}, fault.Denied, `to the configuration of each of its servers`},
 	} {
 		_, err := h.Forwarded(t.Context(), &federation.ForwardedCall{
 			Origin: tt.origin, OriginName: tt.calls, RuleName: tt.joined, Principal: tt.principal, Role: "operator",

@@ -370,7 +370,7 @@ func TestHTTP_BodyIsBounded(t *testing.T) {
 	h := newHarness(t)
 	a := h.do(t, "PUT", "/api/v1/config/a", config(strings.Repeat(" ", 4<<20)))
 	a.wantError(t, 413, fault.TooLarge, "")
-	if !strings.Contains(a.text, "the body of a request has at most 4 MiB") {
+	if !strings.Contains(a.text, "the request body must not exceed 4 MiB") {
 		t.Errorf("refused after it was decoded: %s", a.text)
 	}
 }

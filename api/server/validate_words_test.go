@@ -42,7 +42,7 @@ func TestValidate_SaysItInWords(t *testing.T) {
 		{&pb.ListServicesRequest{PageSize: 6000}, "page_size: must be at most 5000 (this is 6000)"},
 		{
 			&pb.PutConfigRequest{Config: &pb.Config{Name: "a", Value: make([]byte, 1_468_006)}},
-			"config.value: a value has at most 1 MiB (this one has 1.4 MiB)",
+			"config.value: a value must not exceed 1 MiB (got 1.4 MiB)",
 		},
 		{&pb.PutConfigRequest{Config: &pb.Config{Name: "a", Format: 9}}, "config.format: 9 is not one of FORMAT_JSON, FORMAT_YAML, FORMAT_TOML, FORMAT_TEXT"},
 		{&pb.TxnRequest{Then: slices.Repeat([]*pb.TxnOp{put("")}, 200)}, "then: has 200 entries, the limit is 128"},
@@ -64,7 +64,7 @@ func TestValidate_SaysItInWords(t *testing.T) {
 func TestCheck_NamesWhatIsTooLarge(t *testing.T) {
 	h := newHarness(t)
 	_, err := h.config.PutConfig(t.Context(), &pb.PutConfigRequest{Config: &pb.Config{Name: "a", Value: make([]byte, 3<<19)}})
-	if e := wantFault(t, err, fault.TooLarge, "config.value"); e.Message != "a value has at most 1 MiB (this one has 1.5 MiB)" {
+	if e := wantFault(t, err, fault.TooLarge, "config.value"); e.Message != "a value must not exceed 1 MiB (got 1.5 MiB)" {
 		t.Error(e)
 	}
 	var parts []*pb.TxnOp
@@ -72,7 +72,7 @@ func TestCheck_NamesWhatIsTooLarge(t *testing.T) {
 		parts = append(parts, &pb.TxnOp{Op: &pb.TxnOp_Put_{Put: &pb.TxnOp_Put{Name: name, Value: make([]byte, 1<<20)}}})
 	}
 	_, err = h.config.Txn(t.Context(), &pb.TxnRequest{Then: parts})
-	if e := wantFault(t, err, fault.TooLarge, ""); e.Message != "a transaction has at most 1.5 MiB (this one has 2 MiB)" {
+	if e := wantFault(t, err, fault.TooLarge, ""); e.Message != "a transaction must not exceed 1.5 MiB (got 2 MiB)" {
 		t.Error(e)
 	}
 	h.put(t, "a", string(make([]byte, 1<<20)))
@@ -83,7 +83,7 @@ func TestCheck_NamesWhatIsTooLarge(t *testing.T) {
 	}
 	h.region.proposeErr = fault.New(fault.TooLarge, "an operation of 1573355 bytes is over the limit of 1572864")
 	_, err = h.config.Txn(t.Context(), &pb.TxnRequest{Then: parts[:1]})
-	if e := wantFault(t, err, fault.TooLarge, ""); !strings.HasPrefix(e.Message, "a transaction has at most 1.5 MiB") {
+	if e := wantFault(t, err, fault.TooLarge, ""); !strings.HasPrefix(e.Message, "a transaction must not exceed 1.5 MiB") {
 		t.Error(e)
 	}
 }

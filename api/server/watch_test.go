@@ -417,7 +417,7 @@ func TestHTTP_SlowRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer, err := io.ReadAll(conn)
-	if err != nil || !strings.HasPrefix(string(answer), "HTTP/1.1 504 ") || !strings.Contains(string(answer), `{"kind":"deadline","message":"the request did not arrive in time"`) {
+	if err != nil || !strings.HasPrefix(string(answer), "HTTP/1.1 504 ") || !strings.Contains(string(answer), `{"kind":"deadline","message":"timed out reading the request"`) {
 		t.Errorf("%q, %v", answer, err)
 	}
 }

@@ -14,7 +14,7 @@ var update = flag.Bool("update", false, "write docs/reference/errors.md from the
 
 const docsPath = "../../docs/reference/errors.md"
 
-// docs/reference/errors.md is this table for people.
+// docs/reference/errors.md is generated from the table.
 func TestDocs_ListEveryKind(t *testing.T) {
 	want := page()
 	if *update {
@@ -27,20 +27,14 @@ func TestDocs_ListEveryKind(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Error("docs/reference/errors.md is not what the table says: go test ./api/status -update")
+		t.Error("docs/reference/errors.md is out of date: go test ./api/status -update")
 	}
 }
 
+// page renders the document. In the two templates, ´ stands for a backquote.
 func page() []byte {
 	var b bytes.Buffer
-	b.WriteString(`# Errors
-
-Every error has a kind. Programs decide by the kind, people read the message; both are the same over gRPC, HTTP and on
-the command line. This page is made from the table in ` + "`api/status`" + ` (` + "`go test ./api/status -update`" + `).
-
-| kind | retry | gRPC code | HTTP | exit code | what it means and what to do |
-|---|---|---|---|---|---|
-`)
+	b.WriteString(pageHead)
 	for _, k := range fault.Kinds() {
 		retry := "no"
 		if k.Retryable() {
@@ -49,35 +43,64 @@ the command line. This page is made from the table in ` + "`api/status`" + ` (` 
 		row := Of(k)
 		fmt.Fprintf(&b, "| `%s` | %s | `%s` | %d | %d | %s |\n", k, retry, row.Code, row.HTTP, row.Exit, row.Help)
 	}
-	b.WriteString(`
-Exit code 0 is success. Over HTTP, a failed ` + "`If-Match` or `If-None-Match`" + ` is 412 instead of 409.
-
-## Over gRPC
-
-A ` + "`google.rpc.Status`" + ` with details: ` + "`ErrorInfo`" + ` (reason = the kind, domain ` + "`supercluster`" + `, metadata ` + "`revision` and `hint`" + ` where there is
-one), ` + "`BadRequest`" + ` with the field that is wrong, ` + "`RetryInfo`" + ` with the time to wait, ` + "`RequestInfo`" + ` with the request id.
-
-## Over HTTP
-
-` + "```json" + `
-{"kind": "conflict", "message": "config \"app\" is at revision 9, expected was 7", "field": "", "hint": "read it again, then retry", "revision": "9", "request_id": "5f0c…"}
-` + "```" + `
-
-` + "`field`, `hint`, `revision` and `retry_after_seconds`" + ` are left out when there is nothing to say. ` + "`Retry-After`" + ` is set where a time to wait is
-known. A watch that fails after its first line ends with the line ` + "`{\"error\": {...}}`" + `.
-
-## Writes without an answer
-
-A write whose answer was lost is ` + "`outcome-unknown`" + `: it may have been applied. A write that carried ` + "`options.request_id`" + ` can be sent again with the
-same id and is applied once; without one, read back to find out. The id stands for the write, not for its content: with an id that was applied nothing is written, whatever the
-request says, and the answer has ` + "`header.duplicate`" + `.
-
-Every command that writes takes ` + "`--request-id`" + `. Without it the command makes one, and when the outcome is not known its error names it: run the same command again with
-it. ` + "`apply`" + ` gives each transaction an id that follows from this one and from its documents, so that a retry writes the transactions that are missing and those in which a document changed.
-A region remembers the ids of a tenant for ten minutes, at most the last 100,000. A later retry is refused (` + "`idempotency-expired`" + `) if a command made the id; an id of your own counts as new then.
-
-The ` + "`X-Request-Id`" + ` header (metadata ` + "`x-request-id`" + ` over gRPC) ties a call to the
-server's log and guards nothing.
-`)
-	return b.Bytes()
+	b.WriteString(pageTail)
+	return bytes.ReplaceAll(b.Bytes(), []byte("´"), []byte("`"))
 }
+
+const pageHead = `# Errors
+
+Every error has a kind and a message, which are the same over gRPC, over HTTP and on the command line.
+Programs should check the kind; the message is meant for people and may change between releases.
+This page is generated from the table in ´api/status´ (´go test ./api/status -update´).
+
+## Error kinds and exit codes
+
+| kind | retry | gRPC code | HTTP | exit code | meaning and fix |
+|---|---|---|---|---|---|
+`
+
+const pageTail = `
+Exit code 0 means success. Over HTTP, a failed ´If-Match´ or ´If-None-Match´ condition returns 412 instead of 409.
+
+## gRPC error details
+
+An error is a ´google.rpc.Status´ with these details:
+
+| detail | contents |
+|---|---|
+| ´ErrorInfo´ | ´reason´ is the kind and ´domain´ is ´supercluster´. The metadata contains ´revision´ and ´hint´ if the error has them. |
+| ´BadRequest´ | The invalid field. |
+| ´RetryInfo´ | The delay before a retry. |
+| ´RequestInfo´ | The request ID. |
+
+## HTTP error responses
+
+´´´json
+{"kind": "compacted", "message": "revision 7 has been compacted", "hint": "read the current state, then watch from the next revision; the oldest retained revision is 9", "revision": "9", "request_id": "5f0c…"}
+´´´
+
+´field´, ´hint´, ´revision´ and ´retry_after_seconds´ are omitted when they are empty. The ´Retry-After´ header is set
+when the delay is known. A watch that fails after its first line ends with the line ´{"error": {...}}´.
+
+## Retrying writes
+
+If the response to a write is lost, the error kind is ´outcome-unknown´: the write may have been applied. A write that
+sets ´options.request_id´ can be retried with the same ID and is applied only once. If the write had no ID, read the
+record to check.
+
+The ID identifies the write, not its content. If a write with that ID was already applied, the region writes nothing,
+regardless of the rest of the request, and sets ´header.duplicate´ in the response.
+
+Every command that writes accepts ´--request-id´. Without the flag, the command generates an ID and prints it in the
+error if the outcome is unknown; repeat the command with that ID. ´apply´ derives the ID of each transaction from the
+command's ID and the documents in the transaction. A retry therefore writes only the transactions that are missing or
+that contain a changed document.
+
+A region remembers the request IDs of a tenant for ten minutes, up to the last 100,000. A later retry is rejected with
+´idempotency-expired´ if a command generated the ID. An ID that you chose is treated as new.
+
+## Finding a request in the server log
+
+The ´X-Request-Id´ header (´x-request-id´ metadata over gRPC) identifies a call in the server log. It is unrelated to
+´options.request_id´ and does not prevent duplicate writes.
+`

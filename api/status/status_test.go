@@ -162,7 +162,7 @@ func TestFromGRPC_WithoutDetails(t *testing.T) {
 
 func TestFromGRPC_SizesInWords(t *testing.T) {
 	e, _ := fault.As(FromGRPC(grpcstatus.Error(codes.ResourceExhausted, "grpc: received message larger than max (5000049 vs. 4194304)")))
-	if e == nil || e.Message != "what is sent at once has at most 4 MiB (this one has 4.8 MiB)" {
+	if e == nil || e.Message != "a message must not exceed 4 MiB (got 4.8 MiB)" {
 		t.Error(e)
 	}
 }

@@ -139,7 +139,7 @@ func TestLoad_BadFiles(t *testing.T) {
 		{"c.yaml", "tsl: {}\n", `c.yaml:1: unknown key "tsl"; did you mean "tls"?`},
 		{"c.yaml", "quite-another-thing: 1\n", "c.yaml:1: unknown key \"quite-another-thing\"; `supercluster server config` prints all keys"},
 		{"c.yaml", "a: 1\nregion: b\nb: 2\n", "c.yaml:3: unknown key \"b\""},
-		{"c.yaml", "node: a\nnode: b\n", "c.yaml:2: node stands there twice"},
+		{"c.yaml", "node: a\nnode: b\n", "c.yaml:2: node is specified twice"},
 		{"c.yaml", "node: [a]\n", "c.yaml:1: node must be text"},
 		{"c.yaml", "operators: ops\n", "c.yaml:1: operators must be a list"},
 		{"c.yaml", "operators: [{a: b}]\n", "c.yaml:1: operators: an item must be text"},
@@ -154,7 +154,7 @@ func TestLoad_BadFiles(t *testing.T) {
 		{"c.yaml", "node: a\n---\nnode: b\n", "c.yaml: holds more than one document"},
 		{"c.json", "{\n  \"node\": \"a\",\n}\n", "c.json:3: invalid character '}'"},
 		{"c.yaml", "listen.http: a\nlisten: {http: b}\n", "c.yaml:2: listen.http stands there twice"},
-		{"c.yaml", "node: a\nmembers:\n  a: b:1\n  a: b:2\n", "c.yaml:4: a stands there twice"},
+		{"c.yaml", "node: a\nmembers:\n  a: b:1\n  a: b:2\n", "c.yaml:4: a is specified twice"},
 		{"c.json", "{\n\t\"nod\": \"a\"\n}\n", `c.json:2: unknown key "nod"; did you mean "node"?`},
 	}
 	for _, tt := range tests {

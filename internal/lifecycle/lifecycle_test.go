@@ -96,7 +96,7 @@ func TestRun_APartThatFailsStopsTheRest(t *testing.T) {
 			parts: func(tr *trace) []Part {
 				return []Part{{Name: "short", Run: func(context.Context) error { return nil }}}
 			},
-			want: "short ended by itself",
+			want: "short exited unexpectedly",
 		},
 	}
 	for _, tt := range tests {

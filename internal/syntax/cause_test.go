@@ -9,8 +9,8 @@ import (
 
 func TestFile_NamesTheFlaw(t *testing.T) {
 	const (
-		tabs  = "YAML is indented with spaces, not tabs"
-		nbsp  = "the line has a no-break space (U+00A0)"
+		tabs  = "YAML must be indented with spaces, not tabs"
+		nbsp  = "the line contains a no-break space (U+00A0)"
 		fence = "the line is a Markdown code fence"
 	)
 	for _, tt := range []struct {
@@ -36,7 +36,7 @@ func TestFile_NamesTheFlaw(t *testing.T) {
 		{"{\n\u00a0\u00a0\"kind\": \"route\"\n}", 2, nbsp},
 		{"a: 1\n\u00a0\nb: 2\n", 2, nbsp},
 		{"a: 1\n\u200bkind: route\n", 2, "a zero-width space (U+200B)"},
-		{"kind\uff1aroute\nname: a\n", 1, "a full-width sign (U+FF1A): replace it with ':'"},
+		{"kind\uff1aroute\nname: a\n", 1, "a full-width character (U+FF1A): replace it with ':'"},
 		{"{“kind”: “route”}", 1, "a typographic quote (U+201C)"},
 		{"\x1b[34mkind\x1b[0m: route\n", 1, "a terminal escape sequence"},
 		{"```yaml\nkind: route\n```\n", 1, fence},
@@ -45,29 +45,29 @@ func TestFile_NamesTheFlaw(t *testing.T) {
 		{"~~~yaml\nkind: route\n~~~\n", 1, fence},
 		{"```json\n{\"kind\": \"route\"}\n```\n", 1, fence},
 		{"{\"kind\": \"route\"}\n```\n", 2, fence},
-		{"// comment\n{\"kind\": \"route\"}\n", 1, "JSON has no comments"},
-		{"\n// a\n// b\n// c\n// d\n{\n\"kind\": \"route\"\n}\n", 2, "JSON has no comments"},
-		{"// comment\n{\"kind\":\"route\"}\n", 1, "JSON has no comments"},
-		{"/* a\n b */\n[{\"kind\": \"route\"}]\n", 1, "JSON has no comments"},
-		{"{\n  // comment\n  \"kind\": \"route\"\n}\n", 2, "JSON has no comments"},
-		{"{\"tags\": [ // comment\n \"a\"]}\n", 1, "JSON has no comments"},
-		{"[{\"port\": 1 /* comment */}]\n", 1, "JSON has no comments"},
-		{"// comment\nkind: route\n", 1, "comments in YAML begin with #"},
-		{"a: 1\n// note: x\n", 2, "comments in YAML begin with #"},
+		{"// comment\n{\"kind\": \"route\"}\n", 1, "JSON does not allow comments"},
+		{"\n// a\n// b\n// c\n// d\n{\n\"kind\": \"route\"\n}\n", 2, "JSON does not allow comments"},
+		{"// comment\n{\"kind\":\"route\"}\n", 1, "JSON does not allow comments"},
+		{"/* a\n b */\n[{\"kind\": \"route\"}]\n", 1, "JSON does not allow comments"},
+		{"{\n  // comment\n  \"kind\": \"route\"\n}\n", 2, "JSON does not allow comments"},
+		{"{\"tags\": [ // comment\n \"a\"]}\n", 1, "JSON does not allow comments"},
+		{"[{\"port\": 1 /* comment */}]\n", 1, "JSON does not allow comments"},
+		{"// comment\nkind: route\n", 1, "comments in YAML start with #"},
+		{"a: 1\n// note: x\n", 2, "comments in YAML start with #"},
 		{"a: 1\n<<<<<<< HEAD\nb: 1\n=======\nb: 2\n>>>>>>> x\n", 2, "a merge conflict marker"},
 		{"$ cat shop.yaml\nkind: route\n", 1, "a shell command"},
 		{"<!DOCTYPE html>\n<p>a: b: c</p>\n", 1, "an HTML page"},
 		{"\x1f\x8b\x08\x00", 1, "compressed"},
 		{"\xff\xfe\x00\x00a\x00\x00\x00", 1, "UTF-32"},
-		{"name: {{ .Name }}\n", 1, "render a template first"},
-		{"hosts: [*.example]\n", 1, "begins with * in quotes"},
-		{"hosts:\n  - *\n", 2, "begins with * in quotes"},
+		{"name: {{ .Name }}\n", 1, "render the template first"},
+		{"hosts: [*.example]\n", 1, "quote a value that starts with *"},
+		{"hosts:\n  - *\n", 2, "quote a value that starts with *"},
 		{"a: @b\n", 1, "in quotes"},
 		{"regex: \"\\d+\"\n", 1, "use single quotes"},
-		{"a: 1\nkind:route\nb: 1\n", 2, "needs a space after it"},
-		{"kind:route\nb: 1\n", 2, "in the line before, a colon after a key needs a space"},
+		{"a: 1\nkind:route\nb: 1\n", 2, "add a space after the colon"},
+		{"kind:route\nb: 1\n", 2, "on the previous line, add a space after the colon"},
 		{"kind = \"route\"\n", 1, "looks like TOML"},
-		{"kind: a\nname: b\nkind: c\n", 3, "separate documents with a line of ---"},
+		{"kind: a\nname: b\nkind: c\n", 3, "separate documents with a --- line"},
 		{"{\"kind\": \"route\"", 1, "cut off"},
 	} {
 		_, err := File("f", []byte(tt.text))

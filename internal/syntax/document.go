@@ -140,7 +140,7 @@ func merge(n *yaml.Node) error {
 
 func twice(key *yaml.Node) error {
 	if key.Value == "kind" && key.Column == 1 {
-		return fail(key.Line, "duplicate key kind (separate documents with a --- line)")
+		return fail(key.Line, "kind is specified twice (separate documents with a --- line)")
 	}
-	return fail(key.Line, "duplicate key %s", key.Value)
+	return fail(key.Line, "%s is specified twice", key.Value)
 }

@@ -80,13 +80,13 @@ func TestDocuments(t *testing.T) {
 
 		{utf16Of(binary.LittleEndian, "a: 1"), "f:1: the text is UTF-16: save it as UTF-8"},
 		{"a: 1\nb: \xfc\n", "f:2: the text is not valid UTF-8: save it as UTF-8"},
-		{"{\"a\": 1,\n\"b\": \"\\ud83d\"}", "f:2: half a surrogate pair"},
+		{"{\"a\": 1,\n\"b\": \"\\ud83d\"}", "f:2: unpaired UTF-16 surrogate"},
 		{"{\n\"a\": 1\n\"b\": 2}", "f:3: invalid character '\"' after object key:value pair"},
-		{"{\"a\": 1,\n\"a\": 2}", "f:2: a stands there twice"},
-		{"b:\n  a: 1\n  a: 2\n", "f:3: a stands there twice"},
+		{"{\"a\": 1,\n\"a\": 2}", "f:2: a is specified twice"},
+		{"b:\n  a: 1\n  a: 2\n", "f:3: a is specified twice"},
 		{"b: {<<: 1}", "f:1: only maps can be merged"},
-		{"a: 1\nb: &x [*x]", "f:2: an alias stands in what it stands for"},
-		{"{[a]: 1}", "f:1: a key must be text"},
+		{"a: 1\nb: &x [*x]", "f:2: an alias refers to a node that contains it"},
+		{"{[a]: 1}", "f:1: a key must be a string"},
 	} {
 		if got := read(tt.text); got != tt.want {
 			t.Errorf("%q\ngot  %q\nwant %q", tt.text, got, tt.want)

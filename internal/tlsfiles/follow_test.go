@@ -86,7 +86,7 @@ func TestRun_TakesWhatFits(t *testing.T) {
 		replace(t, one.Cert, f.Cert) // the key is still on its way
 		time.Sleep(time.Minute)
 		x.shows(t, "n1")
-		if err := x.Refused(); err == nil || !strings.Contains(x.log.String(), "can not be used: the old ones stay in use") {
+		if err := x.Refused(); err == nil || !strings.Contains(x.log.String(), "are invalid; continuing with the previous ones") {
 			t.Errorf("half a pair: %v, log %s", err, x.log)
 		}
 		if n := strings.Count(x.log.String(), "level=ERROR"); n != 1 {

@@ -57,7 +57,7 @@ func TestIssue_NodesTakeIt(t *testing.T) {
 			t.Errorf("%s: %v", host, err)
 		}
 	}
-	if err := id.CheckHost("10.0.0.2"); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "does not name 10.0.0.2") {
+	if err := id.CheckHost("10.0.0.2"); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "is not valid for 10.0.0.2") {
 		t.Errorf("a host that it does not name: %v", err)
 	}
 	if !pair.Leaf.NotAfter.Equal(ca.cert.NotAfter) {
@@ -76,7 +76,7 @@ func TestIssue_NodesTakeIt(t *testing.T) {
 func TestCheckPeer_Usage(t *testing.T) {
 	ca, f := issuing(t, time.Hour)
 	for usage, want := range map[x509.ExtKeyUsage]string{
-		x509.ExtKeyUsageServerAuth: "is not good for clientAuth", x509.ExtKeyUsageClientAuth: "is not good for serverAuth", x509.ExtKeyUsageAny: "",
+		x509.ExtKeyUsageServerAuth: "is not valid for clientAuth", x509.ExtKeyUsageClientAuth: "is not valid for serverAuth", x509.ExtKeyUsageAny: "",
 	} {
 		pair, err := sign(&x509.Certificate{
 			SerialNumber: newSerial(), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{usage},

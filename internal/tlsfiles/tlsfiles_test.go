@@ -57,8 +57,8 @@ func TestLoad_Refusals(t *testing.T) {
 		{"no CA", Files{Cert: good.Cert, Key: good.Key}, "the CA file is missing"},
 		{"missing file", Files{Cert: good.Cert + "x", Key: good.Key, CA: good.CA}, "cannot use certificate"},
 		{"foreign key", Files{Cert: good.Cert, Key: other.valid("n1").Key, CA: good.CA}, "cannot use certificate"},
-		{"CA that is text", Files{Cert: good.Cert, Key: good.Key, CA: text}, "holds no PEM certificate"},
-		{"CA that is a key", Files{Cert: good.Cert, Key: good.Key, CA: good.Key}, "holds no PEM certificate"},
+		{"CA that is text", Files{Cert: good.Cert, Key: good.Key, CA: text}, "contains no PEM certificate"},
+		{"CA that is a key", Files{Cert: good.Cert, Key: good.Key, CA: good.Key}, "contains no PEM certificate"},
 		{"expired", a.issue("old", now.Add(-2*time.Hour), now.Add(-time.Hour)), "expired at " + now.Add(-time.Hour).Format(time.RFC3339)},
 		{"not valid yet", a.issue("new", now.Add(time.Hour), now.Add(2*time.Hour)), "is not valid before"},
 	}

@@ -121,10 +121,10 @@ func TestInit_Refusals(t *testing.T) {
 	}{
 		{"no name", t.TempDir(), Options{}, "must be a DNS label"},
 		{"bad name", t.TempDir(), Options{Name: "DC 1"}, "must be a DNS label"},
-		{"bad trust domain", t.TempDir(), Options{Name: "dc1", TrustDomain: "A_b"}, "is not a trust domain"},
-		{"an address", t.TempDir(), Options{Name: "dc1", TrustDomain: "10.0.0.1"}, "is not a trust domain"},
-		{"a SPIFFE id", t.TempDir(), Options{Name: "dc1", TrustDomain: "spiffe://a"}, "is not a trust domain"},
-		{"a long one", t.TempDir(), Options{Name: "dc1", TrustDomain: strings.Repeat("a.", 127) + "a"}, "is not a trust domain"},
+		{"bad trust domain", t.TempDir(), Options{Name: "dc1", TrustDomain: "A_b"}, "is not a valid trust domain"},
+		{"an address", t.TempDir(), Options{Name: "dc1", TrustDomain: "10.0.0.1"}, "is not a valid trust domain"},
+		{"a SPIFFE id", t.TempDir(), Options{Name: "dc1", TrustDomain: "spiffe://a"}, "is not a valid trust domain"},
+		{"a long one", t.TempDir(), Options{Name: "dc1", TrustDomain: strings.Repeat("a.", 127) + "a"}, "is not a valid trust domain"},
 		{"a file", file, Options{Name: "dc1"}, "cannot write"},
 	}
 	for _, tt := range tests {

@@ -130,7 +130,7 @@ func TestIssuer_TheCAEnds(t *testing.T) {
 		time.Sleep(6*time.Hour + 30*time.Minute)
 		cancel()
 		<-done
-		if n := strings.Count(logs.String(), "can not be renewed"); n < 25 || n > 31 {
+		if n := strings.Count(logs.String(), "cannot renew this server's certificate"); n < 25 || n > 31 {
 			t.Errorf("%d failures in half an hour, want one a minute:\n%s", n, logs.String())
 		}
 		if n := strings.Count(logs.String(), "certificate renewed"); n == 0 || n > 20 {

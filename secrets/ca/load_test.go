@@ -61,20 +61,20 @@ func edit(old, new string) func(*testing.T, *Paths, Paths) {
 
 func badKeyFiles() []badFile {
 	return []badFile{
-		{"no feed key", remove(feedKeyOf), "cannot read feed key FILE (`supercluster region init` makes it", feedKeyOf},
-		{"no CA key", remove(caKeyOf), "cannot read CA key FILE (`supercluster region init` makes it", caKeyOf},
-		{"feed key that the group reads", mode(feedKeyOf, 0o640), "feed key FILE has mode 0640: others can use it (chmod 600 FILE)", feedKeyOf},
-		{"CA key that all read", mode(caKeyOf, 0o604), "CA key FILE has mode 0604: others can use it (chmod 600 FILE)", caKeyOf},
+		{"no feed key", remove(feedKeyOf), "cannot read feed key FILE (for a new region, create it with `supercluster region init`", feedKeyOf},
+		{"no CA key", remove(caKeyOf), "cannot read CA key FILE (for a new region, create it with `supercluster region init`", caKeyOf},
+		{"feed key that the group reads", mode(feedKeyOf, 0o640), "feed key FILE has mode 0640: other users can access it (chmod 600 FILE)", feedKeyOf},
+		{"CA key that all read", mode(caKeyOf, 0o604), "CA key FILE has mode 0604: other users can access it (chmod 600 FILE)", caKeyOf},
 		{"CA key that all write", mode(caKeyOf, 0o602), "chmod 600 FILE", caKeyOf},
-		{"a folder", func(_ *testing.T, p *Paths, _ Paths) { p.CAKey = filepath.Dir(p.CAKey) }, "CA key FILE is no regular file", caKeyOf},
+		{"a folder", func(_ *testing.T, p *Paths, _ Paths) { p.CAKey = filepath.Dir(p.CAKey) }, "CA key FILE is not a regular file", caKeyOf},
 		{"a pipe", func(t *testing.T, p *Paths, _ Paths) {
 			p.FeedKey += ".pipe"
 			if err := syscall.Mkfifo(p.FeedKey, 0o600); err != nil {
 				t.Fatal(err)
 			}
-		}, "feed key FILE is no regular file", feedKeyOf},
+		}, "feed key FILE is not a regular file", feedKeyOf},
 		{"a huge file", replace(caKeyOf, func(*testing.T, Paths) []byte { return make([]byte, maxFile+1) }), "CA key FILE has more than 65536 bytes", caKeyOf},
-		{"no PEM", replace(feedKeyOf, func(*testing.T, Paths) []byte { return []byte("secret") }), "feed key FILE holds no PEM block", feedKeyOf},
+		{"no PEM", replace(feedKeyOf, func(*testing.T, Paths) []byte { return []byte("secret") }), "feed key FILE contains no PEM block", feedKeyOf},
 		{"a cut key", replace(caKeyOf, func(t *testing.T, p Paths) []byte {
 			block, _ := pem.Decode(get(t, p.CAKey))
 			return pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: block.Bytes[:len(block.Bytes)-7]})
@@ -85,38 +85,38 @@ func badKeyFiles() []badFile {
 		{"a certificate as key", func(t *testing.T, p *Paths, _ Paths) {
 			p.CAKey = p.CACert
 			mode(caCertOf, 0o600)(t, p, *p)
-		}, `CA key FILE holds a PEM block "CERTIFICATE", not "PRIVATE KEY"`, caKeyOf},
-		{"a feed key of the wrong type", func(_ *testing.T, p *Paths, _ Paths) { p.FeedKey = p.CAKey }, "feed key FILE is an ECDSA key with P-256; a feed key is an ed25519 key", feedKeyOf},
-		{"a feed key that is RSA", replace(feedKeyOf, func(t *testing.T, _ Paths) []byte { return keyPEM(t, newRSA(t)) }), "feed key FILE is a key of another type", feedKeyOf},
-		{"a CA key that is RSA", replace(caKeyOf, func(t *testing.T, _ Paths) []byte { return keyPEM(t, newRSA(t)) }), "CA key FILE is a key of another type; a CA key is ECDSA", caKeyOf},
-		{"a CA key on P-224", replace(caKeyOf, func(t *testing.T, _ Paths) []byte { return keyPEM(t, newECDSA(t, elliptic.P224())) }), "CA key FILE is an ECDSA key with P-224; a CA key is ECDSA with P-256", caKeyOf},
-		{"the feed key as CA key", func(_ *testing.T, p *Paths, _ Paths) { p.CAKey = p.FeedKey }, "CA key FILE is not the key of CA certificate", caKeyOf},
-		{"the CA key of another region", func(_ *testing.T, p *Paths, b Paths) { p.CAKey = b.CAKey }, "CA key FILE is not the key of CA certificate", caKeyOf},
-		{"the feed key of another region", func(_ *testing.T, p *Paths, b Paths) { p.FeedKey = b.FeedKey }, "feed key FILE is not that of region file", feedKeyOf},
+		}, `CA key FILE contains a PEM block of type "CERTIFICATE", expected "PRIVATE KEY"`, caKeyOf},
+		{"a feed key of the wrong type", func(_ *testing.T, p *Paths, _ Paths) { p.FeedKey = p.CAKey }, "feed key FILE is an ECDSA key with P-256; a feed key must be an ed25519 key", feedKeyOf},
+		{"a feed key that is RSA", replace(feedKeyOf, func(t *testing.T, _ Paths) []byte { return keyPEM(t, newRSA(t)) }), "feed key FILE is a key of an unsupported type", feedKeyOf},
+		{"a CA key that is RSA", replace(caKeyOf, func(t *testing.T, _ Paths) []byte { return keyPEM(t, newRSA(t)) }), "CA key FILE is a key of an unsupported type; a CA key must be ECDSA", caKeyOf},
+		{"a CA key on P-224", replace(caKeyOf, func(t *testing.T, _ Paths) []byte { return keyPEM(t, newECDSA(t, elliptic.P224())) }), "CA key FILE is an ECDSA key with P-224; a CA key must be ECDSA with P-256", caKeyOf},
+		{"the feed key as CA key", func(_ *testing.T, p *Paths, _ Paths) { p.CAKey = p.FeedKey }, "CA key FILE does not match CA certificate", caKeyOf},
+		{"the CA key of another region", func(_ *testing.T, p *Paths, b Paths) { p.CAKey = b.CAKey }, "CA key FILE does not match CA certificate", caKeyOf},
+		{"the feed key of another region", func(_ *testing.T, p *Paths, b Paths) { p.FeedKey = b.FeedKey }, "feed key FILE does not match region file", feedKeyOf},
 	}
 }
 
 func badPublicFiles() []badFile {
 	return []badFile{
-		{"no CA certificate", remove(caCertOf), "cannot read CA certificate FILE (`supercluster region init` makes it", caCertOf},
-		{"no region file", remove(regionOf), "cannot read region file FILE (`supercluster region init` makes it", regionOf},
-		{"the CA of another region", func(_ *testing.T, p *Paths, b Paths) { p.CAKey, p.CACert = b.CAKey, b.CACert }, "is no root of region", regionOf},
-		{"a CA certificate that is a key", func(_ *testing.T, p *Paths, _ Paths) { p.CACert = p.CAKey }, `CA certificate FILE holds a PEM block "PRIVATE KEY"`, caCertOf},
-		{"no certificate", replace(caCertOf, func(*testing.T, Paths) []byte { return []byte("text") }), "CA certificate FILE holds no PEM certificate", caCertOf},
+		{"no CA certificate", remove(caCertOf), "cannot read CA certificate FILE (for a new region, create it with `supercluster region init`", caCertOf},
+		{"no region file", remove(regionOf), "cannot read region file FILE (for a new region, create it with `supercluster region init`", regionOf},
+		{"the CA of another region", func(_ *testing.T, p *Paths, b Paths) { p.CAKey, p.CACert = b.CAKey, b.CACert }, "is not a valid root for region", regionOf},
+		{"a CA certificate that is a key", func(_ *testing.T, p *Paths, _ Paths) { p.CACert = p.CAKey }, `CA certificate FILE contains a PEM block of type "PRIVATE KEY"`, caCertOf},
+		{"no certificate", replace(caCertOf, func(*testing.T, Paths) []byte { return []byte("text") }), "CA certificate FILE contains no PEM certificate", caCertOf},
 		{"two certificates", replace(caCertOf, func(t *testing.T, p Paths) []byte {
 			return append(get(t, p.CACert), get(t, p.CACert)...)
-		}), "CA certificate FILE holds 2 certificates, not one", caCertOf},
+		}), "CA certificate FILE contains 2 certificates instead of one", caCertOf},
 		{"a damaged certificate", replace(caCertOf, func(*testing.T, Paths) []byte {
 			return pem.EncodeToMemory(&pem.Block{Type: pemCertificate, Bytes: []byte("x")})
-		}), "CA certificate FILE holds a certificate that does not parse", caCertOf},
-		{"the CA key as region file", func(_ *testing.T, p *Paths, _ Paths) { p.Region = p.CAKey }, "region file FILE: is a key or a certificate", regionOf},
-		{"not YAML", replace(regionOf, func(*testing.T, Paths) []byte { return []byte("id: [") }), "region file FILE: does not parse as YAML", regionOf},
+		}), "CA certificate FILE contains a certificate that cannot be parsed", caCertOf},
+		{"the CA key as region file", func(_ *testing.T, p *Paths, _ Paths) { p.Region = p.CAKey }, "region file FILE: contains a key or a certificate", regionOf},
+		{"not YAML", replace(regionOf, func(*testing.T, Paths) []byte { return []byte("id: [") }), "region file FILE: is not valid YAML", regionOf},
 		{"an empty one", replace(regionOf, func(*testing.T, Paths) []byte { return nil }), "region file FILE: id is not 32 hex digits", regionOf},
 		{"id 0", edit(RegionText(regionA), strings.Repeat("0", 32)), "region file FILE: id is not", regionOf},
-		{"another id", edit(RegionText(regionA), RegionText(regionB)), "is no root of region " + RegionText(regionB), caCertOf},
+		{"another id", edit(RegionText(regionA), RegionText(regionB)), "is not a valid root for region " + RegionText(regionB), caCertOf},
 		{"a bad name", edit(`"dc1"`, `"DC 1"`), "region file FILE: name is not", regionOf},
 		{"a bad trust domain", edit(DefaultTrustDomain, "a/b"), "region file FILE: trust-domain is not", regionOf},
-		{"another trust domain", edit(DefaultTrustDomain, "example.org"), `CA certificate FILE is of trust domain "supercluster.internal", the region file says "example.org"`, caCertOf},
+		{"another trust domain", edit(DefaultTrustDomain, "example.org"), `CA certificate FILE belongs to trust domain "supercluster.internal", but the region file specifies "example.org"`, caCertOf},
 		{"a bad time", edit("2026-", "x-"), "region file FILE: created is not", regionOf},
 		{"a bad public key", edit("feed-key: \"", "feed-key: \"00"), "region file FILE: feed-key is not 64 hex digits", regionOf},
 	}
@@ -144,7 +144,7 @@ func TestLoad_ForeignOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := Load(p, now)
-	wantFault(t, err, fault.Invalid, "CA key "+p.CAKey+" belongs to user 12345, and this process is user 0 (chown 0 "+p.CAKey+")")
+	wantFault(t, err, fault.Invalid, "CA key "+p.CAKey+" is owned by user 12345, but this process runs as user 0 (chown 0 "+p.CAKey+")")
 }
 
 func TestLoad_Expiry(t *testing.T) {
@@ -156,7 +156,7 @@ func TestLoad_Expiry(t *testing.T) {
 		}
 	}
 	_, err := Load(p, end.Add(time.Second))
-	wantFault(t, err, fault.Invalid, "CA certificate "+p.CACert+" expired at 2036-11-22T12:00:00Z (is the clock of this machine right?")
+	wantFault(t, err, fault.Invalid, "CA certificate "+p.CACert+" expired at 2036-11-22T12:00:00Z (check the clock of this machine")
 	_, err = Load(p, id.Root.NotBefore.Add(-time.Second))
 	wantFault(t, err, fault.Invalid, "is not valid before 2026-11-22T09:55:00Z")
 }

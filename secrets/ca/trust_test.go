@@ -72,27 +72,27 @@ func TestVerify(t *testing.T) {
 	}{
 		{"a server", a, func(*x509.Certificate) {}, 0, ""},
 		{"a server of a peer", b, func(*x509.Certificate) {}, 0, ""},
-		{"a region that nobody peered with", stranger, func(*x509.Certificate) {}, 0, "is no peer of this one (peer with it first"},
-		{"a peer's CA names a server of this region", b, named(t, ofA), 0, "does not come from a root of that region"},
-		{"this region's CA names a server of a peer", a, named(t, ofB), 0, "does not come from a root of that region"},
-		{"expired", a, func(*x509.Certificate) {}, time.Hour + time.Second, "the clock of this server shows 2026-11-22T13:00:01Z: it is over, or that clock is wrong (set the clocks of both right"},
-		{"not valid yet", a, func(*x509.Certificate) {}, -time.Hour - time.Second, "the clock of this server shows 2026-11-22T10:59:59Z: it has not begun, or that clock is wrong"},
-		{"for servers only", a, func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] }, 0, "not for both ends"},
-		{"for clients only", a, func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[1:] }, 0, "not for both ends"},
-		{"for code", a, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning} }, 0, "not for both ends"},
-		{"for nothing", a, func(c *x509.Certificate) { c.ExtKeyUsage = nil }, 0, "not for both ends"},
-		{"a CA", a, func(c *x509.Certificate) { c.IsCA = true }, 0, "is not one of a server"},
-		{"no signatures", a, func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageCRLSign }, 0, "is not one of a server"},
-		{"no URI", a, named(t), 0, "has one URI name, and this one has 0"},
-		{"two URIs", a, named(t, ofA, ofB), 0, "has one URI name, and this one has 2"},
+		{"a region that nobody peered with", stranger, func(*x509.Certificate) {}, 0, "is not a peer of this region (peer with that region first"},
+		{"a peer's CA names a server of this region", b, named(t, ofA), 0, "is not signed by a currently valid root of that region"},
+		{"this region's CA names a server of a peer", a, named(t, ofB), 0, "is not signed by a currently valid root of that region"},
+		{"expired", a, func(*x509.Certificate) {}, time.Hour + time.Second, "this server's clock shows 2026-11-22T13:00:01Z: the certificate has expired, or the clock is wrong (synchronize the clocks of both servers"},
+		{"not valid yet", a, func(*x509.Certificate) {}, -time.Hour - time.Second, "this server's clock shows 2026-11-22T10:59:59Z: the certificate is not valid yet, or the clock is wrong"},
+		{"for servers only", a, func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] }, 0, "must allow both serverAuth and clientAuth"},
+		{"for clients only", a, func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[1:] }, 0, "must allow both serverAuth and clientAuth"},
+		{"for code", a, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning} }, 0, "must allow both serverAuth and clientAuth"},
+		{"for nothing", a, func(c *x509.Certificate) { c.ExtKeyUsage = nil }, 0, "must allow both serverAuth and clientAuth"},
+		{"a CA", a, func(c *x509.Certificate) { c.IsCA = true }, 0, "is not a server certificate"},
+		{"no signatures", a, func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageCRLSign }, 0, "is not a server certificate"},
+		{"no URI", a, named(t), 0, "exactly one URI SAN, but this one has 0"},
+		{"two URIs", a, named(t, ofA, ofB), 0, "exactly one URI SAN, but this one has 2"},
 		{"another trust domain", a, named(t, "spiffe://example.org/region/"+RegionText(regionA)+"/server/n1"), 0, `trust domain "example.org" is not`},
-		{"below the trust domain", a, named(t, "spiffe://x.supercluster.internal/region/"+RegionText(regionA)+"/server/n1"), 0, "is not that of the region's roots"},
-		{"not SPIFFE", a, named(t, "https://supercluster.internal/region/"+RegionText(regionA)+"/server/n1"), 0, "is not one of a server"},
-		{"the id of a service", a, named(t, domain+"/ns/default/sa/web"), 0, "is not one of a server"},
-		{"an id with more behind", a, named(t, ofA+"/x"), 0, "is not one of a server"},
-		{"a short region id", a, named(t, domain+"/region/0a/server/n1"), 0, "is not one of a server"},
-		{"an upper-case region id", a, named(t, domain+"/region/0A000000000000000000000000000001/server/n1"), 0, "is not one of a server"},
-		{"a query", a, named(t, ofA+"?x=1"), 0, "is not one of a server"},
+		{"below the trust domain", a, named(t, "spiffe://x.supercluster.internal/region/"+RegionText(regionA)+"/server/n1"), 0, "does not match the region's roots"},
+		{"not SPIFFE", a, named(t, "https://supercluster.internal/region/"+RegionText(regionA)+"/server/n1"), 0, "is not a server certificate"},
+		{"the id of a service", a, named(t, domain+"/ns/default/sa/web"), 0, "is not a server certificate"},
+		{"an id with more behind", a, named(t, ofA+"/x"), 0, "is not a server certificate"},
+		{"a short region id", a, named(t, domain+"/region/0a/server/n1"), 0, "is not a server certificate"},
+		{"an upper-case region id", a, named(t, domain+"/region/0A000000000000000000000000000001/server/n1"), 0, "is not a server certificate"},
+		{"a query", a, named(t, ofA+"?x=1"), 0, "is not a server certificate"},
 	}
 	trust := trustOf(t, a, b)
 	for _, tt := range tests {
@@ -121,7 +121,7 @@ func TestVerify_NoCertificateBetween(t *testing.T) {
 	}, a.Root, key.Public(), a.signer)
 	leaf := forge(t, &Identity{RegionID: regionA, TrustDomain: a.TrustDomain, Root: between, signer: seal(key)}, func(*x509.Certificate) {})
 	_, err := trustOf(t, a).Verify([]*x509.Certificate{leaf, between, a.Root}, now)
-	wantFault(t, err, fault.Unauthenticated, "does not come from a root of that region")
+	wantFault(t, err, fault.Unauthenticated, "is not signed by a currently valid root of that region")
 }
 
 // TestVerify_ClocksAnHourOff: servers trust each other while the clock of one is an hour off, also that of one an hour ahead and one
@@ -140,7 +140,7 @@ func TestVerify_ClocksAnHourOff(t *testing.T) {
 	}
 	far := makeIssuer(t, b, "n1", at(now.Add(3*time.Hour))).Certificate().Leaf
 	_, err := trust.Verify([]*x509.Certificate{far}, now)
-	wantFault(t, err, fault.Unauthenticated, "holds from 2026-11-22T12:55:00Z to 2026-11-23T15:00:00Z, and the clock of this server shows 2026-11-22T12:00:00Z: it has not begun")
+	wantFault(t, err, fault.Unauthenticated, "is valid from 2026-11-22T12:55:00Z to 2026-11-23T15:00:00Z, and this server's clock shows 2026-11-22T12:00:00Z: the certificate is not valid yet")
 }
 
 func TestVerify_ExpiredRoot(t *testing.T) {
@@ -151,7 +151,7 @@ func TestVerify_ExpiredRoot(t *testing.T) {
 		t.Error(err)
 	}
 	_, err := trustOf(t, a).Verify([]*x509.Certificate{leaf}, end.Add(time.Minute))
-	wantFault(t, err, fault.Unauthenticated, "that holds now")
+	wantFault(t, err, fault.Unauthenticated, "currently valid root")
 }
 
 // TestTrust_Rotation: while a CA is changed both roots hold, then only the new one.
@@ -180,7 +180,7 @@ func TestTrust_Rotation(t *testing.T) {
 	}
 	trust.RemoveRegion(regionA)
 	_, err := trust.Verify(fromNext, now)
-	wantFault(t, err, fault.Unauthenticated, "is no peer of this one")
+	wantFault(t, err, fault.Unauthenticated, "is not a peer of this region")
 }
 
 func TestSetRegion_Refusals(t *testing.T) {
@@ -201,19 +201,19 @@ func TestSetRegion_Refusals(t *testing.T) {
 		roots []*x509.Certificate
 		want  string
 	}{
-		{"none", nil, "has 1 to 8 roots, not 0"},
-		{"too many", many, "has 1 to 8 roots, not 9"},
-		{"of another region", []*x509.Certificate{a.Root, b.Root}, `it is of region "` + RegionText(regionB) + `"`},
-		{"a server's", []*x509.Certificate{makeIssuer(t, a, "n1", at(now)).Certificate().Leaf}, "it may not issue certificates"},
-		{"no CA", []*x509.Certificate{root(func(c *x509.Certificate) { c.IsCA = false })}, "it may not issue certificates"},
-		{"may not sign", []*x509.Certificate{root(func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageCRLSign })}, "it may not issue certificates"},
-		{"no trust domain", []*x509.Certificate{root(func(c *x509.Certificate) { c.URIs = nil })}, "it has 0 URI names"},
-		{"an id with a path", []*x509.Certificate{root(named(t, "spiffe://example.org/x"))}, "is not the SPIFFE id of a trust domain"},
-		{"not SPIFFE", []*x509.Certificate{root(named(t, "https://example.org"))}, "is not the SPIFFE id of a trust domain"},
+		{"none", nil, "must have between 1 and 8 roots, not 0"},
+		{"too many", many, "must have between 1 and 8 roots, not 9"},
+		{"of another region", []*x509.Certificate{a.Root, b.Root}, `it belongs to region "` + RegionText(regionB) + `"`},
+		{"a server's", []*x509.Certificate{makeIssuer(t, a, "n1", at(now)).Certificate().Leaf}, "it is not allowed to issue certificates"},
+		{"no CA", []*x509.Certificate{root(func(c *x509.Certificate) { c.IsCA = false })}, "it is not allowed to issue certificates"},
+		{"may not sign", []*x509.Certificate{root(func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageCRLSign })}, "it is not allowed to issue certificates"},
+		{"no trust domain", []*x509.Certificate{root(func(c *x509.Certificate) { c.URIs = nil })}, "it has 0 URI SANs"},
+		{"an id with a path", []*x509.Certificate{root(named(t, "spiffe://example.org/x"))}, "is not the SPIFFE ID of a trust domain"},
+		{"not SPIFFE", []*x509.Certificate{root(named(t, "https://example.org"))}, "is not the SPIFFE ID of a trust domain"},
 		{"signed by another", []*x509.Certificate{testca.Sign(&x509.Certificate{
 			SerialNumber: newSerial(), Subject: pkix.Name{SerialNumber: RegionText(regionA)}, NotBefore: now, NotAfter: now.Add(time.Hour),
 			IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-		}, b.Root, key.Public(), b.signer)}, "it is not signed by itself"},
+		}, b.Root, key.Public(), b.signer)}, "it is not self-signed"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -244,11 +244,11 @@ func TestBundle(t *testing.T) {
 		kind   fault.Kind
 		want   string
 	}{
-		{"empty", nil, now, fault.Invalid, "holds no PEM certificate"},
+		{"empty", nil, now, fault.Invalid, "contains no PEM certificate"},
 		{"huge", make([]byte, maxFile+1), now, fault.TooLarge, "more than 65536 bytes"},
 		{"too many", EncodeBundle(a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root), now, fault.TooLarge, "more than 8 certificates"},
-		{"a key in it", append(EncodeBundle(a.Root), get(t, p.CAKey)...), now, fault.Invalid, `holds a PEM block "PRIVATE KEY", not only certificates`},
-		{"of another region", EncodeBundle(a.Root, b.Root), now, fault.Invalid, "is no root of region " + RegionText(regionA)},
+		{"a key in it", append(EncodeBundle(a.Root), get(t, p.CAKey)...), now, fault.Invalid, `contains a PEM block of type "PRIVATE KEY"; only certificates are allowed`},
+		{"of another region", EncodeBundle(a.Root, b.Root), now, fault.Invalid, "is not a valid root for region " + RegionText(regionA)},
 		{"expired", EncodeBundle(a.Root), a.Root.NotAfter.Add(time.Second), fault.Invalid, "root " + a.Fingerprint() + " expired at 2036-11-22T12:00:00Z"},
 		{"not valid yet", EncodeBundle(a.Root), now.Add(-3 * time.Hour), fault.Invalid, "is not valid before"},
 	}

@@ -99,7 +99,7 @@ draining: true
 
 func TestDocuments_Errors(t *testing.T) {
 	tests := []struct{ text, want string }{
-		{"port: many", `f:1: port: "many" is not a whole number from 0 to 4294967295`},
+		{"port: many", `f:1: port: "many" is not an integer from 0 to 4294967295`},
 		{"port: 4294967296", "f:1: "},
 		{"\nports: {admin: 81}\nportz: 1", `f:3: unknown field "portz"; did you mean "port"?`},
 		{"checks: [{kind: x}]", `f:1: unknown field "kind"; check has id, type, path`},
