@@ -136,9 +136,9 @@ func headerOf(rows state.Reader) (backup.Header, error) {
 func checkContent(t *backup.Trailer, rows uint64, sum [32]byte) error {
 	switch {
 	case rows != t.Rows:
-		return fault.New(fault.Corrupt, "the backup has %d rows, not %d", rows, t.Rows)
+		return fault.New(fault.Corrupt, "the backup has %d rows, expected %d", rows, t.Rows)
 	case sum != t.Hash:
-		return fault.New(fault.Corrupt, "the state of the backup has the hash %x, not %x", sum, t.Hash).
+		return fault.New(fault.Corrupt, "the state in the backup has hash %x, expected %x", sum, t.Hash).
 			WithHint("this file cannot be restored: use another backup")
 	}
 	return nil
@@ -148,10 +148,10 @@ func checkContent(t *backup.Trailer, rows uint64, sum [32]byte) error {
 func checkHeader(h *backup.Header) error {
 	switch {
 	case h.After != 0:
-		return fault.New(fault.Invalid, "this is a file of changes, not a full backup").WithHint("name the folder that it is in")
+		return fault.New(fault.Invalid, "this is an incremental backup, not a full backup").WithHint("specify the directory that contains it")
 	case h.FeatureLevel > record.FeatureLevel:
-		return fault.New(fault.Unsupported, "the backup needs feature level %d; this version has %d", h.FeatureLevel, record.FeatureLevel).
-			WithHint("use the version that made it, or a newer one")
+		return fault.New(fault.Unsupported, "the backup requires feature level %d; this version supports %d", h.FeatureLevel, record.FeatureLevel).
+			WithHint("use the version that created the backup, or a newer one")
 	}
 	return nil
 }

@@ -176,15 +176,15 @@ func TestRestore_Refusals(t *testing.T) {
 		kind   fault.Kind
 		text   string
 	}{
-		{"another region's identity", func(c *RestoreConfig) { c.ID = [16]byte{2} }, fault.Conflict, "the identity is that of region"},
+		{"another region's identity", func(c *RestoreConfig) { c.ID = [16]byte{2} }, fault.Conflict, "the identity files belong to region"},
 		{"another region's name", func(c *RestoreConfig) { c.ID, c.Region = [16]byte{}, "dc2" }, fault.Conflict, "set region: dc1"},
-		{"no member", func(c *RestoreConfig) { c.Node = "x" }, fault.Invalid, "is no member"},
-		{"a file that is cut", func(c *RestoreConfig) { c.Open = opening(file[:len(file)-1]) }, fault.Corrupt, "ends early"},
-		{"a backup of a later format", func(c *RestoreConfig) { c.Open = opening(laterFormat(file)) }, fault.Unsupported, "use that one"},
-		{"no backup", func(c *RestoreConfig) { c.Open = opening([]byte("hello")) }, fault.Invalid, "name a file that `supercluster backup create` wrote"},
+		{"no member", func(c *RestoreConfig) { c.Node = "x" }, fault.Invalid, "is not a member"},
+		{"a file that is cut", func(c *RestoreConfig) { c.Open = opening(file[:len(file)-1]) }, fault.Corrupt, "is truncated"},
+		{"a backup of a later format", func(c *RestoreConfig) { c.Open = opening(laterFormat(file)) }, fault.Unsupported, "use that version"},
+		{"no backup", func(c *RestoreConfig) { c.Open = opening([]byte("hello")) }, fault.Invalid, "specify a file that was created by `supercluster backup create`"},
 		{"no key files", func(c *RestoreConfig) {
 			c.ID, c.Open = [16]byte{}, opening(federatedBackup(t))
-		}, fault.Conflict, "put the key files that `supercluster region init` made for it in place"},
+		}, fault.Conflict, "the key files that `supercluster region init` created: copy them to this node"},
 	} {
 		cfg := restoreInto(t, file, "a", []string{"a"})
 		c.change(&cfg)

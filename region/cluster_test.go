@@ -419,7 +419,7 @@ func TestBootstrap_Refusals(t *testing.T) {
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	refused("bootstrap after the disk was lost", c.config(name, true), "exists and knows node")
+	refused("bootstrap after the disk was lost", c.config(name, true), "exists and has already seen node")
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ func TestCorrupt_EntryStopsTheReplicaWithAnInstruction(t *testing.T) {
 		hint string // what the operator is to do
 	}{
 		"garbage": {fault.Corrupt, "then replace it with `supercluster members replace`"},
-		"newer":   {fault.Unsupported, "upgrade this node to the version that the others run, then start it again"},
+		"newer":   {fault.Unsupported, "upgrade this node to the version that the other nodes run, then restart it"},
 	} {
 		child := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$")
 		child.Env = append(os.Environ(), childEntry+"="+kind)

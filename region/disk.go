@@ -48,17 +48,17 @@ func (r *Region) watchDisk(ctx context.Context, p *parts) error {
 func (r *Region) checkDisk(ctx context.Context, p *parts) error {
 	disk, err := p.disk()
 	if err != nil {
-		r.log.Warn("the free space of the data folder is not known", "error", err)
+		r.log.Warn("cannot determine the free space of the data directory", "error", err)
 		return nil
 	}
 	raised := r.raised(p)
 	switch {
 	case disk.Low && !raised && p.self().Role == roster.Voter: // the region does not depend on the others
-		r.log.Error("the disk is low: the region refuses growth, deletes still work",
+		r.log.Error("disk space is low: the region rejects writes that add data; deletes still work",
 			"free", disk.Free, "reserve", disk.Reserve)
 		r.alarm(ctx, p, true)
 	case disk.Enough && raised:
-		r.log.Info("the disk has room again", "free", disk.Free)
+		r.log.Info("disk space is no longer low", "free", disk.Free)
 		r.alarm(ctx, p, false)
 	}
 	if nearlyFull(disk) {
@@ -70,8 +70,8 @@ func (r *Region) checkDisk(ctx context.Context, p *parts) error {
 func nearlyFull(disk store.DiskState) bool { return disk.Free < disk.Reserve/lastResort }
 
 func (r *Region) nearlyFullFault(disk store.DiskState) error {
-	return fault.New(fault.Exhausted, "the disk of data folder %s is nearly full: %d bytes are free", r.cfg.DataDir, disk.Free).
-		WithHint("make room, then start the node again")
+	return fault.New(fault.Exhausted, "the disk of data directory %s is nearly full: %d bytes are free", r.cfg.DataDir, disk.Free).
+		WithHint("free up disk space, then restart the node")
 }
 
 // raised reports whether the alarm of this node is raised.
@@ -110,8 +110,8 @@ func (r *Region) disarm(ctx context.Context, p *parts, led time.Duration) {
 		return
 	}
 	for _, replica := range goneNodes(sum.Alarms, p.folder.Members(), r.LastHeard) {
-		r.log.Warn("the alarm of a node that is gone is cleared", "replica", replica)
-		r.duty(ctx, "clearing the alarm of a node that is gone", record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{
+		r.log.Warn("clearing the disk alarm of an unavailable node", "replica", replica)
+		r.duty(ctx, "clearing the disk alarm of an unavailable node", record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{
 			Kind: record.AlarmNoSpace, Replica: replica, Raised: false,
 		}})
 	}

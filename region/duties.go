@@ -41,8 +41,8 @@ func (r *Region) arrive(ctx context.Context, p *parts) error {
 		return nil
 	}
 	if r.cfg.ID != [16]byte{} && id != r.cfg.ID {
-		return fault.New(fault.Conflict, "the region has the id %x, and the identity of this node is that of %x", id, r.cfg.ID).
-			WithHint("give every node of the region the same identity files, those with the id %x", id)
+		return fault.New(fault.Conflict, "the region has id %x, but this node's identity belongs to region %x", id, r.cfg.ID).
+			WithHint("use the same identity files on every node of the region: the files with id %x", id)
 	}
 	if err := p.folder.SetRegionID(id); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (r *Region) proposeIdentity(ctx context.Context, p *parts) error {
 	identity := &record.Identity{Name: r.cfg.Region, RegionID: r.cfg.ID}
 	if identity.RegionID == [16]byte{} {
 		if _, err := rand.Read(identity.RegionID[:]); err != nil {
-			return fault.Wrap(fault.Internal, err, "no random bytes")
+			return fault.Wrap(fault.Internal, err, "cannot generate random bytes")
 		}
 	}
 	op := record.Op{Type: record.OpIdentity, Identity: identity}
@@ -124,7 +124,7 @@ func (r *Region) nodeTxn(p *parts) (*record.Txn, error) {
 	}
 	value, err := proto.MarshalOptions{Deterministic: true}.Marshal(want)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the record of this node can not be encoded")
+		return nil, fault.Wrap(fault.Internal, err, "cannot encode this node's record")
 	}
 	txn.Then = []record.TxnOp{{Type: record.TxnPut, Key: NodeKey(r.cfg.Node), Value: value}}
 	return txn, nil
@@ -148,7 +148,7 @@ func (r *Region) again(ctx context.Context, what string, do func(context.Context
 		}
 		if kind := fault.KindOf(err); kind != last {
 			last = kind
-			r.log.Info(what+" takes another attempt", "error", err)
+			r.log.Info(what+" failed; retrying", "error", err)
 		}
 		select {
 		case <-ctx.Done():

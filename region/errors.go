@@ -2,4 +2,4 @@ package region
 
 import "supercluster/internal/fault"
 
-var errStarting = fault.New(fault.Unavailable, "this node is starting").WithHint("retry, perhaps on another node")
+var errStarting = fault.New(fault.Unavailable, "this node is starting").WithHint("retry, or use another node")

@@ -70,7 +70,7 @@ func (c *historyCheck) Check(ctx context.Context, m wire.Meeting) error {
 		return err
 	}
 	if theirs.Replica == 0 {
-		return fault.New(fault.Unavailable, "node %q waits for another member to say that it may begin", m.Node)
+		return fault.New(fault.Unavailable, "node %q is waiting for another member to confirm that it can start", m.Node)
 	}
 	if own.Differs(&theirs) {
 		return c.otherHistory(ctx, p, m, &own, &theirs)
@@ -116,11 +116,11 @@ func (c *historyCheck) otherHistory(ctx context.Context, p *parts, m wire.Meetin
 	region, self := c.r.cfg.Region, c.r.cfg.Node
 	if m.Dialed && m.Kind != wire.KindGuest && theirs.Serving && theirs.Since < own.Since && slices.Contains(own.Founders, m.Node) {
 		if seen, err := p.awaitKnows(ctx, m.Node); err == nil && !seen {
-			c.r.members.end(fault.New(fault.Conflict, "region %q already existed when this node founded it a second time: node %q serves the older one", region, m.Node).
-				WithHint("keep the nodes of this second region stopped; to add one to the older region, move its data folder away and use `supercluster join`"))
+			c.r.members.end(fault.New(fault.Conflict, "region %q already existed when this node bootstrapped it again: node %q serves the original region", region, m.Node).
+				WithHint("keep the nodes of the second region stopped; to add one to the original region, move its data directory away and run `supercluster join`"))
 		}
 	}
-	why := "one of them was in the region before and has forgotten it, because its disk was lost or restored"
+	why := "one of them was a member before and lost its state, because its disk was lost or restored"
 	switch {
 	case own.OtherFounders(theirs):
 		why = "their founders are " + strings.Join(own.Founders, ", ") + " and " + strings.Join(theirs.Founders, ", ")
@@ -139,12 +139,12 @@ func (c *historyCheck) checkMemory(ctx context.Context, p *parts, name string, o
 	case theirs.Stage == roster.StageNew:
 		seen, err := p.awaitKnows(ctx, name)
 		if _, met := own.LastMet(theirs.Replica); met || seen {
-			return fault.New(fault.Denied, "node %q was in region %q before, and has forgotten it: its disk was lost, or restored a second time", name, c.r.cfg.Region).
-				WithHint("stop node %s and bring its data folder back", name)
+			return fault.New(fault.Denied, "node %q was a member of region %q before and lost its state: its disk was lost, or restored a second time", name, c.r.cfg.Region).
+				WithHint("stop node %s and recover its data directory", name)
 		}
 		return err
 	case own.Forgot(theirs):
-		err := fault.New(fault.Corrupt, "data folder %s is older than what this node acknowledged: node %q has seen a later start of it", c.r.cfg.DataDir, name).
+		err := fault.New(fault.Corrupt, "data directory %s is older than the state that this node acknowledged: node %q has seen a later start of this node", c.r.cfg.DataDir, name).
 			WithHint(node.OlderFolderHint)
 		// If a majority of old copies already serves, it is the other node that stays out.
 		if theirs.Serving || !c.wasReady() {
@@ -152,8 +152,8 @@ func (c *historyCheck) checkMemory(ctx context.Context, p *parts, name string, o
 		}
 		return err
 	case theirs.Forgot(own):
-		return fault.New(fault.Denied, "the data folder of node %q is older than what that node acknowledged", name).
-			WithHint("bring back its newest folder, or use `supercluster members replace %s`", name)
+		return fault.New(fault.Denied, "the data directory of node %q is older than the state that the node acknowledged", name).
+			WithHint("recover its latest data directory, or run `supercluster members replace %s`", name)
 	case theirs.Stage == roster.StageUpgraded && theirs.ID == "":
 		return c.checkVeteran(ctx, p, name, own)
 	}
@@ -184,7 +184,7 @@ func (c *historyCheck) checkVeteran(ctx context.Context, p *parts, name string, 
 	if seen, err := p.awaitKnows(ctx, name); seen || err != nil {
 		return err
 	}
-	return fault.New(fault.Denied, "nodes %q and %q have different histories of region %q: %s was in the region before, and the region has forgotten it",
+	return fault.New(fault.Denied, "nodes %q and %q have different histories of region %q: %s was a member before, but the region has no record of it",
 		c.r.cfg.Node, name, c.r.cfg.Region, name).WithHint(historiesHint)
 }
 

@@ -33,7 +33,7 @@ func (p *parts) storedHistory() (roster.HistoryID, uint64, error) {
 // The first proposal wins. With patient unset it gives up while the region refuses growth, so that
 // a low disk does not keep an upgraded node from becoming ready. An error ends the node.
 func (r *Region) learnHistory(ctx context.Context, p *parts, patient bool) (fatal error) {
-	r.again(ctx, "learning the region's history id", func(ctx context.Context) error {
+	r.again(ctx, "fetching the region's history id", func(ctx context.Context) error {
 		for reread := false; ; reread = true {
 			id, revision, err := p.storedHistory()
 			if err != nil {

@@ -196,13 +196,13 @@ func TestHistoryID_TwoDisksLost(t *testing.T) {
 	c.wipe("n1", "n2")
 	c.up("n1", "n2")
 	c.nodes["n1"].put(t, "k", "after")
-	c.staysOut("n3", "has forgotten it")
+	c.staysOut("n3", "lost its state")
 	if got := c.nodes["n3"].get(t, "k", record.LevelLocal); got != "before" {
 		t.Errorf("n3 has %q", got)
 	}
 	c.stop("n3")
 	c.dropHistoryFile("n3")
-	c.staysOut("n3", "the region has forgotten it")
+	c.staysOut("n3", "the region has no record of it")
 	if got := c.nodes["n2"].get(t, "k", record.LevelLinearizable); got != "after" {
 		t.Errorf("n2 reads %q", got)
 	}
@@ -238,7 +238,7 @@ func TestHistoryID_Restores(t *testing.T) {
 	c.lists["n3"] = []string{"n2", "n3"}
 	c.restore(first, "n3")
 	c.start("n3", false)
-	c.ends("n3", "other founders", "same members")
+	c.ends("n3", "differ from this node's members", "same members")
 
 	delete(c.lists, "n3")
 	c.restore(first, "n3")
@@ -257,7 +257,7 @@ func TestFounders_LongerList(t *testing.T) {
 		c.start(name, true)
 	}
 	for _, name := range later {
-		c.ends(name, "other founders", "supercluster join")
+		c.ends(name, "differ from this node's members", "supercluster join")
 	}
 
 	// While the first region is down, nobody can tell them. They end when it is back.
@@ -265,7 +265,7 @@ func TestFounders_LongerList(t *testing.T) {
 	c.up(later...)
 	c.up("n1", "n2")
 	for _, name := range later {
-		c.ends(name, "founded it a second time", "supercluster join")
+		c.ends(name, "bootstrapped it again", "supercluster join")
 	}
 	c.nodes["n1"].put(t, "k", "1")
 }
@@ -275,11 +275,11 @@ func TestFounders_OneWrongListStopsOnlyItsNode(t *testing.T) {
 	c.lists["n1"], c.lists["n2"] = []string{"n1", "n2", "n3"}, []string{"n1", "n2", "n3"}
 	c.start("n3", true)
 	c.up("n1", "n2")
-	c.ends("n3", "other founders (n1, n2, n3) than the members of this node (n1, n2, n3, n4)")
+	c.ends("n3", "its founders (n1, n2, n3) differ from this node's members (n1, n2, n3, n4)")
 }
 
 func TestOldImage_OfOneNode(t *testing.T) {
-	const older = "is older than what this node acknowledged"
+	const older = "is older than the state that this node acknowledged"
 	c := newLoggedCluster(t, "n1", "n2", "n3")
 	c.up("n1", "n2", "n3")
 	name := c.follower()
@@ -337,7 +337,7 @@ func TestOldImage_OfAMajority(t *testing.T) {
 	putBack()
 	c.up("n1", "n2")
 	c.nodes["n1"].put(t, "k", "after")
-	c.staysOut("n3", "is older than what that node acknowledged")
+	c.staysOut("n3", "is older than the state that the node acknowledged")
 	c.nodes["n1"].put(t, "k", "later")
 }
 
@@ -356,5 +356,5 @@ func TestHistoryID_Upgrade(t *testing.T) {
 	c.down()
 	c.wipe("n1", "n2")
 	c.up("n1", "n2")
-	c.staysOut("n3", "one of them was in the region before")
+	c.staysOut("n3", "one of them was a member before")
 }

@@ -65,23 +65,23 @@ func (cfg *Config) fits(t *roster.Token) error {
 	own := cfg.fingerprints()
 	switch {
 	case t.Region != cfg.Region:
-		return fault.New(fault.Conflict, "the token is of region %s, and this node is configured for region %s", t.Region, cfg.Region).
-			WithHint("make the token in region %s, or set region: %s", cfg.Region, t.Region)
+		return fault.New(fault.Conflict, "the token is for region %s, but this node is configured for region %s", t.Region, cfg.Region).
+			WithHint("create the token in region %s, or set region: %s", cfg.Region, t.Region)
 	case cfg.ID != [16]byte{} && hex.EncodeToString(cfg.ID[:]) != t.RegionID:
-		return fault.New(fault.Conflict, "the token is of the region with id %s, and the identity of this node is that of %x", t.RegionID, cfg.ID).
+		return fault.New(fault.Conflict, "the token is for the region with id %s, but this node's identity belongs to region %x", t.RegionID, cfg.ID).
 			WithHint("copy the identity files from a node of the region")
 	case t.Node != cfg.Node:
-		return fault.New(fault.Conflict, "the token is for node %s, and this is node %s", t.Node, cfg.Node).WithHint("set node: %s, or make another token", t.Node)
+		return fault.New(fault.Conflict, "the token is for node %s, but this is node %s", t.Node, cfg.Node).WithHint("set node: %s, or create another token", t.Node)
 	case t.Standby && !cfg.Standby:
-		return fault.New(fault.Conflict, "the token is for a standby").WithHint("set role: standby, or make another token")
+		return fault.New(fault.Conflict, "the token is for a standby").WithHint("set role: standby, or create another token")
 	case t.KeyID != "" && t.KeyID != cfg.KeyID:
-		return fault.New(fault.Conflict, "this node lacks the secrets.key of region %s, and could not read its certificates", t.Region).
-			WithHint("copy that file from another node, and name it in secrets.key")
+		return fault.New(fault.Conflict, "this node does not have the secrets.key of region %s, so it would be unable to decrypt the region's certificates", t.Region).
+			WithHint("copy the key file from another node and set secrets.key to its path")
 	case len(t.CAs) == 0 && cfg.ClientTLS != nil:
-		return fault.New(fault.Conflict, "region %s runs without TLS, and this node with it", t.Region).WithHint("all nodes need the same: docs/guides/tls.md")
+		return fault.New(fault.Conflict, "region %s does not use TLS, but this node does", t.Region).WithHint("either all nodes use TLS or none does; see docs/guides/tls.md")
 	case len(t.CAs) > 0 && !slices.ContainsFunc(t.CAs, func(ca string) bool { return slices.Contains(own, ca) }):
-		return fault.New(fault.Conflict, "the CA of region %s has the SHA-256 fingerprint %s, and tls.client-ca of this node does not have it", t.Region, t.CAs[0]).
-			WithHint("give this node the CA of the others, and a certificate of it: docs/guides/tls.md")
+		return fault.New(fault.Conflict, "the CA of region %s has the SHA-256 fingerprint %s, which is not in this node's tls.client-ca", t.Region, t.CAs[0]).
+			WithHint("configure this node with the region's CA and a certificate issued by that CA; see docs/guides/tls.md")
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func pinned(client *tls.Config, cas []string) *tls.Config {
 				return nil
 			}
 		}
-		return fault.New(fault.Unauthenticated, "its certificate is not of the CA that the token names")
+		return fault.New(fault.Unauthenticated, "the server's certificate was not issued by the CA specified in the token")
 	}
 	return client
 }
@@ -132,7 +132,7 @@ func askToJoin(ctx context.Context, w *wire.Wire, req joinRequest, where ...map[
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fault.Wrap(fault.Unavailable, last, "no member of the region took this node in").WithHint("run the same command again")
+			return nil, fault.Wrap(fault.Unavailable, last, "no member of the region admitted this node").WithHint("run the same command again")
 		case <-time.After(dutyRetry):
 		}
 	}
@@ -145,7 +145,7 @@ func (m *Members) serveJoin(ctx context.Context, p *parts, g wire.Guest) ([]byte
 		return nil, err
 	}
 	if host, _, err := net.SplitHostPort(req.Address); err != nil || host == "" || len(req.Address) > 260 || net.ParseIP(host).IsUnspecified() {
-		return nil, fault.Field("members", "%.260q is no address at which the others can reach this node", req.Address).WithHint("listen.raft says where it listens")
+		return nil, fault.Field("members", "%.260q is not an address at which other nodes can reach this node", req.Address).WithHint("use listen.raft to set the listen address")
 	}
 	if err := g.Proves(req.Address); err != nil {
 		return nil, err
@@ -187,12 +187,12 @@ func (m *Members) admit(ctx context.Context, p *parts, d *draft, req *joinReques
 		return err
 	}
 	if level := m.r.Status().FeatureLevel; req.Level < level {
-		return fault.New(fault.Unsupported, "the region has feature level %d, and the version of this node can do %d", level, req.Level).
-			WithHint("install the version that the others run")
+		return fault.New(fault.Unsupported, "the region is at feature level %d, but this node's version supports only %d", level, req.Level).
+			WithHint("install the version that the other nodes run")
 	}
 	if m.r.cfg.ID != [16]byte{} && !req.Identity {
-		return fault.New(fault.Conflict, "the nodes of the region have identity files, and this one has none").
-			WithHint("copy them from another node, and name their folder in identity.dir")
+		return fault.New(fault.Conflict, "the nodes of the region have identity files, but this node has none").
+			WithHint("copy the files from another node and set identity.dir to their directory")
 	}
 	grant.Used, grant.Standby = true, grant.Standby || req.Standby
 	if _, err := d.Admit(grant.Offer, req.Address, roster.Hash(req.Claim), m.reports(ctx, d.Current())); err != nil {

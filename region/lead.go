@@ -153,7 +153,7 @@ func (r *Region) duty(ctx context.Context, what string, op record.Op) bool {
 	defer cancel()
 	_, err := r.Propose(ctx, op)
 	if err != nil && ctx.Err() == nil && !fault.Is(err, fault.Compacted) {
-		r.log.Warn(what+" failed; it is tried again later", "error", err)
+		r.log.Warn(what+" failed; will retry later", "error", err)
 	}
 	return err == nil
 }

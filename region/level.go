@@ -41,15 +41,15 @@ func (p *parts) allApply(need uint32) error {
 	}
 	behind := p.behind(need)
 	if len(behind) == 0 && p.manualFinish {
-		return fault.New(fault.Unsupported, "this needs feature level %d; the region has %d until its upgrade is finished", need, has).
-			WithHint("`supercluster upgrade finish` raises it")
+		return fault.New(fault.Unsupported, "this operation requires feature level %d; the region stays at level %d until its upgrade is finished", need, has).
+			WithHint("run `supercluster upgrade finish` to raise the level")
 	}
 	if len(behind) == 0 {
-		return fault.New(fault.Unavailable, "this needs feature level %d; the region has %d and is about to rise", need, has).
+		return fault.New(fault.Unavailable, "this operation requires feature level %d; the region is at level %d and is about to raise it", need, has).
 			WithHint("try again in a moment")
 	}
-	return fault.New(fault.Unsupported, "this needs feature level %d; the region has %d until %s can do it", need, has, strings.Join(behind, " and ")).
-		WithHint("upgrade every node of the region; until then what earlier versions do goes on. For a node that is lost: `supercluster upgrade finish --without NODE`")
+	return fault.New(fault.Unsupported, "this operation requires feature level %d; the region stays at level %d pending the upgrade of %s", need, has, strings.Join(behind, " and ")).
+		WithHint("upgrade every node of the region; the features of earlier versions keep working until then. If a node is lost, run `supercluster upgrade finish --without NODE`")
 }
 
 // behind lists the members below a feature level by what they said last, by name.
@@ -90,7 +90,7 @@ func (r *Region) askLevel(ctx context.Context, member string) (_ uint32, manual 
 	}
 	level, n := binary.Uvarint(answer)
 	if n <= 0 || level < uint64(record.BaseLevel) || level > 1<<31 {
-		return 0, false, fault.New(fault.Corrupt, "node %q answers with feature level % x", member, answer)
+		return 0, false, fault.New(fault.Corrupt, "node %q returned an invalid feature level: % x", member, answer)
 	}
 	return uint32(level), len(answer) > n && answer[n] == 1, nil
 }
@@ -110,7 +110,7 @@ func (r *Region) levels(ctx context.Context, p *parts) (levels map[string]uint32
 		asked.Go(func() {
 			level, byHand, err := r.askLevel(ctx, name)
 			if err != nil {
-				r.log.Debug("a node does not tell its feature level", "node", name, "error", err)
+				r.log.Debug("a node did not report its feature level", "node", name, "error", err)
 				return
 			}
 			mu.Lock()
@@ -153,20 +153,20 @@ func (a *raising) step(ctx context.Context) (done bool) {
 		slices.Sort(behind)
 		if names := strings.Join(behind, ", "); names != a.said && ctx.Err() == nil {
 			a.said = names
-			a.r.log.Info("the feature level stays as it is: not every node can do the next one", "level", has, "next", a.r.level, "waits_for", names)
+			a.r.log.Info("feature level unchanged: not every node supports the next level", "level", has, "next", a.r.level, "waits_for", names)
 		}
 		return false
 	}
 	if manual {
 		if a.said != "manual finish" {
 			a.said = "manual finish"
-			a.r.log.Info("every node can do the next feature level: `supercluster upgrade finish` raises it", "level", has, "next", lowest)
+			a.r.log.Info("every node supports the next feature level: run `supercluster upgrade finish` to raise it", "level", has, "next", lowest)
 		}
 		return false
 	}
 	if err := a.raise(ctx, has, lowest); err != nil {
 		if ctx.Err() == nil {
-			a.r.log.Warn("raising the feature level failed; it is tried again", "level", lowest, "error", err)
+			a.r.log.Warn("failed to raise the feature level; retrying", "level", lowest, "error", err)
 		}
 		return false
 	}
@@ -182,7 +182,7 @@ func (a *raising) raise(ctx context.Context, from, to uint32) error {
 		err = result.Fault(&op)
 	}
 	if err == nil {
-		a.r.log.Info("the feature level of the region rose: earlier versions can not join it any more", "from", from, "to", to)
+		a.r.log.Info("raised the feature level of the region: earlier versions can no longer join", "from", from, "to", to)
 	}
 	return err
 }
@@ -200,7 +200,7 @@ func (a *raising) finish(ctx context.Context, without []string) (uint32, error) 
 	levels, _ := a.r.levels(ctx, a.p)
 	for _, name := range without {
 		if _, member := levels[name]; !member || a.r.hears(name) {
-			return 0, fault.Field("without", "%q is no dead member of the region", name).WithHint("`supercluster members` lists them; upgrade a node that is alive")
+			return 0, fault.Field("without", "%q is not a dead member of the region", name).WithHint("run `supercluster members` to list the members; a node that is alive must be upgraded")
 		}
 	}
 	lowest, able := a.r.level, roster.Reports{}
@@ -215,8 +215,8 @@ func (a *raising) finish(ctx context.Context, without []string) (uint32, error) 
 		}
 	}
 	if len(behind) > 0 {
-		return 0, fault.New(fault.Conflict, "the feature level stays %d until %s can do more", has, strings.Join(behind, " and ")).
-			WithHint("upgrade every node first; name one that is lost with --without")
+		return 0, fault.New(fault.Conflict, "the feature level stays at %d pending the upgrade of %s", has, strings.Join(behind, " and ")).
+			WithHint("upgrade every node first; use --without to skip a lost node")
 	}
 	if err := a.p.folder.Roster().HasQuorum(able); err != nil {
 		return 0, err

@@ -41,7 +41,7 @@ func (c *cluster) settles(level uint32, behind ...string) {
 // refuses checks that nothing of a later level is proposed, and that the refusal names who lacks it.
 func (m *member) refuses(t *testing.T, lack string) {
 	t.Helper()
-	want := fmt.Sprintf("this needs feature level %d; the region has %d until %s can do it", after, before, lack)
+	want := fmt.Sprintf("this operation requires feature level %d; the region stays at level %d pending the upgrade of %s", after, before, lack)
 	_, err := m.Propose(within(t, 5*time.Second), record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.FeatureLevel}})
 	if e, ok := fault.As(err); !ok || e.Kind != fault.Unsupported || e.Message != want {
 		t.Errorf("got %v, want %s", err, want)

@@ -61,7 +61,7 @@ func (p *parts) readJSON(k record.Key, v any) (uint64, error) {
 
 func decode(data []byte, v any) error {
 	if err := json.Unmarshal(data, v); err != nil {
-		return fault.Wrap(fault.Invalid, err, "a message about members does not parse")
+		return fault.Wrap(fault.Invalid, err, "malformed membership message")
 	}
 	return nil
 }
@@ -205,7 +205,7 @@ func (m *Members) serveGuest(ctx context.Context, g wire.Guest) ([]byte, error) 
 	case g.Method == wire.MethodJoin:
 		return m.serveJoin(ctx, p, g)
 	case g.Method != wire.MethodRoster:
-		return nil, fault.New(fault.Unsupported, "guests can not call method %d", g.Method)
+		return nil, fault.New(fault.Unsupported, "non-members cannot call method %d", g.Method)
 	}
 	var req rosterRequest
 	if err := decode(g.Payload, &req); err != nil {
@@ -213,7 +213,7 @@ func (m *Members) serveGuest(ctx context.Context, g wire.Guest) ([]byte, error) 
 	}
 	list := p.folder.Roster()
 	if req.Origin != list.Origin || req.Replica >= list.Next {
-		return nil, fault.New(fault.NotFound, "this node has never known replica %d", req.Replica)
+		return nil, fault.New(fault.NotFound, "replica %d is unknown to this node", req.Replica)
 	}
 	if !list.Has(req.Replica) {
 		return encode(roster.Roster{Origin: list.Origin, Version: list.Version}), nil

@@ -79,7 +79,7 @@ func (m *Members) request(ctx context.Context, c change) (answer changed, err er
 		return answer, errStarting
 	}
 	if m.r.cfg.Dev && c.Finish == nil {
-		return answer, fault.New(fault.Unsupported, "a development region has one node").WithHint("`supercluster server` runs a region that can grow")
+		return answer, fault.New(fault.Unsupported, "a development region supports only one node").WithHint("use `supercluster server` to run a region with more nodes")
 	}
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
@@ -95,7 +95,7 @@ func (m *Members) request(ctx context.Context, c change) (answer changed, err er
 	}
 	data, err := m.r.wire.Call(ctx, name, wire.MethodChange, encode(c))
 	if fault.Is(err, fault.Deadline) {
-		return answer, fault.New(fault.OutcomeUnknown, "the leader, %s, did not answer in time", name).WithHint("run the same command again")
+		return answer, fault.New(fault.OutcomeUnknown, "the leader, %s, did not respond in time", name).WithHint("run the same command again")
 	}
 	if err == nil {
 		err = decode(data, &answer)
@@ -115,7 +115,7 @@ func (m *Members) noLeader(p *parts) error {
 	if why, ok := fault.As(list.HasQuorum(reports)); ok {
 		return fault.New(fault.Unavailable, "%s", why.Message).WithHint("%s", why.Hint)
 	}
-	return fault.New(fault.Unavailable, "the region has no leader just now; nothing was done").WithHint("try again")
+	return fault.New(fault.Unavailable, "the region currently has no leader; nothing was changed").WithHint("try again")
 }
 
 // serveChange decides on a change.
@@ -200,7 +200,7 @@ func (m *Members) invite(ctx context.Context, p *parts, d *draft, actor string, 
 	}
 	grant := roster.Grant{Offer: *offer, Hash: roster.Hash(token.Secret), Origin: d.Origin, Expires: now + roster.TokenSeconds}
 	ops = append(ops, record.TxnOp{Type: record.TxnPut, Key: grantKey(offer.Node), Value: encode(grant)})
-	if err := m.commit(ctx, p, d, actor, "a join token for "+offer.Node, ops...); err != nil {
+	if err := m.commit(ctx, p, d, actor, "created a join token for "+offer.Node, ops...); err != nil {
 		return Invitation{}, err
 	}
 	return Invitation{Token: token.Encode(), Expires: time.Unix(grant.Expires, 0), Replaces: offer.Replaces}, nil
@@ -221,7 +221,7 @@ func (p *parts) expiredGrants(ctx context.Context, except string, now int64) (op
 		return nil
 	})
 	if err == nil && valid >= maxGrants {
-		err = fault.New(fault.Exhausted, "%d join tokens were made within ten minutes, which is the limit", valid).WithHint("wait until one expires")
+		err = fault.New(fault.Exhausted, "%d join tokens were created within ten minutes, which is the limit", valid).WithHint("wait until a token expires")
 	}
 	return ops, err
 }

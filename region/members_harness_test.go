@@ -273,7 +273,7 @@ func (s *site) ask(do func(context.Context, *Members) error) (err error) {
 	s.await("an answer", func() bool {
 		all := s.machines()
 		err = do(s.t.Context(), all[rand.IntN(len(all))].Members())
-		return err == nil || !fault.KindOf(err).Retryable() && !strings.Contains(err.Error(), "must be back")
+		return err == nil || !fault.KindOf(err).Retryable() && !strings.Contains(err.Error(), "must recover first")
 	})
 	return err
 }

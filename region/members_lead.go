@@ -37,7 +37,7 @@ func (m *Members) edit(ctx context.Context, p *parts, fn func(*draft) error) (er
 	case m.turn <- struct{}{}:
 		defer func() { <-m.turn }()
 	case <-ctx.Done():
-		return fault.New(fault.Busy, "another change of members is being decided").WithHint("try again")
+		return fault.New(fault.Busy, "another membership change is in progress").WithHint("try again")
 	}
 	d := &draft{stored: &roster.Roster{}}
 	if d.group, err = p.node.Group(ctx); err != nil {
@@ -83,7 +83,7 @@ func (m *Members) commit(ctx context.Context, p *parts, d *draft, actor, message
 		return err
 	}
 	if !result.Txn.Succeeded {
-		return fault.New(fault.Unavailable, "the members changed meanwhile; nothing was done").WithHint("try again")
+		return fault.New(fault.Unavailable, "the membership changed concurrently; the request was not applied").WithHint("try again")
 	}
 	m.adopt(p, d.Roster)
 	return nil
@@ -105,13 +105,13 @@ func (m *Members) lead(ctx context.Context, p *parts) {
 		}
 		step, err := m.step(ctx, p, began)
 		if err != nil && !failed && ctx.Err() == nil {
-			m.r.log.Warn("a change of members takes another attempt", "error", err)
+			m.r.log.Warn("membership change failed; retrying", "error", err)
 		}
 		if failed = err != nil; failed || step.Action == "" {
 			continue
 		}
 		if who := step.Member; who.Name != "" {
-			m.r.log.Info("the members change", "step", step.Action, "member", who.Name, "replica", who.Replica, "role", who.Shown(), "replaces", who.ReplacesName)
+			m.r.log.Info("changing membership", "step", step.Action, "member", who.Name, "replica", who.Replica, "role", who.Shown(), "replaces", who.ReplacesName)
 		}
 		if m.stepped != nil {
 			m.stepped(ctx, step)
@@ -226,20 +226,20 @@ func (m *Members) Progress(ctx context.Context) map[string]string {
 	for _, member := range members {
 		switch report := reports[member.Replica]; {
 		case member.Leaving:
-			progress[member.Name] = "leaves as soon as a majority of the other voters is up to date"
+			progress[member.Name] = "will leave when a majority of the other voters is up to date"
 		case member.Role != roster.Joining:
 		case !report.Answers:
-			progress[member.Name] = "does not answer at " + member.Address + " yet"
+			progress[member.Name] = "is not responding at " + member.Address + " yet"
 		case report.LowDisk:
-			progress[member.Name] = "gets no vote while its disk is low: make room on it"
+			progress[member.Name] = "cannot become a voter while its disk space is low: free up space"
 		case report.UpToDate:
 			progress[member.Name] = "has caught up"
 		case newest == 0:
-			progress[member.Name] = "waits for the other members"
+			progress[member.Name] = "waiting for the other members"
 		case report.Applied == 0 && report.Received > 0:
-			progress[member.Name] = fmt.Sprintf("catches up: %.1f MiB of the state received", float64(report.Received)/(1<<20))
+			progress[member.Name] = fmt.Sprintf("catching up: %.1f MiB of the state received", float64(report.Received)/(1<<20))
 		default:
-			progress[member.Name] = fmt.Sprintf("catches up: at entry %d of %d", report.Applied, newest)
+			progress[member.Name] = fmt.Sprintf("catching up: at entry %d of %d", report.Applied, newest)
 		}
 	}
 	return progress

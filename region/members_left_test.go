@@ -75,5 +75,5 @@ func TestJoin_FolderOfARemovedNode(t *testing.T) {
 	s.must(s.useToken(cfg, s.invite("n2", "")))
 	s.must(s.remove("n2"))
 	s.settle("n1")
-	s.refused(s.useToken(cfg, s.invite("n2", "")), "a node joins with an empty one")
+	s.refused(s.useToken(cfg, s.invite("n2", "")), "joining requires an empty directory")
 }

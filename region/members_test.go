@@ -52,9 +52,9 @@ func TestJoin_Tokens(t *testing.T) {
 	cfg := s.newConfig("n2")
 	foreign, revoked := other.invite("n2", ""), s.invite("n2", "")
 	foreign.Ask = revoked.Ask
-	s.refused(s.useToken(cfg, foreign), "their ids differ")
+	s.refused(s.useToken(cfg, foreign), "the region ids differ")
 	s.must(s.remove("n2"))
-	s.refused(s.useToken(cfg, revoked), "does not know this join token")
+	s.refused(s.useToken(cfg, revoked), "unknown join token")
 
 	old := s.invite("n2", "")
 	var grant roster.Grant
@@ -67,20 +67,20 @@ func TestJoin_Tokens(t *testing.T) {
 		Then: []record.TxnOp{{Type: record.TxnPut, Key: grantKey("n2"), Value: encode(grant)}},
 	}})
 	s.must(err)
-	s.refused(s.useToken(cfg, old), "it held for ten minutes")
+	s.refused(s.useToken(cfg, old), "tokens are valid for ten minutes")
 
 	token := s.invite("n2", "")
 	s.refused(s.useToken(s.newConfig("n3"), token), "the token is for node n2")
 	taken := s.newConfig("n2")
 	taken.Members["n2"] = token.Ask["n1"]
-	s.refused(s.useToken(taken, token), "node n1 has the address")
+	s.refused(s.useToken(taken, token), "node n1 already uses the address")
 	s.settle("n1")
 
 	// The power fails between the region's answer and the identity: this folder gets its place again, and no other one does.
 	s.must(s.useToken(cfg, token))
 	s.must(os.Remove(filepath.Join(cfg.DataDir, "identity.json")))
-	s.refused(run(t, cfg).wait(t, patience), "a join that did not end")
-	s.refused(s.useToken(s.newConfig("n2"), token), "used already")
+	s.refused(run(t, cfg).wait(t, patience), "an incomplete join")
+	s.refused(s.useToken(s.newConfig("n2"), token), "has already been used")
 	s.must(s.useToken(cfg, token))
 	s.start("n2")
 	s.settle("n1", "n2")
@@ -96,18 +96,18 @@ func TestMembers_ReplacedNodesReturn(t *testing.T) {
 	verify := s.write()
 	s.cutPower("n2")
 	founder, failed, token := s.configs["n2"], s.newConfig("n2"), s.invite("n2", "n2")
-	s.refused(s.useToken(founder, token), "a node joins with an empty one")
+	s.refused(s.useToken(founder, token), "joining requires an empty directory")
 	s.must(s.useToken(failed, token))
 	s.refused(s.ask(func(ctx context.Context, m *Members) error {
 		_, err := m.Invite(ctx, "test", "n3", "n3", false)
 		return err
-	}), "one node at a time")
+	}), "only one node can be replaced at a time")
 	s.join("n2", "n2")
 	s.settle("n1", "n2", "n3")
 	s.refused(run(t, founder).wait(t, patience), "was removed from region")
 	s.refused(run(t, failed).wait(t, patience), "was removed from region")
 	founder.DataDir = t.TempDir()
-	s.refused(run(t, founder).wait(t, patience), "exists and knows node")
+	s.refused(run(t, founder).wait(t, patience), "exists and has already seen node")
 	verify()
 }
 
@@ -157,7 +157,7 @@ func TestMembers_LowDisk(t *testing.T) {
 	n1, n2 := s.node("n1"), s.node("n2")
 	s.await("the reason", func() bool {
 		_, ready := n1.parts.Load().nodeRecord("n2")
-		return ready && strings.Contains(n1.Members().Progress(t.Context())["n2"], "its disk is low")
+		return ready && strings.Contains(n1.Members().Progress(t.Context())["n2"], "its disk space is low")
 	})
 	s.settle("n1", "n2:joining")
 	n2.put(t, "a", "1")
@@ -187,8 +187,8 @@ func TestMembers_LostBeforeTheUpgrade(t *testing.T) {
 	}
 	s.await("n3 to count as dead", func() bool { return !s.node("n1").hears("n3") && !s.node("n2").hears("n3") })
 	s.refused(s.remove("n3"), "upgrade finish --without")
-	s.refused(finish(), "until n3 can do more")
-	s.refused(finish("n2", "n3"), `"n2" is no dead member`)
+	s.refused(finish(), "pending the upgrade of n3")
+	s.refused(finish("n2", "n3"), `"n2" is not a dead member`)
 	s.must(finish("n3"))
 	s.join("n3", "n3")
 	s.settle("n1", "n2", "n3")
@@ -216,7 +216,7 @@ func TestMembers_AfterRestore(t *testing.T) {
 	s.start("n1")
 	s.settle("n1")
 	token.Ask = s.configs["n1"].Members
-	s.refused(s.useToken(s.newConfig("n3"), token), "does not know this join token")
+	s.refused(s.useToken(s.newConfig("n3"), token), "unknown join token")
 	s.join("n2", "")
 	s.settle("n1", "n2")
 	s.reboot("n1", "n2")

@@ -17,23 +17,23 @@ func (r *Region) measure(m metric.Meter) error {
 		return nil
 	}
 	leaderless, err := m.Float64ObservableGauge("supercluster.region.leaderless", metric.WithUnit("s"),
-		metric.WithDescription("For how long this node has known no leader; 0 while it knows one."))
+		metric.WithDescription("Time for which this node has had no leader; 0 while it has a leader."))
 	var errs [8]error
 	errs[0] = err
 	gauge := func(i int, name, unit, what string) (g metric.Int64ObservableGauge) {
 		g, errs[i] = m.Int64ObservableGauge("supercluster.region."+name, metric.WithUnit(unit), metric.WithDescription(what))
 		return g
 	}
-	up := gauge(1, "node_up", "", "1: this node hears another node of the region; 0: it has not for 2 s. By the name of the other one; with voting=no if either has no vote.")
-	full := gauge(2, "no_space", "", "1: the region refuses growth, since the disk of one of its nodes is low; deletes work.")
-	free := gauge(3, "disk.free", "By", "Free bytes of the disk with this node's data.")
-	reserve := gauge(4, "disk.reserve", "By", "Bytes of that disk that must stay free; with less the region refuses growth.")
-	level := gauge(5, "feature_level", "", "The feature level of the region. It rises when every node can do more, and never falls.")
-	version := gauge(6, "version_level", "", "The highest feature level that the version of this node can do. The region has less until all its nodes are upgraded.")
+	up := gauge(1, "node_up", "", "1 if this node is in contact with another node of the region, 0 after 2 s without contact. By name of the other node; voting=no if either node is not a voter.")
+	full := gauge(2, "no_space", "", "1 if the region rejects writes that add data because one of its nodes is low on disk space. Deletes still work.")
+	free := gauge(3, "disk.free", "By", "Free bytes on this node's data disk.")
+	reserve := gauge(4, "disk.reserve", "By", "Bytes that must stay free on the data disk. Below this, the region rejects writes that add data.")
+	level := gauge(5, "feature_level", "", "Feature level of the region. It increases when every node supports a higher level and never decreases.")
+	version := gauge(6, "version_level", "", "Highest feature level that this node's version supports. The region's level is lower until all nodes are upgraded.")
 	members := gauge(7, "members", "", "Members of the region by role: voter, joining, standby, leaving.")
 	for _, err := range errs {
 		if err != nil {
-			return fault.Wrap(fault.Internal, err, "the metrics of the region can not be made")
+			return fault.Wrap(fault.Internal, err, "cannot create the region metrics")
 		}
 	}
 	_, err = m.RegisterCallback(func(_ context.Context, o metric.Observer) error {

@@ -36,7 +36,7 @@ func (r *Region) reach(ctx context.Context, level record.Level) (*parts, error) 
 	case record.LevelLinearizable:
 		return p, p.node.Linearize(ctx)
 	default:
-		return nil, fault.New(fault.Unsupported, "read level %d is not known to this version", level)
+		return nil, fault.New(fault.Unsupported, "read level %d is not supported by this version", level)
 	}
 }
 

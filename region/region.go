@@ -116,11 +116,11 @@ func New(cfg Config) (*Region, error) {
 	}
 	switch {
 	case cfg.Region == "":
-		return nil, fault.Field("region", "a region needs a name")
+		return nil, fault.Field("region", "a region name is required")
 	case cfg.DataDir == "":
-		return nil, fault.Field("data-dir", "a node needs a data folder")
+		return nil, fault.Field("data-dir", "a data directory is required")
 	case cfg.Dev && len(cfg.Members) != 1:
-		return nil, fault.Field("members", "a development region has one node")
+		return nil, fault.Field("members", "a development region supports only one node")
 	}
 	w, err := wire.New(wire.Config{
 		Region: cfg.Region, Node: cfg.Node, Members: cfg.Members, Listen: cfg.Listen, Listener: cfg.Listener,
@@ -156,7 +156,7 @@ func (r *Region) quiet(ctx context.Context) {
 	for _, name := range r.wire.Reachable() {
 		asked.Go(func() {
 			if _, err := r.wire.Call(ctx, name, wire.MethodHold, nil); err != nil {
-				r.log.Debug("a node does not hold its writes", "node", name, "error", err)
+				r.log.Debug("a node did not pause its writes", "node", name, "error", err)
 			}
 		})
 	}

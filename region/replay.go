@@ -83,7 +83,7 @@ func (r Replay) Merge(ctx context.Context, dir string, w io.Writer) (err error) 
 		return err
 	}
 	if want := r.Moment.Revision; want != 0 && want != head.Revision {
-		return fault.New(fault.Invalid, "revision %d is one of several that arrived from another region at once", want).WithHint("restore revision %d", head.Revision)
+		return fault.New(fault.Invalid, "revision %d is part of a batch that was imported atomically from another region", want).WithHint("restore revision %d", head.Revision)
 	}
 	head.Node, head.Version, head.Time = p.base.Node, p.base.Version, p.time.UTC()
 	_, err = writeBackup(w, &head, rows)
@@ -116,7 +116,7 @@ func (p *replayer) read(ctx context.Context, f BackupFile, full bool) error {
 		return err
 	}
 	if now, _ := p.store.Published(); in.Header.RegionID != p.base.RegionID || !p.done && in.Header.After > now.Applied {
-		return fault.New(fault.Corrupt, "the changes do not continue the files before them").WithHint("files must keep the names that the schedule gave them")
+		return fault.New(fault.Corrupt, "the incremental backup does not continue the preceding files").WithHint("do not rename the files that a schedule creates")
 	}
 	return in.Changes(func(a *record.Applied) error { return errors.Join(ctx.Err(), p.apply(a)) })
 }
@@ -128,8 +128,8 @@ func (p *replayer) apply(a *record.Applied) error {
 	}
 	entry, err := record.DecodeEntry(a.Entry)
 	if fault.Is(err, fault.Unsupported) {
-		return fault.New(fault.Unsupported, "the changes after revision %d are of a newer version", now.Positions.Data).
-			WithHint("use the version that made them, or restore with --revision %d", now.Positions.Data)
+		return fault.New(fault.Unsupported, "the changes after revision %d were written by a newer version", now.Positions.Data).
+			WithHint("use the version that wrote them, or restore with --revision %d", now.Positions.Data)
 	} else if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (p *replayer) apply(a *record.Applied) error {
 	}
 	p.time = at
 	if now, _ = p.store.Published(); !p.done && now.Positions != a.After {
-		return fault.New(fault.Corrupt, "entry %d leads to the revisions %v here, and led to %v in the region", a.Index, now.Positions, a.After)
+		return fault.New(fault.Corrupt, "replaying entry %d produced revisions %v, but the region recorded %v", a.Index, now.Positions, a.After)
 	}
 	return nil
 }

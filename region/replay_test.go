@@ -102,11 +102,11 @@ func TestReplay(t *testing.T) {
 		text          string
 	}{
 		{full, flipped, fault.Corrupt, "checksum"},
-		{full, all[:len(all)-1], fault.Corrupt, "ends early"},
-		{full, changes(entries[0].Index, entries[1:]), fault.Corrupt, "do not continue"},
-		{full, changes(base.AppliedIndex, entries[len(entries)-1:]), fault.Corrupt, "leads to the revisions"},
+		{full, all[:len(all)-1], fault.Corrupt, "is truncated"},
+		{full, changes(entries[0].Index, entries[1:]), fault.Corrupt, "does not continue"},
+		{full, changes(base.AppliedIndex, entries[len(entries)-1:]), fault.Corrupt, "produced revisions"},
 		{full, changes(base.AppliedIndex, []record.Applied{{Index: end.AppliedIndex, Entry: newerEntry}}), fault.Unsupported, "newer version"},
-		{newerFull.Bytes(), all, fault.Unsupported, "use the version that made it"},
+		{newerFull.Bytes(), all, fault.Unsupported, "use the version that created the backup"},
 		{all, all, fault.Invalid, "not a full backup"},
 	} {
 		if _, err := merge(backup.Moment{}, c.full, c.changes); !fault.Is(err, c.kind) || !strings.Contains(err.Error(), c.text) {

@@ -87,7 +87,7 @@ func drained(in *backup.Reader) error {
 	n, err := in.Read(one[:])
 	switch {
 	case n > 0:
-		return fault.New(fault.Corrupt, "the backup holds more than one snapshot stream")
+		return fault.New(fault.Corrupt, "the backup contains more than one snapshot stream")
 	case errors.Is(err, io.EOF):
 		return nil
 	default:
@@ -117,7 +117,7 @@ func compareStore(s *store.Store, c *BackupContent) error {
 	}
 	h := &c.Header
 	if hex.EncodeToString(summary.RegionID[:]) != h.RegionID || summary.Positions != (record.Positions{System: h.SystemRevision, Data: h.Revision}) {
-		return fault.New(fault.Corrupt, "the state of the backup is not the one that its header names")
+		return fault.New(fault.Corrupt, "the state in the backup does not match the backup header")
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ type Restored struct {
 // member is restored from the same file; none of them may have run since. What the backup's region was told to do before, its
 // old members included, has no part in it: the log is a new one, of replicas with new ids.
 func RestoreBackup(ctx context.Context, cfg RestoreConfig) (Restored, error) {
-	cfg.say("checking the backup")
+	cfg.say("verifying the backup")
 	whole, err := cfg.readThrough()
 	if err != nil {
 		return Restored{}, err
@@ -194,16 +194,16 @@ func (cfg *RestoreConfig) mayRestore(h *backup.Header) (id [16]byte, err error) 
 	}
 	switch {
 	case cfg.ID == [16]byte{} && h.Federated:
-		return id, fault.New(fault.Conflict, "the backup is of region %s (%s), which exchanges with others, and the configuration names no identity", h.Region, h.RegionID).
-			WithHint("put the key files that `supercluster region init` made for it in place, and name their folder in identity.dir; they are in no backup")
+		return id, fault.New(fault.Conflict, "the backup is of region %s (%s), which is federated, but the configuration specifies no identity", h.Region, h.RegionID).
+			WithHint("backups do not contain the key files that `supercluster region init` created: copy them to this node and set identity.dir to their directory")
 	case cfg.ID != [16]byte{} && cfg.ID != id:
-		return id, fault.New(fault.Conflict, "the backup is of region %s (%s), and the identity is that of region %x", h.Region, h.RegionID, cfg.ID).
-			WithHint("restore a backup of this region, or name the identity files of region %s", h.RegionID)
+		return id, fault.New(fault.Conflict, "the backup is of region %s (%s), but the identity files belong to region %x", h.Region, h.RegionID, cfg.ID).
+			WithHint("restore a backup of this region, or use the identity files of region %s", h.RegionID)
 	case cfg.Region != h.Region && cfg.ID == [16]byte{}:
-		return id, fault.New(fault.Conflict, "the backup is of region %q, and the configuration is for region %q", h.Region, cfg.Region).
+		return id, fault.New(fault.Conflict, "the backup is of region %q, but the configuration is for region %q", h.Region, cfg.Region).
 			WithHint("restore a backup of this region, or set region: %s", h.Region)
 	case !slices.Contains(cfg.Members, cfg.Node):
-		return id, fault.Field("members", "node %q is no member", cfg.Node)
+		return id, fault.Field("members", "node %q is not a member", cfg.Node)
 	}
 	return id, nil
 }
@@ -280,9 +280,9 @@ func (cfg *RestoreConfig) rewrite(w io.Writer, change *state.Restore, whole *Bac
 	switch {
 	case err != nil:
 	case again != *whole:
-		err = fault.New(fault.Conflict, "the backup changed while it was read").WithHint("copy it to where nobody writes, and restore again")
+		err = fault.New(fault.Conflict, "the backup changed while it was being read").WithHint("copy it to a location where it is not modified, and restore again")
 	case content.Sum() != whole.ContentHash:
-		err = fault.New(fault.Internal, "the restored state has the content hash %x, and the backup %x", content.Sum(), whole.ContentHash)
+		err = fault.New(fault.Internal, "the restored state has content hash %x, but the backup has %x", content.Sum(), whole.ContentHash)
 	}
 	if err != nil {
 		return sum, err
@@ -298,12 +298,12 @@ func OpenBackup(path string) (io.ReadCloser, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			kind = fault.NotFound
 		}
-		return nil, fault.Wrap(kind, err, "the backup %s cannot be opened", path).
-			WithHint("name a file that `supercluster backup create` wrote, and that this user may read")
+		return nil, fault.Wrap(kind, err, "cannot open backup %s", path).
+			WithHint("specify a file that was created by `supercluster backup create` and is readable by this user")
 	}
 	if info, err := f.Stat(); err == nil && info.IsDir() {
 		f.Close()
-		return nil, fault.New(fault.Invalid, "%s is a folder, not a backup", path).WithHint("name one file: `supercluster backup ls %s` lists them", path)
+		return nil, fault.New(fault.Invalid, "%s is a directory, not a backup file", path).WithHint("specify one file; run `supercluster backup ls %s` to list them", path)
 	}
 	return f, nil
 }

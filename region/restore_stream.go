@@ -31,7 +31,7 @@ func RestoreStream(ctx context.Context, cfg RestoreConfig) (Restored, error) {
 		defer copied.Close()
 	}
 	if _, known := fault.As(err); err != nil && !known {
-		err = fault.Wrap(fault.Unavailable, err, "the backup cannot be copied into %s", cfg.DataDir)
+		err = fault.Wrap(fault.Unavailable, err, "cannot copy the backup into %s", cfg.DataDir)
 	}
 	if err != nil {
 		return Restored{}, err

@@ -67,7 +67,7 @@ func (a *Archive) Close() { a.storage.close() }
 // succeeded; empty if there is none.
 func (a *Archive) Warning() string {
 	if b, ok := a.storage.(*bucket); ok && b.retains.Load() {
-		return "bucket " + b.name + " keeps deleted files as old versions, so `keep` frees no space: " +
+		return "bucket " + b.name + " retains deleted files as noncurrent versions, so `keep` does not free any space: " +
 			"add a lifecycle rule that expires noncurrent versions, or allow s3:DeleteObjectVersion"
 	}
 	return ""
@@ -89,7 +89,7 @@ func (a *Archive) Contents(ctx context.Context) (scheduled []File, other []Entry
 			other = append(other, Entry{name, size})
 		}
 		if len(scheduled) > maxListed {
-			return fault.New(fault.TooLarge, "%s has more than %d backup files", a.target, maxListed).WithHint("give each schedule a place of its own")
+			return fault.New(fault.TooLarge, "%s has more than %d backup files", a.target, maxListed).WithHint("use a separate location for each schedule")
 		}
 		return nil
 	})
@@ -165,7 +165,7 @@ func (a *Archive) readBack(ctx context.Context, name string, want []byte) (size 
 	defer r.Close()
 	got := sha256.New()
 	if size, err = io.Copy(got, r); err == nil && !bytes.Equal(got.Sum(nil), want) {
-		err = fault.New(fault.Corrupt, "%s gave back other bytes than were written", a.target).WithHint("check the storage and what lies on the way to it")
+		err = fault.New(fault.Corrupt, "the data read back from %s differs from the data written", a.target).WithHint("check the storage and the network path to it")
 	}
 	return size, err
 }

@@ -82,7 +82,7 @@ func TestArchive_RoundTrip(t *testing.T) {
 		_, err := read(ctx, a, f)
 		wantFault(t, err, fault.Invalid, "--age-key")
 		_, err = read(ctx, a, f, must(age.GenerateX25519Identity()))
-		wantFault(t, err, fault.Denied, "another key")
+		wantFault(t, err, fault.Denied, "a different key")
 		must(0, a.Remove(ctx, f))
 		_, err = read(ctx, a, f, key)
 		wantFault(t, err, fault.NotFound, "")
@@ -116,15 +116,15 @@ func TestBucket_Faults(t *testing.T) {
 		{"slow", "PUT", func(_ http.ResponseWriter, r *http.Request) {
 			_, _ = io.Copy(io.Discard, r.Body)
 			<-r.Context().Done()
-		}, fault.Unavailable, "too slow"},
+		}, fault.Unavailable, "timed out"},
 		{"upload-ends", "PUT", func(w http.ResponseWriter, r *http.Request) {
 			r.Body = io.NopCloser(io.LimitReader(r.Body, 1000))
 			real.ServeHTTP(w, r)
 			panic(http.ErrAbortHandler)
-		}, fault.Unavailable, "failed in writing"},
-		{"upload-lost", "PUT", func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }, fault.NotFound, "has lost an object"},
-		{"download-ends", "GET", answer(func(b []byte) []byte { return b[:len(b)/2] }), fault.Unavailable, "failed in reading"},
-		{"other-bytes", "GET", answer(bytes.ToUpper), fault.Corrupt, "other bytes"},
+		}, fault.Unavailable, "failed while writing"},
+		{"upload-lost", "PUT", func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }, fault.NotFound, "an object is missing"},
+		{"download-ends", "GET", answer(func(b []byte) []byte { return b[:len(b)/2] }), fault.Unavailable, "failed while reading"},
+		{"other-bytes", "GET", answer(bytes.ToUpper), fault.Corrupt, "differs from the data written"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -151,7 +151,7 @@ func TestBucket_Faults(t *testing.T) {
 	_, err := open(t, "s3://backups", accessTo(endpoint, tests3.Secret+"x")).Put(t.Context(), nil, writing(content))
 	wantFault(t, err, fault.Denied, "denies writing")
 	_, err = open(t, "s3://missing", accessTo(endpoint, tests3.Secret)).List(t.Context())
-	wantFault(t, err, fault.NotFound, "create it first")
+	wantFault(t, err, fault.NotFound, "create the bucket first")
 }
 
 // TestAccess_NoFallback: with incomplete credentials there is no client, so nothing can be asked for the rest.
@@ -162,12 +162,12 @@ func TestAccess_NoFallback(t *testing.T) {
 	partial := filepath.Join(t.TempDir(), "credentials")
 	must(0, os.WriteFile(partial, []byte("[default]\naws_access_key_id = a\naws_secret_access_key = "+tests3.Secret), 0o600))
 	for text, access := range map[string]Access{
-		"AWS_SECRET_ACCESS_KEY":    accessTo(unused.URL, ""),
-		"AWS_ENDPOINT_URL":         accessTo("", tests3.Secret),
-		"is no URL":                accessTo(strings.Replace(unused.URL, "//", "//a:"+tests3.Secret+"@", 1), tests3.Secret),
-		"needs a credentials file": {Getenv: whole.Getenv, Profile: "other"},
-		"with endpoint_url":        {Getenv: whole.Getenv, File: partial},
-		"cannot be read":           {Getenv: whole.Getenv, File: partial + "x"},
+		"AWS_SECRET_ACCESS_KEY":       accessTo(unused.URL, ""),
+		"AWS_ENDPOINT_URL":            accessTo("", tests3.Secret),
+		"must be a URL":               accessTo(strings.Replace(unused.URL, "//", "//a:"+tests3.Secret+"@", 1), tests3.Secret),
+		"requires a credentials file": {Getenv: whole.Getenv, Profile: "other"},
+		"with endpoint_url":           {Getenv: whole.Getenv, File: partial},
+		"cannot be read":              {Getenv: whole.Getenv, File: partial + "x"},
 	} {
 		_, err := Open("s3://backups", access)
 		wantFault(t, err, fault.Invalid, text)

@@ -46,7 +46,7 @@ type bucket struct {
 func openBucket(target string, access Access) (*bucket, error) {
 	name, prefix, _ := strings.Cut(strings.TrimPrefix(target, "s3://"), "/")
 	if s3utils.CheckValidBucketNameStrict(name) != nil {
-		return nil, fault.New(fault.Invalid, "the bucket's name is not valid").WithHint("write s3://BUCKET/PREFIX")
+		return nil, fault.New(fault.Invalid, "the bucket name is not valid").WithHint("use the form s3://BUCKET/PREFIX")
 	}
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"
@@ -63,7 +63,7 @@ func openBucket(target string, access Access) (*bucket, error) {
 		Secure: c.endpoint.Scheme == "https", Region: c.region, Transport: b.endpoint, MaxRetries: attempts, BucketLookup: c.addressing,
 	})
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "the S3 endpoint cannot be used: %v", err)
+		return nil, fault.New(fault.Invalid, "invalid S3 endpoint: %v", err)
 	}
 	b.client.SetS3EnableDualstack(strings.Contains(c.endpoint.Host, "dualstack"))
 	return b, nil
@@ -176,21 +176,21 @@ func (b *bucket) fault(doing string, err error) error {
 	where := "bucket " + b.name + " at " + b.endpoint.lastHost()
 	switch answer := minio.ToErrorResponse(err); {
 	case slices.Contains(virtualHostCodes, answer.Code):
-		return fault.New(fault.Invalid, "%s requires the bucket's name in the host name: %s", where, answer.Code).
+		return fault.New(fault.Invalid, "%s requires the bucket name in the host name: %s", where, answer.Code).
 			WithHint("set addressing_style = virtual in the credentials file, or AWS_S3_ADDRESSING_STYLE=virtual")
 	case answer.Code == minio.AuthorizationHeaderMalformed || answer.StatusCode == http.StatusMovedPermanently:
-		return fault.New(fault.Invalid, "%s rejects the region of the request: %v", where, err).
-			WithHint("set endpoint_url and region to those of the bucket")
+		return fault.New(fault.Invalid, "%s rejected the S3 region of the request: %v", where, err).
+			WithHint("set endpoint_url and region to match the bucket")
 	case answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized:
-		return fault.New(fault.Denied, "%s denies %s: %s", where, doing, answer.Code).
-			WithHint("check the credentials and the clock; a schedule must be allowed to list, get, put and delete objects")
+		return fault.New(fault.Denied, "%s denied access while %s: %s", where, doing, answer.Code).
+			WithHint("check the credentials and the system clock; a schedule requires permission to list, get, put and delete objects")
 	case answer.Code == minio.NoSuchBucket:
-		return fault.New(fault.NotFound, "there is no %s", where).WithHint("create it first")
+		return fault.New(fault.NotFound, "%s does not exist", where).WithHint("create the bucket first")
 	case answer.StatusCode == http.StatusNotFound:
-		return fault.New(fault.NotFound, "%s has lost an object", where).WithHint("check its lifecycle rules, and who else deletes there")
+		return fault.New(fault.NotFound, "an object is missing from %s", where).WithHint("check the bucket's lifecycle rules and whether another client deletes objects from it")
 	case errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded):
-		return fault.New(fault.Unavailable, "%s is too slow in %s", where, doing).WithHint("check the S3 server and the network, then try again")
+		return fault.New(fault.Unavailable, "%s timed out while %s", where, doing).WithHint("check the S3 server and the network, then try again")
 	default:
-		return fault.New(fault.Unavailable, "%s failed in %s: %v", where, doing, err).WithHint("check the S3 server and the network, then try again")
+		return fault.New(fault.Unavailable, "%s failed while %s: %v", where, doing, err).WithHint("check the S3 server and the network, then try again")
 	}
 }

@@ -53,12 +53,12 @@ func (a Access) account() (account, error) {
 		// The rest of the value is not shown: it may be a secret.
 		if at := strings.IndexFunc(values[s.key], func(r rune) bool { return r < ' ' || r > unicode.MaxASCII && !unicode.IsLetter(r) }); at >= 0 {
 			return account{}, fault.New(fault.Invalid, "the value of %s (%s) contains %#U", s.key, s.variable, []rune(values[s.key][at:])[0]).
-				WithHint("remove it: word processors and web pages add such characters")
+				WithHint("remove the character; word processors and web pages often insert such characters")
 		}
 	}
 	u, err := url.Parse(values["endpoint_url"])
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
-		return account{}, fault.New(fault.Invalid, "the S3 endpoint is no URL of the form https://HOST[:PORT]")
+		return account{}, fault.New(fault.Invalid, "the S3 endpoint must be a URL of the form https://HOST[:PORT]")
 	}
 	c := account{endpoint: u, region: values["region"], key: values["aws_access_key_id"], secret: values["aws_secret_access_key"], token: values["aws_session_token"]}
 	c.addressing, err = addressingStyle(values["addressing_style"], u)
@@ -71,14 +71,14 @@ func (a Access) values() (map[string]string, error) {
 		return profileValues(file, cmp.Or(a.Profile, "default"))
 	}
 	if a.Profile != "" {
-		return nil, fault.New(fault.Invalid, "profile %q needs a credentials file", a.Profile).WithHint("name one by backup.credentials or AWS_SHARED_CREDENTIALS_FILE")
+		return nil, fault.New(fault.Invalid, "profile %q requires a credentials file", a.Profile).WithHint("specify the file with backup.credentials or AWS_SHARED_CREDENTIALS_FILE")
 	}
 	values := map[string]string{}
 	for _, s := range settings {
 		values[s.key] = strings.TrimSpace(a.Getenv(s.variable)) // an environment file with CRLF leaves a CR
 		if s.required && values[s.key] == "" {
-			return nil, fault.New(fault.Invalid, "there is no S3 endpoint with credentials: %s is not set", s.variable).
-				WithHint("set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file by backup.credentials or AWS_SHARED_CREDENTIALS_FILE")
+			return nil, fault.New(fault.Invalid, "the S3 endpoint or credentials are missing: %s is not set", s.variable).
+				WithHint("set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or specify a file with backup.credentials or AWS_SHARED_CREDENTIALS_FILE")
 		}
 	}
 	return values, nil
@@ -92,7 +92,7 @@ func addressingStyle(style string, endpoint *url.URL) (minio.BucketLookupType, e
 		return minio.BucketLookupPath, nil
 	case "virtual":
 		if _, err := netip.ParseAddr(endpoint.Hostname()); err == nil {
-			return 0, fault.New(fault.Invalid, "addressing_style virtual needs an endpoint with a host name, not an IP address")
+			return 0, fault.New(fault.Invalid, "addressing_style virtual requires an endpoint with a host name, not an IP address")
 		}
 		return minio.BucketLookupDNS, nil
 	default:

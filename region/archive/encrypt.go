@@ -21,7 +21,7 @@ func Recipients(keys []string) ([]age.Recipient, error) {
 	}
 	all, err := age.ParseRecipients(strings.NewReader(strings.Join(keys, "\n")))
 	if err != nil {
-		return nil, fault.Field("recipients", "are not all public keys of age")
+		return nil, fault.Field("recipients", "must all be age public keys")
 	}
 	return all, nil
 }
@@ -55,7 +55,7 @@ func Decrypt(file io.ReadCloser, keys []age.Identity) (content io.ReadCloser, er
 	case string(front) != ageMagic:
 		return faultReader{in, file, func(err error) error { return err }}, nil
 	case len(keys) == 0:
-		return nil, fault.New(fault.Invalid, "the backup is encrypted").WithHint("name the file with a recipient's private key by --age-key")
+		return nil, fault.New(fault.Invalid, "the backup is encrypted").WithHint("use --age-key to specify a file that contains a recipient's private key")
 	}
 	plain, err := age.Decrypt(in, keys...)
 	if err != nil {
@@ -69,9 +69,9 @@ func decryptFault(err error) error {
 		return err
 	}
 	if _, other := errors.AsType[*age.NoIdentityMatchError](err); other {
-		return fault.New(fault.Denied, "the backup is encrypted for another key").WithHint("use the private key of a recipient that the schedule had at that time")
+		return fault.New(fault.Denied, "the backup is encrypted for a different key").WithHint("use the private key of a recipient that was in the schedule when the backup was created")
 	}
-	return fault.New(fault.Corrupt, "the encrypted backup is damaged: %v", err).WithHint("this file cannot be restored: use another backup")
+	return fault.New(fault.Corrupt, "the encrypted backup is corrupt: %v", err).WithHint("this file cannot be restored: use another backup")
 }
 
 // faultReader converts the errors of a reader, except io.EOF.

@@ -95,12 +95,12 @@ func (d folder) fault(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return fault.New(fault.Exhausted, "the disk of %s is full", d).WithHint("make room, or keep fewer backups")
+		return fault.New(fault.Exhausted, "the disk of %s is full", d).WithHint("free up disk space, or keep fewer backups")
 	case errors.Is(err, fs.ErrNotExist):
 		kind = fault.NotFound
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		kind = fault.Denied
 	}
-	return fault.New(kind, "folder %s: %v", d, cmp.Or(errors.Unwrap(err), err)).
-		WithHint("it must exist, be the same on every node, and be writable by the server's user")
+	return fault.New(kind, "directory %s: %v", d, cmp.Or(errors.Unwrap(err), err)).
+		WithHint("the directory must exist, be shared by all nodes, and be writable by the server's user")
 }

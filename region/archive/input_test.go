@@ -56,7 +56,7 @@ func TestFiles_ErrorsNameTheFlaw(t *testing.T) {
 	key := identity.String()
 	for flaw, text := range map[string]string{
 		"line 2 is a public key": "# a\r" + identity.Recipient().String(), "only comments": "# a\n", "U+0022": `"` + key + `"`,
-		"line 1 is cut off": key[:40] + "\n" + key[40:], "code fence": "```\n" + key, "encrypted file": "-----BEGIN AGE ENCRYPTED FILE-----",
+		"line 1 is truncated": key[:40] + "\n" + key[40:], "code fence": "```\n" + key, "encrypted file": "-----BEGIN AGE ENCRYPTED FILE-----",
 		"SSH": "-----BEGIN OPENSSH PRIVATE KEY-----",
 	} {
 		_, err := Identities(written(t, text))

@@ -75,8 +75,8 @@ func (s Span) Gap(files []File) error {
 	if !later {
 		return nil
 	}
-	return fault.New(fault.Corrupt, "a file of changes is lost: the one after %s", s.end()).
-		WithHint("restore up to there with --revision %d, or a moment after the next full backup", end.Revision)
+	return fault.New(fault.Corrupt, "the incremental backup after %s is missing", s.end()).
+		WithHint("restore up to the gap with --revision %d, or restore a point in time after the next full backup", end.Revision)
 }
 
 func (s Span) end() string { return moment(s.Until, s.End().Revision) }
@@ -90,7 +90,7 @@ func moment(t time.Time, revision uint64) string {
 func Plan(files []File, m backup.Moment) (Span, error) {
 	first := slices.IndexFunc(files, File.Full)
 	if first < 0 {
-		return Span{}, fault.New(fault.NotFound, "there is no full backup").WithHint("`supercluster backup ls` shows what a folder or bucket has")
+		return Span{}, fault.New(fault.NotFound, "no full backup found").WithHint("run `supercluster backup ls` to list the backups in a directory or bucket")
 	}
 	byIndex, newest := sortedByIndex(files), files[len(files)-1]
 	var nearest Span
@@ -111,19 +111,19 @@ func Plan(files []File, m backup.Moment) (Span, error) {
 		}
 	}
 	if nearest.Files == nil {
-		return Span{}, fault.New(fault.NotFound, "%s is before the first backup, which is of %s", m, moment(files[first].Time, files[first].Revision)).
-			WithHint("choose that or a later one")
+		return Span{}, fault.New(fault.NotFound, "%s is before the first backup, taken at %s", m, moment(files[first].Time, files[first].Revision)).
+			WithHint("choose that point in time or a later one")
 	}
 	return Span{}, cmp.Or(nearest.Gap(files), unreached(m, nearest, newest))
 }
 
 func unreached(m backup.Moment, nearest Span, newest File) error {
 	if !m.Newest() && !newest.Time.After(nearest.Until) {
-		return fault.New(fault.NotFound, "%s is after the last backup, which reaches to %s", m, nearest.end()).
-			WithHint("leave out --at and --revision to restore that; no file is written while nothing changes")
+		return fault.New(fault.NotFound, "%s is after the last backup, which ends at %s", m, nearest.end()).
+			WithHint("omit --at and --revision to restore the latest state; no backup file is written while nothing changes")
 	}
-	return fault.New(fault.NotFound, "no backup has %s: those before it reach to %s", m, nearest.end()).
-		WithHint("restore that with --at, or see `supercluster backup ls` for later ones")
+	return fault.New(fault.NotFound, "no backup covers %s: the preceding backups end at %s", m, nearest.end()).
+		WithHint("restore that point in time with --at, or run `supercluster backup ls` to find later backups")
 }
 
 // Expired returns the files of one schedule that are no longer kept. The newest keep full backups stay, and so do all since a time:

@@ -63,7 +63,7 @@ func TestPlan(t *testing.T) {
 		{at{Revision: 9}, 0, "before the first backup"},
 		{at{Time: second(51)}, 0, "after the last backup"},
 		{at{Revision: 51}, 0, "after the last backup"},
-		{at{Revision: 30}, 0, "no backup has revision 30"},
+		{at{Revision: 30}, 0, "no backup covers revision 30"},
 		{at{Revision: 18}, 15, "--revision 10"},
 		{at{}, 45, "--revision 40"},
 		{at{}, 40, "no backup has the newest state"},

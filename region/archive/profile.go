@@ -19,7 +19,7 @@ const maxCredentials = 1 << 20
 func profileValues(file, profile string) (map[string]string, error) {
 	values, err := readProfile(file, profile)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "the credentials file cannot be read: %v", err)
+		return nil, fault.New(fault.Invalid, "cannot read the credentials file: %v", err)
 	}
 	var missing []string
 	for _, s := range settings {
@@ -32,9 +32,9 @@ func profileValues(file, profile string) (map[string]string, error) {
 	}
 	e := fault.New(fault.Invalid, "%s has no section [%s] with endpoint_url, aws_access_key_id and aws_secret_access_key", file, profile)
 	if values == nil {
-		return nil, e.WithHint("the line [%s] is missing: the format is that of ~/.aws/credentials, not CSV, JSON or shell", profile)
+		return nil, e.WithHint("the line [%s] is missing: use the format of ~/.aws/credentials, not CSV, JSON or shell syntax", profile)
 	}
-	return nil, e.WithHint("the section lacks %s: write each as KEY = VALUE on its own line", strings.Join(missing, " and "))
+	return nil, e.WithHint("the section is missing %s: write each setting as KEY = VALUE on its own line", strings.Join(missing, " and "))
 }
 
 var (
@@ -88,7 +88,7 @@ func readLines(r io.Reader) ([]string, error) {
 		return nil, err
 	}
 	if len(text) > maxCredentials {
-		return nil, fmt.Errorf("it is larger than %d bytes", maxCredentials)
+		return nil, fmt.Errorf("the file is larger than %d bytes", maxCredentials)
 	}
 	if text, err = syntax.Text(text); err != nil {
 		return nil, err

@@ -16,18 +16,18 @@ func LooksLikeURL(text string) bool { return urlLike.MatchString(text) }
 // CheckTarget rejects a target that is neither a local path nor s3://BUCKET/PREFIX. The error
 // repeats only the scheme, since a URL may contain a password.
 func CheckTarget(target string) error {
-	const forms = "write s3://BUCKET/PREFIX for any S3-compatible store, or a local path; ./ before a path with a colon keeps it local"
+	const forms = "use s3://BUCKET/PREFIX for any S3-compatible store, or a local path; prefix a local path that contains a colon with ./"
 	m := urlLike.FindStringSubmatch(target)
 	switch {
 	case target == "":
-		return fault.New(fault.Invalid, "the location of the backups is empty").WithHint(forms)
+		return fault.New(fault.Invalid, "the backup location is empty").WithHint(forms)
 	case IsBucket(target) && strings.ContainsAny(target, "?#"):
-		return fault.New(fault.Invalid, "the URL of a bucket takes no query or fragment").WithHint("the endpoint and the region belong in the credentials")
+		return fault.New(fault.Invalid, "a bucket URL must not have a query or fragment").WithHint("set the endpoint and the region in the credentials")
 	case IsBucket(target) || m == nil:
 		return nil
 	case m[1]+m[2] == "":
 		return fault.New(fault.Invalid, "a path on another host is not supported for backups").WithHint(forms)
 	default:
-		return fault.New(fault.Invalid, "the location begins with %q like a URL, but not with s3://", m[1]+m[2]+":").WithHint(forms)
+		return fault.New(fault.Invalid, "the location starts with %q like a URL, but only s3:// is supported", m[1]+m[2]+":").WithHint(forms)
 	}
 }

@@ -100,11 +100,11 @@ func TestBackup_KindsOfWrong(t *testing.T) {
 		kind fault.Kind
 		text string
 	}{
-		{later, fault.Unsupported, "has format 2, this version knows 1 (if it was made by a newer version, use that one"},
-		{[]byte("hello\n"), fault.Invalid, "this is no backup"},
-		{nil, fault.Invalid, "this is no backup"},
-		{file[:20], fault.Corrupt, "ends early, in its header"},
-		{file[:len(file)-100], fault.Corrupt, "ends early"},
+		{later, fault.Unsupported, "has format 2; this version supports 1 (if a newer version created the backup, use that version"},
+		{[]byte("hello\n"), fault.Invalid, "not a backup file"},
+		{nil, fault.Invalid, "not a backup file"},
+		{file[:20], fault.Corrupt, "is truncated in its header"},
+		{file[:len(file)-100], fault.Corrupt, "is truncated"},
 	} {
 		if _, _, err := readAll(c.file); !fault.Is(err, c.kind) || !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%.20q: %v", c.file, err)

@@ -44,7 +44,7 @@ func WriteChanges(w io.Writer, h *Header, entries []record.Applied) error {
 // Changes calls fn with each entry of a file of changes, and succeeds if the file is whole. fn may keep the entry.
 func (b *Reader) Changes(fn func(*record.Applied) error) error {
 	if b.Header.After == 0 {
-		return damaged("this is a full backup, not a file of changes")
+		return damaged("this is a full backup, not an incremental backup")
 	}
 	last := b.Header.After
 	for n := uint64(0); ; n++ {
@@ -53,11 +53,11 @@ func (b *Reader) Changes(fn func(*record.Applied) error) error {
 		case errors.Is(err, io.EOF) && n == b.Trailer.Rows && last == b.Header.AppliedIndex:
 			return nil
 		case errors.Is(err, io.EOF):
-			return damaged("the changes end at entry %d, not %d", last, b.Header.AppliedIndex)
+			return damaged("the incremental backup ends at entry %d, expected %d", last, b.Header.AppliedIndex)
 		case err != nil:
 			return err
 		case e.Index <= last:
-			return damaged("the changes have entry %d after entry %d", e.Index, last)
+			return damaged("the incremental backup has entry %d after entry %d", e.Index, last)
 		}
 		last = e.Index
 		if err := fn(e); err != nil {
@@ -78,7 +78,7 @@ func (b *Reader) change() (*record.Applied, error) {
 	}
 	cuts, size := int(le.Uint16(head[24:])), le.Uint32(head[26:])
 	if size > maxEntry {
-		return nil, damaged("a change says that it has %d bytes", size)
+		return nil, damaged("a change has an invalid length of %d bytes", size)
 	}
 	rest := make([]byte, 2*cuts+int(size))
 	if err := fill(b, rest, "changes"); err != nil {

@@ -80,10 +80,10 @@ func damaged(form string, args ...any) error {
 func appendHeader(dst []byte, h *Header) ([]byte, error) {
 	text, err := json.Marshal(h)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the header of a backup cannot be encoded")
+		return nil, fault.Wrap(fault.Internal, err, "cannot encode the backup header")
 	}
 	if len(text) > maxHeader {
-		return nil, fault.New(fault.TooLarge, "the header of the backup has %d bytes, the limit is %d", len(text), maxHeader)
+		return nil, fault.New(fault.TooLarge, "the backup header has %d bytes; the limit is %d", len(text), maxHeader)
 	}
 	dst = append(append(dst, magic...), format)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(text)))
@@ -97,19 +97,19 @@ func ReadHeader(r io.Reader) (Header, error) {
 	front := make([]byte, len(magic)+1+4)
 	err := fill(r, front, "header")
 	if !bytes.HasPrefix(front, []byte(magic)) && (err == nil || fault.Is(err, fault.Corrupt)) {
-		return h, fault.New(fault.Invalid, "this is no backup: it begins with % x", front[:len(magic)]).
-			WithHint("name a file that `supercluster backup create` wrote")
+		return h, fault.New(fault.Invalid, "not a backup file: it starts with % x", front[:len(magic)]).
+			WithHint("specify a file created by `supercluster backup create`")
 	}
 	if err != nil {
 		return h, err
 	}
 	if f := front[len(magic)]; f != format {
-		return h, fault.New(fault.Unsupported, "the backup has format %d, this version knows %d", f, format).
-			WithHint("if it was made by a newer version, use that one; if not, the file is damaged")
+		return h, fault.New(fault.Unsupported, "the backup has format %d; this version supports %d", f, format).
+			WithHint("if a newer version created the backup, use that version; otherwise the file is corrupt")
 	}
 	size := binary.LittleEndian.Uint32(front[len(magic)+1:])
 	if size > maxHeader {
-		return h, damaged("the header of the backup is damaged: it says that it has %d bytes", size)
+		return h, damaged("the backup header is corrupt: invalid length of %d bytes", size)
 	}
 	rest := make([]byte, size+4)
 	if err := fill(r, rest, "header"); err != nil {
@@ -117,10 +117,10 @@ func ReadHeader(r io.Reader) (Header, error) {
 	}
 	text := rest[:size]
 	if sum := crc32.Update(crc32.Checksum(front, castagnoli), castagnoli, text); sum != binary.LittleEndian.Uint32(rest[size:]) {
-		return h, damaged("the header of the backup is damaged")
+		return h, damaged("the backup header is corrupt")
 	}
 	if err := json.Unmarshal(text, &h); err != nil {
-		return h, damaged("the header of the backup does not parse: %v", err)
+		return h, damaged("cannot parse the backup header: %v", err)
 	}
 	_, err = h.ID()
 	return h, err
@@ -130,7 +130,7 @@ func ReadHeader(r io.Reader) (Header, error) {
 func (h *Header) ID() (id [16]byte, err error) {
 	raw, err := hex.DecodeString(h.RegionID)
 	if err != nil || len(raw) != len(id) {
-		return id, damaged("the backup names no region: %q", h.RegionID)
+		return id, damaged("the backup has an invalid region id: %q", h.RegionID)
 	}
 	copy(id[:], raw)
 	return id, nil
@@ -139,7 +139,7 @@ func (h *Header) ID() (id [16]byte, err error) {
 // ReadTrailer reads the trailer at the end of a backup of a size, without the blocks before it.
 func ReadTrailer(r io.ReaderAt, size int64) (Trailer, error) {
 	if size < trailerSize+digestSize {
-		return Trailer{}, damaged("the backup ends early")
+		return Trailer{}, damaged("the backup is truncated")
 	}
 	b := make([]byte, trailerSize)
 	if _, err := r.ReadAt(b, size-trailerSize-digestSize); err != nil {
@@ -158,7 +158,7 @@ func appendTrailer(dst []byte, t *Trailer) []byte {
 
 func decodeTrailer(b []byte) (t Trailer, err error) {
 	if crc32.Checksum(b[:trailerSize-4], castagnoli) != binary.LittleEndian.Uint32(b[trailerSize-4:]) {
-		return t, damaged("the backup has no whole end: it is cut off or damaged")
+		return t, damaged("the backup has no valid trailer: the file is truncated or corrupt")
 	}
 	t.Rows, t.Bytes = binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])
 	copy(t.Hash[:], b[16:])
@@ -172,7 +172,7 @@ func fill(r io.Reader, b []byte, part string) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return damaged("the backup ends early, in its %s", part)
+		return damaged("the backup is truncated in its %s", part)
 	default:
 		return fmt.Errorf("read the backup: %w", err)
 	}

@@ -25,7 +25,7 @@ func (m Moment) String() string {
 	case m.Revision != 0:
 		return fmt.Sprintf("revision %d", m.Revision)
 	case m.Newest():
-		return "the newest state"
+		return "the latest state"
 	default:
 		return m.Time.UTC().Format(time.RFC3339Nano)
 	}

@@ -35,7 +35,7 @@ type Reader struct {
 func NewReader(r io.Reader) (*Reader, error) {
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(blockBytes), zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "decompression cannot begin")
+		return nil, fault.Wrap(fault.Internal, err, "cannot initialize decompression")
 	}
 	b := &Reader{r: r, digest: sha256.New(), zstd: decoder, decoded: make([]byte, 0, blockBytes)}
 	b.Header, err = ReadHeader(io.TeeReader(r, b.digest))
@@ -69,7 +69,7 @@ func (b *Reader) next() error {
 	}
 	size, want := binary.LittleEndian.Uint32(head[:]), binary.LittleEndian.Uint32(head[4:])
 	if size > maxFrame {
-		return damaged("block %d of the backup is damaged: it says that it has %d bytes", b.blocks, size)
+		return damaged("block %d of the backup is corrupt: invalid length of %d bytes", b.blocks, size)
 	}
 	if uint32(cap(b.frame)) < size {
 		b.frame = make([]byte, size)
@@ -79,7 +79,7 @@ func (b *Reader) next() error {
 		return err
 	}
 	if sum := crc32.Update(crc32.Checksum(head[:4], castagnoli), castagnoli, b.frame); sum != want {
-		return damaged("block %d of the backup has checksum %08x, not %08x", b.blocks, sum, want)
+		return damaged("block %d of the backup has checksum %08x, expected %08x", b.blocks, sum, want)
 	}
 	b.digest.Write(head[:])
 	b.digest.Write(b.frame)
@@ -89,7 +89,7 @@ func (b *Reader) next() error {
 	}
 	block, err := b.zstd.DecodeAll(b.frame, b.decoded[:0])
 	if err != nil || len(block) == 0 {
-		return damaged("block %d of the backup does not decompress: %v", b.blocks-1, err)
+		return damaged("cannot decompress block %d of the backup: %v", b.blocks-1, err)
 	}
 	b.block = block
 	b.bytes += uint64(len(block))
@@ -112,12 +112,12 @@ func (b *Reader) tail() error {
 	}
 	switch {
 	case !bytes.Equal(got, b.digest.Sum(nil)):
-		return damaged("the digest of the backup is wrong")
+		return damaged("the backup digest does not match")
 	case t.Bytes != b.bytes:
-		return damaged("the backup has %d bytes of state, not %d", b.bytes, t.Bytes)
+		return damaged("the backup has %d bytes of state, expected %d", b.bytes, t.Bytes)
 	}
 	if n, _ := io.ReadFull(b.r, got[:1]); n > 0 {
-		return damaged("something follows the end of the backup")
+		return damaged("unexpected data after the end of the backup")
 	}
 	b.Trailer = t
 	return io.EOF

@@ -28,7 +28,7 @@ type Writer struct {
 func NewWriter(w io.Writer, h *Header) (*Writer, error) {
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithWindowSize(blockBytes))
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "compression cannot begin")
+		return nil, fault.Wrap(fault.Internal, err, "cannot initialize compression")
 	}
 	head, err := appendHeader(nil, h)
 	if err != nil {

@@ -49,13 +49,13 @@ func (f *Folder) mayBegin(ctx context.Context, cfg FolderConfig) error {
 		return err
 	}
 	if cfg.Standby {
-		return fault.New(fault.Conflict, "data folder %s is empty, and a standby founds no region", cfg.Dir).
-			WithHint("`supercluster members add %s --role standby` makes the token for `supercluster join`", cfg.Node)
+		return fault.New(fault.Conflict, "data directory %s is empty, and a standby cannot bootstrap a region", cfg.Dir).
+			WithHint("create a token with `supercluster members add %s --role standby`, then run `supercluster join`", cfg.Node)
 	}
 	if !cfg.Bootstrap && !cfg.Dev {
-		return fault.New(fault.Conflict, "data folder %s is empty", cfg.Dir).
-			WithHint("first start of a new region: add --bootstrap on every node; if this node had data before, " +
-				"its disk is lost or not mounted: bring it back, do not bootstrap; a further node or a replacement begins with `supercluster join`")
+		return fault.New(fault.Conflict, "data directory %s is empty", cfg.Dir).
+			WithHint("to start a new region, add --bootstrap on every node; if this node had data before, " +
+				"its disk is lost or not mounted: recover the disk and do not bootstrap; to add or replace a node, use `supercluster join`")
 	}
 	if len(cfg.Members) == 1 || cfg.Probe == nil {
 		return nil
@@ -99,8 +99,8 @@ func (f *Folder) replaced() error {
 	if there, err := os.Stat(filepath.Join(f.dir, lockName)); err == nil && os.SameFile(locked, there) {
 		return nil
 	}
-	return fault.New(fault.Conflict, "data folder %s was replaced while the node waited, as when a disk is mounted", f.dir).
-		WithHint("start the node again")
+	return fault.New(fault.Conflict, "data directory %s was replaced while the node was waiting, for example by mounting a disk", f.dir).
+		WithHint("restart the node")
 }
 
 // probeUntil probes the other members until their answers are enough for a decision or an error.
@@ -110,7 +110,7 @@ func probeUntil(ctx context.Context, cfg FolderConfig, judge func([]probed) (dec
 	for {
 		answers := probeMembers(ctx, cfg)
 		if ctx.Err() != nil {
-			return fault.Wrap(fault.Canceled, ctx.Err(), "the start was given up while the other members were asked")
+			return fault.Wrap(fault.Canceled, ctx.Err(), "startup was canceled while contacting the other members")
 		}
 		if decided, err := judge(answers); decided || err != nil {
 			return err
@@ -132,7 +132,7 @@ func mayBeNew(cfg FolderConfig, answers []probed) (may bool, err error) {
 		case ProbeKnown:
 			return false, knownFault(cfg, a.member)
 		case ProbeRestored:
-			err = fault.New(fault.Conflict, "node %q answers that region %q began again from a backup, and data folder %s is empty", a.member, cfg.Region, cfg.Dir).
+			err = fault.New(fault.Conflict, "node %q reports that region %q was restored from a backup, but data directory %s is empty", a.member, cfg.Region, cfg.Dir).
 				WithHint("restore this node from the same backup, then start it: `supercluster backup restore FILE --config CONFIG`")
 		case ProbeStarting, ProbeUnsure:
 			unsure = true
@@ -164,9 +164,9 @@ func mayGoOn(ctx context.Context, cfg FolderConfig, own roster.History) error {
 }
 
 func knownFault(cfg FolderConfig, member string) error {
-	return fault.New(fault.Conflict, "node %q answers that region %q exists and knows node %q", member, cfg.Region, cfg.Node).
-		WithHint("this node's disk was lost or is not mounted, or it was restored from a backup a second time while the others went on: bring its data " +
-			"folder back; what it had acknowledged must not be forgotten. A further node or a replacement begins with `supercluster join`")
+	return fault.New(fault.Conflict, "node %q reports that region %q exists and has already seen node %q", member, cfg.Region, cfg.Node).
+		WithHint("this node's disk is lost or not mounted, or the node was restored from a backup again while the others kept running: recover its data " +
+			"directory, because acknowledged writes must not be lost. To add or replace a node, use `supercluster join`")
 }
 
 // probed is the result of probing a member.
@@ -208,14 +208,14 @@ func (w *waiting) say(answers []probed, now time.Time) {
 	w.at, w.remind = now, min(2*w.remind, lastRemind)
 	reasons := make([]any, 0, len(answers))
 	for _, a := range answers {
-		reason := "it cannot say yet whether the region knows this node: it is starting, or its region has no leader"
+		reason := "cannot tell yet whether this node is new: the member is starting, or its region has no leader"
 		switch {
 		case a.err != nil:
 			reason = a.err.Error()
 		case a.result == ProbeNew:
-			reason = "it says that this node is new"
+			reason = "confirmed that this node is new"
 		}
 		reasons = append(reasons, slog.String(a.member, reason))
 	}
-	w.log.Warn("this node starts once another member says that the region does not know it", reasons...)
+	w.log.Warn("waiting for another member to confirm that this node is new to the region", reasons...)
 }

@@ -65,13 +65,13 @@ func TestFolder_BeginsOnceAnotherMemberAgrees(t *testing.T) {
 		{"all start at once", []ProbeResult{none, ProbeNew}, []ProbeResult{none, none, ProbeNew}, ""},
 		{"the others start an hour later", many(3600, none, ProbeNew), many(3600, none, ProbeNew), ""},
 		{"one is down for good", []ProbeResult{ProbeNew}, []ProbeResult{none}, ""},
-		{"all start at once, and two of the disks are lost", []ProbeResult{ProbeNew}, []ProbeResult{none, none, none, ProbeStarting, ProbeKnown}, "exists and knows"},
+		{"all start at once, and two of the disks are lost", []ProbeResult{ProbeNew}, []ProbeResult{none, none, none, ProbeStarting, ProbeKnown}, "exists and has already seen"},
 		{"the region runs without this node", []ProbeResult{ProbeUnsure, ProbeNew}, []ProbeResult{none}, ""},
-		{"a lost disk while the others are up", []ProbeResult{ProbeKnown}, []ProbeResult{ProbeKnown}, "exists and knows"},
-		{"a lost disk while one is up", []ProbeResult{none}, []ProbeResult{ProbeKnown}, "exists and knows"},
-		{"a lost disk while none is up", many(100, none, ProbeKnown), []ProbeResult{none}, "exists and knows"},
-		{"a restart of all with one disk not mounted", []ProbeResult{none, ProbeStarting, ProbeStarting, ProbeKnown}, []ProbeResult{none, none, ProbeStarting}, "exists and knows"},
-		{"two disks not mounted", []ProbeResult{ProbeNew}, []ProbeResult{ProbeKnown}, "exists and knows"},
+		{"a lost disk while the others are up", []ProbeResult{ProbeKnown}, []ProbeResult{ProbeKnown}, "exists and has already seen"},
+		{"a lost disk while one is up", []ProbeResult{none}, []ProbeResult{ProbeKnown}, "exists and has already seen"},
+		{"a lost disk while none is up", many(100, none, ProbeKnown), []ProbeResult{none}, "exists and has already seen"},
+		{"a restart of all with one disk not mounted", []ProbeResult{none, ProbeStarting, ProbeStarting, ProbeKnown}, []ProbeResult{none, none, ProbeStarting}, "exists and has already seen"},
+		{"two disks not mounted", []ProbeResult{ProbeNew}, []ProbeResult{ProbeKnown}, "exists and has already seen"},
 		{"a restored region", []ProbeResult{ProbeUnsure, ProbeRestored}, []ProbeResult{ProbeNew}, "restore this node from the same backup"},
 	}
 	for _, tt := range tests {
@@ -149,7 +149,7 @@ func TestFolder_MountedWhileItWaits(t *testing.T) {
 			}
 			return ProbeNew, nil // it has lost its disk as well
 		}
-		if _, err := OpenFolder(t.Context(), cfg); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "was replaced while the node waited") {
+		if _, err := OpenFolder(t.Context(), cfg); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "was replaced while the node was waiting") {
 			t.Errorf("%v", err)
 		}
 		f, err := OpenFolder(t.Context(), cfg)
@@ -186,7 +186,7 @@ func TestFolder_RestoredMember(t *testing.T) {
 				if err == nil {
 					f.Close()
 				}
-				if (err != nil) != tt.refused || err != nil && !strings.Contains(err.Error(), "exists and knows") {
+				if (err != nil) != tt.refused || err != nil && !strings.Contains(err.Error(), "exists and has already seen") {
 					t.Errorf("%v, want refused %v", err, tt.refused)
 				}
 				if o.says != ProbeRestored {

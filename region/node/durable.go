@@ -114,8 +114,8 @@ func (f guardedFactory) Create(cfg config.NodeHostConfig, batch raftio.MessageHa
 	return guardedTransport{f.TransportFactory.Create(cfg, checked, func(c pb.Chunk) bool {
 		defer func() {
 			if cause := recover(); cause != nil {
-				f.n.Fail(fault.New(fault.Exhausted, "the region's state can not be stored in %s: %v", cfg.NodeHostDir, cause).
-					WithHint("make room on the disk for three times the state, then start the node again"))
+				f.n.Fail(fault.New(fault.Exhausted, "cannot store the region's state in %s: %v", cfg.NodeHostDir, cause).
+					WithHint("free up disk space for three times the size of the state, then restart the node"))
 			}
 		}()
 		if c.ChunkId == 0 {

@@ -13,13 +13,13 @@ import (
 func startFault(dir string, err error) error {
 	switch {
 	case errors.Is(err, dragonboat.ErrInvalidShardSettings):
-		return fault.Wrap(fault.Conflict, err, "the Raft log in %s was made for other members", dir).
-			WithHint("its identity.json is that of another folder: bring the right one back, or replace the node")
+		return fault.Wrap(fault.Conflict, err, "the Raft log in %s was created for different members", dir).
+			WithHint("identity.json belongs to another data directory: restore the correct file, or replace the node")
 	case errors.Is(err, dragonboat.ErrReplicaRemoved):
 		return fault.Wrap(fault.Conflict, err, "this node was removed from its region")
 	default:
-		return fault.Wrap(fault.Internal, err, "the Raft log in %s can not be opened%s", dir, emptyLogs(dir)).
-			WithHint("a log belongs to one version's settings; the cause names the difference, or what is damaged: then %s", replaceHint)
+		return fault.Wrap(fault.Internal, err, "cannot open the Raft log in %s%s", dir, emptyLogs(dir)).
+			WithHint("a log can only be opened with the settings of the version that created it; the cause shows the mismatch or the corruption. If the log is corrupt, %s", replaceHint)
 	}
 }
 
@@ -29,8 +29,8 @@ func panicFault(dir string, cause any) error {
 	if !ok {
 		err = fmt.Errorf("%v", cause)
 	}
-	return fault.Wrap(fault.Internal, err, "the Raft log in %s can not be opened%s", dir, emptyLogs(dir)).
-		WithHint("the cause names what is wrong; if something is damaged: %s", replaceHint)
+	return fault.Wrap(fault.Internal, err, "cannot open the Raft log in %s%s", dir, emptyLogs(dir)).
+		WithHint("see the cause for details; if the log is corrupt, %s", replaceHint)
 }
 
 // refusal is why Dragonboat did not take a proposal or a read.

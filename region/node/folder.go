@@ -143,7 +143,7 @@ func (f *Folder) open(ctx context.Context, cfg FolderConfig) error {
 			return err
 		}
 		if cfg.Bootstrap {
-			cfg.Log.Info("the data folder is in use since an earlier start: --bootstrap changes nothing", "data_dir", f.dir)
+			cfg.Log.Info("the data directory is already initialized: --bootstrap has no effect", "data_dir", f.dir)
 		}
 		if err := errors.Join(f.dropRestore(), f.dropClaim()); err != nil {
 			return err
@@ -161,20 +161,20 @@ func parseIdentity(dir string, data []byte) (identity, error) {
 	var id identity
 	d := json.NewDecoder(bytes.NewReader(data))
 	if err := d.Decode(&id); err != nil {
-		return id, fault.Wrap(fault.Corrupt, err, "%s in data folder %s does not parse", identityName, dir).
-			WithHint("restore the file; without it the node must not vote again")
+		return id, fault.Wrap(fault.Corrupt, err, "%s in data directory %s is malformed", identityName, dir).
+			WithHint("restore the file; without it, the node must not vote again")
 	}
 	if id.Format != folderFormat && id.Format != rosterFormat {
-		return id, fault.New(fault.Unsupported, "data folder %s has format %d, this version knows %d", dir, id.Format, rosterFormat).
-			WithHint("start the version that wrote it")
+		return id, fault.New(fault.Unsupported, "data directory %s has format %d; this version supports %d", dir, id.Format, rosterFormat).
+			WithHint("run the version that wrote the data directory")
 	}
 	sum, err := id.sum()
 	if err != nil || id.Checksum != "" && id.Checksum != sum {
-		return id, fault.New(fault.Corrupt, "%s in data folder %s is damaged", identityName, dir).WithHint(replaceHint)
+		return id, fault.New(fault.Corrupt, "%s in data directory %s is corrupt", identityName, dir).WithHint(replaceHint)
 	}
 	raw, err := hex.DecodeString(id.RegionID)
 	if err != nil || len(raw) != 0 && len(raw) != 16 || id.Replica == 0 || id.Boot == 0 {
-		return id, fault.New(fault.Corrupt, "%s in data folder %s is damaged", identityName, dir).WithHint(replaceHint)
+		return id, fault.New(fault.Corrupt, "%s in data directory %s is corrupt", identityName, dir).WithHint(replaceHint)
 	}
 	return id, nil
 }
@@ -185,27 +185,27 @@ func (f *Folder) belongs(cfg FolderConfig) error {
 	founders := slices.Sorted(maps.Keys(id.Members))
 	switch {
 	case id.Region != cfg.Region:
-		return fault.New(fault.Conflict, "data folder %s belongs to region %q, not %q", f.dir, id.Region, cfg.Region).
-			WithHint("set region: %s, or another data-dir", id.Region)
+		return fault.New(fault.Conflict, "data directory %s belongs to region %q, not %q", f.dir, id.Region, cfg.Region).
+			WithHint("set region: %s, or use a different data-dir", id.Region)
 	case id.Node != cfg.Node:
-		return fault.New(fault.Conflict, "data folder %s belongs to node %q, not %q", f.dir, id.Node, cfg.Node).
-			WithHint("set node: %s, or another data-dir", id.Node)
+		return fault.New(fault.Conflict, "data directory %s belongs to node %q, not %q", f.dir, id.Node, cfg.Node).
+			WithHint("set node: %s, or use a different data-dir", id.Node)
 	case id.Removed:
 		return f.removedFault()
 	case id.Roster == nil && slices.ContainsFunc(founders, func(name string) bool { return !slices.Contains(cfg.Members, name) }):
-		return fault.New(fault.Conflict, "the region was made with other members: %v", founders).
-			WithHint("keep them in members, which has their addresses; `supercluster members remove` takes a node out")
+		return fault.New(fault.Conflict, "the region was bootstrapped with different members: %v", founders).
+			WithHint("keep them in the members setting, which provides their addresses; use `supercluster members remove` to remove a node")
 	case id.RegionID != "" && cfg.RegionID != [16]byte{} && id.RegionID != hex.EncodeToString(cfg.RegionID[:]):
-		return fault.New(fault.Conflict, "data folder %s belongs to region id %s, and the identity is that of %x", f.dir, id.RegionID, cfg.RegionID).
-			WithHint("name the identity files of region %s, or another data-dir", id.RegionID)
+		return fault.New(fault.Conflict, "data directory %s belongs to region id %s, but the identity files belong to region %x", f.dir, id.RegionID, cfg.RegionID).
+			WithHint("use the identity files of region %s, or a different data-dir", id.RegionID)
 	}
 	if !id.Started {
 		return nil
 	}
 	for _, name := range []string{raftName, stateName} {
 		if _, err := os.Stat(filepath.Join(f.dir, name)); err != nil {
-			return fault.Wrap(fault.Corrupt, err, "data folder %s has lost its %s folder", f.dir, name).
-				WithHint("a node that forgot what it promised must not vote: restore the folder")
+			return fault.Wrap(fault.Corrupt, err, "data directory %s is missing its %s subdirectory", f.dir, name).
+				WithHint("restore the subdirectory; a node that has lost its Raft state must not vote")
 		}
 	}
 	return nil
@@ -231,8 +231,8 @@ func holdsOnly(dir string, names ...string) error {
 	}
 	for _, e := range entries {
 		if !slices.Contains(names, e.Name()) {
-			return fault.New(fault.Conflict, "data folder %s holds %q but no %s: it is not a node's", dir, e.Name(), identityName).
-				WithHint("set data-dir to an empty folder, or restore %s", identityName)
+			return fault.New(fault.Conflict, "data directory %s contains %q but no %s: it does not belong to a node", dir, e.Name(), identityName).
+				WithHint("set data-dir to an empty directory, or restore %s", identityName)
 		}
 	}
 	return nil
@@ -274,7 +274,7 @@ func (f *Folder) save() error {
 	f.id.Checksum = sum
 	data, marshal := json.MarshalIndent(f.id, "", "  ")
 	if err = errors.Join(err, marshal); err != nil {
-		return fault.Wrap(fault.Internal, err, "the identity can not be encoded")
+		return fault.Wrap(fault.Internal, err, "cannot encode the node identity")
 	}
 	if err := writeDurably(f.dir, identityName, append(data, '\n')); err != nil {
 		return folderFault(f.dir, err)
@@ -338,7 +338,7 @@ func (f *Folder) SetRegionID(id [16]byte) error {
 		f.id.RegionID = text
 		return f.save()
 	default:
-		return fault.New(fault.Corrupt, "data folder %s belongs to region id %s, but its log is that of %s", f.dir, f.id.RegionID, text)
+		return fault.New(fault.Corrupt, "data directory %s belongs to region id %s, but its log belongs to %s", f.dir, f.id.RegionID, text)
 	}
 }
 

@@ -111,7 +111,7 @@ func (h *HistoryFile) load(id *identity) (*storedHistory, error) {
 	default:
 		var file checkedHistory
 		if json.Unmarshal(data, &file) != nil || historySum(file.History) != file.Checksum || json.Unmarshal(file.History, stored) != nil {
-			return nil, fault.New(fault.Corrupt, "%s in data folder %s is damaged", historyName, h.dir).WithHint(replaceHint)
+			return nil, fault.New(fault.Corrupt, "%s in data directory %s is corrupt", historyName, h.dir).WithHint(replaceHint)
 		}
 	}
 	if stored.Stage == roster.StageNew && stored.Boot < id.Boot && id.RegionID != "" {
@@ -168,8 +168,8 @@ func (h *HistoryFile) CaughtUp(id roster.HistoryID) error {
 	var other error
 	err := h.update(func(s *storedHistory) bool {
 		if s.ID != "" && s.ID != id.ID {
-			other = fault.New(fault.Conflict, "data folder %s belongs to history %s, but the members that it now reaches have another one", h.dir, s.ID).
-				WithHint("the region was started a second time; stop its nodes and see docs/operations/runbook.md, \"Nodes have different histories\"")
+			other = fault.New(fault.Conflict, "data directory %s belongs to history %s, but the reachable members have a different history", h.dir, s.ID).
+				WithHint("the region was bootstrapped twice; stop its nodes and see docs/operations/runbook.md, \"Nodes have different histories\"")
 			return false
 		}
 		changed := s.HistoryID != id || !s.Ready

@@ -71,7 +71,7 @@ func (f *Folder) Retire() error {
 
 func (f *Folder) removedFault() error {
 	return fault.New(fault.Conflict, "node %s was removed from region %s", f.id.Node, f.id.Region).
-		WithHint("disable its service and delete its data folder %s, which is of no use any more; with an empty folder the machine can join again", f.dir)
+		WithHint("disable its service and delete its data directory %s, which can no longer be used; the machine can join again with an empty directory", f.dir)
 }
 
 // self is this node as far as the Raft group names it.
@@ -112,7 +112,7 @@ func Join(dir string, t *roster.Token, admit func(claim string) (*roster.Roster,
 	}
 	self := members.Named(t.Node)
 	if self == nil || self.Claim != roster.Hash(claim) {
-		return 0, fault.New(fault.Internal, "the region admitted node %s, and does not list it", t.Node)
+		return 0, fault.New(fault.Internal, "the region admitted node %s but does not list it as a member", t.Node)
 	}
 	f.id = identity{
 		Format: rosterFormat, Region: t.Region, RegionID: t.RegionID, Node: t.Node, Replica: self.Replica, Boot: 1, Claim: self.Claim, Roster: members,
@@ -126,8 +126,8 @@ func (f *Folder) joinedWith(t *roster.Token) error {
 	case id.Removed:
 		return f.removedFault()
 	case id.Claim == "" || id.RegionID != t.RegionID || id.Node != t.Node || id.Replica < t.Lowest:
-		return fault.New(fault.Conflict, "data folder %s is that of node %s of region %s, and a node joins with an empty one", f.dir, id.Node, id.Region).
-			WithHint("move it away, or set another data-dir; the token was not used")
+		return fault.New(fault.Conflict, "data directory %s belongs to node %s of region %s; joining requires an empty directory", f.dir, id.Node, id.Region).
+			WithHint("move the directory away, or use a different data-dir; the token was not used")
 	}
 	return nil
 }
@@ -159,8 +159,8 @@ func (f *Folder) dropClaim() error {
 // joinUnfinished refuses a folder without an identity in which a join has begun.
 func joinUnfinished(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, claimName)); err == nil {
-		return fault.New(fault.Conflict, "data folder %s holds a join that did not end", dir).
-			WithHint("run `supercluster join` again; to give it up, remove the folder")
+		return fault.New(fault.Conflict, "data directory %s contains an incomplete join", dir).
+			WithHint("run `supercluster join` again, or remove the directory to cancel the join")
 	}
 	return nil
 }

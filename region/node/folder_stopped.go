@@ -15,7 +15,7 @@ func OpenStopped(dir string) (*Folder, error) {
 	path := filepath.Join(dir, identityName)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil, fault.New(fault.NotFound, "%s is not the data directory of a node: it has no %s", dir, identityName).
-			WithHint("name the data-dir of the node's configuration")
+			WithHint("specify the data-dir from the node's configuration")
 	}
 	lock, err := lockFolder(dir)
 	if err != nil {
@@ -31,7 +31,7 @@ func OpenStopped(dir string) (*Folder, error) {
 	case f.id.Removed:
 		err = f.removedFault()
 	case !f.id.Started:
-		err = fault.New(fault.NotFound, "%s has no state yet", dir).WithHint("use the data directory of a node that has served")
+		err = fault.New(fault.NotFound, "%s has no state yet", dir).WithHint("use the data directory of a node that has been running")
 	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())

@@ -101,20 +101,20 @@ func TestFolder_Refuses(t *testing.T) {
 		text    string
 	}{
 		{"an empty folder without bootstrap", nil, nil, fault.Conflict, "add --bootstrap"},
-		{"bootstrap while a member knows the node", nil, says(ProbeKnown), fault.Conflict, `"n3" answers that region "dc1" exists`},
+		{"bootstrap while a member knows the node", nil, says(ProbeKnown), fault.Conflict, `"n3" reports that region "dc1" exists`},
 		{"bootstrap while the region was restored", nil, says(ProbeRestored), fault.Conflict, `restore this node from the same backup`},
 		{"another node's folder", begin, func(c *FolderConfig) { c.Node = "n1" }, fault.Conflict, `belongs to node "n2", not "n1"`},
 		{"another region's folder", begin, func(c *FolderConfig) { c.Region = "dc2" }, fault.Conflict, `belongs to region "dc1", not "dc2"`},
 		{"another region's id", func(t *testing.T, dir string) {
 			edit(t, dir, func(id map[string]any) { id["region_id"] = strings.Repeat("07", 16) })
-		}, func(c *FolderConfig) { c.RegionID = [16]byte{8} }, fault.Conflict, "belongs to region id 07070707070707070707070707070707, and the identity is that of 0800"},
+		}, func(c *FolderConfig) { c.RegionID = [16]byte{8} }, fault.Conflict, "belongs to region id 07070707070707070707070707070707, but the identity files belong to region 0800"},
 		{"other members", begin, func(c *FolderConfig) { c.Members = []string{"n1", "n2"} }, fault.Conflict, "other members"},
-		{"somebody's files", func(t *testing.T, dir string) { write(t, dir, "thesis.txt", "x") }, func(c *FolderConfig) { c.Bootstrap = true }, fault.Conflict, "not a node's"},
+		{"somebody's files", func(t *testing.T, dir string) { write(t, dir, "thesis.txt", "x") }, func(c *FolderConfig) { c.Bootstrap = true }, fault.Conflict, "does not belong to a node"},
 		{"a newer format", func(t *testing.T, dir string) { edit(t, dir, func(id map[string]any) { id["format"] = 99 }) }, nil, fault.Unsupported, "format 99"},
-		{"a torn identity", func(t *testing.T, dir string) { write(t, dir, identityName, `{"format":1,`) }, nil, fault.Corrupt, "does not parse"},
-		{"an identity without numbers", func(t *testing.T, dir string) { edit(t, dir, func(id map[string]any) { id["replica"] = 0 }) }, nil, fault.Corrupt, "damaged"},
-		{"a lost log", func(t *testing.T, dir string) { begin(t, dir); os.RemoveAll(filepath.Join(dir, raftName)) }, nil, fault.Corrupt, "lost its raft folder"},
-		{"a lost state", func(t *testing.T, dir string) { begin(t, dir); os.RemoveAll(filepath.Join(dir, stateName)) }, nil, fault.Corrupt, "lost its state folder"},
+		{"a torn identity", func(t *testing.T, dir string) { write(t, dir, identityName, `{"format":1,`) }, nil, fault.Corrupt, "is malformed"},
+		{"an identity without numbers", func(t *testing.T, dir string) { edit(t, dir, func(id map[string]any) { id["replica"] = 0 }) }, nil, fault.Corrupt, "is corrupt"},
+		{"a lost log", func(t *testing.T, dir string) { begin(t, dir); os.RemoveAll(filepath.Join(dir, raftName)) }, nil, fault.Corrupt, "missing its raft subdirectory"},
+		{"a lost state", func(t *testing.T, dir string) { begin(t, dir); os.RemoveAll(filepath.Join(dir, stateName)) }, nil, fault.Corrupt, "missing its state subdirectory"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -185,8 +185,8 @@ func TestStoredRegionID(t *testing.T) {
 		{"a node that knows it", func(t *testing.T, dir string) {
 			edit(t, dir, func(id map[string]any) { id["region_id"] = "07000000000000000000000000000000" })
 		}, [16]byte{7}, ""},
-		{"somebody's files", func(t *testing.T, dir string) { write(t, dir, "thesis.txt", "x") }, [16]byte{}, "not a node's"},
-		{"a torn identity", func(t *testing.T, dir string) { write(t, dir, identityName, "{") }, [16]byte{}, "does not parse"},
+		{"somebody's files", func(t *testing.T, dir string) { write(t, dir, "thesis.txt", "x") }, [16]byte{}, "does not belong to a node"},
+		{"a torn identity", func(t *testing.T, dir string) { write(t, dir, identityName, "{") }, [16]byte{}, "is malformed"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -20,9 +20,9 @@ type OtherRegionError struct {
 // Error says how the member differs.
 func (e *OtherRegionError) Error() string {
 	if len(e.Theirs.Founders) == 0 {
-		return "it belongs to a region with other members"
+		return "the member belongs to a region with different members"
 	}
-	return fmt.Sprintf("it belongs to a region with the founders %s", strings.Join(e.Theirs.Founders, ", "))
+	return fmt.Sprintf("the member belongs to a region founded by %s", strings.Join(e.Theirs.Founders, ", "))
 }
 
 // checkFounders looks for members that belong to another region of the same name. It returns an
@@ -54,19 +54,19 @@ func checkFounders(cfg FolderConfig, own roster.History, answers []probed) (wait
 
 func otherRegionFault(cfg FolderConfig, own roster.History, member string, theirs *roster.History) error {
 	const restore = "restore every member from the same backup and with the same members; "
-	const join = "to add this node to the region, start with an empty data folder and `supercluster join`: " +
-		"`supercluster members add %s` makes the token"
+	const join = "to add this node to the region, start with an empty data directory and `supercluster join`: " +
+		"create the token with `supercluster members add %s`"
 	if slices.Equal(own.Founders, theirs.Founders) {
 		return fault.New(fault.Conflict, "node %q of region %q was not restored from the same backup as this node", member, cfg.Region).
 			WithHint(restore+join, cfg.Node)
 	}
-	founders, first := "", "all founders need the same members; "
+	founders, first := "", "all founders must have the same members setting; "
 	if len(theirs.Founders) > 0 {
 		founders = " (" + strings.Join(theirs.Founders, ", ") + ")"
 	}
 	if own.Origin > 1 {
 		first = restore
 	}
-	return fault.New(fault.Conflict, "node %q answers that region %q exists with other founders%s than the members of this node (%s)",
+	return fault.New(fault.Conflict, "node %q reports that region %q exists, and its founders%s differ from this node's members (%s)",
 		member, cfg.Region, founders, strings.Join(own.Founders, ", ")).WithHint(first+join, cfg.Node)
 }

@@ -59,7 +59,7 @@ func (n *Node) Change(ctx context.Context, g roster.Group, s roster.Step) error 
 		case s.Action == roster.Promote:
 			return n.host.SyncRequestAddReplica(ctx, shard, id, host, g.Change)
 		case s.Action != roster.Remove:
-			return fault.New(fault.Internal, "%q is no change of the Raft group", s.Action)
+			return fault.New(fault.Internal, "%q is not a valid Raft membership change", s.Action)
 		case id == n.cfg.Folder.Replica():
 			n.Hold(ctx)
 			n.handOver()

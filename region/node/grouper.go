@@ -110,7 +110,7 @@ func (g *grouper) propose(ctx context.Context, op record.Op) (record.Result, err
 	}
 	p := &pending{op: op, size: opSize(&op), ctx: ctx, done: make(chan answer, 1)}
 	if limit := record.MaxBytes([]record.Op{op}); p.size > limit {
-		return record.Result{}, fault.New(fault.TooLarge, "an operation of %d bytes is over the limit of %d", p.size, limit)
+		return record.Result{}, fault.New(fault.TooLarge, "an operation of %d bytes exceeds the limit of %d", p.size, limit)
 	}
 	now := time.Now()
 	p.deadline = now.Add(defaultTimeout)
@@ -128,17 +128,17 @@ func (g *grouper) propose(ctx context.Context, op record.Op) (record.Result, err
 func (g *grouper) notProposed(cause error) error {
 	switch {
 	case errors.Is(cause, context.Canceled):
-		return fault.Wrap(fault.Canceled, cause, "the write was not proposed: its caller went away")
+		return fault.Wrap(fault.Canceled, cause, "the write was canceled before it was proposed")
 	case !g.leader.known():
 		return g.leader.noWrite()
 	default:
-		return fault.Wrap(fault.Deadline, cause, "the write was not proposed in its time; nothing was done")
+		return fault.Wrap(fault.Deadline, cause, "the write timed out before it was proposed; nothing was changed")
 	}
 }
 
 // outcomeUnknown is the error for an operation that may be in the log.
 func (g *grouper) outcomeUnknown(cause error) error {
-	text := "the write was proposed, but not answered in its time"
+	text := "the write was proposed, but timed out waiting for the result"
 	if !g.leader.known() {
 		text += "; " + g.leader.cause()
 	}
@@ -158,7 +158,7 @@ func (g *grouper) enqueue(p *pending, now time.Time) error {
 		return errStopping
 	case ops >= maxQueuedOps || bytes > maxQueuedBytes:
 		g.metrics.busy()
-		return fault.New(fault.Busy, "%d writes wait already; nothing was done", ops).WithRetryAfter(100 * time.Millisecond)
+		return fault.New(fault.Busy, "%d writes are already queued; nothing was changed", ops).WithRetryAfter(100 * time.Millisecond)
 	}
 	g.queueOf(&p.op, p.size).push(p)
 	g.reaper.arm(now, minTime(p.deadline, now.Add(reapEvery)))

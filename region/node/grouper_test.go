@@ -379,7 +379,7 @@ func TestGrouper_StopAnswersEverybody(t *testing.T) {
 }
 
 // Whatever is lost, dropped, delayed and muted, with leaders that come and go: nothing runs twice, what was
-// acknowledged ran, what was answered with "nothing was done" never ran.
+// acknowledged ran, what was answered with "nothing was changed" never ran.
 func TestGrouper_ExactlyOnceUnderFaults(t *testing.T) {
 	for seed := range uint64(40) {
 		bubble.Test(t, func(t *testing.T) {

@@ -20,7 +20,7 @@ func TestGuard_LogReachesTheState(t *testing.T) {
 			if right && err != nil || !right && !fault.Is(err, fault.Corrupt) {
 				t.Errorf("a state at %d with a log of %d entries: %v", index, entries, err)
 			}
-			if !right && !strings.Contains(err.Error(), "lost what it was told to keep") {
+			if !right && !strings.Contains(err.Error(), "lost synced data") {
 				t.Errorf("%v", err)
 			}
 		}

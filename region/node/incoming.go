@@ -57,7 +57,7 @@ func (in *incoming) checkHeartbeat(log dragonboat.ReadonlyLogReader, m *pb.Messa
 		return nil
 	}
 	if _, last := log.GetRange(); m.Commit > last {
-		return fault.New(fault.Corrupt, "data folder %s is older than what this node acknowledged: its log ends at entry %d, and the leader knows that it had entry %d",
+		return fault.New(fault.Corrupt, "data directory %s is older than the state that this node acknowledged: its log ends at entry %d, but it acknowledged entry %d to the leader",
 			in.dir, last, m.Commit).WithHint(OlderFolderHint)
 	}
 	return nil
@@ -77,9 +77,9 @@ func (in *incoming) checkEntries(log dragonboat.ReadonlyLogReader, m *pb.Message
 	if own, err := log.Term(index); err != nil || own == 0 || own == theirs {
 		return nil // an entry that was compacted cannot be compared
 	}
-	return fault.New(fault.Corrupt, "the leader lacks entry %d, which this node has committed: the data folders of other nodes are older than what they acknowledged", index).
-		WithHint("keep data folder %s, which has writes that the others have lost, and see docs/operations/runbook.md, \"Nodes have different histories\"", in.dir)
+	return fault.New(fault.Corrupt, "the leader is missing entry %d, which this node has committed: the data directories of other nodes are older than the state that they acknowledged", index).
+		WithHint("keep data directory %s, which contains writes that the other nodes have lost, and see docs/operations/runbook.md, \"Nodes have different histories\"", in.dir)
 }
 
 // OlderFolderHint is the advice for a node whose data folder is older than what it acknowledged.
-const OlderFolderHint = "if a copy or disk image was put back, bring back the newest folder; otherwise " + replaceHint
+const OlderFolderHint = "if the directory was restored from a copy or disk image, recover the latest directory; otherwise " + replaceHint

@@ -42,13 +42,13 @@ func TestIncoming(t *testing.T) {
 		fails   string
 	}{
 		{"a heartbeat for the last entry", pb.Message{Type: pb.Heartbeat, To: 1, Commit: 5}, ""},
-		{"a heartbeat beyond it", pb.Message{Type: pb.Heartbeat, To: 1, Commit: 6}, "older than what this node acknowledged"},
+		{"a heartbeat beyond it", pb.Message{Type: pb.Heartbeat, To: 1, Commit: 6}, "older than the state that this node acknowledged"},
 		{"a heartbeat for another replica", pb.Message{Type: pb.Heartbeat, To: 2, Commit: 6}, ""},
 		{"entries that come twice", replicate(3, 2, 2, 3, 3), ""},
 		{"an entry that is not committed is replaced", replicate(4, 3, 3, 4), ""},
 		{"a former leader", replicate(2, 3, 2), ""},
 		{"a compacted entry", replicate(4, 1), ""},
-		{"a leader without a committed entry", replicate(4, 3, 4, 4), "the leader lacks entry 4"},
+		{"a leader without a committed entry", replicate(4, 3, 4, 4), "the leader is missing entry 4"},
 	} {
 		var failed error
 		in := incoming{replica: 1, durable: &durable{}, fail: func(err error) { failed = err }}

@@ -102,10 +102,10 @@ func (n *Node) handOver() {
 				return
 			}
 			if err := n.host.RequestLeaderTransfer(shard, to.Replica); err != nil {
-				n.cfg.Log.Debug("leadership could not be handed over", "to", to.Name, "error", err)
+				n.cfg.Log.Debug("leadership transfer failed", "to", to.Name, "error", err)
 			}
 			if n.ledByOther(transferTime) {
-				n.cfg.Log.Info("leadership handed over", "to", to.Name)
+				n.cfg.Log.Info("leadership transferred", "to", to.Name)
 				return
 			}
 		}

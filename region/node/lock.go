@@ -19,8 +19,8 @@ func lockFolder(dir string) (*os.File, error) {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, fault.Wrap(fault.Conflict, err, "data folder %s is used by another process", dir).
-				WithHint("stop it, or set another data-dir")
+			return nil, fault.Wrap(fault.Conflict, err, "data directory %s is in use by another process", dir).
+				WithHint("stop that process, or use a different data-dir")
 		}
 		return nil, folderFault(dir, err)
 	}
@@ -31,6 +31,6 @@ func folderFault(dir string, err error) error {
 	if _, ok := fault.As(err); ok {
 		return err
 	}
-	return fault.Wrap(fault.Unavailable, err, "data folder %s can not be used", dir).
-		WithHint("it must be a folder on a local disk that this process may write")
+	return fault.Wrap(fault.Unavailable, err, "cannot use data directory %s", dir).
+		WithHint("it must be a directory on a local disk that is writable by this process")
 }

@@ -81,7 +81,7 @@ func checkWhole(path string, mayBeTorn, mustHaveContent bool) error {
 }
 
 func emptyFault(path string) error {
-	return fault.New(fault.Corrupt, "%s of the Raft log is empty: what was in it is lost, or never came to the disk", path).WithHint(replaceHint)
+	return fault.New(fault.Corrupt, "Raft log file %s is empty: its contents were lost or never reached the disk", path).WithHint(replaceHint)
 }
 
 // isCurrent reports whether a manifest is the one that CURRENT names.
@@ -142,7 +142,7 @@ func checkLogFile(path string, mayBeTorn bool) (state chunks.State, end int64, e
 }
 
 func damaged(path string, at int64) error {
-	return fault.New(fault.Corrupt, "%s of the Raft log is damaged at byte %d", path, at).WithHint(replaceHint)
+	return fault.New(fault.Corrupt, "Raft log file %s is corrupt at byte %d", path, at).WithHint(replaceHint)
 }
 
 // firstByte is the place of the first byte that is not zero, at or after from; -1 if there is none.

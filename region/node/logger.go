@@ -63,10 +63,10 @@ func (l raftLog) Panicf(format string, args ...any) {
 	cause, _, _ = strings.Cut(cause, "\n") // a stack trace may follow
 	dir := n.cfg.Folder.RaftDir()
 	if strings.Contains(cause, syscall.ENOSPC.Error()) {
-		n.Fail(fault.New(fault.Exhausted, "the Raft log in %s can not be written: %s", dir, cause).
-			WithHint("make room on the disk, then start the node again"))
+		n.Fail(fault.New(fault.Exhausted, "cannot write the Raft log in %s: %s", dir, cause).
+			WithHint("free up disk space, then restart the node"))
 	} else {
-		n.Fail(fault.New(fault.Corrupt, "the Raft log in %s can not be used%s: %s", dir, emptyLogs(dir), cause).WithHint(replaceHint))
+		n.Fail(fault.New(fault.Corrupt, "cannot use the Raft log in %s%s: %s", dir, emptyLogs(dir), cause).WithHint(replaceHint))
 	}
 	select {}
 }

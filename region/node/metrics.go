@@ -28,17 +28,17 @@ func newMetrics(meter metric.Meter) (*metrics, error) {
 	var m metrics
 	var errs [6]error
 	m.groups, errs[0] = meter.Int64Counter("supercluster.region.groups",
-		metric.WithDescription("Groups of writes that went into the log from this node."))
+		metric.WithDescription("Groups of writes that this node appended to the log."))
 	m.ops, errs[1] = meter.Int64Counter("supercluster.region.writes",
-		metric.WithDescription("Writes that went into the log from this node."))
+		metric.WithDescription("Writes that this node appended to the log."))
 	m.repeated, errs[2] = meter.Int64Counter("supercluster.region.groups_repeated",
-		metric.WithDescription("Proposals of groups that had been proposed before and were not answered."))
+		metric.WithDescription("Groups proposed again because the previous proposal got no response."))
 	m.refused, errs[3] = meter.Int64Counter("supercluster.region.writes_refused",
-		metric.WithDescription("Writes refused because too many waited."))
+		metric.WithDescription("Writes rejected because the queue was full."))
 	m.commit, errs[4] = meter.Float64Histogram("supercluster.region.commit", metric.WithUnit("s"), buckets,
-		metric.WithDescription("Time from a group's proposal to its application on this node."))
+		metric.WithDescription("Time from proposing a group to applying it on this node."))
 	m.index, errs[5] = meter.Float64Histogram("supercluster.region.read_index", metric.WithUnit("s"), buckets,
-		metric.WithDescription("Time to learn the index that a linearizable read needs."))
+		metric.WithDescription("Time to obtain the read index for a linearizable read."))
 	for _, err := range errs {
 		if err != nil {
 			return nil, err

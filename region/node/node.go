@@ -231,7 +231,7 @@ func (n *Node) start() (err error) {
 		return startFault(n.cfg.Folder.RaftDir(), err)
 	}
 	if host == nil { // Dragonboat swallows some panics
-		return panicFault(n.cfg.Folder.RaftDir(), "its library gave no cause")
+		return panicFault(n.cfg.Folder.RaftDir(), "the Raft library reported no cause")
 	}
 	n.host = host
 	replicas := map[uint64]string{}
@@ -291,7 +291,7 @@ func (g *guard) reaches(index uint64) error {
 		return err
 	}
 	if index < snapshot.OnDiskIndex && !holdsState(snapshot) {
-		return fault.New(fault.Corrupt, "the state ends at entry %d, and the Raft log begins after entry %d", index, snapshot.OnDiskIndex).
+		return fault.New(fault.Corrupt, "the state ends at entry %d, but the Raft log starts after entry %d", index, snapshot.OnDiskIndex).
 			WithHint(replaceHint)
 	}
 	last, err := g.tan.last(g.replica, snapshot.Index)
@@ -299,7 +299,7 @@ func (g *guard) reaches(index uint64) error {
 		return err
 	}
 	if index > last {
-		return fault.New(fault.Corrupt, "the state ends at entry %d, and the Raft log at entry %d: the disk lost what it was told to keep", index, last).
+		return fault.New(fault.Corrupt, "the state ends at entry %d, but the Raft log ends at entry %d: the disk lost synced data", index, last).
 			WithHint(replaceHint)
 	}
 	return nil

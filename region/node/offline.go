@@ -72,8 +72,8 @@ func (n *Node) awaitCommitted(ctx context.Context, applied func() uint64) error 
 			return nil
 		}
 		if time.Since(since) > replayStall {
-			return fault.New(fault.Unavailable, "the state stays at entry %d, and the Raft log has entries up to %d", at, target).
-				WithHint("start the node to see what stops it, or use another node")
+			return fault.New(fault.Unavailable, "the state is stuck at entry %d, but the Raft log has entries up to %d", at, target).
+				WithHint("start the node to see the error, or use another node")
 		}
 		select {
 		case <-ctx.Done():

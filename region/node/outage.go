@@ -43,23 +43,23 @@ func (c *leaderCell) cause() string {
 	case 0:
 		return text
 	case 1:
-		return text + ": " + silent[0] + " does not answer"
+		return text + ": " + silent[0] + " is not responding"
 	default:
-		return text + ": " + strings.Join(silent[:n-1], ", ") + " and " + silent[n-1] + " do not answer"
+		return text + ": " + strings.Join(silent[:n-1], ", ") + " and " + silent[n-1] + " are not responding"
 	}
 }
 
-const quorumHint = "a majority of the region's nodes must run and reach each other"
+const quorumHint = "a majority of the region's nodes must be running and able to reach each other"
 
 // noWrite is the error for a write that is not in the log, without a leader.
 func (c *leaderCell) noWrite() error {
-	return fault.New(fault.Unavailable, "%s; nothing was done", c.cause()).WithHint("%s; then retry", quorumHint)
+	return fault.New(fault.Unavailable, "%s; nothing was changed", c.cause()).WithHint("%s; then retry", quorumHint)
 }
 
 // noRead is the error for a linearizable read without a leader.
 func (c *leaderCell) noRead() error {
 	return fault.New(fault.Unavailable, "%s", c.cause()).
-		WithHint("%s; a read at level local shows what this node has", quorumHint)
+		WithHint("%s; use read level local to read this node's copy", quorumHint)
 }
 
 // Leaderless is the time for which this node has known no leader; 0 while it knows one.

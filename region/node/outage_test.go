@@ -20,7 +20,7 @@ func TestOutage_AWriteThatWaitsForALeaderIsNeverProposed(t *testing.T) {
 		for ms := range 20 {
 			ctx, cancel := within(time.Duration(100+ms) * time.Millisecond)
 			_, err := b.g.propose(ctx, put("a"))
-			if !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "n2 and n3 do not answer; nothing was done") {
+			if !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "n2 and n3 are not responding; nothing was changed") {
 				t.Errorf("after %d ms: %v", 100+ms, err)
 			}
 			if ctx.Err() != nil {
@@ -121,8 +121,8 @@ func TestOutage_Cause(t *testing.T) {
 			want   string
 		}{
 			{nil, "no leader for 300ms"},
-			{[]string{"n2"}, "no leader for 300ms: n2 does not answer"},
-			{[]string{"n2", "n4", "n5"}, "no leader for 300ms: n2, n4 and n5 do not answer"},
+			{[]string{"n2"}, "no leader for 300ms: n2 is not responding"},
+			{[]string{"n2", "n4", "n5"}, "no leader for 300ms: n2, n4 and n5 are not responding"},
 		} {
 			c.silent = func() []string { return tt.silent }
 			if got := c.cause(); got != tt.want {

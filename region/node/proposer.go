@@ -116,7 +116,7 @@ func (p *proposer) commit(ctx context.Context) (back []*pending, why refusal) {
 			refused, err := p.propose()
 			if err != nil {
 				if refused == refusedForGood {
-					p.answerAll(answer{err: fault.Wrap(fault.Internal, err, "the log refused a group of writes")})
+					p.answerAll(answer{err: fault.Wrap(fault.Internal, err, "the Raft log rejected a group of writes")})
 					return nil, 0
 				}
 				if p.attempts == 0 && !p.maybeInLog {

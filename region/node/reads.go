@@ -94,7 +94,7 @@ func (r *reads) notKnown(cause error) error {
 	if fault.KindOf(cause) == fault.Deadline && !r.leader.known() {
 		return r.leader.noRead()
 	}
-	return fault.Wrap(fault.KindOf(cause), cause, "the read's index was not known in its time")
+	return fault.Wrap(fault.KindOf(cause), cause, "timed out waiting for the read index")
 }
 
 // wake ends the wait for an answer or a pause, so that a ReadIndex is sent again.
@@ -149,7 +149,7 @@ func (r *reads) serve(ctx context.Context, log groupLog, batch *readBatch) error
 			case refusedStopped:
 				return errStopping
 			case refusedForGood:
-				return fault.Wrap(fault.Internal, err, "the log refused a read")
+				return fault.Wrap(fault.Internal, err, "the Raft log rejected a read")
 			case refusedBusy:
 				r.pause(ctx, busyPause)
 			default:

@@ -44,7 +44,7 @@ func (members) RemoveShard(uint64) {}
 func (m members) Resolve(shard, replica uint64) (string, string, error) {
 	list := m.folder.Roster()
 	if !list.Has(replica) {
-		return "", "", fault.New(fault.NotFound, "replica %d of shard %d is on no known node", replica, shard)
+		return "", "", fault.New(fault.NotFound, "replica %d of shard %d is not on any known node", replica, shard)
 	}
 	name := list.Replica(replica).Name
 	return name, name, nil

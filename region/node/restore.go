@@ -121,8 +121,8 @@ func (f *Folder) prepareAndImport(ctx context.Context, cfg RestoreConfig) error 
 			return f.importFrom(export)
 		}
 	}
-	return fault.New(fault.Unavailable, "the log to restore from did not begin as it must, %d times", restoreTries).
-		WithHint("is this machine very busy? try again")
+	return fault.New(fault.Unavailable, "the temporary Raft log for the restore did not start in the expected state after %d attempts", restoreTries).
+		WithHint("the machine may be overloaded; try again")
 }
 
 // offlineHost is the configuration of a host without connections.
@@ -145,7 +145,7 @@ func (f *Folder) importFrom(export string) (err error) {
 	}()
 	exported, err := os.ReadDir(export)
 	if err != nil || len(exported) != 1 {
-		return fault.Wrap(fault.Internal, err, "the log to restore from exported %d snapshots", len(exported))
+		return fault.Wrap(fault.Internal, err, "the temporary Raft log for the restore exported %d snapshots", len(exported))
 	}
 	members := map[uint64]string{}
 	for name, id := range f.id.Members {
@@ -154,7 +154,7 @@ func (f *Folder) importFrom(export string) (err error) {
 	c := f.offlineHost(f.RaftDir())
 	c.RaftAddress = hostID(f.id.Node) // ImportSnapshot looks for it among the members
 	if err := tools.ImportSnapshot(c, filepath.Join(export, exported[0].Name()), members, f.id.Replica); err != nil {
-		return fault.Wrap(fault.Internal, err, "the state can not be put into the Raft log in %s", f.RaftDir())
+		return fault.Wrap(fault.Internal, err, "cannot import the state into the Raft log in %s", f.RaftDir())
 	}
 	// hostFlag has this other address now; the first start writes a new one.
 	hosts, err := filepath.Glob(filepath.Join(f.RaftDir(), "*", "*", hostFlag))

@@ -28,7 +28,7 @@ func (f *Folder) prepare(ctx context.Context, cfg RestoreConfig, dir, export str
 		return false, startFault(dir, err)
 	}
 	if host == nil { // Dragonboat swallows some panics
-		return false, fault.New(fault.Internal, "the Raft log in %s can not be opened", dir)
+		return false, fault.New(fault.Internal, "cannot open the Raft log in %s", dir)
 	}
 	defer host.Close()
 	m := &restoredMachine{write: cfg.Write}
@@ -53,8 +53,8 @@ func (f *Folder) prepare(ctx context.Context, cfg RestoreConfig, dir, export str
 		return false, *cause
 	}
 	if err != nil {
-		return false, fault.Wrap(fault.Unavailable, err, "the state can not be put into a snapshot in %s", export).
-			WithHint("the disk of the data folder needs room for twice the state")
+		return false, fault.Wrap(fault.Unavailable, err, "cannot write the state to a snapshot in %s", export).
+			WithHint("the data disk requires free space for twice the size of the state")
 	}
 	return index == restoreIndex, nil
 }
@@ -77,7 +77,7 @@ func (m *restoredMachine) fill(ctx context.Context, host *dragonboat.NodeHost) e
 			return ctx.Err()
 		}
 		if err != nil && refusalOf(err) == refusedForGood && !errors.Is(err, dragonboat.ErrTimeout) {
-			return fault.Wrap(fault.Internal, err, "the log to restore from takes no entry")
+			return fault.Wrap(fault.Internal, err, "cannot append an entry to the temporary Raft log for the restore")
 		}
 		if err != nil { // its member has not elected itself yet
 			select {
@@ -121,7 +121,7 @@ func (m *restoredMachine) SaveSnapshot(applied any, w io.Writer, _ <-chan struct
 
 // RecoverFromSnapshot implements statemachine.IOnDiskStateMachine.
 func (m *restoredMachine) RecoverFromSnapshot(io.Reader, <-chan struct{}) error {
-	return fault.New(fault.Internal, "a restore begins with no snapshot")
+	return fault.New(fault.Internal, "a restore cannot start from a snapshot")
 }
 
 // Close implements statemachine.IOnDiskStateMachine.
@@ -157,7 +157,7 @@ func (noTransport) GetSnapshotConnection(context.Context, string) (raftio.ISnaps
 	return noConnection{}, errNobody
 }
 
-var errNobody = fault.New(fault.Unavailable, "a log of one member has nobody to talk to")
+var errNobody = fault.New(fault.Unavailable, "a single-member Raft log has no other members to connect to")
 
 // noConnection is returned with an error.
 type noConnection struct{}

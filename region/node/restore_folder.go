@@ -53,8 +53,8 @@ func finishedRestore(dir string) (*identity, error) {
 }
 
 func inUseFault(dir string) error {
-	return fault.New(fault.Conflict, "data folder %s is in use by a node: nothing is restored over it", dir).
-		WithHint("move it away, or set another data-dir, on every member")
+	return fault.New(fault.Conflict, "data directory %s already belongs to a node: a restore does not overwrite it", dir).
+		WithHint("on every member, move the directory away or use a different data-dir")
 }
 
 // WithRestoreFolder calls use with an empty temporary folder inside a data folder that is about to be restored, and removes it afterwards. After a
@@ -106,8 +106,8 @@ func (f *Folder) dropRestore() error {
 
 // unfinishedFault is the error for a folder with an unfinished restore.
 func unfinishedFault(dir string) error {
-	return fault.New(fault.Conflict, "data folder %s holds a restore that did not end: nothing in it is served", dir).
-		WithHint("run `supercluster backup restore FILE --config CONFIG` again, which removes what is there and begins anew; to give it up, remove the folder")
+	return fault.New(fault.Conflict, "data directory %s contains an incomplete restore and cannot be used", dir).
+		WithHint("run `supercluster backup restore FILE --config CONFIG` again, which clears the directory and starts over, or remove the directory to cancel the restore")
 }
 
 // syncAll makes a folder durable with everything in it.

@@ -82,7 +82,7 @@ func TestRestore_KilledAtItsEnd(t *testing.T) {
 	}
 	other := restoreOf(dir, writeNothing)
 	other.Base += 256
-	if err := Restore(t.Context(), other); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "in use by a node") {
+	if err := Restore(t.Context(), other); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "already belongs to a node") {
 		t.Errorf("another backup over a folder that is whole: %v", err)
 	}
 	f, err := OpenFolder(t.Context(), folderConfig(dir))
@@ -120,7 +120,7 @@ func refusedAsUnfinished(t *testing.T, dir string) {
 		cfg := folderConfig(dir)
 		cfg.Bootstrap = bootstrap
 		_, err := OpenFolder(context.Background(), cfg)
-		if !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "holds a restore that did not end") || !strings.Contains(err.Error(), "backup restore FILE --config CONFIG` again") {
+		if !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "contains an incomplete restore") || !strings.Contains(err.Error(), "backup restore FILE --config CONFIG` again") {
 			t.Errorf("a start, bootstrap %v: %v", bootstrap, err)
 		}
 	}

@@ -42,8 +42,8 @@ var foreignSettings = []string{"dragonboat-soft-settings.json", "dragonboat-hard
 func refuseForeignSettings() error {
 	for _, name := range foreignSettings {
 		if _, err := os.Stat(name); err == nil {
-			return fault.New(fault.Conflict, "%s in the working directory changes the Raft log's internals", name).
-				WithHint("remove it, or start in another directory")
+			return fault.New(fault.Conflict, "%s in the working directory overrides internal Raft log settings", name).
+				WithHint("remove the file, or start the server in another directory")
 		}
 	}
 	return nil

@@ -90,7 +90,7 @@ func (l *tanLog) SaveRaftState(updates []pb.Update, worker uint64) error {
 	for _, i := range restore {
 		updates[i].State = pb.State{}
 	}
-	l.stopOn(err, "the Raft log can not be written")
+	l.stopOn(err, "cannot write the Raft log")
 	return err
 }
 
@@ -104,7 +104,7 @@ func (l *tanLog) stopOn(err error, what string) {
 	}
 	failed := fault.Wrap(fault.Corrupt, err, "%s", what).WithHint(replaceHint)
 	if errors.Is(err, syscall.ENOSPC) {
-		failed = fault.Wrap(fault.Exhausted, err, "%s", what).WithHint("make room on the disk, then start the node again")
+		failed = fault.Wrap(fault.Exhausted, err, "%s", what).WithHint("free up disk space, then restart the node")
 	}
 	l.fail(failed)
 	select {}
@@ -156,7 +156,7 @@ func (l *tanLog) IterateEntries(entries []pb.Entry, size, shard, replica, low, h
 	}
 	before := len(entries)
 	entries, size, err := l.ILogDB.IterateEntries(entries, size, shard, replica, low, part, most)
-	l.stopOn(err, "the Raft log can not be read")
+	l.stopOn(err, "cannot read the Raft log")
 	l.durable.read(entries)
 	if err == nil && len(entries) > before && entries[len(entries)-1].Index+1 < high {
 		size = max(size, maxSize+1)

@@ -23,7 +23,7 @@ func AppendCountersKey(dst []byte, tenant, namespace uint32) []byte {
 // DecodeCountersKey reads the key of a counters row.
 func DecodeCountersKey(b []byte) (tenant, namespace uint32, err error) {
 	if len(b) != 9 || b[0] != SpaceCounters {
-		return 0, 0, errCorrupt("not the key of counters")
+		return 0, 0, errCorrupt("not a counters key")
 	}
 	return binary.BigEndian.Uint32(b[1:]), binary.BigEndian.Uint32(b[5:]), nil
 }
@@ -209,7 +209,7 @@ func AppendAlarmKey(dst []byte, kind AlarmKind, replica uint64) []byte {
 // DecodeAlarmKey reads the key of an alarm.
 func DecodeAlarmKey(b []byte) (kind AlarmKind, replica uint64, err error) {
 	if len(b) != 10 || b[0] != SpaceAlarms {
-		return 0, 0, errCorrupt("not the key of an alarm")
+		return 0, 0, errCorrupt("not an alarm key")
 	}
 	return AlarmKind(b[1]), binary.BigEndian.Uint64(b[2:]), nil
 }
@@ -229,7 +229,7 @@ func AppendDeletedPrefix(dst []byte, tenant uint32) []byte {
 // DecodeDeletedKey reads the key of a deleted record.
 func DecodeDeletedKey(b []byte) (tombstone uint64, k Key, err error) {
 	if len(b) < 13 || b[0] != SpaceDeleted {
-		return 0, Key{}, errCorrupt("not the key of a deleted record")
+		return 0, Key{}, errCorrupt("not a deleted-record key")
 	}
 	k, rest, err := DecodeKey(b[13:])
 	if err == nil && len(rest) > 0 {

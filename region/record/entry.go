@@ -104,7 +104,7 @@ func (d *Decoder) Decode(b []byte) (*Entry, error) {
 	e.size = len(b)
 	e.Level = c.uint32()
 	if !c.bad && e.Level > FeatureLevel {
-		return nil, errUnsupported("a log entry needs feature level %d; this version has %d", e.Level, FeatureLevel)
+		return nil, errUnsupported("a log entry requires feature level %d; this version supports %d", e.Level, FeatureLevel)
 	}
 	e.Replica = c.uint64()
 	e.Boot = c.uint64()
@@ -121,7 +121,7 @@ func (d *Decoder) Decode(b []byte) (*Entry, error) {
 		}
 	}
 	if !c.end() {
-		return nil, errCorrupt("a log entry of %d bytes does not parse", len(b))
+		return nil, errCorrupt("a log entry of %d bytes is malformed", len(b))
 	}
 	return e, nil
 }
@@ -132,14 +132,14 @@ func checkEntry(b []byte) (cursor, error) {
 		return cursor{}, errCorrupt("a log entry has %d bytes", len(b))
 	}
 	if b[0] != entryMagic || b[1] != 'S' || b[2] != 'C' {
-		return cursor{}, errCorrupt("a log entry begins with % x", b[:3])
+		return cursor{}, errCorrupt("a log entry starts with % x", b[:3])
 	}
 	body, sum := b[:len(b)-checksumSize], binary.LittleEndian.Uint32(b[len(b)-checksumSize:])
 	if got := Checksum(body); got != sum {
-		return cursor{}, errCorrupt("a log entry of %d bytes has checksum %08x, not %08x", len(b), got, sum)
+		return cursor{}, errCorrupt("a log entry of %d bytes has checksum %08x, expected %08x", len(b), got, sum)
 	}
 	if b[3] != entryFormat {
-		return cursor{}, errUnsupported("a log entry has format %d; this version knows %d", b[3], entryFormat)
+		return cursor{}, errUnsupported("a log entry has format %d; this version supports %d", b[3], entryFormat)
 	}
 	return cursor{b: body[entryHeadSize:]}, nil
 }

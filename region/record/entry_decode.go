@@ -78,7 +78,7 @@ func (d *opDecoder) body(c *cursor, op *Op) error {
 	case OpAlarm:
 		op.Alarm = &Alarm{Kind: AlarmKind(c.uint8()), Replica: c.uint64(), Raised: c.uint8() != 0}
 		if !c.bad && op.Alarm.Kind != AlarmNoSpace {
-			return errUnsupported("a log entry raises alarm %d", op.Alarm.Kind)
+			return errUnsupported("a log entry raises unknown alarm %d", op.Alarm.Kind)
 		}
 	case OpIdentity:
 		op.Identity = &Identity{RegionID: c.id(), Name: c.string()}
@@ -87,7 +87,7 @@ func (d *opDecoder) body(c *cursor, op *Op) error {
 	default:
 		ok, err := c.feedOp(op)
 		if err == nil && !ok {
-			err = errUnsupported("a log entry has an operation of type %d", op.Type)
+			err = errUnsupported("a log entry has an operation of unknown type %d", op.Type)
 		}
 		return err
 	}
@@ -199,7 +199,7 @@ func (c *cursor) txnOp(op *TxnOp) error {
 		}
 		op.Range.Limit = int(limit)
 	default:
-		return errUnsupported("a log entry has a transaction with an operation of type %d", op.Type)
+		return errUnsupported("a log entry has a transaction with an operation of unknown type %d", op.Type)
 	}
 	return nil
 }

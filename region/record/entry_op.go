@@ -41,7 +41,7 @@ func appendOpBody(dst []byte, op *Op) ([]byte, error) {
 	case OpAlarm:
 		if b := op.Alarm; b != nil {
 			if b.Kind != AlarmNoSpace {
-				return dst, fault.New(fault.Invalid, "there is no alarm %d", b.Kind)
+				return dst, fault.New(fault.Invalid, "unknown alarm %d", b.Kind)
 			}
 			return append(binary.AppendUvarint(append(dst, byte(b.Kind)), b.Replica), flag(b.Raised, 1)), nil
 		}
@@ -78,14 +78,14 @@ func appendOptionalTrace(dst []byte, t *Trace) []byte {
 
 func appendTxn(dst []byte, t *Txn) ([]byte, error) {
 	if len(t.Compare) > MaxOps || len(t.Then) > MaxOps || len(t.Else) > MaxOps {
-		return dst, fault.New(fault.TooLarge, "a transaction has a list of over %d operations", MaxOps)
+		return dst, fault.New(fault.TooLarge, "a transaction has a list of more than %d operations", MaxOps)
 	}
 	dst = binary.AppendUvarint(dst, uint64(t.Shard))
 	dst = binary.AppendUvarint(dst, uint64(len(t.Compare)))
 	for i := range t.Compare {
 		c := &t.Compare[i]
 		if !c.known() {
-			return dst, fault.New(fault.Invalid, "there is no compare of target %d with operator %d", c.Target, c.Operator)
+			return dst, fault.New(fault.Invalid, "unsupported comparison of target %d with operator %d", c.Target, c.Operator)
 		}
 		dst = appendCompactKey(append(dst, byte(c.Target), byte(c.Operator)), c.Key)
 		dst = binary.AppendUvarint(dst, c.Number)
@@ -139,7 +139,7 @@ func appendTxnOp(dst []byte, op *TxnOp) ([]byte, error) {
 	case TxnDeleteRange, TxnRange:
 		r := &op.Range
 		if r.Limit < 0 || r.Limit > math.MaxInt32 {
-			return dst, fault.Field("limit", "is %d; it goes from 0 to %d", r.Limit, math.MaxInt32)
+			return dst, fault.Field("limit", "is %d; must be between 0 and %d", r.Limit, math.MaxInt32)
 		}
 		dst = append(dst, byte(op.Type), flag(op.Previous, txnPrevious)|
 			flag(r.KeysOnly, txnKeysOnly)|flag(r.CountOnly, txnCountOnly))
@@ -147,6 +147,6 @@ func appendTxnOp(dst []byte, op *TxnOp) ([]byte, error) {
 		dst = appendString(appendString(dst, r.From), r.To)
 		return binary.AppendUvarint(dst, uint64(r.Limit)), nil
 	default:
-		return dst, fault.New(fault.Invalid, "there is no operation of type %d in transactions", op.Type)
+		return dst, fault.New(fault.Invalid, "operation type %d is not supported in transactions", op.Type)
 	}
 }

@@ -156,7 +156,7 @@ func DecodeChannelDocument(b []byte) (d ChannelDocument, err error) {
 	}
 	copy(d.Signature[:], c.take(len(d.Signature)))
 	if !c.end() {
-		return ChannelDocument{}, errFeed("a channel document of %d bytes does not parse", len(b))
+		return ChannelDocument{}, errFeed("a channel document of %d bytes is malformed", len(b))
 	}
 	return d, nil
 }

@@ -48,7 +48,7 @@ func AppendRegionKey(dst []byte, alias uint32) []byte {
 // DecodeRegionKey reads the alias in the key of a region's row.
 func DecodeRegionKey(b []byte) (alias uint32, err error) {
 	if len(b) != 6 || b[0] != SpaceRegions || b[1] != regionByAlias {
-		return 0, errCorrupt("not the key of a region")
+		return 0, errCorrupt("not a region key")
 	}
 	return binary.BigEndian.Uint32(b[2:]), nil
 }
@@ -170,7 +170,7 @@ func AppendFederatedKey(dst []byte, tenant, namespace uint32) []byte {
 // DecodeFederatedKey reads the key of a federated namespace.
 func DecodeFederatedKey(b []byte) (tenant, namespace uint32, err error) {
 	if len(b) != 9 || b[0] != SpaceFederated {
-		return 0, 0, errCorrupt("not the key of a federated namespace")
+		return 0, 0, errCorrupt("not a federated namespace key")
 	}
 	return binary.BigEndian.Uint32(b[1:]), binary.BigEndian.Uint32(b[5:]), nil
 }

@@ -116,7 +116,7 @@ func AppendFeedStateKey(dst []byte, alias, channel uint32) []byte {
 // DecodeFeedStateKey reads the key of a channel's state.
 func DecodeFeedStateKey(b []byte) (alias, channel uint32, err error) {
 	if len(b) != 9 || b[0] != SpaceCursors {
-		return 0, 0, errCorrupt("not the key of a channel's state")
+		return 0, 0, errCorrupt("not a channel state key")
 	}
 	return binary.BigEndian.Uint32(b[1:]), binary.BigEndian.Uint32(b[5:]), nil
 }
@@ -172,7 +172,7 @@ func AppendFeedLogKey(dst []byte, alias, channel uint32, sequence uint64) []byte
 // DecodeFeedLogKey reads the sequence in the key of a record in a log.
 func DecodeFeedLogKey(b []byte) (sequence uint64, err error) {
 	if len(b) != 17 || b[0] != SpaceFeedLog {
-		return 0, errCorrupt("not the key of a feed record")
+		return 0, errCorrupt("not a feed record key")
 	}
 	return binary.BigEndian.Uint64(b[9:]), nil
 }
@@ -192,7 +192,7 @@ func DecodeFeedLogRow(b []byte) (r FeedLogRow, err error) {
 	}
 	r = FeedLogRow{Chain: c.hash(), Digest: c.hash(), Revision: c.uint64(), Head: c.bytes()}
 	if c.bad {
-		return FeedLogRow{}, errCorrupt("a feed log row of %d bytes does not parse", len(b))
+		return FeedLogRow{}, errCorrupt("a feed log row of %d bytes is malformed", len(b))
 	}
 	r.Record = c.b
 	return r, nil
@@ -280,7 +280,7 @@ func DecodeImported(b []byte) (m Imported, err error) {
 	m = Imported{Sequence: c.uint64(), Element: c.hash(), Shown: c.uint8() != 0, Quarantine: Quarantine(c.uint8())}
 	m.Tenant, m.Namespace = c.uint32(), c.uint32()
 	if c.bad {
-		return Imported{}, errCorrupt("the row of an imported record of %d bytes does not parse", len(b))
+		return Imported{}, errCorrupt("an imported record row of %d bytes is malformed", len(b))
 	}
 	m.Entry = c.b
 	return m, nil

@@ -98,7 +98,7 @@ func rowCursor(b []byte, what string) (cursor, error) {
 
 func (c *cursor) endOf(what string, size int) error {
 	if !c.end() {
-		return errCorrupt("the %s row of %d bytes does not parse", what, size)
+		return errCorrupt("the %s row of %d bytes is malformed", what, size)
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func AppendOrphanKey(dst []byte, o Orphan) []byte {
 // DecodeOrphanKey reads the key of an orphan's row. The value is Mark.
 func DecodeOrphanKey(b []byte) (Orphan, error) {
 	if len(b) != 18 || b[0] != SpaceMeta || b[1] != metaOrphan {
-		return Orphan{}, errCorrupt("not the key of an orphan")
+		return Orphan{}, errCorrupt("not an orphan key")
 	}
 	return Orphan{
 		Revision: binary.BigEndian.Uint64(b[2:]), Tenant: binary.BigEndian.Uint32(b[10:]),

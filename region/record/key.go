@@ -93,7 +93,7 @@ func DecodeKey(b []byte) (k Key, rest []byte, err error) {
 func decodeName(b []byte) (name string, rest []byte, err error) {
 	i := bytes.IndexByte(b, escapeByte)
 	if i < 0 || i+1 >= len(b) {
-		return "", nil, errCorrupt("a name in a key has no end")
+		return "", nil, errCorrupt("a name in a key is not terminated")
 	}
 	if b[i+1] == terminatorByte {
 		return string(b[:i]), b[i+2:], nil // the common case: no NUL in the name
@@ -110,7 +110,7 @@ func decodeName(b []byte) (name string, rest []byte, err error) {
 		plain = append(plain, b[:i+1]...)
 		b = b[i+2:]
 		if i = bytes.IndexByte(b, escapeByte); i < 0 || i+1 >= len(b) {
-			return "", nil, errCorrupt("a name in a key has no end")
+			return "", nil, errCorrupt("a name in a key is not terminated")
 		}
 	}
 }
@@ -128,7 +128,7 @@ func AppendVersionPrefix(dst []byte, k Key) []byte {
 // DecodeVersionKey reads the key of a version row.
 func DecodeVersionKey(b []byte) (k Key, revision uint64, err error) {
 	if len(b) == 0 || b[0] != SpaceVersions {
-		return Key{}, 0, errCorrupt("not the key of a version")
+		return Key{}, 0, errCorrupt("not a version key")
 	}
 	k, rest, err := DecodeKey(b[1:])
 	if err != nil {
@@ -190,13 +190,13 @@ func AppendTransactionKey(dst []byte, shard uint32, revision uint64) []byte {
 // DecodeTransactionKey reads the key of a transaction row.
 func DecodeTransactionKey(b []byte) (shard uint32, revision uint64, err error) {
 	if len(b) != 13 || b[0] != SpaceTransactions {
-		return 0, 0, errCorrupt("not the key of a transaction")
+		return 0, 0, errCorrupt("not a transaction key")
 	}
 	return binary.BigEndian.Uint32(b[1:]), binary.BigEndian.Uint64(b[5:]), nil
 }
 
 // ReplaceHint tells users what to do with a replica that lost or cannot read data that it had acknowledged.
-const ReplaceHint = "keep this node stopped: the others go on without it, and it must not vote on what it lost; check its disk, " +
+const ReplaceHint = "keep this node stopped: the other nodes continue without it, and it must not vote after losing data; check its disk, " +
 	"then replace it with `supercluster members replace`; if no majority is left, restore the region from a backup"
 
 func errCorrupt(format string, args ...any) error {
@@ -205,7 +205,7 @@ func errCorrupt(format string, args ...any) error {
 
 func errUnsupported(format string, args ...any) error {
 	return fault.New(fault.Unsupported, format, args...).WithHint(
-		"a newer version wrote it: upgrade this node to the version that the others run, then start it again")
+		"the data was written by a newer version: upgrade this node to the version that the other nodes run, then restart it")
 }
 
 // NamespaceBounds returns the row keys [from, to) of every version of every record of a namespace.

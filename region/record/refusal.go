@@ -8,16 +8,16 @@ var refusals = [...]struct {
 	text string
 }{
 	StatusInvalid:            {fault.Invalid, "the operation is malformed"},
-	StatusTooLarge:           {fault.TooLarge, "the operation is over a limit"},
-	StatusNotFound:           {fault.NotFound, "what the operation needs does not exist"},
-	StatusExists:             {fault.Exists, "it exists already"},
-	StatusNotEmpty:           {fault.Conflict, "it is not empty"},
-	StatusCompacted:          {fault.Compacted, "the revision is no longer kept"},
+	StatusTooLarge:           {fault.TooLarge, "the operation exceeds a limit"},
+	StatusNotFound:           {fault.NotFound, "a resource that the operation requires does not exist"},
+	StatusExists:             {fault.Exists, "the resource already exists"},
+	StatusNotEmpty:           {fault.Conflict, "the resource is not empty"},
+	StatusCompacted:          {fault.Compacted, "the revision has been compacted"},
 	StatusFuture:             {fault.FutureRevision, "the revision does not exist yet"},
 	StatusNoSpace:            {fault.Exhausted, "the region is out of disk space; deletes still work"},
-	StatusIdempotencyExpired: {fault.IdempotencyExpired, "the retry came too late to know whether the request ran"},
-	StatusStale:              {fault.OutcomeUnknown, "the operation came too late"},
-	StatusQuota:              {fault.Exhausted, "a quota is used up"},
+	StatusIdempotencyExpired: {fault.IdempotencyExpired, "the retry arrived too late to determine whether the request was applied"},
+	StatusStale:              {fault.OutcomeUnknown, "the operation is stale"},
+	StatusQuota:              {fault.Exhausted, "a quota is exhausted"},
 	StatusDenied:             {fault.Denied, "the record is reserved, or belongs to another region"},
 	StatusNotHome:            {fault.NotHome, "another region is the home of the record"},
 	StatusFenced:             {fault.Unavailable, "the region is fenced"},
@@ -28,7 +28,7 @@ func (r *Result) Fault(op *Op) error {
 	if r.Status == StatusOK {
 		return nil
 	}
-	kind, text := fault.Internal, "the region answered with an unknown status"
+	kind, text := fault.Internal, "the region returned an unknown status"
 	if int(r.Status) < len(refusals) {
 		kind, text = refusals[r.Status].kind, refusals[r.Status].text
 	}

@@ -58,7 +58,7 @@ func DecodeResults(b []byte) ([]Result, error) {
 		c.result(&results[i], &txns[i])
 	}
 	if !c.end() {
-		return nil, errCorrupt("a result vector of %d bytes does not parse", len(b))
+		return nil, errCorrupt("a result vector of %d bytes is malformed", len(b))
 	}
 	return results, nil
 }
@@ -110,7 +110,7 @@ func AppendRecord(dst []byte, r *Record) []byte {
 func DecodeRecord(b []byte) (r Record, rest []byte, err error) {
 	c := cursor{b: b}
 	if r = c.record(); c.bad {
-		return Record{}, nil, errCorrupt("a record does not parse")
+		return Record{}, nil, errCorrupt("a record is malformed")
 	}
 	return r, c.b, nil
 }

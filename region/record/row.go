@@ -90,7 +90,7 @@ func DecodeVersion(b []byte, r *Record) (ordinal uint64, err error) {
 		r.Attributes = c.attributes()
 	}
 	if c.bad {
-		return 0, errCorrupt("a version row of %d bytes does not parse", len(b))
+		return 0, errCorrupt("a version row of %d bytes is malformed", len(b))
 	}
 	if len(c.b) > 0 {
 		r.Value = c.b

@@ -55,7 +55,7 @@ func (s *SnapshotWriter) write(b []byte) {
 // Add writes one row. Keys must ascend.
 func (s *SnapshotWriter) Add(key, value []byte) error {
 	if s.err == nil && s.rows > 0 && bytes.Compare(key, s.last) <= 0 {
-		s.err = fault.New(fault.Internal, "the rows of a snapshot are not in order")
+		s.err = fault.New(fault.Internal, "the snapshot rows are out of order")
 	}
 	s.last = append(s.last[:0], key...)
 	s.rows++
@@ -114,7 +114,7 @@ type snapshotReader struct {
 }
 
 func errSnapshot(format string, args ...any) error {
-	return fault.New(fault.Corrupt, format, args...).WithHint("throw away what was read and ask for the snapshot again")
+	return fault.New(fault.Corrupt, format, args...).WithHint("discard the data read so far and request the snapshot again")
 }
 
 func (s *snapshotReader) fill(b []byte) error {
@@ -123,7 +123,7 @@ func (s *snapshotReader) fill(b []byte) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return errSnapshot("the snapshot stream ends early, after %d rows", s.rows)
+		return errSnapshot("the snapshot stream is truncated after %d rows", s.rows)
 	default:
 		return fmt.Errorf("read the snapshot stream: %w", err)
 	}
@@ -137,13 +137,13 @@ func (s *snapshotReader) head() error {
 	s.digest.Write(head)
 	rest, ok := bytes.CutPrefix(head, []byte(snapshotMagic))
 	if !ok {
-		return errSnapshot("this is no snapshot stream: it begins with % x", head[:len(snapshotMagic)])
+		return errSnapshot("not a snapshot stream: it starts with % x", head[:len(snapshotMagic)])
 	}
 	if rest[0] != snapshotFormat {
-		return errUnsupported("the snapshot stream has format %d; this version knows %d", rest[0], snapshotFormat)
+		return errUnsupported("the snapshot stream has format %d; this version supports %d", rest[0], snapshotFormat)
 	}
 	if level := binary.LittleEndian.Uint32(rest[1:]); level > FeatureLevel {
-		return errUnsupported("the snapshot needs feature level %d; this version has %d", level, FeatureLevel)
+		return errUnsupported("the snapshot requires feature level %d; this version supports %d", level, FeatureLevel)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func (s *snapshotReader) nextBlock() (bool, error) {
 	}
 	s.digest.Write(s.block)
 	if got := Checksum(s.block); got != sum {
-		return false, errSnapshot("a snapshot block has checksum %08x, not %08x", got, sum)
+		return false, errSnapshot("a snapshot block has checksum %08x, expected %08x", got, sum)
 	}
 	return true, s.addRows()
 }
@@ -180,10 +180,10 @@ func (s *snapshotReader) addRows() error {
 	for c := (cursor{b: s.block}); len(c.b) > 0; {
 		key, value := c.bytes(), c.bytes()
 		if c.bad {
-			return errSnapshot("a snapshot block does not parse")
+			return errSnapshot("a snapshot block is malformed")
 		}
 		if s.rows > 0 && bytes.Compare(key, s.last) <= 0 {
-			return errSnapshot("the rows of the snapshot are not in order")
+			return errSnapshot("the snapshot rows are out of order")
 		}
 		s.last = append(s.last[:0], key...)
 		s.rows++
@@ -200,7 +200,7 @@ func (s *snapshotReader) tail() error {
 		return err
 	}
 	if n := binary.LittleEndian.Uint64(rows[:]); n != s.rows {
-		return errSnapshot("the snapshot has %d rows, not %d", s.rows, n)
+		return errSnapshot("the snapshot has %d rows, expected %d", s.rows, n)
 	}
 	s.digest.Write(rows[:])
 	want := s.digest.Sum(nil)
@@ -209,7 +209,7 @@ func (s *snapshotReader) tail() error {
 		return err
 	}
 	if !bytes.Equal(got, want) {
-		return errSnapshot("the digest of the snapshot is wrong")
+		return errSnapshot("the snapshot digest does not match")
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func DecodeTransaction(b []byte) (t Transaction, err error) {
 		t.Changes[i] = c.change()
 	}
 	if !c.end() {
-		return Transaction{}, errCorrupt("a transaction row of %d bytes does not parse", len(b))
+		return Transaction{}, errCorrupt("a transaction row of %d bytes is malformed", len(b))
 	}
 	return t, nil
 }

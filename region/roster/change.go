@@ -35,8 +35,8 @@ func (r *Roster) Invite(o *Offer, reports Reports) (joined bool, err error) {
 			return false, r.unknown(o.ReplacesName)
 		}
 		if old.Role != Voter {
-			return false, fault.New(fault.Conflict, "node %s has no vote, so there is no place to take", old.Name).
-				WithHint("`supercluster members remove %s`, then `supercluster members add %s`", old.Name, o.Node)
+			return false, fault.New(fault.Conflict, "node %s is not a voter, and only voters can be replaced", old.Name).
+				WithHint("run `supercluster members remove %s`, then `supercluster members add %s`", old.Name, o.Node)
 		}
 		o.Replaces = old.Replica
 	}
@@ -47,28 +47,28 @@ func (r *Roster) Invite(o *Offer, reports Reports) (joined bool, err error) {
 func (r *Roster) mayJoin(o Offer, reports Reports) error {
 	// A name is free again when the node that had it died before it was promoted.
 	if m := r.Named(o.Node); m != nil && m.Replica != o.Replaces && (m.Role != Joining || m.Replaces != o.Replaces || reports[m.Replica].Answers) {
-		return fault.New(fault.Exists, "the region has a node %s already", o.Node).
-			WithHint("choose another name; if that node is lost: `supercluster members replace %s`", o.Node)
+		return fault.New(fault.Exists, "the region already has a node named %s", o.Node).
+			WithHint("choose another name; if that node is lost, run `supercluster members replace %s`", o.Node)
 	}
 	if o.Replaces == 0 {
 		if len(r.Members) >= MaxMembers {
-			return fault.New(fault.Exhausted, "the region has %d members, which is the limit", len(r.Members)).WithHint("remove one first")
+			return fault.New(fault.Exhausted, "the region has %d members, which is the limit", len(r.Members)).WithHint("remove a member first")
 		}
 		return nil
 	}
 	other := r.replacement()
 	switch {
 	case o.Standby:
-		return fault.New(fault.Invalid, "a standby does not replace a voter by a token").WithHint("leave `role: standby` out")
+		return fault.New(fault.Invalid, "a standby cannot join with a token that replaces a voter").WithHint("remove `role: standby` from the configuration")
 	case other != nil && (other.Name != o.Node || other.Replaces != o.Replaces):
-		return fault.New(fault.Conflict, "node %s is being replaced, and a region replaces one node at a time", other.ReplacesName).
-			WithHint("run this again when `supercluster members` shows that %s votes, or give that up: `supercluster members remove %[1]s`", other.Name)
+		return fault.New(fault.Conflict, "node %s is being replaced, and only one node can be replaced at a time", other.ReplacesName).
+			WithHint("try again when `supercluster members` shows %s as a voter, or cancel that replacement with `supercluster members remove %[1]s`", other.Name)
 	case other == nil && r.Replica(o.Replaces) == nil:
-		return fault.New(fault.Conflict, "node %s has left the region since the token was made", o.ReplacesName).
-			WithHint("`supercluster members add %s` makes a token for a further node", o.Node)
+		return fault.New(fault.Conflict, "node %s has left the region since the token was created", o.ReplacesName).
+			WithHint("run `supercluster members add %s` to create a token for an additional node", o.Node)
 	case reports[o.Replaces].Answers:
-		return fault.New(fault.Conflict, "node %s is alive, and only a dead node is replaced", o.ReplacesName).
-			WithHint("stop it first; or add a node of another name, then remove this one")
+		return fault.New(fault.Conflict, "node %s is alive, and only a dead node can be replaced", o.ReplacesName).
+			WithHint("stop the node first, or add a node with a different name and then remove this one")
 	}
 	return keepsQuorum("replacing "+o.ReplacesName, r.Voters(), reports)
 }
@@ -80,8 +80,8 @@ func (r *Roster) Admit(o Offer, address, claim string, reports Reports) (Member,
 	}
 	for _, m := range r.Current() {
 		if m.Address == address && m.Name != o.Node && m.Replica != o.Replaces {
-			return Member{}, fault.New(fault.Exists, "node %s has the address %s already", m.Name, address).
-				WithHint("give node %s another one in members", o.Node)
+			return Member{}, fault.New(fault.Exists, "node %s already uses the address %s", m.Name, address).
+				WithHint("set a different address for node %s in members", o.Node)
 		}
 	}
 	if failed := r.Named(o.Node); failed != nil && failed.Role == Joining {
@@ -106,7 +106,7 @@ func (r *Roster) Promote(name string, reports Reports) error {
 	case m.Role == Voter:
 		return nil
 	case !reports[m.Replica].Answers:
-		return fault.New(fault.Conflict, "node %s does not answer, and would count against the majority", name).WithHint("start it first")
+		return fault.New(fault.Conflict, "node %s is not responding and would count against the majority", name).WithHint("start the node first")
 	}
 	m.Role, m.AsStandby = Joining, false
 	return nil
@@ -123,7 +123,7 @@ func (r *Roster) Remove(name string, reports Reports) error {
 		staying := slices.DeleteFunc(r.Voters(), func(v Member) bool { return v.Name == name || v.Leaving })
 		if len(staying) == 0 || len(staying) == 1 && next != nil && next.Replaces == staying[0].Replica {
 			return fault.New(fault.Conflict, "node %s is the last voter of the region", name).
-				WithHint("add another node first; to end the region, stop this one")
+				WithHint("add another node first; to shut down the region, stop this node")
 		}
 		if err := keepsQuorum("removing "+name, staying, reports); err != nil {
 			return err
@@ -139,7 +139,7 @@ func (r *Roster) Remove(name string, reports Reports) error {
 
 // HasQuorum refuses a change of a region that has lost its majority.
 func (r *Roster) HasQuorum(reports Reports) error {
-	return keepsQuorum("a change of the region", r.Voters(), reports)
+	return keepsQuorum("changing the region", r.Voters(), reports)
 }
 
 // keepsQuorum refuses what needs a majority of some voters while there is none.
@@ -166,8 +166,8 @@ func keepsQuorum(what string, voters []Member, reports Reports) error {
 	if n > 1 {
 		nodes = strconv.Itoa(n) + " nodes"
 	}
-	return fault.New(kind, "%s needs a quorum of %d of %d voters: %s must be back first", what, len(voters)/2+1, len(voters), nodes).
-		WithHint("dead or behind: %s; docs/operations/members.md says what to do about nodes that are lost", strings.Join(away, ", "))
+	return fault.New(kind, "%s requires a quorum of %d of %d voters: %s must recover first", what, len(voters)/2+1, len(voters), nodes).
+		WithHint("dead or lagging: %s; for lost nodes, see docs/operations/members.md", strings.Join(away, ", "))
 }
 
 func (r *Roster) unknown(name string) error {

@@ -58,7 +58,7 @@ func TestReplace(t *testing.T) {
 	says(t, r.mayJoin(first, up(1, 2, 3, 4)), "n4 is alive")
 	_, err := r.Admit(first, "a:1", "claim", up(1, 2, 3))
 	says(t, err, "")
-	says(t, r.mayJoin(second, up(1, 2, 3)), "one node at a time")
+	says(t, r.mayJoin(second, up(1, 2, 3)), "only one node can be replaced at a time")
 	works(t, r, g, up(1, 2, 3), "add 6")
 	works(t, r, g, up(1, 2, 3, 6), "remove 4", "promote 6")
 	says(t, r.mayJoin(second, up(1, 2, 3, 6)), "")
@@ -67,8 +67,8 @@ func TestReplace(t *testing.T) {
 
 func TestRemove_KeepsTheQuorum(t *testing.T) {
 	r, g := founders(5)
-	says(t, r.Remove("n1", up(1, 2, 3)), "1 node must be back first")
-	says(t, r.Remove("n1", up(1, 2)), "2 nodes must be back first")
+	says(t, r.Remove("n1", up(1, 2, 3)), "1 node must recover first")
+	says(t, r.Remove("n1", up(1, 2)), "2 nodes must recover first")
 	says(t, r.Remove("n1", up(1, 2, 3, 4)), "")
 	works(t, r, g, up(1, 2, 3)) // n4 died after the request
 	works(t, r, g, up(1, 2, 3, 4), "remove 1")
@@ -99,7 +99,7 @@ func TestParseToken_Cut(t *testing.T) {
 	for i := range text {
 		for _, part := range []string{text[:i], text[:i] + text[i+1:]} {
 			_, err := ParseToken(part)
-			says(t, err, "not a whole join token")
+			says(t, err, "join token is incomplete")
 		}
 	}
 }

@@ -48,8 +48,8 @@ func (t *Token) Encode() string {
 // ParseToken reads what Encode gave. An error never quotes it.
 func ParseToken(text string) (*Token, error) {
 	text = strings.Join(strings.Fields(text), "") // terminals and mail wrap long words
-	bad := fault.New(fault.Invalid, "this is not a whole join token").
-		WithHint("copy the word that begins with %s, as `supercluster members add` or `supercluster members replace` printed it", tokenPrefix)
+	bad := fault.New(fault.Invalid, "the join token is incomplete or malformed").
+		WithHint("copy the whole token, which starts with %s, from the output of `supercluster members add` or `supercluster members replace`", tokenPrefix)
 	end := len(text) - tokenSum
 	if end < len(tokenPrefix) || !strings.HasPrefix(text, tokenPrefix) || Hash(text[:end])[:tokenSum] != text[end:] {
 		return nil, bad
@@ -87,13 +87,13 @@ func (g *Grant) Check(secret string, origin uint64, now int64) error {
 	var why string
 	switch {
 	case subtle.ConstantTimeCompare([]byte(g.Hash), []byte(Hash(secret))) != 1 || g.Origin != origin:
-		why = "the region does not know this join token: it is too old or was revoked, or a newer one was made for this node"
+		why = "unknown join token: it has expired, was revoked, or was replaced by a newer token for this node"
 	case g.Used:
-		why = "this join token was used already"
+		why = "this join token has already been used"
 	case now >= g.Expires:
-		why = "this join token is too old: it held for ten minutes"
+		why = "this join token has expired: tokens are valid for ten minutes"
 	default:
 		return nil
 	}
-	return fault.New(fault.Denied, "%s", why).WithHint("make a new one with `supercluster members add` or `supercluster members replace`")
+	return fault.New(fault.Denied, "%s", why).WithHint("create a new token with `supercluster members add` or `supercluster members replace`")
 }

@@ -90,7 +90,7 @@ func (r *Runner) HandleSees(ctx context.Context, _ string, name []byte) ([]byte,
 func (r *Runner) Status(ctx context.Context) (*pb.ListScheduleStatusResponse, error) {
 	leader := r.cfg.Region.Leader()
 	if leader == "" {
-		return nil, fault.New(fault.Unavailable, "the region has no leader, so no backups are made").WithHint("see `supercluster members`")
+		return nil, fault.New(fault.Unavailable, "the region has no leader, so no backups are being created").WithHint("see `supercluster members`")
 	}
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
@@ -139,7 +139,7 @@ func (p progress) status(s *pb.BackupSchedule) *pb.ScheduleStatus {
 		}
 	}
 	if len(out.Problems) == 0 && (p.overdue(p.full.Time, s.GetEvery().AsDuration()) || p.overdue(p.covered, s.GetChangesEvery().AsDuration())) {
-		out.Problems = []string{"a backup is overdue, and " + s.GetTo() + " reports no error: check whether it hangs"}
+		out.Problems = []string{"a backup is overdue, and " + s.GetTo() + " reports no error: check whether it is unresponsive"}
 	}
 	switch {
 	case s.GetPaused():
@@ -164,13 +164,13 @@ func (p progress) overdue(last time.Time, every time.Duration) bool {
 func (r *Runner) measure() error {
 	m := r.cfg.Meter
 	good, err1 := m.Float64ObservableGauge("supercluster.backup.schedule.last_good_time", metric.WithUnit("s"), metric.WithDescription(
-		"Up to when the verified backups of a schedule reach, by type (full, changes), in seconds since 1970; 0 before the first. On the leader."))
+		"Unix time in seconds up to which a schedule has verified backups, by type (full, changes); 0 before the first backup. Reported by the leader."))
 	interval, err2 := m.Float64ObservableGauge("supercluster.backup.schedule.interval", metric.WithUnit("s"),
-		metric.WithDescription("How often a schedule is to make backups, by type. On the leader."))
+		metric.WithDescription("Configured interval between the backups of a schedule, by type. Reported by the leader."))
 	problems, err3 := m.Int64ObservableGauge("supercluster.backup.schedule.problems",
-		metric.WithDescription("Problems that `backup status` shows for a schedule. On the leader."))
+		metric.WithDescription("Problems that `backup status` shows for a schedule. Reported by the leader."))
 	lost, err4 := m.Int64Counter("supercluster.backup.schedule.losses",
-		metric.WithDescription("Times that a verified file was missing from its folder or bucket later."))
+		metric.WithDescription("Times that a verified file was later found missing from its directory or bucket."))
 	if err := cmp.Or(err1, err2, err3, err4); err != nil {
 		return err
 	}

@@ -128,7 +128,7 @@ func (w *worker) addFull(ctx context.Context, a *archive.Archive) error {
 		}
 	})
 	w.cfg.Made(f.Time, uint64(f.Size), time.Since(began))
-	w.log.Info("a scheduled backup was made and verified", "file", f.Name(), "size", f.Size, "took", time.Since(began))
+	w.log.Info("scheduled backup created and verified", "file", f.Name(), "size", f.Size, "took", time.Since(began))
 	return nil
 }
 
@@ -149,7 +149,7 @@ func (w *worker) addChanges(ctx context.Context, a *archive.Archive) error {
 	}
 	entries, ok := w.cfg.Region.Tail().After(end.Last)
 	if !ok {
-		w.breakChain(end.Chain, "more changed since the last file than a node keeps in memory")
+		w.breakChain(end.Chain, "the changes since the last backup exceed the node's in-memory buffer")
 		return nil
 	}
 	if entries = slices.DeleteFunc(entries, func(e record.Applied) bool { return e.Index > h.AppliedIndex }); len(entries) > 0 {
@@ -169,7 +169,7 @@ func (w *worker) addChanges(ctx context.Context, a *archive.Archive) error {
 
 // breakChain asks for a full backup that begins a new chain.
 func (w *worker) breakChain(chain, why string) {
-	w.log.Warn("the backups cannot be continued; a full backup follows", "reason", why)
+	w.log.Warn("cannot continue the incremental backups; starting a full backup", "reason", why)
 	w.update(func(p *progress) { p.chained = p.chained && p.end.Chain != chain })
 }
 

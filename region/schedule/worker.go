@@ -119,7 +119,7 @@ func (w *worker) insist(ctx context.Context, t task, do step) {
 			return
 		}
 		if w.now().problems[t] != err.Error() {
-			w.log.Error("a scheduled backup failed; it is tried again", "error", err)
+			w.log.Error("scheduled backup failed; retrying", "error", err)
 		}
 		w.update(func(p *progress) { p.problems[t] = err.Error() })
 		pause(ctx, wait)
@@ -150,7 +150,7 @@ func (w *worker) flush(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushLimit)
 	defer cancel()
 	if err := w.try(ctx, w.addChanges); err != nil {
-		w.log.Warn("the last changes were not backed up; the next leader does that", "error", err)
+		w.log.Warn("the latest changes were not backed up; the next leader will back them up", "error", err)
 	}
 }
 

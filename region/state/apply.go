@@ -114,12 +114,12 @@ func (m *machine) begin(index uint64) error {
 		return err
 	}
 	if index <= m.head.AppliedIndex {
-		return fault.New(fault.Internal, "log entry %d comes after entry %d was applied", index, m.head.AppliedIndex)
+		return fault.New(fault.Internal, "received log entry %d after entry %d was applied", index, m.head.AppliedIndex)
 	}
 	m.head.AppliedIndex = index
 	if need := max(m.entry.Level, m.head.Level); need > record.FeatureLevel {
-		return fault.New(fault.Unsupported, "log entry %d needs feature level %d; this version has %d", index, need,
-			record.FeatureLevel).WithHint("upgrade this node to the version that the others run, then start it again")
+		return fault.New(fault.Unsupported, "log entry %d requires feature level %d; this version supports %d", index, need,
+			record.FeatureLevel).WithHint("upgrade this node to the version that the other nodes run, then restart it")
 	}
 	m.head.Level = max(m.head.Level, m.entry.Level)
 	n := len(m.entry.Ops)
@@ -224,7 +224,7 @@ func (m *machine) dispatch(op *record.Op, r *record.Result) error {
 			return err
 		}
 		return fault.New(fault.Unsupported, "a log entry has an operation of type %d that cannot be applied", op.Type).
-			WithHint("upgrade this node to the version that the others run, then start it again")
+			WithHint("upgrade this node to the version that the other nodes run, then restart it")
 	}
 }
 

@@ -84,7 +84,7 @@ func addValues(r Reader, c *record.Commit, g *deletions) error {
 			return err
 		}
 		if !found {
-			return fault.New(fault.Corrupt, "revision %d of shard %d lacks the version of %q that it wrote",
+			return fault.New(fault.Corrupt, "revision %d of shard %d is missing the version of %q that it wrote",
 				c.Position.Revision, c.Position.Shard, e.Record.Key.Name).
 				WithHint(record.ReplaceHint)
 		}

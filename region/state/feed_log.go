@@ -157,7 +157,7 @@ func ownEntry(r Reader, key []byte, row *record.Exported) ([]byte, error) {
 	}
 	entry := appendEntryOf(nil, &rec, row.OwnerEpoch)
 	if !found || record.Element(key, entry) != row.Element {
-		return nil, fault.New(fault.Corrupt, "the exported record %q is not what its channel carries", k.Name).
+		return nil, fault.New(fault.Corrupt, "the exported record %q does not match its channel", k.Name).
 			WithHint(record.ReplaceHint)
 	}
 	return entry, nil

@@ -40,7 +40,7 @@ func checkRevision(r Reader, shard uint32, revision uint64) error {
 		return err
 	}
 	if newest := head.Positions.Of(shard); revision > newest {
-		return fault.New(fault.FutureRevision, "revision %d is not there yet; the newest is %d", revision, newest).
+		return fault.New(fault.FutureRevision, "revision %d does not exist yet; the latest is %d", revision, newest).
 			WithRevision(newest)
 	}
 	return checkCompacted(&head, shard, revision)
@@ -51,7 +51,7 @@ func checkCompacted(head *record.Head, shard uint32, revision uint64) error {
 	if revision >= floor {
 		return nil
 	}
-	return fault.New(fault.Compacted, "revision %d is no longer kept; the oldest is %d", revision, floor).WithRevision(floor)
+	return fault.New(fault.Compacted, "revision %d has been compacted; the oldest is %d", revision, floor).WithRevision(floor)
 }
 
 // ownedRecord decodes a version row and copies the value.

@@ -38,8 +38,8 @@ func (m *machine) tick(t *record.Tick, r *record.Result) {
 // damaged entry. Then the replica stops, since a later version would apply it.
 func (m *machine) raise(b *record.Raise) error {
 	if b.Level > record.FeatureLevel {
-		return fault.New(fault.Unsupported, "log entry %d raises the feature level to %d; this version has %d", m.head.AppliedIndex, b.Level,
-			record.FeatureLevel).WithHint("upgrade this node to the version that the others run, then start it again")
+		return fault.New(fault.Unsupported, "log entry %d raises the feature level to %d; this version supports %d", m.head.AppliedIndex, b.Level,
+			record.FeatureLevel).WithHint("upgrade this node to the version that the other nodes run, then restart it")
 	}
 	m.head.Level = max(m.head.Level, b.Level)
 	return nil

@@ -65,10 +65,10 @@ func (s *Store) openDatabase(c current) (*database, error) {
 	}
 	db, err := pebble.Open(path, options)
 	if c.created && (errors.Is(err, pebble.ErrDBDoesNotExist) || isNotExist(err)) {
-		return nil, fault.Wrap(fault.Corrupt, err, "the database %s has lost files", path).WithHint(replaceHint)
+		return nil, fault.Wrap(fault.Corrupt, err, "database %s is missing files", path).WithHint(replaceHint)
 	}
 	if err != nil {
-		return nil, diskFault(err, "the database %s can not be opened", path)
+		return nil, diskFault(err, "cannot open database %s", path)
 	}
 	d := &database{DB: db, fs: s.folder.fs, path: path, open: &s.databases, log: s.cfg.Log}
 	d.refs.Store(1)
@@ -91,7 +91,7 @@ func (d *database) release() {
 		return
 	}
 	if err := d.fs.RemoveAll(d.path); err != nil {
-		d.log.Warn("an unused database could not be removed; the next start tries again", "path", d.path, "error", err)
+		d.log.Warn("cannot remove an unused database; will retry at the next start", "path", d.path, "error", err)
 	}
 }
 
@@ -147,26 +147,26 @@ func (l *pebbleLog) Errorf(format string, args ...any) {
 // and requires that it does not return.
 func (l *pebbleLog) Fatalf(format string, args ...any) {
 	panic(l.fatal(fault.New(fault.Internal, format, args...).
-		WithHint("the disk of the state folder failed or is full; restart this node when that is mended")))
+		WithHint("the disk of the state directory has failed or is full; fix the disk, then restart this node")))
 }
 
 func (l *pebbleLog) events() *pebble.EventListener {
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
-			l.log.Error("pebble: background work failed, it is tried again", "error", err.Error())
+			l.log.Error("pebble: background work failed; retrying", "error", err.Error())
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			l.log.Error("pebble: damaged data on disk", "detail", info.String())
-			_ = l.fatal(fault.New(fault.Corrupt, "the file %s of the state is damaged", info.Path).WithHint(replaceHint))
+			l.log.Error("pebble: corrupt data on disk", "detail", info.String())
+			_ = l.fatal(fault.New(fault.Corrupt, "state file %s is corrupt", info.Path).WithHint(replaceHint))
 		},
 		DiskSlow: func(info pebble.DiskSlowInfo) {
 			l.slow.Add(context.Background(), 1)
 			l.log.Warn("the disk is slow", "path", info.Path, "operation", info.OpType.String(), "duration", info.Duration.Round(time.Millisecond))
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			l.log.Warn("writes wait for the disk", "reason", info.Reason)
+			l.log.Warn("writes are stalled on the disk", "reason", info.Reason)
 		},
-		WriteStallEnd:   func() { l.log.Info("writes go on") },
+		WriteStallEnd:   func() { l.log.Info("writes resumed") },
 		CompactionBegin: func(pebble.CompactionInfo) { l.writing.Add(1) },
 		CompactionEnd: func(info pebble.CompactionInfo) {
 			l.writing.Add(-1)

@@ -22,7 +22,7 @@ func (s *Store) DiskState() (DiskState, error) {
 	defer v.release()
 	usage, err := s.folder.fs.GetDiskUsage(s.folder.dir)
 	if err != nil {
-		return DiskState{}, diskFault(err, "the disk of %s can not be looked at", s.folder.dir)
+		return DiskState{}, diskFault(err, "cannot get the disk usage of %s", s.folder.dir)
 	}
 	return judgeDisk(usage.TotalBytes, usage.AvailBytes, v.database.Metrics().DiskSpaceUsage(), s.cfg.DiskMargin), nil
 }

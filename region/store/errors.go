@@ -10,7 +10,7 @@ import (
 	"supercluster/internal/fault"
 )
 
-var errClosed = fault.New(fault.Unavailable, "the state is not open").WithHint("retry, perhaps on another node")
+var errClosed = fault.New(fault.Unavailable, "the state is not open").WithHint("retry, or use another node")
 
 // diskFault converts an error of the file system or of Pebble to a fault. Faults are returned unchanged.
 func diskFault(err error, format string, args ...any) error {
@@ -27,7 +27,7 @@ func diskFault(err error, format string, args ...any) error {
 	case errors.Is(err, syscall.ENOSPC):
 		return fault.Wrap(fault.Exhausted, err, format, args...).WithHint("the disk is full: free some space")
 	case errors.Is(err, fs.ErrPermission):
-		return fault.Wrap(fault.Denied, err, format, args...).WithHint("let the server's user own the folder")
+		return fault.Wrap(fault.Denied, err, format, args...).WithHint("make the server's user the owner of the directory")
 	case errors.Is(err, pebble.ErrClosed):
 		return errClosed
 	default:

@@ -52,7 +52,7 @@ func (f *folder) prepare() (current, error) {
 	}
 	names, err := f.fs.List(f.dir)
 	if err != nil {
-		return current{}, diskFault(err, "the state folder %s can not be listed", f.dir)
+		return current{}, diskFault(err, "cannot list state directory %s", f.dir)
 	}
 	format, found, err := f.read(formatFile)
 	if err != nil {
@@ -60,8 +60,8 @@ func (f *folder) prepare() (current, error) {
 	}
 	if !found {
 		if foreign := otherFile(names); foreign != "" {
-			return current{}, fault.New(fault.Invalid, "the folder %s has no %s file but contains %s: it is not a state folder", f.dir, formatFile, foreign).
-				WithHint("give the server another data directory, or move the content away")
+			return current{}, fault.New(fault.Invalid, "directory %s has no %s file but contains %s: it is not a state directory", f.dir, formatFile, foreign).
+				WithHint("use a different data directory, or move the contents away")
 		}
 		if err := f.write(formatFile, fmt.Sprintf(formatText, f.shard, f.replica)); err != nil {
 			return current{}, err
@@ -77,7 +77,7 @@ func (f *folder) makeDir() error {
 		return nil
 	}
 	if err := f.fs.MkdirAll(f.dir, 0o700); err != nil {
-		return diskFault(err, "the state folder %s can not be made", f.dir)
+		return diskFault(err, "cannot create state directory %s", f.dir)
 	}
 	return f.syncDir(f.fs.PathDir(f.dir))
 }
@@ -98,18 +98,18 @@ func (f *folder) check(content string) error {
 	var shard, replica, format uint64
 	const pattern = "supercluster state\nformat %d\nshard %d\nreplica %d\n"
 	if n, err := fmt.Sscanf(content, pattern, &format, &shard, &replica); n == 0 || !strings.HasPrefix(content, "supercluster state\n") {
-		return fault.Wrap(fault.Corrupt, err, "the file %s of %s is damaged", formatFile, f.dir).
+		return fault.Wrap(fault.Corrupt, err, "file %s in %s is corrupt", formatFile, f.dir).
 			WithHint(replaceHint)
 	}
 	switch {
 	case format != 1:
-		return fault.New(fault.Unsupported, "the state folder %s has format %d, this version knows format 1", f.dir, format).
-			WithHint("start the version that wrote it")
+		return fault.New(fault.Unsupported, "state directory %s has format %d; this version supports format 1", f.dir, format).
+			WithHint("run the version that wrote the data directory")
 	case content != fmt.Sprintf(formatText, shard, replica):
-		return fault.New(fault.Corrupt, "the file %s of %s is damaged", formatFile, f.dir).
+		return fault.New(fault.Corrupt, "file %s in %s is corrupt", formatFile, f.dir).
 			WithHint(replaceHint)
 	case shard != f.shard || replica != f.replica:
-		return fault.New(fault.Conflict, "the state folder %s belongs to shard %d, replica %d; this node is shard %d, replica %d",
+		return fault.New(fault.Conflict, "state directory %s belongs to shard %d, replica %d; this node is shard %d, replica %d",
 			f.dir, shard, replica, f.shard, f.replica).
 			WithHint("each node needs its own data directory: check the node's name and data-dir")
 	}
@@ -125,7 +125,7 @@ func (f *folder) readCurrent(names []string) (current, error) {
 	if !found {
 		for _, name := range names {
 			if strings.HasPrefix(name, "db-") {
-				return current{}, fault.New(fault.Corrupt, "the state folder %s has lost its file %s", f.dir, currentFile).
+				return current{}, fault.New(fault.Corrupt, "state directory %s is missing the file %s", f.dir, currentFile).
 					WithHint(replaceHint)
 			}
 		}
@@ -134,7 +134,7 @@ func (f *folder) readCurrent(names []string) (current, error) {
 	}
 	match := currentPattern.FindStringSubmatch(content)
 	if match == nil {
-		return current{}, fault.New(fault.Corrupt, "the file %s of %s is damaged", currentFile, f.dir).
+		return current{}, fault.New(fault.Corrupt, "file %s in %s is corrupt", currentFile, f.dir).
 			WithHint(replaceHint)
 	}
 	c := current{created: match[2] == ""}
@@ -155,14 +155,14 @@ func (f *folder) switchTo(c current) error {
 func (f *folder) clean(keep current) error {
 	names, err := f.fs.List(f.dir)
 	if err != nil {
-		return diskFault(err, "the state folder %s can not be listed", f.dir)
+		return diskFault(err, "cannot list state directory %s", f.dir)
 	}
 	for _, name := range names {
 		if !strings.HasPrefix(name, "db-") || name == keep.name() {
 			continue
 		}
 		if err := f.fs.RemoveAll(f.path(name)); err != nil {
-			return diskFault(err, "the unused database %s can not be removed", f.path(name))
+			return diskFault(err, "cannot remove unused database %s", f.path(name))
 		}
 	}
 	return nil
@@ -177,12 +177,12 @@ func (f *folder) read(name string) (string, bool, error) {
 	}
 	file, err := f.fs.Open(f.path(name))
 	if err != nil {
-		return "", false, diskFault(err, "the file %s can not be opened", f.path(name))
+		return "", false, diskFault(err, "cannot open file %s", f.path(name))
 	}
 	defer file.Close()
 	content, err := io.ReadAll(io.LimitReader(file, 4096))
 	if err != nil {
-		return "", false, diskFault(err, "the file %s can not be read", f.path(name))
+		return "", false, diskFault(err, "cannot read file %s", f.path(name))
 	}
 	return string(content), true, nil
 }
@@ -202,7 +202,7 @@ func (f *folder) write(name, content string) error {
 			return err
 		}
 		if err := act.do(); err != nil {
-			return diskFault(err, "the file %s can not be written", f.path(name))
+			return diskFault(err, "cannot write file %s", f.path(name))
 		}
 	}
 	return nil
@@ -222,10 +222,10 @@ func (f *folder) writeSynced(path, content string) error {
 func (f *folder) syncDir(path string) error {
 	dir, err := f.fs.OpenDir(path)
 	if err != nil {
-		return diskFault(err, "the folder %s can not be opened", path)
+		return diskFault(err, "cannot open directory %s", path)
 	}
 	if err := closeAfter(dir, dir.Sync()); err != nil {
-		return diskFault(err, "the folder %s can not be synced", path)
+		return diskFault(err, "cannot sync directory %s", path)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func TestFolder_Prepare(t *testing.T) {
 		{name: "cut FORMAT", files: map[string]string{"FORMAT": ours[:30]}, kind: fault.Corrupt, text: "FORMAT"},
 		{name: "newer format", files: map[string]string{"FORMAT": strings.Replace(ours, "format 1", "format 2", 1)}, kind: fault.Unsupported, text: "format 2"},
 		{name: "another replica", files: map[string]string{"FORMAT": strings.Replace(ours, "replica 2", "replica 3", 1)}, kind: fault.Conflict, text: "replica 3"},
-		{name: "lost CURRENT", files: map[string]string{"FORMAT": ours, "db-000003/x": ""}, kind: fault.Corrupt, text: "lost its file CURRENT"},
+		{name: "lost CURRENT", files: map[string]string{"FORMAT": ours, "db-000003/x": ""}, kind: fault.Corrupt, text: "is missing the file CURRENT"},
 		{name: "empty CURRENT", files: map[string]string{"FORMAT": ours, "CURRENT": ""}, kind: fault.Corrupt, text: "CURRENT"},
 		{name: "torn CURRENT", files: map[string]string{"FORMAT": ours, "CURRENT": "db-000001"}, kind: fault.Corrupt, text: "CURRENT"},
 		{name: "CURRENT leads outside", files: map[string]string{"FORMAT": ours, "CURRENT": "../db-000001\n"}, kind: fault.Corrupt, text: "CURRENT"},

@@ -82,8 +82,8 @@ func (f *follower) checkStart() error {
 	}
 	for _, shard := range []uint32{record.ShardSystem, record.ShardData} {
 		if floor := summary.Compacted.Of(shard); f.at.Of(shard)+1 < floor {
-			return fault.New(fault.Compacted, "events of shard %d from revision %d on are no longer kept; the oldest is %d",
-				shard, f.at.Of(shard)+1, floor).WithRevision(floor).WithHint("read the records again and follow from there")
+			return fault.New(fault.Compacted, "the events of shard %d starting at revision %d have been compacted; the oldest is %d",
+				shard, f.at.Of(shard)+1, floor).WithRevision(floor).WithHint("read the records again and watch from the returned revision")
 		}
 	}
 	return nil

@@ -21,19 +21,19 @@ const replaceHint = record.ReplaceHint
 func (s *Store) checkManifest(path string) error {
 	found, err := pebble.Peek(path, s.folder.fs)
 	if err != nil || !found.Exists {
-		return diskFault(err, "the database %s can not be looked at", path)
+		return diskFault(err, "cannot inspect database %s", path)
 	}
 	file, err := s.folder.fs.Open(found.ManifestFilename)
 	if err != nil {
-		return diskFault(err, "the list of files of database %s can not be opened", path)
+		return diskFault(err, "cannot open the manifest of database %s", path)
 	}
 	scan := chunks.Scan{Sum: pebbleSum}
 	state, err := scanAll(&scan, file)
 	if err := closeAfter(file, err); err != nil {
-		return diskFault(err, "the list of files of database %s can not be read", path)
+		return diskFault(err, "cannot read the manifest of database %s", path)
 	}
 	if state == chunks.Damaged {
-		return fault.New(fault.Corrupt, "%s is damaged at byte %d", found.ManifestFilename, scan.At()).WithHint(replaceHint)
+		return fault.New(fault.Corrupt, "%s is corrupt at byte %d", found.ManifestFilename, scan.At()).WithHint(replaceHint)
 	}
 	return nil
 }

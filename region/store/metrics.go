@@ -28,27 +28,27 @@ func newMetrics(meter metric.Meter, s *Store) (*metrics, error) {
 		metric.WithDescription("Log entries in one batch."),
 		metric.WithExplicitBucketBoundaries(1, 2, 4, 8, 16, 32, 64, 128, 256, 512))
 	m.fallbacks, errs[2] = meter.Int64Counter("supercluster.store.ring.fallbacks", metric.WithUnit("{read}"),
-		metric.WithDescription("Reads of followers that the ring of recent commits no longer had, so the disk was read."))
+		metric.WithDescription("Change stream reads that missed the ring buffer of recent commits and were served from disk."))
 	_, errs[3] = meter.Int64ObservableCounter("supercluster.store.cache.hits", metric.WithUnit("{read}"),
-		metric.WithDescription("Reads of a newest version answered from memory."),
+		metric.WithDescription("Reads of a record's latest version served from memory."),
 		metric.WithInt64Callback(observe(func() int64 { return int64(s.cache.hits.Load()) })))
 	_, errs[4] = meter.Int64ObservableCounter("supercluster.store.cache.misses", metric.WithUnit("{read}"),
-		metric.WithDescription("Reads of a newest version that went to disk."),
+		metric.WithDescription("Reads of a record's latest version served from disk."),
 		metric.WithInt64Callback(observe(func() int64 { return int64(s.cache.misses.Load()) })))
 	_, errs[5] = meter.Int64ObservableGauge("supercluster.store.disk.state", metric.WithUnit("By"),
-		metric.WithDescription("Bytes that the state takes on disk."),
+		metric.WithDescription("Size of the state on disk."),
 		metric.WithInt64Callback(observe(s.diskBytes)))
 	_, errs[6] = meter.Int64ObservableGauge("supercluster.store.applied", metric.WithUnit("{entry}"),
-		metric.WithDescription("Index of the last log entry that reads show."),
+		metric.WithDescription("Index of the last log entry that is visible to reads."),
 		metric.WithInt64Callback(observe(func() int64 {
 			p, _ := s.Published()
 			return int64(p.Applied)
 		})))
 	m.slow, errs[7] = meter.Int64Counter("supercluster.store.disk.slow", metric.WithUnit("{report}"),
-		metric.WithDescription("Reports that a write to the state on disk takes longer than 5 s, about every 2 s while it does."))
+		metric.WithDescription("Reports of a state write that takes longer than 5 s, repeated about every 2 s until the write completes."))
 	for _, err := range errs {
 		if err != nil {
-			return nil, fault.Wrap(fault.Internal, err, "the store's metrics can not be made")
+			return nil, fault.Wrap(fault.Internal, err, "cannot create the store metrics")
 		}
 	}
 	m.fallbacks.Add(context.Background(), 0)

@@ -269,7 +269,7 @@ func (o *overlay) fill(batch *pebble.Batch) error {
 			err = batch.Set(w.key, w.value, nil)
 		}
 		if err != nil {
-			return diskFault(err, "a batch can not be built")
+			return diskFault(err, "cannot build a write batch")
 		}
 	}
 	return nil

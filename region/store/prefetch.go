@@ -69,10 +69,10 @@ func (w *rowCursor) seek(prefix []byte) (key, value []byte, err error) {
 	iter := w.reader.iter
 	w.from, w.valid = prefix, iter.SeekGE(prefix)
 	if !w.valid {
-		return nil, nil, diskFault(iter.Error(), "rows can not be read")
+		return nil, nil, diskFault(iter.Error(), "cannot read rows")
 	}
 	if value, err = iter.ValueAndErr(); err != nil {
-		return nil, nil, diskFault(err, "a row can not be read")
+		return nil, nil, diskFault(err, "cannot read a row")
 	}
 	return iter.Key(), value, nil
 }

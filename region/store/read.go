@@ -187,7 +187,7 @@ func (s *Store) Pin() (rows state.Reader, release func(), err error) {
 	r := v.reader()
 	return r, func() {
 		if err := r.close(); err != nil {
-			v.database.log.Error("a reader of the state did not close cleanly", "error", err)
+			v.database.log.Error("a state reader did not close cleanly", "error", err)
 		}
 		v.release()
 	}, nil

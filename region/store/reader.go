@@ -41,7 +41,7 @@ func (r *reader) Get(key []byte) ([]byte, bool, error) {
 		return nil, false, nil
 	}
 	if err != nil {
-		return nil, false, diskFault(err, "a row can not be read")
+		return nil, false, diskFault(err, "cannot read a row")
 	}
 	r.closer = closer
 	return value, true, nil
@@ -61,7 +61,7 @@ func (r *reader) releaseValue() error {
 	}
 	closer := r.closer
 	r.closer = nil
-	return diskFault(closer.Close(), "a row can not be read")
+	return diskFault(closer.Close(), "cannot read a row")
 }
 
 // First implements state.Reader. For a range within the versions of one record, Pebble can use its bloom filters.
@@ -75,13 +75,13 @@ func (r *reader) First(from, to []byte) (key, value []byte, found bool, err erro
 		found = r.iter.SeekGE(from)
 	}
 	if !found {
-		return nil, nil, false, diskFault(r.iter.Error(), "rows can not be read")
+		return nil, nil, false, diskFault(r.iter.Error(), "cannot read rows")
 	}
 	if key = r.iter.Key(); to != nil && bytes.Compare(key, to) >= 0 {
 		return nil, nil, false, nil
 	}
 	if value, err = r.iter.ValueAndErr(); err != nil {
-		return nil, nil, false, diskFault(err, "a row can not be read")
+		return nil, nil, false, diskFault(err, "cannot read a row")
 	}
 	return key, value, true, nil
 }
@@ -91,7 +91,7 @@ func (r *reader) open() (err error) {
 	if r.iter == nil {
 		r.iter, err = r.rows.NewIter(nil)
 	}
-	return diskFault(err, "rows can not be read")
+	return diskFault(err, "cannot read rows")
 }
 
 // getAll calls fn with the rows of some keys, which ascend. If the last seek ended at a row after the next key, that
@@ -106,14 +106,14 @@ func (r *reader) getAll(keys [][]byte, which []int, fn func(i int, value []byte,
 			valid = r.iter.SeekGE(keys[i])
 		}
 		if err := r.iter.Error(); err != nil {
-			return diskFault(err, "rows can not be read")
+			return diskFault(err, "cannot read rows")
 		}
 		var value []byte
 		found := valid && bytes.Equal(r.iter.Key(), keys[i])
 		if found {
 			var err error
 			if value, err = r.iter.ValueAndErr(); err != nil {
-				return diskFault(err, "a row can not be read")
+				return diskFault(err, "cannot read a row")
 			}
 		}
 		if err := fn(i, value, found); err != nil {
@@ -127,7 +127,7 @@ func (r *reader) getAll(keys [][]byte, which []int, fn func(i int, value []byte,
 func (r *reader) Scan(from, to []byte, reverse bool) (state.Iterator, error) {
 	iter, err := r.rows.NewIter(&pebble.IterOptions{LowerBound: bytes.Clone(from), UpperBound: bytes.Clone(to)})
 	if err != nil {
-		return nil, diskFault(err, "rows can not be read")
+		return nil, diskFault(err, "cannot read rows")
 	}
 	return &iterator{iter: iter, reverse: reverse}, nil
 }
@@ -136,7 +136,7 @@ func (r *reader) close() error {
 	err := r.releaseValue()
 	if r.iter != nil {
 		if closeErr := r.iter.Close(); err == nil {
-			err = diskFault(closeErr, "rows can not be read")
+			err = diskFault(closeErr, "cannot read rows")
 		}
 		r.iter = nil
 	}
@@ -186,7 +186,7 @@ func (it *iterator) Close() error {
 	if it.err == nil {
 		it.err = closeErr
 	}
-	return diskFault(it.err, "rows can not be read")
+	return diskFault(it.err, "cannot read rows")
 }
 
 // versionsOf returns the prefix of a record if [from, to) lies within its versions, else nil.

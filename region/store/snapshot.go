@@ -30,7 +30,7 @@ func (s *Store) PrepareSnapshot() (any, error) {
 func (s *Store) SaveSnapshot(pinned any, w io.Writer, stop <-chan struct{}) error {
 	v, ok := pinned.(*view)
 	if !ok {
-		return fault.New(fault.Internal, "the state to save is a %T", pinned)
+		return fault.New(fault.Internal, "the state to save has unexpected type %T", pinned)
 	}
 	s.mu.Lock()
 	_, ok = s.pinned[v]
@@ -97,7 +97,7 @@ func (s *Store) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
 func (s *Store) build(c current, r io.Reader, stop <-chan struct{}) error {
 	path := s.folder.path(c.name())
 	if err := s.folder.fs.RemoveAll(path); err != nil {
-		return diskFault(err, "the rest of an interrupted recovery at %s can not be removed", path)
+		return diskFault(err, "cannot remove the leftovers of an interrupted recovery at %s", path)
 	}
 	if err := s.folder.step("recover create"); err != nil {
 		return err
@@ -107,17 +107,17 @@ func (s *Store) build(c current, r io.Reader, stop <-chan struct{}) error {
 	options.ErrorIfExists = true
 	db, err := pebble.Open(path, options)
 	if err != nil {
-		return diskFault(err, "the database %s can not be made", path)
+		return diskFault(err, "cannot create database %s", path)
 	}
 	err = s.load(db, r, stop)
 	if err == nil {
 		err = s.folder.step("recover flush")
 	}
 	if err == nil {
-		err = diskFault(db.Flush(), "the database %s can not be written", path)
+		err = diskFault(db.Flush(), "cannot write database %s", path)
 	}
 	if closeErr := db.Close(); err == nil {
-		err = diskFault(closeErr, "the database %s can not be closed", path)
+		err = diskFault(closeErr, "cannot close database %s", path)
 	}
 	if err == nil {
 		err = s.folder.step("recover sync")
@@ -140,7 +140,7 @@ func (s *Store) load(db *pebble.DB, r io.Reader, stop <-chan struct{}) error {
 			return err
 		}
 		if err := batch.Commit(pebble.NoSync); err != nil {
-			return diskFault(err, "the recovered state can not be written")
+			return diskFault(err, "cannot write the recovered state")
 		}
 		batch.Close()
 		batch = db.NewBatch()
@@ -183,7 +183,7 @@ func (s *Store) swap(c current, d *database) error {
 		return err
 	}
 	if before := s.view.Load(); summary.AppliedIndex < before.Applied && (s.cfg.Restored == 0 || summary.AppliedIndex != s.cfg.Restored) {
-		return fault.New(fault.Corrupt, "a snapshot at entry %d can not replace the state at entry %d", summary.AppliedIndex, before.Applied).
+		return fault.New(fault.Corrupt, "a snapshot at entry %d cannot replace the state at entry %d", summary.AppliedIndex, before.Applied).
 			WithHint(replaceHint)
 	}
 	if err := s.folder.switchTo(c); err != nil {

@@ -100,7 +100,7 @@ var _ sm.IOnDiskStateMachine = (*Store)(nil)
 // New checks the configuration. It does not touch the disk: Dragonboat calls Open.
 func New(cfg Config) (*Store, error) {
 	if cfg.Dir == "" {
-		return nil, fault.Field("data-dir", "the store needs a folder")
+		return nil, fault.Field("data-dir", "the store requires a directory")
 	}
 	if cfg.FS == nil {
 		cfg.FS = vfs.Default
@@ -137,7 +137,7 @@ func New(cfg Config) (*Store, error) {
 // last entry. It builds nothing in memory.
 func (s *Store) Open(stop <-chan struct{}) (uint64, error) {
 	if s.view.Load() != nil {
-		return 0, fault.New(fault.Internal, "the state is open already")
+		return 0, fault.New(fault.Internal, "the state is already open")
 	}
 	c, err := s.folder.prepare()
 	if err != nil {
@@ -195,7 +195,7 @@ func summarize(d *database) (state.Summary, error) {
 
 // Lookup implements statemachine.IOnDiskStateMachine. It is not used: readers call the store directly.
 func (s *Store) Lookup(any) (any, error) {
-	return nil, fault.New(fault.Unsupported, "reads do not go through the log library")
+	return nil, fault.New(fault.Unsupported, "reads through the Raft library are not supported")
 }
 
 // Sync implements statemachine.IOnDiskStateMachine. It makes everything applied durable.
@@ -204,7 +204,7 @@ func (s *Store) Sync() error {
 		return errClosed
 	}
 	if err := s.live.LogData(nil, pebble.Sync); err != nil {
-		return s.fail(diskFault(err, "the state can not be synced"))
+		return s.fail(diskFault(err, "cannot sync the state"))
 	}
 	return nil
 }

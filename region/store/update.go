@@ -59,7 +59,7 @@ func (s *Store) update(entries []sm.Entry) (err error) {
 // apply applies one entry to the overlay and collects its commits.
 func (s *Store) apply(e *sm.Entry, now *Published, b *batch) error {
 	if e.Index <= now.Applied {
-		return fault.New(fault.Corrupt, "the log gave entry %d again; entries up to %d are applied", e.Index, now.Applied).
+		return fault.New(fault.Corrupt, "the log delivered entry %d again; entries up to %d are already applied", e.Index, now.Applied).
 			WithHint(replaceHint)
 	}
 	// The commits keep the entry's values, but Dragonboat owns Cmd.
@@ -90,9 +90,9 @@ func (s *Store) apply(e *sm.Entry, now *Published, b *batch) error {
 func cannotApply(index uint64, err error) error {
 	cause, ok := fault.As(err)
 	if !ok {
-		return fault.Wrap(fault.Internal, err, "log entry %d can not be applied", index)
+		return fault.Wrap(fault.Internal, err, "cannot apply log entry %d", index)
 	}
-	failed := fault.Wrap(cause.Kind, cause.Err, "log entry %d can not be applied: %s", index, cause.Message)
+	failed := fault.Wrap(cause.Kind, cause.Err, "cannot apply log entry %d: %s", index, cause.Message)
 	failed.Hint = cause.Hint
 	return failed
 }
@@ -119,10 +119,10 @@ func (s *Store) commit(now Published, b batch) error {
 	writes := s.live.NewBatchWithSize(s.overlay.size())
 	err := s.overlay.fill(writes)
 	if err == nil {
-		err = diskFault(writes.Commit(pebble.NoSync), "the state can not be written")
+		err = diskFault(writes.Commit(pebble.NoSync), "cannot write the state")
 	}
 	if closeErr := writes.Close(); err == nil {
-		err = diskFault(closeErr, "the state can not be written")
+		err = diskFault(closeErr, "cannot write the state")
 	}
 	if err != nil {
 		return err

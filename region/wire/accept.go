@@ -31,7 +31,7 @@ func (w *Wire) serve(ctx context.Context, accepted *inboundConn) {
 			h.from = "" // else a stranger could fill the log with invented names
 		}
 		if ctx.Err() == nil && w.refusals.shouldLog(raw.RemoteAddr(), h.from, err, time.Now()) {
-			w.log.Warn("a connection on the Raft port was refused", "remote", raw.RemoteAddr().String(), "error", err)
+			w.log.Warn("rejected a connection on the Raft port", "remote", raw.RemoteAddr().String(), "error", err)
 		}
 		return
 	}
@@ -53,7 +53,7 @@ func (w *Wire) serve(ctx context.Context, accepted *inboundConn) {
 		err = w.serveNode(ctx, conn, l)
 	}
 	if err != nil && ctx.Err() == nil && !gone(err) {
-		w.log.Warn("a connection of a node ended", "from", h.from, "kind", h.kind.String(), "error", err)
+		w.log.Warn("connection from a node closed", "from", h.from, "kind", h.kind.String(), "error", err)
 	}
 }
 
@@ -70,7 +70,7 @@ func (w *Wire) receiveHello(ctx context.Context, conn net.Conn, members *peers) 
 		return hello{}, err
 	}
 	if t != frameHello {
-		return hello{}, fault.New(fault.Invalid, "the first frame is of type %d", t)
+		return hello{}, fault.New(fault.Invalid, "the first frame has unexpected type %d", t)
 	}
 	h, err := decodeHello(payload)
 	if err != nil {
@@ -86,7 +86,7 @@ func (w *Wire) receiveHello(ctx context.Context, conn net.Conn, members *peers) 
 		refusal = w.lostDisk(h.from, h.regionID)
 	}
 	if refusal == nil && lasting && !w.awaitJoin(ctx) {
-		refusal = fault.New(fault.Unavailable, "node %q has an empty data folder, and waits for another member to say that it may begin", w.cfg.Node)
+		refusal = fault.New(fault.Unavailable, "node %q has an empty data directory and is waiting for another member to confirm that it can start", w.cfg.Node)
 	}
 	if refusal != nil {
 		answer.refusal, answer.kind = refusal.Text(), refusal.Kind
@@ -120,19 +120,19 @@ func (w *Wire) checkHello(h hello, members *peers) *fault.Error {
 	case h.region != w.cfg.Region:
 		return fault.New(fault.Denied, "this is region %q, not %q", w.cfg.Region, h.region)
 	case own != [16]byte{} && h.regionID != [16]byte{} && own != h.regionID:
-		return fault.New(fault.Denied, "node %q belongs to another region of the name %q: their ids differ", h.from, h.region)
+		return fault.New(fault.Denied, "node %q belongs to a different region named %q: the region ids differ", h.from, h.region)
 	case h.kind == KindGuest && w.guests != nil, members.noFounder(h):
 		return nil
 	case h.to != w.cfg.Node:
-		return fault.New(fault.Denied, "this is node %q, not %q: check the addresses of members", w.cfg.Node, h.to)
+		return fault.New(fault.Denied, "this is node %q, not %q: check the addresses in members", w.cfg.Node, h.to)
 	case l == nil:
 		return fault.New(fault.Denied, "%q "+noMemberText+" %q", h.from, w.cfg.Region)
 	case h.kind < KindRaft || h.kind > KindProbe:
-		return fault.New(fault.Unsupported, "connection kind %d is not known to this version", h.kind)
+		return fault.New(fault.Unsupported, "connection kind %d is not supported by this version", h.kind)
 	case h.kind != KindProbe && h.fromReplica != l.at.Replica:
-		return fault.New(fault.Denied, "node %q knows another node of the name %q: one has replaced the other", w.cfg.Node, h.from)
+		return fault.New(fault.Denied, "node %q has a different member named %q: one has replaced the other", w.cfg.Node, h.from)
 	case h.kind != KindProbe && h.toReplica != members.replica:
-		return fault.New(fault.Denied, "this is another node of the name %q: one has replaced the other", w.cfg.Node)
+		return fault.New(fault.Denied, "this is a different node named %q: one has replaced the other", w.cfg.Node)
 	default:
 		return nil
 	}
@@ -156,11 +156,11 @@ func (w *Wire) serveRaft(conn net.Conn) error {
 			return err
 		}
 		if t != frameBatch {
-			return fault.New(fault.Invalid, "frame of type %d on a raft connection", t)
+			return fault.New(fault.Invalid, "unexpected frame of type %d on a Raft connection", t)
 		}
 		var batch pb.MessageBatch
 		if err := batch.Unmarshal(payload); err != nil {
-			return fault.Wrap(fault.Corrupt, err, "a batch of Raft messages does not parse")
+			return fault.Wrap(fault.Corrupt, err, "malformed batch of Raft messages")
 		}
 		if r := w.receiver.Load(); r != nil { // nil before the replica runs: Raft messages may be lost
 			r.takeBatch(batch)
@@ -184,14 +184,14 @@ func (w *Wire) serveSnapshot(conn net.Conn) error {
 		case frameChunk:
 			var chunk pb.Chunk
 			if err := chunk.Unmarshal(payload); err != nil {
-				return fault.Wrap(fault.Corrupt, err, "a chunk of a snapshot does not parse")
+				return fault.Wrap(fault.Corrupt, err, "malformed snapshot chunk")
 			}
 			r := w.receiver.Load()
 			if r == nil || !r.takeChunk(chunk) {
-				return fault.New(fault.Unavailable, "a chunk of a snapshot was not wanted")
+				return fault.New(fault.Unavailable, "the snapshot chunk was rejected")
 			}
 		default:
-			return fault.New(fault.Invalid, "frame of type %d on a snapshot connection", t)
+			return fault.New(fault.Invalid, "unexpected frame of type %d on a snapshot connection", t)
 		}
 	}
 }

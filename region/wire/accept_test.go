@@ -118,7 +118,7 @@ func TestJoin(t *testing.T) {
 		t.Errorf("%+v, %v", answer, err)
 	}
 	_, _, err = n1.dial(testContext(t, 3*time.Second), "n2", KindRaft)
-	if !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), `node "n2" has an empty data folder, and waits`) {
+	if !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), `node "n2" has an empty data directory and is waiting`) {
 		t.Errorf("a Raft connection: %v", err)
 	}
 	if _, heard := n1.LastHeard("n2"); heard {
@@ -143,7 +143,7 @@ func TestLostDisk(t *testing.T) {
 	}{{n1, "n2"}, {lost, "n1"}} {
 		for _, kind := range []Kind{KindRaft, KindNode} {
 			conn, _, err := end.from.dial(testContext(t, 3*time.Second), end.to, kind)
-			if !fault.Is(err, fault.Denied) || !strings.Contains(err.Error(), `node "n2" was in region "dc1" before, and has forgotten it`) {
+			if !fault.Is(err, fault.Denied) || !strings.Contains(err.Error(), `node "n2" was a member of region "dc1" before and lost its state`) {
 				t.Errorf("%v to %s: %v", kind, end.to, err)
 			}
 			if conn != nil {
@@ -292,7 +292,7 @@ func TestTLS_NodesProveWhoTheyAre(t *testing.T) {
 			if _, heard := n1.LastHeard("n2"); heard && tt.refused != "" {
 				t.Error("n2 counts as heard")
 			}
-			if got := logged.count("was refused"); got != min(len(tt.refused), 1) {
+			if got := logged.count("rejected a connection"); got != min(len(tt.refused), 1) {
 				t.Errorf("%d lines in the log:\n%s", got, logged.text())
 			}
 		})

@@ -46,7 +46,7 @@ const (
 // Call calls a method of a member and waits for the answer. A call of this node itself uses no network.
 func (w *Wire) Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error) {
 	if len(payload) > MaxPayload {
-		return nil, fault.New(fault.TooLarge, "a call between nodes has %d bytes, over the limit of %d", len(payload), MaxPayload)
+		return nil, fault.New(fault.TooLarge, "a node request of %d bytes exceeds the limit of %d", len(payload), MaxPayload)
 	}
 	if node == w.cfg.Node {
 		return w.answer(ctx, node, method, append([]byte(nil), payload...))
@@ -62,11 +62,11 @@ func (w *Wire) Call(ctx context.Context, node string, method uint8, payload []by
 func (w *Wire) answer(ctx context.Context, from string, method uint8, payload []byte) ([]byte, error) {
 	h := w.handlers[method]
 	if h == nil {
-		return nil, fault.New(fault.Unsupported, "node %q does not answer method %d", w.cfg.Node, method)
+		return nil, fault.New(fault.Unsupported, "node %q does not support method %d", w.cfg.Node, method)
 	}
 	answer, err := h(ctx, from, payload)
 	if err == nil && len(answer) > MaxPayload {
-		return nil, fault.New(fault.TooLarge, "the answer of a node has %d bytes, over the limit of %d", len(answer), MaxPayload)
+		return nil, fault.New(fault.TooLarge, "a node response of %d bytes exceeds the limit of %d", len(answer), MaxPayload)
 	}
 	return answer, err
 }
@@ -171,7 +171,7 @@ func (l *link) run(ctx context.Context) {
 func (l *link) note(err error) {
 	reason := asFault(err)
 	if before := l.refusal.Swap(reason); before == nil || before.Kind != reason.Kind {
-		l.w.log.Warn("no connection to a node of the region", "node", l.peer, "error", err)
+		l.w.log.Warn("cannot connect to a node of the region", "node", l.peer, "error", err)
 	}
 }
 
@@ -218,10 +218,10 @@ func (l *link) receive(conn net.Conn) error {
 		wait()
 		t, payload, err := frames.next()
 		if err != nil {
-			return fault.Wrap(fault.Unavailable, err, "connection to node %q broke", l.peer)
+			return fault.Wrap(fault.Unavailable, err, "lost the connection to node %q", l.peer)
 		}
 		if t != frameResponse {
-			return fault.New(fault.Invalid, "frame of type %d where answers were expected", t)
+			return fault.New(fault.Invalid, "expected a response, got a frame of type %d", t)
 		}
 		r, err := decodeResponse(payload)
 		if err != nil {
@@ -246,14 +246,14 @@ func (l *link) drop() {
 	l.sender = nil
 	l.up = make(chan struct{})
 	for id, waiter := range l.waiting {
-		waiter <- response{id: id, err: fault.New(fault.OutcomeUnknown, "connection to node %q broke before it answered", l.peer)}
+		waiter <- response{id: id, err: fault.New(fault.OutcomeUnknown, "lost the connection to node %q before it responded", l.peer)}
 		delete(l.waiting, id)
 	}
 }
 
 func (l *link) call(ctx context.Context, method uint8, payload []byte) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
-		return nil, fault.Wrap(fault.KindOf(err), err, "node %q was not asked", l.peer)
+		return nil, fault.Wrap(fault.KindOf(err), err, "the request was not sent to node %q", l.peer)
 	}
 	l.awaitUp(ctx)
 	waiter := make(chan response, 1)
@@ -274,7 +274,7 @@ func (l *link) call(ctx context.Context, method uint8, payload []byte) ([]byte, 
 	case s == nil:
 		return nil, fault.New(fault.Unavailable, "no connection to node %q", l.peer)
 	case full:
-		return nil, fault.New(fault.Busy, "%d calls to node %q wait for an answer", maxInFlight, l.peer)
+		return nil, fault.New(fault.Busy, "%d calls to node %q are already waiting for a response", maxInFlight, l.peer)
 	}
 	if err := s.send(r.encode()); err != nil {
 		l.forget(r.id)
@@ -288,7 +288,7 @@ func (l *link) call(ctx context.Context, method uint8, payload []byte) ([]byte, 
 		return answer.payload, nil
 	case <-ctx.Done():
 		l.forget(r.id)
-		return nil, fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "node %q did not answer in time", l.peer)
+		return nil, fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "node %q did not respond in time", l.peer)
 	}
 }
 
@@ -339,7 +339,7 @@ func (w *Wire) serveNode(ctx context.Context, conn net.Conn, l *link) error {
 			return err
 		}
 		if t != frameRequest {
-			return fault.New(fault.Invalid, "frame of type %d where calls were expected", t)
+			return fault.New(fault.Invalid, "expected a request, got a frame of type %d", t)
 		}
 		r, err := decodeRequest(payload)
 		if err != nil {
@@ -355,7 +355,7 @@ func (w *Wire) serveNode(ctx context.Context, conn net.Conn, l *link) error {
 		select {
 		case slots <- struct{}{}:
 		default:
-			busy := response{id: r.id, err: fault.New(fault.Busy, "node %q answers %d calls of %q already", w.cfg.Node, maxServing, from)}
+			busy := response{id: r.id, err: fault.New(fault.Busy, "node %q is already handling %d calls from %q", w.cfg.Node, maxServing, from)}
 			if err := s.send(busy.encode()); err != nil {
 				return err
 			}

@@ -80,10 +80,10 @@ func (w *Wire) handshake(ctx context.Context, raw net.Conn, node string, at Peer
 	t, payload, err := frames.next()
 	if err != nil {
 		// With TLS 1.3 a refused client certificate shows here.
-		return nil, welcome{}, fault.Wrap(fault.Unavailable, err, "node %q did not answer the first frame", node)
+		return nil, welcome{}, fault.Wrap(fault.Unavailable, err, "node %q did not respond to the handshake", node)
 	}
 	if t != frameWelcome {
-		return nil, welcome{}, fault.New(fault.Invalid, "node %q answered the first frame with type %d", node, t)
+		return nil, welcome{}, fault.New(fault.Invalid, "node %q responded to the handshake with a frame of type %d", node, t)
 	}
 	answer, err := decodeWelcome(payload)
 	if err != nil {
@@ -93,7 +93,7 @@ func (w *Wire) handshake(ctx context.Context, raw net.Conn, node string, at Peer
 		return nil, answer, err
 	}
 	if answer.refusal != "" {
-		return nil, answer, fault.New(answer.kind, "node %q refused the connection: %s", node, answer.refusal)
+		return nil, answer, fault.New(answer.kind, "node %q rejected the connection: %s", node, answer.refusal)
 	}
 	if kind != KindProbe {
 		if refusal := w.lostDisk(node, answer.regionID); refusal != nil {

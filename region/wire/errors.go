@@ -15,23 +15,23 @@ func listenFault(address string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fault.Wrap(fault.Unavailable, err, "Raft port %s is in use", address).
-			WithHint("another process listens there: stop it, or set another listen.raft")
+			WithHint("stop the process that listens on the port, or change listen.raft")
 	case errors.Is(err, syscall.EACCES):
-		return fault.Wrap(fault.Denied, err, "no right to listen on %s", address)
+		return fault.Wrap(fault.Denied, err, "not permitted to listen on %s", address)
 	default:
-		return fault.Wrap(fault.Invalid, err, "can not listen on %s", address).WithHint("check listen.raft")
+		return fault.Wrap(fault.Invalid, err, "cannot listen on %s", address).WithHint("check listen.raft")
 	}
 }
 
 // dialFault explains why a peer could not be reached.
 func dialFault(node, address string, err error) error {
-	return fault.Wrap(fault.Unavailable, err, "node %q at %s can not be reached", node, address)
+	return fault.Wrap(fault.Unavailable, err, "node %q at %s is unreachable", node, address)
 }
 
 // tlsFault explains a failed handshake.
 func tlsFault(err error) error {
 	return fault.Wrap(fault.Unauthenticated, err, "TLS handshake failed").
-		WithHint("every node needs a certificate of the configured CA, valid for the host in members")
+		WithHint("every node requires a certificate that is issued by the configured CA and valid for its host in members")
 }
 
 func isReset(err error) bool {

@@ -81,17 +81,17 @@ func (f *frameReader) next() (frameType, []byte, error) {
 	length := binary.BigEndian.Uint32(f.header[:])
 	t := frameType(f.header[4])
 	if length > f.limit {
-		return 0, nil, fault.New(fault.TooLarge, "frame of %d bytes is over the limit of %d", length, f.limit)
+		return 0, nil, fault.New(fault.TooLarge, "frame of %d bytes exceeds the limit of %d", length, f.limit)
 	}
 	if f.header[5]|f.header[6]|f.header[7] != 0 {
-		return 0, nil, fault.New(fault.Unsupported, "frame with unknown flags: the peer is newer, or does not speak this protocol")
+		return 0, nil, fault.New(fault.Unsupported, "frame has unknown flags: the peer runs a newer version or uses a different protocol")
 	}
 	payload, err := f.payload(int(length))
 	if err != nil {
 		return 0, nil, err
 	}
 	if checksum(f.header[:8], payload) != binary.BigEndian.Uint32(f.header[8:]) {
-		return 0, nil, fault.New(fault.Corrupt, "frame with a wrong checksum")
+		return 0, nil, fault.New(fault.Corrupt, "frame checksum does not match")
 	}
 	return t, payload, nil
 }

@@ -41,7 +41,7 @@ func (w *Wire) CallAsGuest(ctx context.Context, node, address string, method uin
 	frames := frameReader{r: conn, limit: maxGuestFrame}
 	t, data, err := frames.next()
 	if err != nil || t != frameResponse {
-		return nil, fault.Wrap(fault.OutcomeUnknown, err, "node %q at %s did not answer", node, address)
+		return nil, fault.Wrap(fault.OutcomeUnknown, err, "node %q at %s did not respond", node, address)
 	}
 	answer, err := decodeResponse(data)
 	if err == nil && answer.err != nil {

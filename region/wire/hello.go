@@ -60,10 +60,10 @@ func decodeHello(b []byte) (hello, error) {
 	var h hello
 	d := decoder{b: b}
 	if string(d.take(len(helloMagic))) != helloMagic {
-		return h, fault.New(fault.Invalid, "not a node of a region: wrong first bytes")
+		return h, fault.New(fault.Invalid, "not a region node: unexpected protocol header")
 	}
 	if v := d.u8(); v != protocol {
-		return h, fault.New(fault.Unsupported, "protocol version %d, this node speaks %d", v, protocol)
+		return h, fault.New(fault.Unsupported, "unsupported protocol version %d; this node supports %d", v, protocol)
 	}
 	h.kind = Kind(d.u8())
 	copy(h.regionID[:], d.take(16))
@@ -96,7 +96,7 @@ func decodeWelcome(b []byte) (welcome, error) {
 	var w welcome
 	d := decoder{b: b}
 	if v := d.u8(); v != protocol {
-		return w, fault.New(fault.Unsupported, "protocol version %d, this node speaks %d", v, protocol)
+		return w, fault.New(fault.Unsupported, "unsupported protocol version %d; this node supports %d", v, protocol)
 	}
 	kind, known := d.u8(), d.u8()
 	w.probe.Known = known == 1
@@ -152,7 +152,7 @@ func (d *decoder) done() error {
 	case d.short:
 		return fault.New(fault.Corrupt, "frame is too short")
 	case len(d.b) > 0:
-		return fault.New(fault.Corrupt, "frame has %d bytes too many", len(d.b))
+		return fault.New(fault.Corrupt, "frame has %d trailing bytes", len(d.b))
 	default:
 		return nil
 	}

@@ -58,7 +58,7 @@ func readHistory(conn net.Conn, into *welcome) error {
 		return err
 	}
 	if t != frameHistory {
-		return fault.New(fault.Invalid, "frame of type %d where a history was expected", t)
+		return fault.New(fault.Invalid, "expected a history, got a frame of type %d", t)
 	}
 	d := decoder{b: payload}
 	if kind, refusal := fault.Kind(d.u8()), d.text(); into.refusal == "" {
@@ -88,7 +88,7 @@ func (w *Wire) askHistory(ctx context.Context, conn net.Conn, node string, kind 
 			err = readHistory(conn, answer)
 		}
 		if err != nil && answer.refusal == "" {
-			return fault.Wrap(fault.Unavailable, err, "node %q did not tell its history", node)
+			return fault.Wrap(fault.Unavailable, err, "node %q did not send its history", node)
 		}
 	}
 	if kind == KindProbe || answer.refusal != "" && answer.history == "" {

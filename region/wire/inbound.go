@@ -100,7 +100,7 @@ func (in *inbound) reason(c *inboundConn, err error) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if c.evicted {
-		return fault.New(fault.Busy, "it had not said who it is when newer connections came, over %d of them", maxUnidentified)
+		return fault.New(fault.Busy, "the connection had not completed its handshake when more than %d newer connections arrived", maxUnidentified)
 	}
 	return err
 }

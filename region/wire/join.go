@@ -33,8 +33,8 @@ func (w *Wire) lostDisk(node string, id [16]byte) *fault.Error {
 	if id != [16]byte{} || r == nil || r.seen == nil || !r.seen(node) {
 		return nil
 	}
-	return fault.New(fault.Denied, "node %q was in region %q before, and has forgotten it: its disk was lost", node, w.cfg.Region).
-		WithHint("stop node %s and bring its data folder back", node)
+	return fault.New(fault.Denied, "node %q was a member of region %q before and lost its state: its disk was lost", node, w.cfg.Region).
+		WithHint("stop node %s and recover its data directory", node)
 }
 
 // Join connects this node to the others, and serves theirs. Until then it only answers probes: a node that may never begin must not

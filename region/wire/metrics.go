@@ -26,7 +26,7 @@ func newMetrics(meter metric.Meter) (metrics, error) {
 		return m, err
 	}
 	m.refuse, err = meter.Int64Counter("supercluster.wire.refused",
-		metric.WithDescription("Connections on the Raft port that were refused."))
+		metric.WithDescription("Connections rejected on the Raft port."))
 	if err != nil {
 		return m, err
 	}

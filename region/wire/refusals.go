@@ -22,11 +22,11 @@ func verifyNode(conn net.Conn, node, address string) *fault.Error {
 	}
 	chains := t.ConnectionState().VerifiedChains
 	if len(chains) == 0 || len(chains[0]) == 0 {
-		return fault.New(fault.Unauthenticated, "whoever says to be node %q showed no certificate of the configured CA", node)
+		return fault.New(fault.Unauthenticated, "the client that claims to be node %q did not present a certificate issued by the configured CA", node)
 	}
 	host, _, _ := net.SplitHostPort(address) // no certificate is valid for an empty host
 	if err := chains[0][0].VerifyHostname(host); err != nil {
-		return fault.New(fault.Denied, "whoever says to be node %q has not the certificate of that node: %v", node, err).
+		return fault.New(fault.Denied, "the client that claims to be node %q did not present that node's certificate: %v", node, err).
 			WithHint("issue node %s a certificate for %s, its host in members", node, host)
 	}
 	return nil

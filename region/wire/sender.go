@@ -56,7 +56,7 @@ func (s *sender) write(frame []byte) error {
 	_ = s.conn.SetWriteDeadline(time.Now().Add(s.timeout))
 	if _, err := s.conn.Write(frame); err != nil {
 		// Half a frame may have been sent: the connection is useless.
-		s.failed = fault.Wrap(fault.Unavailable, err, "connection to node %q broke", s.to)
+		s.failed = fault.Wrap(fault.Unavailable, err, "lost the connection to node %q", s.to)
 		s.conn.Close()
 		return s.failed
 	}

@@ -130,7 +130,7 @@ func (c *raftConnection) sendBatch(batch pb.MessageBatch) error {
 	}
 	n, err := batch.MarshalTo(c.buffer[headerSize:cap(c.buffer)])
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "a batch of Raft messages could not be encoded")
+		return fault.Wrap(fault.Internal, err, "cannot encode a batch of Raft messages")
 	}
 	err = c.sendFrame(sealFrame(c.buffer[:headerSize+n], frameBatch))
 	if cap(c.buffer) > keepBuffer {
@@ -209,10 +209,10 @@ func (c *snapshotConnection) SendChunk(chunk pb.Chunk) error {
 	frame := make([]byte, headerSize+chunk.Size())
 	n, err := chunk.MarshalTo(frame[headerSize:])
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "a chunk of a snapshot could not be encoded")
+		return fault.Wrap(fault.Internal, err, "cannot encode a snapshot chunk")
 	}
 	if n > maxChunk {
-		return fault.New(fault.TooLarge, "a chunk of a snapshot has %d bytes, over the limit of %d", n, maxChunk)
+		return fault.New(fault.TooLarge, "a snapshot chunk of %d bytes exceeds the limit of %d", n, maxChunk)
 	}
 	return c.send(sealFrame(frame[:headerSize+n], frameChunk))
 }

@@ -122,7 +122,7 @@ func New(cfg Config) (*Wire, error) {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	if (cfg.Server == nil) != (cfg.Client == nil) {
-		return nil, fault.New(fault.Invalid, "TLS needs a server and a client configuration, or neither")
+		return nil, fault.New(fault.Invalid, "TLS requires both a server and a client configuration, or neither")
 	}
 	if _, ok := cfg.Members[cfg.Node]; !ok {
 		return nil, fault.Field("members", "node %q is not among the members", cfg.Node)
@@ -233,7 +233,7 @@ func (w *Wire) accept(ctx context.Context) error {
 		case errors.Is(err, net.ErrClosed):
 			return fault.Wrap(fault.Internal, err, "the Raft port was closed")
 		case err != nil: // mostly out of file descriptors, for a moment
-			w.log.Warn("accepting a connection of a node failed", "error", err)
+			w.log.Warn("failed to accept a connection from a node", "error", err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(100 * time.Millisecond):
