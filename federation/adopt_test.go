@@ -44,7 +44,7 @@ func withLostHome(t *testing.T, records int, fn func(w *world, a, b, c *site)) {
 func TestAdopt_Refusals(t *testing.T) {
 	withLostHome(t, 1, func(_ *world, a, b, c *site) {
 		c.adopts(b, time.Minute, "has not adopted")
-		c.adopts(a, time.Minute, "is the home already")
+		c.adopts(a, time.Minute, "is already the home")
 		b.do(record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: a.id, Removed: true}})
 		b.adopts(b, time.Minute, "was removed")
 	})
@@ -76,7 +76,7 @@ func TestAdopt_TwoAtOnce(t *testing.T) {
 	withLostHome(t, 2, func(w *world, _, b, c *site) {
 		b.adopts(b, time.Minute, "")
 		time.Sleep(5 * time.Second) // virtual
-		c.adopts(c, time.Millisecond, "has not ended")
+		c.adopts(c, time.Millisecond, "has not finished")
 		c.adopts(c, time.Minute, "")
 		c.put(config("app0"), "of gamma")
 		c.adopts(b, time.Minute, "")

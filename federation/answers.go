@@ -25,7 +25,7 @@ func (f *Federation) accept(ctx context.Context, c *link.Conn) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		if local.Pause(ctx, becomePeer) && f.peers.Find(c.Peer().Region) == nil {
-			return fault.New(fault.Denied, "the region is no peer any more")
+			return fault.New(fault.Denied, "the region is no longer a peer")
 		}
 		return nil
 	})
@@ -94,8 +94,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 	case rpc.Forward:
 		return f.answerForward(ctx, peer, payload)
 	default:
-		return nil, fault.New(fault.Unsupported, "this version knows no call %d", method).
-			WithHint("upgrade this region to the version that the other runs")
+		return nil, fault.New(fault.Unsupported, "this version does not support call %d", method).
+			WithHint("upgrade this region to the version that the other region runs")
 	}
 }
 

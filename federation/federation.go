@@ -117,7 +117,7 @@ func New(cfg Config) (*Federation, error) {
 		Identity: cfg.Identity, Node: cfg.Node, Store: cfg.Store, Now: cfg.Now, Tuning: cfg.Tuning, Log: cfg.Log, Meter: cfg.Meter,
 	}}
 	if err := f.makeParts(); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "no metrics of the federation")
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the federation metrics")
 	}
 	l := cfg.Link
 	l.Self = link.PeerID{Region: cfg.Identity.RegionID, Server: cfg.Node}

@@ -62,14 +62,14 @@ func (h Homes) Forward(ctx context.Context, region [16]byte, c *ForwardedCall) (
 	}
 	leader := f.here.Store.Leader()
 	if leader == "" || leader == f.here.Node {
-		return nil, fault.New(fault.Unavailable, "no node of this region holds the links now; try again")
+		return nil, fault.New(fault.Unavailable, "no node of this region currently holds the federation links; try again")
 	}
 	reply, err := f.here.Store.Call(ctx, leader, MethodForward, append(region[:], body...))
 	switch fault.KindOf(err) {
 	case fault.Deadline, fault.Canceled:
 		if err != nil {
-			return nil, fault.Wrap(fault.OutcomeUnknown, err, "the node that holds the links did not answer in time").
-				WithHint("retry with the same request id, or read to find out")
+			return nil, fault.Wrap(fault.OutcomeUnknown, err, "the node that holds the federation links did not respond in time").
+				WithHint("retry with the same request id, or read the record to check the outcome")
 		}
 	}
 	if err != nil {
@@ -122,7 +122,7 @@ func tenantUID(r state.Reader, tenant uint32) (uid [16]byte, err error) {
 // HandleForward forwards a call for another node of this region.
 func (f *Federation) HandleForward(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 	if len(payload) < 16 {
-		return nil, fault.New(fault.Invalid, "a forwarded call names no region")
+		return nil, fault.New(fault.Invalid, "a forwarded call does not specify a region")
 	}
 	var region [16]byte
 	copy(region[:], payload)
@@ -133,16 +133,16 @@ func (f *Federation) HandleForward(ctx context.Context, _ string, payload []byte
 // answerForward executes a call that a peer forwarded. The rules of this region decide whether it is allowed.
 func (f *Federation) answerForward(ctx context.Context, from [16]byte, payload []byte) ([]byte, error) {
 	if f.cfg.Forward == nil {
-		return nil, fault.New(fault.Unsupported, "this region takes no calls of others")
+		return nil, fault.New(fault.Unsupported, "this region does not accept calls from other regions")
 	}
 	defer f.forwards.Add(-1)
 	if f.forwards.Add(1) > maxForwards {
-		return nil, fault.New(fault.Busy, "region %q works on %d calls of other regions, the limit", f.peers.Name(f.here.Identity.RegionID), maxForwards).
+		return nil, fault.New(fault.Busy, "region %q is already handling %d calls from other regions, which is the limit", f.peers.Name(f.here.Identity.RegionID), maxForwards).
 			WithRetryAfter(100 * time.Millisecond)
 	}
 	m := &pb.ForwardedCall{}
 	if err := proto.Unmarshal(payload, m); err != nil || len(m.GetTenant()) != 16 {
-		return nil, fault.New(fault.Invalid, "a forwarded call does not parse")
+		return nil, fault.New(fault.Invalid, "a forwarded call is malformed")
 	}
 	tenant, err := f.linkedTenant(from, [16]byte(m.GetTenant()))
 	if err != nil {
@@ -154,7 +154,7 @@ func (f *Federation) answerForward(ctx context.Context, from [16]byte, payload [
 			timeout -= time.Duration(f.progress.Ages.Stamp() - m.GetSent())
 		}
 		if timeout <= 0 {
-			return nil, fault.New(fault.Unavailable, "the call reached region %q when its caller no longer waited; nothing was done", f.peers.Name(f.here.Identity.RegionID))
+			return nil, fault.New(fault.Unavailable, "the call reached region %q after its deadline; nothing was changed", f.peers.Name(f.here.Identity.RegionID))
 		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)
@@ -182,8 +182,8 @@ func (f *Federation) linkedTenant(from, uid [16]byte) (tenant uint32, err error)
 		return err
 	})
 	if err == nil && tenant == 0 {
-		err = fault.New(fault.Denied, "region %q has linked none of its tenants to the one that region %q asks about",
-			f.peers.Name(f.here.Identity.RegionID), f.peers.Name(from)).WithHint("link them there: supercluster tenant link --help")
+		err = fault.New(fault.Denied, "region %q has no tenant linked to the tenant that region %q requested",
+			f.peers.Name(f.here.Identity.RegionID), f.peers.Name(from)).WithHint("link the tenants in that region; see supercluster tenant link --help")
 	}
 	return tenant, err
 }
@@ -227,7 +227,7 @@ func (a Admin) Tenants(ctx context.Context, region [16]byte, name string) (*pb.L
 		return nil, err
 	}
 	if err := proto.Unmarshal(body, list); err != nil {
-		return nil, fault.New(fault.Invalid, "the peer's list of tenants does not parse")
+		return nil, fault.New(fault.Invalid, "the peer's tenant list is malformed")
 	}
 	return list, nil
 }

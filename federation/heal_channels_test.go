@@ -122,7 +122,7 @@ func TestRestored_ChannelUnknown(t *testing.T) {
 		a.comesBack(copied)
 		w.heal(a, c)
 		w.until(90*time.Second, "it healed", func() bool { return a.status().GetHealing() != nil })
-		if lost := a.status().GetHealing().GetLost(); !slices.Contains(lost, "region beta was not reached: what only it had of this region") {
+		if lost := a.status().GetHealing().GetLost(); !slices.Contains(lost, "region beta was unreachable: any records of this region that only that peer had") {
 			t.Errorf("lost %q", lost)
 		}
 		w.isolate(a, false)

@@ -245,7 +245,7 @@ func TestRestored_Lost(t *testing.T) {
 		w.until(60*time.Second, "it healed", func() bool { return a.status().GetHealing() != nil })
 		lost := a.status().GetHealing().GetLost()
 		want := []string{
-			"region gamma was not reached: what only it had of this region",
+			"region gamma was unreachable: any records of this region that only that peer had",
 			fmt.Sprintf("%d records of namespace late, tenant id ", keptNames+20),
 			"namespace default/late is not federated", "namespace default/private is not federated",
 		}

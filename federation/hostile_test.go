@@ -298,7 +298,7 @@ func TestHostilePeer(t *testing.T) {
 			w.until(40*time.Second, "the link says why", func() bool {
 				for _, l := range b.fed().Admin().Links().GetLinks() {
 					if l.GetRegion() == "evil" {
-						return strings.Contains(l.GetLastError(), "format") || strings.Contains(l.GetLastError(), "pars") || strings.Contains(l.GetLastError(), "message")
+						return strings.Contains(l.GetLastError(), "format") || strings.Contains(l.GetLastError(), "malformed") || strings.Contains(l.GetLastError(), "message")
 					}
 				}
 				return false

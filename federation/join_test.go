@@ -270,8 +270,8 @@ func TestJoin_RefusalIsLoggedOnce(t *testing.T) {
 			does func() error
 			says string
 		}{
-			{func() error { _, err := b.fed().Admin().Accept(t.Context(), inv, record.Writer{}); return err }, "the invitation is not one of this region"},
-			{func() error { return b.callOther(t, a) }, "may only join"},
+			{func() error { _, err := b.fed().Admin().Accept(t.Context(), inv, record.Writer{}); return err }, "the invitation was not issued by this region"},
+			{func() error { return b.callOther(t, a) }, "can only request to join"},
 		} {
 			text.take()
 			if err := x.does(); err == nil {
@@ -279,7 +279,7 @@ func TestJoin_RefusalIsLoggedOnce(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			got := text.take()
-			if len(got) != 1 || !strings.Contains(got[0], "level=WARN") || !strings.Contains(got[0], "not let in") || !strings.Contains(got[0], x.says) {
+			if len(got) != 1 || !strings.Contains(got[0], "level=WARN") || !strings.Contains(got[0], "rejected a region that is not a peer") || !strings.Contains(got[0], x.says) {
 				t.Errorf("%d lines, want one about %q:\n%s", len(got), x.says, strings.Join(got, ""))
 			}
 		}

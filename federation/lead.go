@@ -71,7 +71,7 @@ func (f *Federation) duties(ctx context.Context) error {
 			return err
 		case err != nil && err.Error() != said:
 			said = err.Error()
-			f.here.Log.Warn("a duty of the federation failed; it is tried again", "error", err)
+			f.here.Log.Warn("a federation leader task failed; retrying", "error", err)
 		case err == nil:
 			said = ""
 		}

@@ -25,7 +25,7 @@ func newGauges(m metric.Meter, f *Federation) (metric.Registration, error) {
 	var c gauges
 	var err error
 	c.age, err = m.Float64ObservableGauge("supercluster.federation.age", metric.WithUnit("s"),
-		metric.WithDescription("How old what this region has of a peer is: the oldest of its channels. +Inf: nobody knows, as after a start until the peer is heard."))
+		metric.WithDescription("Age of this region's copy of a peer's data, taken from the oldest channel. +Inf if unknown, for example after a start until the first contact with the peer."))
 	if err != nil {
 		return nil, err
 	}
@@ -33,11 +33,11 @@ func newGauges(m metric.Meter, f *Federation) (metric.Registration, error) {
 		to         *metric.Int64ObservableGauge
 		name, help string
 	}{
-		{&c.behind, "supercluster.federation.behind", "Records that a peer is known to have and that did not come yet, by region and class; of the node that leads."},
-		{&c.up, "supercluster.federation.link.up", "1: the link to a peer is up; 0: it is not; of the node that leads."},
-		{&c.fence, "supercluster.federation.fence", "0: the region exports; 1: it heals; 2: another copy of it lives."},
-		{&c.quarantined, "supercluster.federation.quarantined", "Imported records that are kept and not shown, by region."},
-		{&c.shared, "supercluster.federation.names.shared", "Names that several regions have, and that stand for none of them."},
+		{&c.behind, "supercluster.federation.behind", "Records that a peer is known to have but that have not arrived yet, by region and class. Reported by the leader."},
+		{&c.up, "supercluster.federation.link.up", "1 if the link to a peer is up, otherwise 0. Reported by the leader."},
+		{&c.fence, "supercluster.federation.fence", "Fence state: 0 if the region is exporting, 1 if it is healing, 2 if a clone of it is running."},
+		{&c.quarantined, "supercluster.federation.quarantined", "Imported records that are stored but hidden, by region."},
+		{&c.shared, "supercluster.federation.names.shared", "Names that several regions share and that therefore resolve to none of them."},
 	} {
 		if *g.to, err = m.Int64ObservableGauge(g.name, metric.WithDescription(g.help)); err != nil {
 			return nil, err

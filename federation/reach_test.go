@@ -141,7 +141,7 @@ func TestReach_CutPair(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		w.becomes(0, a, plan.StateUp, c)
 		w.becomes(0, b, plan.StateUp, c)
-		if g := reached(a.fed(), b); !strings.Contains(g.Why, "through others") || a.fed().Reach().Island {
+		if g := reached(a.fed(), b); !strings.Contains(g.Why, "through other regions") || a.fed().Reach().Island {
 			t.Errorf("%+v", g)
 		}
 		w.heal(a, b)
@@ -176,7 +176,7 @@ func TestReach_ProbesClosed(t *testing.T) {
 		w.closeProbes(a, b, true)
 		time.Sleep(30 * time.Second)
 		w.becomes(0, b, plan.StateSuspect, a)
-		if g := reached(a.fed(), b); !strings.Contains(g.Why, `answers region "gamma"`) {
+		if g := reached(a.fed(), b); !strings.Contains(g.Why, `responds to region "gamma"`) {
 			t.Errorf("why: %q", g.Why)
 		}
 		w.closeProbes(c, b, true) // now it is closed to all

@@ -58,7 +58,7 @@ func (a *Adopter) read(in Space, fn func(state.Reader, *space) error) error {
 	return a.cfg.Here.Read(func(r state.Reader) error {
 		s, err := readSpace(r, in)
 		if err == nil && s == nil {
-			return fault.New(fault.NotFound, "the namespace is not federated, so it has no copies of another region").WithHint("`supercluster placement ls` lists those that are")
+			return fault.New(fault.NotFound, "the namespace is not federated, so it has no records from another region").WithHint("run `supercluster placement ls` to list the federated namespaces")
 		} else if err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (a *Adopter) Adopt(ctx context.Context, o Order) (done *pb.AdoptResponse, e
 			return done, err
 		}
 		if !local.Pause(ctx, poll) {
-			return nil, fault.New(fault.Deadline, "the adoption has not ended yet").WithHint("run the same command again to wait for it")
+			return nil, fault.New(fault.Deadline, "the adoption has not finished yet").WithHint("repeat the command to keep waiting")
 		}
 	}
 }
@@ -108,18 +108,18 @@ func (a *Adopter) begin(s *space, home uint32, o *Order, waited time.Duration) (
 	case home == 0:
 		return record.Op{}, fault.New(fault.NotFound, "there is no region %x", o.Home)
 	case home == from:
-		return record.Op{}, fault.New(fault.Invalid, "region %s is the home already, so there is nothing to adopt", a.name(s, home))
+		return record.Op{}, fault.New(fault.Invalid, "region %s is already the home, so there is nothing to adopt", a.name(s, home))
 	case home != state.AliasSelf && (announced == nil || !announced.arrived):
 		return record.Op{}, fault.New(fault.Conflict, "region %s has not adopted these names, or its records have not arrived here", a.name(s, home)).
-			WithHint("run the same command there first; its tenant must be linked here, and `supercluster federation lag` must show its config and services")
+			WithHint("run the same command in that region first; its tenant must be linked here, and `supercluster federation lag` must show its config and services")
 	case home != state.AliasSelf:
 		c.stored = announced.stored
 	case s.regions[from-1].Removed:
-		return record.Op{}, fault.New(fault.Invalid, "the home was removed as a peer, and its records with it").
-			WithHint("change the home without --adopt, and bring records back from their history with `supercluster rollback`")
+		return record.Op{}, fault.New(fault.Invalid, "the home region was removed as a peer, along with its records").
+			WithHint("change the home without --adopt, and restore records from their history with `supercluster rollback`")
 	case age < silence && !o.Force:
-		return record.Op{}, fault.New(fault.Conflict, "region %s is not lost: it was heard %s ago", a.name(s, from), age.Round(time.Millisecond)).
-			WithHint("--force adopts anyway; what it writes until it learns of that is set aside")
+		return record.Op{}, fault.New(fault.Conflict, "region %s is not lost: the last contact was %s ago", a.name(s, from), age.Round(time.Millisecond)).
+			WithHint("use --force to adopt anyway; writes that the region accepts before it learns of the adoption are set aside")
 	}
 	return s.place(&c, o.Writer)
 }

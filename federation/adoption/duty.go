@@ -104,7 +104,7 @@ func (d *round) follow(r state.Reader, s *space, c *claim) error {
 	w := d.writer(fmt.Sprintf("adopted by region %s", d.name(s, c.by)))
 	switch {
 	case s.find(state.AliasSelf, c.home, c.prefix) != nil:
-		d.cfg.Here.Log.Warn("this region follows an adoption", "home", d.name(s, c.by), "namespace", s.FederatedNamespace.Namespace, "prefix", c.prefix)
+		d.cfg.Here.Log.Warn("following an adoption by another region", "home", d.name(s, c.by), "namespace", s.FederatedNamespace.Namespace, "prefix", c.prefix)
 		d.ops = append(d.ops, record.Op{Type: record.OpTxn, Txn: &record.Txn{Writer: w, Then: []record.TxnOp{{Type: record.TxnPut, Key: mark, Value: []byte(id)}}}})
 	case s.Home(c.prefix).Home != c.from || s.overtaken(c):
 	case s.find(c.from, c.home, c.prefix) == nil && !d.cfg.Operator(s.id(c.by), c.stored.GetPrincipal()):

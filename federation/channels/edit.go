@@ -163,14 +163,14 @@ func (cs *Set) SetChannel(ctx context.Context, c *pb.Channel, w record.Writer) (
 		}
 	}
 	if doc.Class == 0 {
-		return nil, fault.Field("channel.class", "%q is no class; there are %s", c.GetClass(), strings.Join(known, ", "))
+		return nil, fault.Field("channel.class", "%q is not a valid class; valid classes are %s", c.GetClass(), strings.Join(known, ", "))
 	}
 	if doc.Class == record.ClassSummaries {
 		doc.Projection = record.ProjectionSummary
 	}
 	if p := c.GetProjection(); p != "" && p != projectionName(doc.Projection) {
-		return nil, fault.Field("channel.projection", "is %q; a channel of %s is %s", p, c.GetClass(), projectionName(doc.Projection)).
-			WithHint("summaries have a class of their own: give a region a channel of summaries, and take it out of the audience of endpoints")
+		return nil, fault.Field("channel.projection", "is %q; a channel of class %s has the projection %s", p, c.GetClass(), projectionName(doc.Projection)).
+			WithHint("summaries are a separate class: create a summaries channel for the region, and remove the region from the audience of the endpoints channel")
 	}
 	var err error
 	if doc.Selector, err = selectorOf(c.GetSelector()); err != nil {
@@ -234,7 +234,7 @@ func kindNamed(name string) (record.Kind, error) {
 				known = append(known, k.Name())
 			}
 		}
-		return 0, fault.Field("kind", "%q is no kind of record", name).WithHint("kinds are %s, or a number", strings.Join(known, ", "))
+		return 0, fault.Field("kind", "%q is not a valid record kind", name).WithHint("use one of %s, or a number", strings.Join(known, ", "))
 	}
 	return record.Kind(n), nil
 }

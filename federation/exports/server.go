@@ -42,7 +42,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	x.tails = newTails(x.here, &x.feed)
 	var err error
-	x.records, err = cfg.Here.Meter.Int64Counter("supercluster.federation.records.sent", metric.WithDescription("Records that were sent to peers."))
+	x.records, err = cfg.Here.Meter.Int64Counter("supercluster.federation.records.sent", metric.WithDescription("Records sent to peers."))
 	if err != nil {
 		return nil, err
 	}

@@ -118,7 +118,7 @@ func (o *exportStream) take(ctx context.Context, m *feed.Message) error {
 	case m.Type == feed.TypeStop:
 		o.drop(name)
 	default:
-		return fault.New(fault.Invalid, "a receiver sent a message of type %d", m.Type)
+		return fault.New(fault.Invalid, "a receiver sent a message of unexpected type %d", m.Type)
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ func (o *exportStream) open(ctx context.Context, name feed.ChannelID, p *feed.Pu
 	defer o.mu.Unlock()
 	o.drop(name)
 	if len(o.exporters) >= maxExporters {
-		return fault.New(fault.Busy, "%d channels are pulled on one stream", len(o.exporters))
+		return fault.New(fault.Busy, "the stream already pulls %d channels, which is the limit", len(o.exporters))
 	}
 	return o.server.here.Read(func(r state.Reader) error {
 		e, refusal, err := o.server.feed.Open(r, o.peer, p, o.server.snapshot)

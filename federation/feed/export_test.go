@@ -509,12 +509,12 @@ func TestImporter_Refuses(t *testing.T) {
 		{"a document of another channel", batch, func(m *Message) { m.Batch.Document = document(func(d *record.ChannelDocument) { d.Channel.ID++ }) }, fault.Invalid, "another channel"},
 		{"a document for others", batch, func(m *Message) {
 			m.Batch.Document = document(func(d *record.ChannelDocument) { d.Channel.Audience = [][16]byte{{77}} })
-		}, fault.Denied, "not for this region"},
+		}, fault.Denied, "does not include this region in its audience"},
 		{"an old document", batch, func(m *Message) {
 			m.Batch.Document = document(func(d *record.ChannelDocument) { d.Channel.Generation = 1 })
 		}, fault.Invalid, "older"},
-		{"a message of another channel", batch, func(m *Message) { m.Channel++ }, fault.Invalid, "than was asked for"},
-		{"a message of another region", batch, func(m *Message) { m.Region[0]++ }, fault.Invalid, "than was asked for"},
+		{"a message of another channel", batch, func(m *Message) { m.Channel++ }, fault.Invalid, "other than the requested one"},
+		{"a message of another region", batch, func(m *Message) { m.Region[0]++ }, fault.Invalid, "other than the requested one"},
 		{"a pull", batch, func(m *Message) { m.Type = TypePull }, fault.Invalid, "type 1"},
 		{"a refusal", batch, func(m *Message) { m.Type, m.Refuse = TypeRefuse, &Refuse{Reason: RefusedBehind} }, fault.Unavailable, "server-behind"},
 		{"a refusal for ever", batch, func(m *Message) { m.Type, m.Refuse = TypeRefuse, &Refuse{Reason: RefusedAudience} }, fault.Denied, "not-in-audience"},
@@ -547,7 +547,7 @@ func TestImporter_Refuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, tail := batch()
-	if _, err := s.i.Take(tail); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "before the snapshot had ended") {
+	if _, err := s.i.Take(tail); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "before the snapshot was complete") {
 		t.Errorf("a batch in a snapshot: %v", err)
 	}
 }

@@ -74,7 +74,7 @@ func (g *Guard) Judge(r state.Reader, encoded []byte) (*record.Op, error) {
 	op := &record.SetFence{Fence: record.FenceHealing, Proof: encoded, Reason: reason(relation, &head)}
 	if relation == state.HeadNewer && f.Fences > 0 && f.FencedAt >= g.Started && head.Time > f.FencedAt {
 		op.Fence = record.FenceClone
-		op.Reason = fmt.Sprintf("another copy of this region lives: it signed sequence %d of incarnation %d after this one had fenced itself",
+		op.Reason = fmt.Sprintf("a clone of this region is running: it signed sequence %d of incarnation %d after this region fenced itself",
 			head.Position.Sequence, head.Position.Incarnation)
 	}
 	if f.Fence >= op.Fence {
@@ -91,10 +91,10 @@ func (g *Guard) skips(s state.HeadRelation) bool {
 func reason(s state.HeadRelation, h *record.FeedHead) string {
 	switch s {
 	case state.HeadAhead:
-		return fmt.Sprintf("a peer has sequence %d of channel %d, which this region signed and does not have", h.Position.Sequence, h.Channel)
+		return fmt.Sprintf("a peer has sequence %d of channel %d, which this region signed but does not have", h.Position.Sequence, h.Channel)
 	case state.HeadDiffers:
-		return fmt.Sprintf("a peer has another record at sequence %d of channel %d, and this region signed it", h.Position.Sequence, h.Channel)
+		return fmt.Sprintf("a peer has a different record at sequence %d of channel %d, signed by this region", h.Position.Sequence, h.Channel)
 	default:
-		return fmt.Sprintf("a peer has incarnation %d of this region, which does not know it", h.Position.Incarnation)
+		return fmt.Sprintf("a peer has incarnation %d of this region, which is unknown here", h.Position.Incarnation)
 	}
 }

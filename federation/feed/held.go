@@ -26,16 +26,16 @@ func DecodeHeld(b []byte) (all []Held, err error) {
 	for len(b) > 0 {
 		var h Held
 		if len(b) < len(h.Name.Region) || len(all) == MaxHeld {
-			return nil, fault.New(fault.Invalid, "a peer asked after channels in a form that does not parse, or after more than %d", MaxHeld)
+			return nil, fault.New(fault.Invalid, "a peer's channel query is malformed or lists more than %d channels", MaxHeld)
 		}
 		b = b[copy(h.Name.Region[:], b):]
 		channel, n := binary.Uvarint(b)
 		if n <= 0 || channel > 1<<32-1 {
-			return nil, fault.New(fault.Invalid, "a peer asked after a channel that is none")
+			return nil, fault.New(fault.Invalid, "a peer queried an invalid channel")
 		}
 		generation, k := binary.Uvarint(b[n:])
 		if k <= 0 {
-			return nil, fault.New(fault.Invalid, "a peer asked after a channel without its generation")
+			return nil, fault.New(fault.Invalid, "a peer queried a channel without specifying its generation")
 		}
 		h.Name.Channel, h.Generation = uint32(channel), generation
 		all, b = append(all, h), b[n+k:]

@@ -52,7 +52,7 @@ func (i *Importer) Pull(r state.Reader, now int64, credit uint32) (*Message, err
 // Take turns a message into an operation; nil if there is nothing to apply. After an error the owner pulls again.
 func (i *Importer) Take(m *Message) (*record.Op, error) {
 	if !i.pulled || m.Region != i.Region || m.Channel != i.Channel {
-		return nil, fault.New(fault.Invalid, "a message is of another channel than was asked for")
+		return nil, fault.New(fault.Invalid, "received a message for a channel other than the requested one")
 	}
 	switch m.Type {
 	case TypeBatch:
@@ -62,7 +62,7 @@ func (i *Importer) Take(m *Message) (*record.Op, error) {
 	case TypeRefuse:
 		return nil, refused(m.Refuse.Reason)
 	default:
-		return nil, fault.New(fault.Invalid, "a server sent a message of type %d", m.Type)
+		return nil, fault.New(fault.Invalid, "a server sent a message of unexpected type %d", m.Type)
 	}
 }
 
@@ -71,7 +71,7 @@ func refused(why Refusal) error {
 	if why == RefusedAudience {
 		kind = fault.Denied
 	}
-	return fault.New(kind, "the server refuses the channel: %s", why)
+	return fault.New(kind, "the server rejected the channel request: %s", why)
 }
 
 // head judges the head that closes a message.
@@ -79,9 +79,9 @@ func (i *Importer) head(encoded []byte) (record.FeedHead, error) {
 	head, genuine := i.Keys.verify(encoded)
 	switch {
 	case !genuine && !i.without.signature:
-		return head, fault.New(fault.Denied, "a head of region %x is not signed by its key", i.Region)
+		return head, fault.New(fault.Denied, "a head from region %x is not signed with that region's key", i.Region)
 	case head.Region != i.Region || head.Channel != i.Channel:
-		return head, fault.New(fault.Invalid, "a head is of another channel than what it closes")
+		return head, fault.New(fault.Invalid, "a head and its records belong to different channels")
 	}
 	return head, nil
 }
@@ -94,13 +94,13 @@ func (i *Importer) signed(encoded []byte) error {
 	doc, genuine := i.Keys.verifyDocument(encoded)
 	switch {
 	case !genuine && !i.without.signature:
-		return fault.New(fault.Denied, "the document of a channel of region %x is not signed by its key", i.Region)
+		return fault.New(fault.Denied, "a channel document from region %x is not signed with that region's key", i.Region)
 	case doc.Region != i.Region || doc.Channel.ID != i.Channel:
-		return fault.New(fault.Invalid, "a document is of another channel than what it came with")
+		return fault.New(fault.Invalid, "a document and its message belong to different channels")
 	case !doc.Channel.MayHave(i.Self):
-		return fault.New(fault.Denied, "channel %d of region %x is not for this region", i.Channel, i.Region)
+		return fault.New(fault.Denied, "channel %d of region %x does not include this region in its audience", i.Channel, i.Region)
 	case doc.Channel.Generation < i.document:
-		return fault.New(fault.Invalid, "the document of channel %d is older than the one that is here", i.Channel)
+		return fault.New(fault.Invalid, "the document of channel %d is older than the local copy", i.Channel)
 	}
 	i.document = doc.Channel.Generation
 	return nil
@@ -115,11 +115,11 @@ func (i *Importer) batch(b *Batch) (*record.Op, error) {
 		return nil, err
 	}
 	if i.resync != nil {
-		return nil, fault.New(fault.Invalid, "a batch came before the snapshot had ended")
+		return nil, fault.New(fault.Invalid, "received a batch before the snapshot was complete")
 	}
 	want := i.at.Sequence + uint64(len(b.Records))
 	if head.Position.Incarnation != i.at.Incarnation || head.Position.Sequence != want {
-		return nil, fault.New(fault.Invalid, "a batch ends at %d.%d, not at %d.%d", head.Position.Incarnation,
+		return nil, fault.New(fault.Invalid, "a batch ends at %d.%d, expected %d.%d", head.Position.Incarnation,
 			head.Position.Sequence, i.at.Incarnation, want)
 	}
 	from := i.at
@@ -141,7 +141,7 @@ func (i *Importer) chunk(c *Chunk) (*record.Op, error) {
 		i.resync, i.next = c.Target, nil
 	}
 	if string(i.resync) != string(c.Target) || string(i.next) != string(c.From) {
-		return nil, fault.New(fault.Invalid, "a chunk of a snapshot does not follow the one before it")
+		return nil, fault.New(fault.Invalid, "a snapshot chunk is out of order")
 	}
 	if i.next = c.To; len(c.To) == 0 {
 		i.at, i.resync = head.Position, nil

@@ -167,8 +167,8 @@ func Decode(b []byte) (Message, error) {
 	format := d.uint8()
 	m := Message{Type: Type(d.uint8()), Region: d.id(), Channel: d.uint32()}
 	if len(b) > 0 && format != messageFormat {
-		return Message{}, fault.New(fault.Unsupported, "a federation message has format %d", format).
-			WithHint("a newer version wrote it: upgrade this region")
+		return Message{}, fault.New(fault.Unsupported, "a federation message has unsupported format %d", format).
+			WithHint("the message was sent by a newer version: upgrade this region")
 	}
 	if d.bad {
 		return Message{}, errMessage(b)
@@ -200,7 +200,7 @@ func Decode(b []byte) (Message, error) {
 	case TypeRefuse:
 		m.Refuse = &Refuse{Reason: Refusal(d.uint8()), Head: d.bytes()}
 	default:
-		return Message{}, fault.New(fault.Unsupported, "a federation message has type %d", m.Type)
+		return Message{}, fault.New(fault.Unsupported, "a federation message has unsupported type %d", m.Type)
 	}
 	if d.bad {
 		return Message{}, errMessage(b)
@@ -209,7 +209,7 @@ func Decode(b []byte) (Message, error) {
 }
 
 func errMessage(b []byte) error {
-	return fault.New(fault.Invalid, "a federation message of %d bytes does not parse", len(b))
+	return fault.New(fault.Invalid, "a federation message of %d bytes is malformed", len(b))
 }
 
 // decoder reads fields from the front of b; after the first that does not fit it gives zeros.

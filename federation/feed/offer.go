@@ -59,7 +59,7 @@ func DecodeOffers(b []byte) (all []Offer, err error) {
 		for _, part := range []*[]byte{&o.Document, &o.Head} {
 			var ok bool
 			if *part, b, ok = CutSized(b); !ok {
-				return nil, fault.New(fault.Invalid, "a peer sent offers that do not parse")
+				return nil, fault.New(fault.Invalid, "a peer sent malformed offers")
 			}
 		}
 		all = append(all, o)

@@ -34,7 +34,7 @@ func EndSubstream() []byte { return []byte{substreamEnds} }
 // DecodeBegin decodes the first message on a stream. further reports that it is a further substream of the named export stream.
 func DecodeBegin(t Type, body []byte) (name StreamName, further bool, err error) {
 	if t != TypeSubstream || len(body) != 1+len(name) {
-		return name, false, fault.New(fault.Invalid, "a stream of channels does not begin with its name")
+		return name, false, fault.New(fault.Invalid, "a channel stream does not start with its name")
 	}
 	return StreamName(body[1:]), body[0] != streamBegins, nil
 }
@@ -46,7 +46,7 @@ func AppendNumber(dst []byte, n uint64) []byte { return binary.BigEndian.AppendU
 func CutNumber(body []byte) (n uint64, message []byte, err error) {
 	const size = 8
 	if len(body) < size {
-		return 0, nil, fault.New(fault.Invalid, "a message on a stream of channels has no number")
+		return 0, nil, fault.New(fault.Invalid, "a message on a channel stream has no sequence number")
 	}
 	return binary.BigEndian.Uint64(body), body[size:], nil
 }

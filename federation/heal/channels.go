@@ -40,7 +40,7 @@ func (h *healing) documents(ctx context.Context, found map[uint32][]source) (you
 		doc, have := newestDocument(found[id]), h.channels[id]
 		switch {
 		case doc == nil && have == nil:
-			h.lostChannels[id] = "no peer that was reached shows a document of it that this region signed"
+			h.lostChannels[id] = "no reachable peer has a document for this channel that is signed by this region"
 			continue
 		case doc == nil || have != nil && have.Generation >= doc.Generation:
 			continue
@@ -60,7 +60,7 @@ func (h *healing) documents(ctx context.Context, found map[uint32][]source) (you
 // bringBackDocument writes a document, or records for the report why that failed.
 func (h *healing) bringBackDocument(ctx context.Context, doc *record.Channel) error {
 	op := record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: *doc, Writer: record.Writer{
-		Actor: "federation", Message: "brought back from a peer", Time: h.f.here.Now().UnixNano(),
+		Actor: "federation", Message: "recovered from a peer", Time: h.f.here.Now().UnixNano(),
 	}}}
 	_, err := h.f.here.Propose(ctx, op)
 	switch {
@@ -68,9 +68,9 @@ func (h *healing) bringBackDocument(ctx context.Context, doc *record.Channel) er
 		return fmt.Errorf("%w: %w", errNotNow, err)
 	case err == nil, local.TooLate(err): // a conflict means that an earlier try succeeded and its answer was lost
 		delete(h.lostChannels, doc.ID)
-		h.f.here.Log.Warn("brought back the document of a channel from a peer", "channel", doc.ID, "name", doc.Name, "class", doc.Class.Name())
+		h.f.here.Log.Warn("recovered a channel document from a peer", "channel", doc.ID, "name", doc.Name, "class", doc.Class.Name())
 	default:
-		h.lostChannels[doc.ID] = fmt.Sprintf("%s of class %s could not be made again: %v", doc.Name, doc.Class.Name(), err)
+		h.lostChannels[doc.ID] = fmt.Sprintf("%s of class %s could not be recreated: %v", doc.Name, doc.Class.Name(), err)
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (h *healing) channelLosses() (lines []string) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(h.young)) {
 		if _, lost := h.lostChannels[id]; !lost {
-			lines = append(lines, fmt.Sprintf("channel %d, %s of class %s, is younger than the state that this region began with: what was deleted since and was in no other channel is there again",
+			lines = append(lines, fmt.Sprintf("channel %d, %s of class %s, is newer than the state that this region started from: records deleted since then that were in no other channel have reappeared",
 				id, h.young[id].Name, h.young[id].Class.Name()))
 		}
 	}

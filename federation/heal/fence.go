@@ -61,7 +61,7 @@ func (f *Fence) Judge(ctx context.Context, head []byte) {
 		return
 	}
 	if _, err := f.here.Propose(ctx, *op); err != nil {
-		f.here.Log.Debug("a fence was not needed, or could not be set", "error", err)
+		f.here.Log.Debug("a fence was not needed or could not be set", "error", err)
 		return
 	}
 	f.count(op.SetFence.Fence)
@@ -109,7 +109,7 @@ func (f *Fence) JudgeAll(ctx context.Context, heads []byte) error {
 	for shown := 0; len(heads) > 0; shown++ {
 		head, rest, ok := feed.CutSized(heads)
 		if !ok || shown == feed.MaxShown {
-			return fault.New(fault.Invalid, "a peer showed heads that do not parse, or more than %d", feed.MaxShown)
+			return fault.New(fault.Invalid, "a peer sent malformed heads, or more than %d heads", feed.MaxShown)
 		}
 		f.Judge(ctx, head)
 		heads = rest

@@ -58,7 +58,7 @@ func (f *Healer) Begun(ctx context.Context) bool {
 			f.started.Store(at.Data)
 			return true
 		}
-		f.here.Log.Debug("the revision that this process began with cannot be read yet", "error", err)
+		f.here.Log.Debug("cannot read the starting revision of this process yet", "error", err)
 		if !local.Pause(ctx, firstWait) {
 			return false
 		}
@@ -130,7 +130,7 @@ func (f *Healer) beginAnew(ctx context.Context, report *pb.Healing, row *record.
 	f.unkept = unkept
 	f.mu.Unlock()
 	f.fence.healed()
-	f.here.Log.Warn("healed from peers; a new incarnation began", "restored", report.Restored, "kept", report.Kept,
+	f.here.Log.Warn("healed from peers; started a new incarnation", "restored", report.Restored, "kept", report.Kept,
 		"kept_names", report.KeptNames, "unreachable", report.Unreachable, "lost", report.Lost)
 	return nil
 }
@@ -256,7 +256,7 @@ func (h *healing) round(ctx context.Context, left []record.Channel, last bool) (
 // has already passed: that has no lost records, and records that were added later would look deleted there.
 func (h *healing) channel(ctx context.Context, c *record.Channel, from []source, all bool) error {
 	f := h.f
-	var err error = fault.New(fault.Unavailable, "no peer that has it was reached in time")
+	var err error = fault.New(fault.Unavailable, "no peer that has the channel was reachable in time")
 	for i, s := range from {
 		if !all && from[0].at.After(s.at) {
 			break
@@ -285,7 +285,7 @@ func (h *healing) channel(ctx context.Context, c *record.Channel, from []source,
 		if errors.Is(err, errNotNow) {
 			return err
 		}
-		f.here.Log.Warn("a peer could not give back a channel of this region", "peer", f.peers.Name(s.u.Peer.ID), "channel", c.ID, "error", err)
+		f.here.Log.Warn("cannot recover a channel of this region from a peer", "peer", f.peers.Name(s.u.Peer.ID), "channel", c.ID, "error", err)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func healingKey() record.Key {
 func (f *Healer) keepReport(ctx context.Context, report *pb.Healing) (unkept *pb.Healing, err error) {
 	value, err := proto.Marshal(report)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the report of a healing cannot be kept")
+		return nil, fault.Wrap(fault.Internal, err, "cannot store the healing report")
 	}
 	_, err = f.here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{
 		Shard: record.ShardSystem, Then: []record.TxnOp{{Type: record.TxnPut, Key: healingKey(), Value: value}},

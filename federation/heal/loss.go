@@ -69,7 +69,7 @@ func (l *loss) restoreFrom(ctx context.Context, from source, older bool) error {
 		case m.Type == feed.TypeOpened:
 			continue
 		case m.Chunk == nil || !bytes.Equal(m.Chunk.From, key):
-			return fault.New(fault.Unavailable, "the peer does not give a snapshot")
+			return fault.New(fault.Unavailable, "the peer did not send a snapshot")
 		}
 		for i := range m.Chunk.Items {
 			digest.Add(record.Element(m.Chunk.Items[i].Key, m.Chunk.Items[i].Entry))
@@ -88,14 +88,14 @@ func (l *loss) genuine(target []byte, digest record.Digest, from source, older b
 	head, err := record.DecodeFeedHead(target)
 	if err != nil || head.Region != l.f.here.Identity.RegionID || head.Channel != l.channel.ID ||
 		!l.f.peers.Signed(head.Region, head.Signed(), head.Signature) || head.Digest != digest {
-		return fault.New(fault.Denied, "what the peer gave is not what this region signed")
+		return fault.New(fault.Denied, "the data from the peer does not match the head that this region signed")
 	}
 	if !from.at.After(head.Position) {
 		return nil
 	}
 	been, err := l.f.been(l.channel.ID, head.Position)
 	if err == nil && (been || !older) {
-		err = fault.New(fault.Unavailable, "the peer shows position %d.%d and gave %d.%d",
+		err = fault.New(fault.Unavailable, "the peer reported position %d.%d but sent %d.%d",
 			from.at.Incarnation, from.at.Sequence, head.Position.Incarnation, head.Position.Sequence)
 	}
 	return err
@@ -189,7 +189,7 @@ func (l *loss) judge(r state.Reader, key, encoded []byte) error {
 
 // errNotNow means that this region cannot write now, for example because its disk is full. It then stays fenced and tries again: what is not restored before
 // the new incarnation begins is lost for good.
-var errNotNow = errors.New("what the region lost can not be written now")
+var errNotNow = errors.New("the recovered records cannot be written yet")
 
 // bringBack writes the lost records.
 func (l *loss) bringBack(ctx context.Context, report *pb.Healing) error {
@@ -201,7 +201,7 @@ func (l *loss) bringBack(ctx context.Context, report *pb.Healing) error {
 			}
 		}
 		txn := &record.Txn{Shard: l.ops[0].Key.Shard, Then: l.ops[:n], Writer: record.Writer{
-			Actor: "federation", Message: "brought back from a peer", Time: l.f.here.Now().UnixNano(),
+			Actor: "federation", Message: "recovered from a peer", Time: l.f.here.Now().UnixNano(),
 		}}
 		if _, err := l.f.here.Propose(ctx, record.Op{Type: record.OpHeal, Txn: txn}); passes(err) {
 			return fmt.Errorf("%w: %w", errNotNow, err)

@@ -59,7 +59,7 @@ func (u unknownRecords) text() (lines []string) {
 		if n.count > len(n.names) {
 			names += ", ..."
 		}
-		lines = append(lines, fmt.Sprintf("%d records of namespace %s, tenant id %s, which was not federated yet in the state that this region began with: %s",
+		lines = append(lines, fmt.Sprintf("%d records of namespace %s, tenant id %s, which was not yet federated in the state that this region started from: %s",
 			n.count, s.name, hex.EncodeToString(s.tenant[:]), names))
 	}
 	return lines
@@ -69,7 +69,7 @@ func (u unknownRecords) text() (lines []string) {
 func (h *healing) nameLosses() error {
 	report := h.report
 	for _, name := range h.silent {
-		report.Lost = append(report.Lost, fmt.Sprintf("region %s was not reached: what only it had of this region", name))
+		report.Lost = append(report.Lost, fmt.Sprintf("region %s was unreachable: any records of this region that only that peer had", name))
 	}
 	report.Lost = append(report.Lost, h.channelLosses()...)
 	report.Lost = append(report.Lost, h.unknown.text()...)
@@ -77,10 +77,10 @@ func (h *healing) nameLosses() error {
 		alone, err := notFederated(r)
 		for i, name := range alone {
 			if i == maxKeptNames {
-				report.Lost = append(report.Lost, fmt.Sprintf("and of %d more namespaces", len(alone)-i))
+				report.Lost = append(report.Lost, fmt.Sprintf("and writes to %d more namespaces", len(alone)-i))
 				break
 			}
-			report.Lost = append(report.Lost, fmt.Sprintf("namespace %s is not federated, so no other region has it: what was written there after the state that this region began with", name))
+			report.Lost = append(report.Lost, fmt.Sprintf("namespace %s is not federated, so no other region has a copy: all writes after the state that this region started from", name))
 		}
 		return err
 	})

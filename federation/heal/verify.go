@@ -43,12 +43,12 @@ func (f *Verifier) Verify(ctx context.Context, timeout time.Duration) (*pb.Verif
 	case f.verifying <- struct{}{}:
 		defer func() { <-f.verifying }()
 	case <-ctx.Done():
-		return nil, fault.Wrap(fault.Busy, ctx.Err(), "this node verifies for somebody else").WithHint("try again in a moment")
+		return nil, fault.Wrap(fault.Busy, ctx.Err(), "another verification is running on this node").WithHint("try again in a moment")
 	}
 	select {
 	case <-f.peers.Known():
 	case <-ctx.Done(): // the peers are not loaded yet; that does not mean that there are none
-		return nil, fault.Wrap(fault.Unavailable, ctx.Err(), "this node does not know the regions yet").WithHint("try again in a moment")
+		return nil, fault.Wrap(fault.Unavailable, ctx.Err(), "this node has not loaded the list of regions yet").WithHint("try again in a moment")
 	}
 	out := &pb.VerifyResponse{Equal: true}
 	known, _ := f.peers.List()
@@ -68,7 +68,7 @@ func (f *Verifier) verifyPeer(ctx context.Context, p *peering.Peer) []*pb.Verify
 	}
 	body, err := f.links.Ask(ctx, p.ID, rpc.Offers, nil)
 	if err != nil {
-		return fail("the region was not reached: " + err.Error())
+		return fail("the region is unreachable: " + err.Error())
 	}
 	offers, err := feed.DecodeOffers(body)
 	if err != nil {
@@ -84,7 +84,7 @@ func (f *Verifier) verifyPeer(ctx context.Context, p *peering.Peer) []*pb.Verify
 		results = append(results, f.verifyChannel(ctx, p, &head, &doc.Channel))
 	}
 	if len(results) == 0 {
-		return fail("the region offers no channel to this one")
+		return fail("the region does not offer any channel to this region")
 	}
 	return append(results, f.verifyUnoffered(p, feed.OfferedBy(p.ID, offers))...)
 }
@@ -108,8 +108,8 @@ func (f *Verifier) verifyUnoffered(p *peering.Peer, offered map[uint32]bool) (re
 }
 
 func unofferedProblem(doc *record.Channel) string {
-	return fmt.Sprintf("its home does not offer channel %q: run it again in a moment, in case it was just taken back; if it stays, the home began from data "+
-		"older than the channel (`supercluster federation status` there): make it anew there with `supercluster federation channel put %s --class %s`",
+	return fmt.Sprintf("the home region does not offer channel %q: if the channel was just withdrawn, verify again in a moment; otherwise the home started from data "+
+		"older than the channel (check `supercluster federation status` there): recreate it there with `supercluster federation channel put %s --class %s`",
 		doc.Name, doc.Name, doc.Class.Name())
 }
 
@@ -132,7 +132,7 @@ func (f *Verifier) verifyChannel(ctx context.Context, p *peering.Peer, head *rec
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			out.Problem = "it did not reach the position of its home in time"
+			out.Problem = "the channel did not catch up with its home in time"
 			return out
 		}
 	}
@@ -161,11 +161,11 @@ func (f *Verifier) compareChannel(r state.Reader, p *peering.Peer, head *record.
 	out.Records, out.Digest = records, hex.EncodeToString(content[:])
 	switch {
 	case !known:
-		out.Problem = "it moved on while it was compared; run it again"
+		out.Problem = "the channel advanced during the comparison; verify again"
 	case digest != head.Digest:
-		out.Problem = "its digest is not the one that its home signed"
+		out.Problem = "the channel's digest does not match the digest signed by its home"
 	case content != s.Digest || records != s.Records:
-		out.Problem = "its records are not those of its digest"
+		out.Problem = "the channel's records do not match its digest"
 	default:
 		out.Equal = true
 	}

@@ -22,10 +22,10 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		to         *metric.Int64Counter
 		name, help string
 	}{
-		{&x.in, "supercluster.federation.records.imported", "Records that were taken over from other regions."},
-		{&x.batches, "supercluster.federation.imports", "Log entries by which records were taken over."},
-		{&x.pulls, "supercluster.federation.repulls", "Times a channel had to be pulled anew, by reason."},
-		{&x.repairs, "supercluster.federation.repairs", "Messages that a copy brought before the original, which was lost or late."},
+		{&x.in, "supercluster.federation.records.imported", "Records imported from other regions."},
+		{&x.batches, "supercluster.federation.imports", "Log entries that imported records."},
+		{&x.pulls, "supercluster.federation.repulls", "Times a channel had to be pulled again, by reason."},
+		{&x.repairs, "supercluster.federation.repairs", "Messages received as a duplicate first, because the original was lost or late."},
 	} {
 		var err error
 		if *c.to, err = m.Int64Counter(c.name, metric.WithDescription(c.help)); err != nil {

@@ -43,7 +43,7 @@ func (p *puller) offer(m *feed.Message, size int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.bytes+size > int(p.all.here.Tuning.Credit)+feed.MaxMessageBytes+1<<20 {
-		return fault.New(fault.Denied, "region %s sends more than it was given credit for", p.all.peers.Name(p.u.Peer.ID))
+		return fault.New(fault.Denied, "region %s exceeded its flow control credit", p.all.peers.Name(p.u.Peer.ID))
 	}
 	p.queue, p.bytes, p.due = append(p.queue, m), p.bytes+size, time.Time{}
 	select {
@@ -86,7 +86,7 @@ func (p *puller) run(ctx context.Context) error {
 			break // the peer offers the channel again when its fence ends; until then another peer may send it
 		}
 		p.all.metrics.repulled(err)
-		p.all.here.Log.Debug("a channel is pulled anew", "region", p.all.peers.Name(p.name.Region), "channel", p.name.Channel,
+		p.all.here.Log.Debug("pulling a channel again", "region", p.all.peers.Name(p.name.Region), "channel", p.name.Channel,
 			"via", p.all.peers.Name(p.u.Peer.ID), "reason", err)
 		if time.Since(began) > lastPullWait {
 			wait = firstPullWait
@@ -120,7 +120,7 @@ func (p *puller) pull(ctx context.Context) error {
 		return err
 	}
 	if ask == nil {
-		return fault.New(fault.NotFound, "the region is not known any more")
+		return fault.New(fault.NotFound, "the region is no longer known")
 	}
 	p.all.routes.applied(p.name, ask.Pull.Cursor)
 	p.asked = ask.Pull.Stamp

@@ -44,7 +44,7 @@ func (q *sequencer) take(m link.Message, now time.Time, deliver func(link.Messag
 	}
 	if n != q.next {
 		if len(q.ahead) >= maxAhead || q.bytes+len(m.Body) > maxAheadBytes {
-			return fault.New(fault.Invalid, "message %d came while %d was due", n, q.next)
+			return fault.New(fault.Invalid, "received message %d, expected %d", n, q.next)
 		}
 		if q.ahead == nil {
 			q.ahead = map[uint64]link.Message{}

@@ -98,7 +98,7 @@ func (in *importStream) deliver(raw link.Message) error {
 func (in *importStream) watch(ctx context.Context) error {
 	for local.Pause(ctx, gapWithin/3) {
 		if in.order.stuck(time.Now()) {
-			return fault.New(fault.Unavailable, "a substream of the %s stream was lost with what it carried", in.class)
+			return fault.New(fault.Unavailable, "a substream of the %s stream was lost, along with its messages", in.class)
 		}
 	}
 	return nil

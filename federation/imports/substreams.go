@@ -45,7 +45,7 @@ func (u *Uplink) extra(ctx context.Context, conn *link.Conn) error {
 		open.Go(func() {
 			defer s.Close()
 			if err := in.receive(c.ctx, s); c.ctx.Err() == nil && conn.Err() == nil && !errors.Is(err, io.EOF) {
-				u.all.here.Log.Debug("a substream ended", "class", in.class, "error", err) // importStream.watch notices if messages were lost with it
+				u.all.here.Log.Debug("substream closed", "class", in.class, "error", err) // importStream.watch notices if messages were lost with it
 			}
 		})
 		streams = append(streams, s)
@@ -80,7 +80,7 @@ func (u *Uplink) OpenStream(ctx context.Context, class record.Class, within time
 	conn := u.conn
 	u.mu.Unlock()
 	if conn == nil {
-		return nil, fault.New(fault.Unavailable, "the link has ended")
+		return nil, fault.New(fault.Unavailable, "the link is closed")
 	}
 	opening, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

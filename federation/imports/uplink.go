@@ -80,8 +80,8 @@ func (u *Uplink) Call(ctx context.Context, method rpc.Method, payload []byte) ([
 	c := u.calls
 	u.mu.Unlock()
 	if c == nil {
-		return nil, fault.New(fault.Unavailable, "no link to region %s is up", u.all.peers.Name(u.Peer.ID)).
-			WithHint("`supercluster federation links` says why")
+		return nil, fault.New(fault.Unavailable, "the link to region %s is down", u.all.peers.Name(u.Peer.ID)).
+			WithHint("run `supercluster federation links` to see the cause")
 	}
 	return c.Call(ctx, method, payload)
 }
@@ -105,8 +105,8 @@ func (u *Uplink) forward(ctx context.Context, payload []byte) ([]byte, error) {
 	case err == nil:
 		return a.Body, a.Err
 	case fault.Is(err, fault.OutcomeUnknown):
-		return nil, fault.Wrap(fault.OutcomeUnknown, err, "the link to region %q ended before it answered: it may have done what was asked", name).
-			WithHint("retry with the same request id, or read to find out")
+		return nil, fault.Wrap(fault.OutcomeUnknown, err, "the link to region %q closed before it responded: the request may have been applied", name).
+			WithHint("retry with the same request id, or read the record to check the outcome")
 	case fault.Is(err, fault.TooLarge):
 		return nil, err
 	default:
@@ -116,8 +116,8 @@ func (u *Uplink) forward(ctx context.Context, payload []byte) ([]byte, error) {
 
 // unreachable is the error for a region that cannot be called.
 func unreachable(name string, cause error) error {
-	return fault.Wrap(fault.Unavailable, cause, "region %q, the home of what is asked for, cannot be reached from here; nothing was done", name).
-		WithHint("reading what is here of it goes on, with its age; `supercluster federation links` says why")
+	return fault.Wrap(fault.Unavailable, cause, "region %q, the home of the requested data, is unreachable from this region; nothing was changed", name).
+		WithHint("the local copy can still be read, and responses show its age; run `supercluster federation links` to see the cause")
 }
 
 // watch reports to the watchdog of the link how far a channel is, here and at its home, if it comes through this peer. The watchdog ends a connection

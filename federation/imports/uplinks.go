@@ -68,7 +68,7 @@ func (l *Uplinks) Lead(ctx context.Context) error {
 			ends[p.ID] = end
 			all.Go(func() {
 				if err := l.run(one, p); err != nil && one.Err() == nil {
-					l.here.Log.Error("the link to a peer cannot be kept", "region", l.peers.Name(p.ID), "error", err)
+					l.here.Log.Error("cannot maintain the link to a peer", "region", l.peers.Name(p.ID), "error", err)
 				}
 			})
 		}
@@ -195,8 +195,8 @@ func (l *Uplinks) Status(region [16]byte) (link.Status, bool) {
 func (l *Uplinks) Ask(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error) {
 	u := l.to(region)
 	if u == nil {
-		return nil, fault.New(fault.Unavailable, "there is no link to region %s on this node", l.peers.Name(region)).
-			WithHint("ask the node that leads: `supercluster members` names it")
+		return nil, fault.New(fault.Unavailable, "this node has no link to region %s", l.peers.Name(region)).
+			WithHint("send the request to the leader; `supercluster members` shows which node that is")
 	}
 	return u.Call(ctx, method, payload)
 }

@@ -33,7 +33,7 @@ func (c *connection) askKept(ctx context.Context, calls *rpc.Caller, offers []fe
 	for err == nil && len(answer) > 0 {
 		document, rest, ok := feed.CutSized(answer)
 		if !ok {
-			return fault.New(fault.Invalid, "a peer sent documents that do not parse")
+			return fault.New(fault.Invalid, "a peer sent malformed documents")
 		}
 		err = c.withdraw(ctx, asked, document)
 		answer = rest
@@ -102,7 +102,7 @@ func (c *connection) withdraw(ctx context.Context, asked []feed.Held, document [
 		}
 		up.ages.Forget(func(n feed.ChannelID) bool { return n == name })
 		c.u.backlog(name, false)
-		up.here.Log.Warn("a channel is kept from this region by its home now; what was here of it goes", "region", up.peers.Name(name.Region),
+		up.here.Log.Warn("the home region withdrew a channel from this region; removing the local copy", "region", up.peers.Name(name.Region),
 			"channel", name.Channel, "class", doc.Channel.Class.Name())
 	}
 	return nil

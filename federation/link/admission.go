@@ -48,10 +48,10 @@ func (a *admission) needsRetry(from net.Addr) bool {
 // admit returns an error if a handshake is refused.
 func (a *admission) admit(info *quic.ClientInfo) error {
 	if a.open.Load() >= int64(a.limit) {
-		return fault.New(fault.Busy, "%d connections are open already", a.limit)
+		return fault.New(fault.Busy, "%d connections are already open", a.limit)
 	}
 	if info.AddrVerified && !a.validated.allow(sourceOf(info.RemoteAddr), time.Now()) {
-		return fault.New(fault.Busy, "too many connection attempts of %s", info.RemoteAddr)
+		return fault.New(fault.Busy, "too many connection attempts from %s", info.RemoteAddr)
 	}
 	return nil
 }

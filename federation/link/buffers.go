@@ -23,7 +23,7 @@ func warnSmallBuffers(log *slog.Logger, socket net.PacketConn) {
 		return
 	}
 	warned.Do(func() {
-		log.Warn("the UDP buffers of the federation port are small: fast links lose datagrams", "receive", receive, "send", send, "wanted", wantBuffer,
+		log.Warn("the UDP buffers of the federation port are too small: fast links will lose datagrams", "receive", receive, "send", send, "wanted", wantBuffer,
 			"set", "sysctl -w net.core.rmem_max=7340032 net.core.wmem_max=7340032")
 	})
 }

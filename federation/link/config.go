@@ -103,15 +103,15 @@ func (l *Limits) fill() error {
 	orDefault(&l.Handshake, 5*time.Second)
 	switch {
 	case l.MaxFrame < protocol.MinFrame || l.MaxFrame > maxFrame:
-		return fault.Field("limits.max_frame", "%d is not within %d and %d", l.MaxFrame, protocol.MinFrame, maxFrame)
+		return fault.Field("limits.max_frame", "%d is not between %d and %d", l.MaxFrame, protocol.MinFrame, maxFrame)
 	case l.MaxMessage < l.MaxFrame || l.MaxMessage > 1<<30:
-		return fault.Field("limits.max_message", "%d is not within %d and 1 GiB", l.MaxMessage, l.MaxFrame)
+		return fault.Field("limits.max_message", "%d is not between %d and 1 GiB", l.MaxMessage, l.MaxFrame)
 	case l.MaxStreams < 2 || l.MaxStreams > 1024:
-		return fault.Field("limits.max_streams", "%d is not within 2 and 1024", l.MaxStreams)
+		return fault.Field("limits.max_streams", "%d is not between 2 and 1024", l.MaxStreams)
 	case l.StreamWindow < 64<<10 || l.QueueBytes < 0 || l.MaxConnections < 0 || l.MaxPerRegion < 0 || l.Handshakes < 0:
 		return fault.Field("limits", "a limit is too small")
 	case l.KeepAlive < 0 || l.Handshake < 0 || l.Idle < time.Second:
-		return fault.Field("limits", "a time limit is too small")
+		return fault.Field("limits", "a timeout is too short")
 	}
 	return nil
 }
@@ -130,9 +130,9 @@ func (c *Config) fill() error {
 	case c.Self.Region == [16]byte{}:
 		return fault.Field("self.region", "the region has no id")
 	case c.Server == nil || c.Client == nil || c.Identify == nil:
-		return fault.New(fault.Invalid, "a link needs a server and a client configuration of TLS, and a way to identify peers")
+		return fault.New(fault.Invalid, "a link requires server and client TLS configurations and a way to identify peers")
 	case c.Server.GetConfigForClient == nil && c.Server.ClientAuth < tls.RequireAnyClientCert:
-		return fault.New(fault.Invalid, "the TLS of a link must ask its clients for a certificate")
+		return fault.New(fault.Invalid, "the TLS configuration of a link must request client certificates")
 	}
 	return c.Limits.fill()
 }

@@ -80,7 +80,7 @@ func (c *Conn) Stats() Stats {
 // Open opens a stream of a class and sends the class to the peer immediately.
 func (c *Conn) Open(ctx context.Context, class Class) (*Stream, error) {
 	if !class.valid() {
-		return nil, fault.New(fault.Invalid, "%s is no class of streams", class)
+		return nil, fault.New(fault.Invalid, "%s is not a valid stream class", class)
 	}
 	raw, err := c.raw.OpenStreamSync(ctx)
 	if err != nil {
@@ -102,7 +102,7 @@ func (c *Conn) Accept(ctx context.Context) (*Stream, error) {
 	case <-c.Done():
 		return nil, c.Err()
 	case <-ctx.Done():
-		return nil, fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "the peer opened no stream")
+		return nil, fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "the peer did not open a stream")
 	}
 }
 

@@ -102,7 +102,7 @@ func dialFault(address string, err error) error {
 	f := *asFault(err)
 	f.Message = address + ": " + f.Message
 	if f.Kind == fault.Deadline {
-		f.Kind, f.Message = fault.Unavailable, address+" does not answer"
+		f.Kind, f.Message = fault.Unavailable, address+" is not responding"
 	}
 	return &f
 }
@@ -122,7 +122,7 @@ func (e *Endpoint) resolve(ctx context.Context, address string) ([]net.Addr, err
 	}
 	ips, err := e.cfg.lookup(ctx, host)
 	if err != nil || len(ips) == 0 {
-		return nil, fault.Wrap(fault.Unavailable, err, "host %q is not known", host)
+		return nil, fault.Wrap(fault.Unavailable, err, "cannot resolve host %q", host)
 	}
 	all := make([]net.Addr, len(ips))
 	for i, ip := range ips {

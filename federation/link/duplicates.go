@@ -181,7 +181,7 @@ func (c *Conn) receiveDuplicates() {
 func (c *Conn) receiveDuplicate(datagram []byte) error {
 	id, n, err := quicvarint.Parse(datagram)
 	if err != nil {
-		return fault.Wrap(fault.Corrupt, err, "a datagram names no stream")
+		return fault.Wrap(fault.Corrupt, err, "a datagram has no valid stream id")
 	}
 	s := c.stream(id)
 	if s == nil {
@@ -194,7 +194,7 @@ func (c *Conn) receiveDuplicate(datagram []byte) error {
 		case err == io.EOF:
 			return nil
 		case errors.Is(err, io.ErrUnexpectedEOF):
-			return fault.Wrap(fault.Corrupt, err, "a datagram ends inside a message")
+			return fault.Wrap(fault.Corrupt, err, "a datagram contains a truncated message")
 		case err != nil:
 			return err
 		}

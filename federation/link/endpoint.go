@@ -51,7 +51,7 @@ func New(cfg Config, socket net.PacketConn) (*Endpoint, error) {
 	e.running, e.endRunning = context.WithCancel(context.Background())
 	e.metrics, err = newMetrics(cfg.Meter, e)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "no metrics of the link")
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the link metrics")
 	}
 	reset := quic.StatelessResetKey(cfg.ResetKey)
 	if cfg.ResetKey == [32]byte{} {
@@ -115,7 +115,7 @@ func (e *Endpoint) Run(ctx context.Context) error {
 	_ = os.Setenv(disableWarning, "true") // fails only for an invalid name
 	listener, err := e.transport.Listen(e.listenConfig(), settings)
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "the federation port can not be used")
+		return fault.Wrap(fault.Internal, err, "cannot use the federation port")
 	}
 	warnSmallBuffers(e.cfg.Log, e.socket)
 	close(e.ready)
@@ -193,7 +193,7 @@ func (e *Endpoint) serve(ctx context.Context, raw *quic.Conn) {
 	if err != nil {
 		c.Close(err)
 		e.metrics.refuse(fault.KindOf(err))
-		e.cfg.Log.Warn("a connection on the federation port was refused", "remote", raw.RemoteAddr().String(), "error", err)
+		e.cfg.Log.Warn("rejected a connection on the federation port", "remote", raw.RemoteAddr().String(), "error", err)
 		e.finish(c)
 		return
 	}
@@ -211,9 +211,9 @@ func (e *Endpoint) serve(ctx context.Context, raw *quic.Conn) {
 	switch {
 	case err == nil || ctx.Err() != nil:
 	case c.joining:
-		e.cfg.Log.Warn("a region that is no peer was not let in", "remote", c.peer.Address, "error", err)
+		e.cfg.Log.Warn("rejected a region that is not a peer", "remote", c.peer.Address, "error", err)
 	default:
-		e.cfg.Log.Info("a connection of a peer ended", "peer", c.peer.String(), "error", err)
+		e.cfg.Log.Info("connection from a peer closed", "peer", c.peer.String(), "error", err)
 	}
 	e.finish(c)
 }
@@ -230,9 +230,9 @@ func (e *Endpoint) track(c *Conn) error {
 	case e.ended:
 		return fault.New(fault.Unavailable, "the server is stopping")
 	case !c.dialed && e.cfg.Accept == nil:
-		return fault.New(fault.Denied, "this server takes no connections of peers")
+		return fault.New(fault.Denied, "this server does not accept connections from peers")
 	case !c.dialed && e.admission.full(): // admit checks this too, but handshakes run concurrently
-		return fault.New(fault.Busy, "%d connections are open already", e.cfg.Limits.MaxConnections)
+		return fault.New(fault.Busy, "%d connections are already open", e.cfg.Limits.MaxConnections)
 	}
 	if c.joining && !c.dialed {
 		if err := e.admitJoin(); err != nil {
@@ -248,7 +248,7 @@ func (e *Endpoint) track(c *Conn) error {
 		}
 	}
 	if !c.dialed && same >= e.cfg.Limits.MaxPerRegion {
-		return fault.New(fault.Busy, "%d connections of the region are open already", same)
+		return fault.New(fault.Busy, "%d connections from the region are already open", same)
 	}
 	e.conns[c] = struct{}{}
 	return nil

@@ -47,21 +47,21 @@ func asFault(err error) *fault.Error {
 	case errors.As(err, &transport):
 		return transportFault(transport)
 	case errors.As(err, &versions):
-		return fault.Wrap(fault.Unsupported, err, "the peer speaks no common version of QUIC")
+		return fault.Wrap(fault.Unsupported, err, "the peer supports no common QUIC version")
 	case errors.As(err, &stream):
-		return fault.Wrap(fault.Unavailable, err, "the stream was ended")
+		return fault.Wrap(fault.Unavailable, err, "the stream was closed")
 	case errors.Is(err, io.EOF):
-		return fault.Wrap(fault.Unavailable, err, "the peer ended the stream")
+		return fault.Wrap(fault.Unavailable, err, "the peer closed the stream")
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return fault.Wrap(fault.Unavailable, err, "the stream ended inside a message")
+		return fault.Wrap(fault.Unavailable, err, "the stream ended in the middle of a message")
 	case fault.KindOf(err) != fault.Internal: // an error of package context
-		return fault.Wrap(fault.KindOf(err), err, "the wait for the peer was given up")
+		return fault.Wrap(fault.KindOf(err), err, "stopped waiting for the peer")
 	}
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {
-		return fault.Wrap(fault.Unavailable, err, "the peer does not answer")
+		return fault.Wrap(fault.Unavailable, err, "the peer is not responding")
 	}
-	return fault.Wrap(fault.Unavailable, err, "the connection to the peer broke")
+	return fault.Wrap(fault.Unavailable, err, "lost the connection to the peer")
 }
 
 func applicationFault(err *quic.ApplicationError) *fault.Error {
@@ -73,7 +73,7 @@ func applicationFault(err *quic.ApplicationError) *fault.Error {
 	case err.ErrorMessage == "":
 		return fault.New(kind, "the connection was closed")
 	case err.Remote:
-		return fault.New(kind, "the peer says: %s", err.ErrorMessage)
+		return fault.New(kind, "the peer closed the connection: %s", err.ErrorMessage)
 	default:
 		return fault.New(kind, "%s", err.ErrorMessage)
 	}
@@ -82,12 +82,12 @@ func applicationFault(err *quic.ApplicationError) *fault.Error {
 func transportFault(err *quic.TransportError) *fault.Error {
 	switch {
 	case err.ErrorCode == quic.ConnectionRefused:
-		return fault.Wrap(fault.Busy, err, "the peer takes no more connections now")
+		return fault.Wrap(fault.Busy, err, "the peer is not accepting more connections")
 	case err.ErrorCode.IsCryptoError():
 		return fault.Wrap(fault.Unauthenticated, err, "TLS handshake failed").
-			WithHint("each region needs the other's CA certificates, and a valid certificate of its own")
+			WithHint("each region requires the other region's CA certificates and a valid certificate of its own")
 	default:
-		return fault.Wrap(fault.Unavailable, err, "the connection to the peer broke")
+		return fault.Wrap(fault.Unavailable, err, "lost the connection to the peer")
 	}
 }
 
@@ -102,11 +102,11 @@ func ListenFault(address string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fault.Wrap(fault.Unavailable, err, "federation port %s is in use", address).
-			WithHint("another process listens there: stop it, or set another listen.federation")
+			WithHint("stop the process that listens on the port, or change listen.federation")
 	case errors.Is(err, syscall.EACCES):
-		return fault.Wrap(fault.Denied, err, "no right to listen on %s", address)
+		return fault.Wrap(fault.Denied, err, "not permitted to listen on %s", address)
 	default:
-		return fault.Wrap(fault.Invalid, err, "can not listen on %s", address).WithHint("check listen.federation")
+		return fault.Wrap(fault.Invalid, err, "cannot listen on %s", address).WithHint("check listen.federation")
 	}
 }
 

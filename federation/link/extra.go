@@ -75,7 +75,7 @@ func (l *Link) addExtras(ctx context.Context, address string, n int, users *sync
 func (l *Link) addExtra(ctx, dialing context.Context, address string, users *sync.WaitGroup) {
 	c, err := l.end.dial(dialing, l.cfg.Region, address, true)
 	if err != nil {
-		l.log.Debug("no extra connection to a region", "error", err)
+		l.log.Debug("cannot open an extra connection to a region", "error", err)
 		return
 	}
 	using, cancel := context.WithCancel(ctx)

@@ -30,10 +30,10 @@ func (l *Link) failover(ctx context.Context, c *Conn, address string) {
 		var why error
 		if l.quiet() {
 			next, at = l.dialOther(ctx, address)
-			why = fault.New(fault.Unavailable, "the server answers nothing any more, and another one of its region does")
+			why = fault.New(fault.Unavailable, "the server stopped responding, but another server in its region responds")
 		} else if at = l.preferredAddress(address); at != "" {
 			next = l.dialPreferred(ctx, at)
-			why = fault.New(fault.Unavailable, "another server of its region leads")
+			why = fault.New(fault.Unavailable, "another server is the leader of the region")
 		}
 		if next == nil {
 			continue
@@ -101,7 +101,7 @@ func (l *Link) dialPreferred(ctx context.Context, address string) *Conn {
 	l.mu.Unlock()
 	switch {
 	case err != nil:
-		l.log.Debug("the server that leads a region was not reached", "address", address, "error", err)
+		l.log.Debug("the leader of a region is unreachable", "address", address, "error", err)
 		return nil
 	case !preferred:
 		next.Close(nil)

@@ -17,7 +17,7 @@ func (c *Conn) clientHandshake(ctx context.Context, region [16]byte) error {
 		return err
 	}
 	if !c.joining && c.peer.Region != region {
-		return fault.New(fault.Denied, "the server there is %s, not of region %s", c.peer.PeerID, hex.EncodeToString(region[:])).
+		return fault.New(fault.Denied, "the server at this address is %s, which does not belong to region %s", c.peer.PeerID, hex.EncodeToString(region[:])).
 			WithHint("check the addresses of the peer")
 	}
 	if err := c.end.track(c); err != nil {
@@ -59,10 +59,10 @@ func (c *Conn) identify() error {
 	}
 	id, err := c.end.cfg.Identify(state)
 	if err != nil {
-		return fault.Wrap(fault.Unauthenticated, err, "the certificate of the peer names no server of a region")
+		return fault.Wrap(fault.Unauthenticated, err, "the peer's certificate does not identify a server of a region")
 	}
 	if id.Region == c.end.cfg.Self.Region {
-		return fault.New(fault.Denied, "%s is of this region itself", id).WithHint("check the addresses of peers")
+		return fault.New(fault.Denied, "%s belongs to this region", id).WithHint("check the addresses of peers")
 	}
 	c.peer = Peer{PeerID: id, Address: c.raw.RemoteAddr()}
 	return nil

@@ -46,7 +46,7 @@ func TestDial_Refused(t *testing.T) {
 		kind   fault.Kind
 		text   string
 	}{
-		{"another region answers", north, none, fault.Denied, "not of region 03"},
+		{"another region answers", north, none, fault.Denied, "does not belong to region 03"},
 		{"server certificate of a stranger", east, func(sim *network, _, server *Config) {
 			stranger := testca.New()
 			server.Server = tlsConfig(issue(stranger, server.Self, time.Hour), sim.ca[west])
@@ -70,12 +70,12 @@ func TestDial_Refused(t *testing.T) {
 		}, fault.Unauthenticated, ""},
 		{"certificate that names nobody", east, func(_ *network, _, server *Config) {
 			server.Identify = func(tls.ConnectionState) (PeerID, error) { return PeerID{}, io.EOF }
-		}, fault.Unauthenticated, "names no server"},
+		}, fault.Unauthenticated, "does not identify a server"},
 		{"the region itself", east, func(sim *network, client, _ *Config) {
 			c := tlsConfig(issue(sim.ca[east], PeerID{Region: east, Server: "node-2"}, time.Hour), sim.ca[east])
 			client.Client = func([16]byte) (*tls.Config, error) { return c, nil }
-		}, fault.Denied, "of this region itself"},
-		{"nobody accepts", east, func(_ *network, _, server *Config) { server.Accept = nil }, fault.Denied, "takes no connections"},
+		}, fault.Denied, "belongs to this region"},
+		{"nobody accepts", east, func(_ *network, _, server *Config) { server.Accept = nil }, fault.Denied, "does not accept connections"},
 		{"versions do not overlap", east, func(_ *network, client, _ *Config) {
 			client.versions = protocol.Versions{Min: 7, Max: 9}
 		}, fault.Unsupported, "versions"},

@@ -69,7 +69,7 @@ func (e *Endpoint) admitJoin() error {
 		}
 	}
 	if n >= maxJoins {
-		return fault.New(fault.Busy, "%d regions are joining already", n)
+		return fault.New(fault.Busy, "%d regions are already joining", n)
 	}
 	return nil
 }

@@ -42,15 +42,15 @@ func newMetrics(meter metric.Meter, e *Endpoint) (*metrics, error) {
 			metric.WithDescription(what), metric.WithInt64Callback(observe))
 		errs = append(errs, err)
 	}
-	counter("payload", "By", "Bytes of messages between regions before compression, by class and direction.", byClass(&m.bytes))
+	counter("payload", "By", "Message bytes between regions before compression, by class and direction.", byClass(&m.bytes))
 	counter("frames", "{frame}", "Frames between regions, by class and direction.", byClass(&m.frames))
-	counter("copies", "{message}", "Messages between regions that went a second time, in datagrams, by class and direction.", byClass(&m.duplicates))
-	counter("connections", "{connection}", "Connections between regions that were made.", m.observeConnects)
-	counter("refused", "{connection}", "Connections of other regions that were refused, by kind of error.", m.observeRefused)
-	counter("stalls", "{stall}", "Connections ended because applied positions did not advance.",
+	counter("copies", "{message}", "Messages between regions that were duplicated in datagrams, by class and direction.", byClass(&m.duplicates))
+	counter("connections", "{connection}", "Connections established between regions.", m.observeConnects)
+	counter("refused", "{connection}", "Rejected connections from other regions, by error kind.", m.observeRefused)
+	counter("stalls", "{stall}", "Connections closed because applied positions did not advance.",
 		func(_ context.Context, o metric.Int64Observer) error { o.Observe(m.stalls.Load()); return nil })
 	_, err := meter.Float64ObservableGauge("supercluster.link.rtt", metric.WithUnit("s"),
-		metric.WithDescription("Smoothed round trip to a region."), metric.WithFloat64Callback(e.observeRTT))
+		metric.WithDescription("Smoothed round-trip time to a region."), metric.WithFloat64Callback(e.observeRTT))
 	errs = append(errs, err)
 	for _, err := range errs {
 		if err != nil {

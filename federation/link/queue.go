@@ -41,7 +41,7 @@ func (q *sendQueue) acquire(ctx context.Context) error {
 	case q.token <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "the message was not sent: others wait to send before it")
+		return fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "the message was not sent: other senders are queued ahead of it")
 	}
 }
 
@@ -70,7 +70,7 @@ func (q *sendQueue) put(ctx context.Context, n int, add func([]byte) []byte) err
 		select {
 		case <-room:
 		case <-ctx.Done():
-			return fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "the message was not sent: %d bytes wait before it", queued)
+			return fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "the message was not sent: %d bytes are queued ahead of it", queued)
 		}
 	}
 }
@@ -94,7 +94,7 @@ func (q *sendQueue) drained(ctx context.Context) error {
 		select {
 		case <-room:
 		case <-ctx.Done():
-			return fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "%d bytes wait to be sent", queued)
+			return fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "%d bytes are waiting to be sent", queued)
 		}
 	}
 }

@@ -57,9 +57,9 @@ func (c *LinkConfig) fill() error {
 	case c.Region == [16]byte{}:
 		return fault.Field("region", "the peer has no id")
 	case c.Addresses == nil || c.Handler == nil:
-		return fault.New(fault.Invalid, "a link needs addresses and a handler")
+		return fault.New(fault.Invalid, "a link requires addresses and a handler")
 	case c.BackoffMin <= 0 || c.BackoffMax < c.BackoffMin || c.RefusedWait <= 0 || c.DialTimeout <= 0 || c.Stall <= 0:
-		return fault.New(fault.Invalid, "a time limit of a link is too small")
+		return fault.New(fault.Invalid, "a link timeout is too short")
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (e *Endpoint) NewLink(cfg LinkConfig) (*Link, error) {
 		return nil, err
 	}
 	if cfg.Region == e.cfg.Self.Region {
-		return nil, fault.New(fault.Invalid, "a region has no link to itself")
+		return nil, fault.New(fault.Invalid, "a region cannot link to itself")
 	}
 	return &Link{
 		end: e, cfg: cfg, log: e.cfg.Log, watchdog: watchdog{timeout: cfg.Stall}, retry: make(chan struct{}, 1), redial: make(chan struct{}, 1),
@@ -144,7 +144,7 @@ func (l *Link) Run(ctx context.Context) error {
 		timer.Stop()
 	}
 	if conn, _ := l.takeReplacement(); conn != nil {
-		conn.Close(fault.New(fault.Unavailable, "the link ended"))
+		conn.Close(fault.New(fault.Unavailable, "the link closed"))
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (l *Link) setState(s State) {
 		l.status.Attempts = 0
 	}
 	if l.status.State != s {
-		l.log.Info("link to a region", "region", fmt.Sprintf("%x", l.cfg.Region), "state", s.String(), "was", l.status.State.String())
+		l.log.Info("link to a region changed state", "region", fmt.Sprintf("%x", l.cfg.Region), "state", s.String(), "was", l.status.State.String())
 		l.status.State, l.status.Since = s, time.Now()
 	}
 }
@@ -123,7 +123,7 @@ func (l *Link) checkProgress(now time.Time) error {
 	defer l.mu.Unlock()
 	var err error
 	if s, stalled := l.watchdog.check(now); stalled {
-		err = fault.New(fault.Unavailable, "feed %s stands at %d of %d for %v", s.feed, s.applied, s.head, s.lasted.Round(time.Millisecond))
+		err = fault.New(fault.Unavailable, "feed %s has been stuck at %d of %d for %v", s.feed, s.applied, s.head, s.lasted.Round(time.Millisecond))
 	} else if l.cfg.Silence > 0 && now.Sub(l.lastProgress) >= l.cfg.Silence {
 		err = fault.New(fault.Unavailable, "no progress was reported for %v", l.cfg.Silence)
 	}
@@ -141,11 +141,11 @@ func (l *Link) failed(err error) (refused bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err == nil {
-		err = fault.New(fault.Unavailable, "the connection was not used any more")
+		err = fault.New(fault.Unavailable, "the connection is no longer in use")
 	}
 	refused = permanent(err)
 	if l.status.Err == nil || l.status.Err.Error() != err.Error() {
-		l.log.Warn("no connection to a region", "region", fmt.Sprintf("%x", l.cfg.Region), "error", err)
+		l.log.Warn("cannot connect to a region", "region", fmt.Sprintf("%x", l.cfg.Region), "error", err)
 	}
 	l.status.Err = err
 	switch {

@@ -56,7 +56,7 @@ func (s *Stream) Class() Class { return s.class }
 func (s *Stream) Send(ctx context.Context, m Message) error {
 	limit := s.conn.negotiated.Send
 	if len(m.Body) > int(limit.Message) {
-		return fault.New(fault.TooLarge, "message of %d bytes is over the limit of %d of the peer", len(m.Body), limit.Message)
+		return fault.New(fault.TooLarge, "message of %d bytes exceeds the peer's limit of %d", len(m.Body), limit.Message)
 	}
 	if err := s.queue.acquire(ctx); err != nil {
 		return err
@@ -174,7 +174,7 @@ func (s *Stream) Close() {
 // Reset closes the stream and drops what is queued.
 func (s *Stream) Reset() {
 	s.end(func() {})
-	s.queue.fail(fault.New(fault.Unavailable, "the stream was given up"))
+	s.queue.fail(fault.New(fault.Unavailable, "the stream was aborted"))
 	s.raw.CancelWrite(codeReset)
 }
 

@@ -72,15 +72,15 @@ func (m *Machine) quiet(p *peer, now time.Duration) (time.Duration, string) {
 	from := m.from(p)
 	switch {
 	case p.probed == never:
-		return now - max(p.sign(), from), "its feed is silent, and its probe listener has not answered yet"
+		return now - max(p.sign(), from), "its feed is silent, and its probe listener has not responded yet"
 	case now-p.heard < Suspect:
 		if other := m.reachedBy(p, now); other != "" {
 			// Half reachable: it talks to this region, and its listener is seen by another one.
-			return min(now-max(p.probed, from), Away-1), fmt.Sprintf("its probe listener is silent here, but answers region %q; its link is up", other)
+			return min(now-max(p.probed, from), Away-1), fmt.Sprintf("its probe listener responds to region %q but not to this region; its link is up", other)
 		}
-		return now - max(p.probed, from), "its probe listener is silent, although its link is up"
+		return now - max(p.probed, from), "its probe listener is not responding, although its link is up"
 	case now-p.feed < Suspect:
-		return now - max(p.probed, p.heard, from), "its probe listener and its link are silent; what it tells comes through others"
+		return now - max(p.probed, p.heard, from), "its probe listener and its link are silent; its feed arrives through other regions"
 	default:
 		return now - max(p.probed, p.heard, from), "its probe listener and its feed are silent"
 	}
@@ -98,7 +98,7 @@ func (m *Machine) judge(p *peer, now time.Duration) {
 	case p.state == plan.StateAway:
 		p.why = why
 	case quiet >= Away && !m.mayFall(p, now):
-		p.set(plan.StateSuspect, now, why+"; not given up, since too many regions went at once and no other region says so")
+		p.set(plan.StateSuspect, now, why+"; not marked away, because too many regions failed at once and no other region confirms the failure")
 	case quiet >= Away:
 		p.confirmed = m.deniedBy(p, now)
 		p.falls++
@@ -117,9 +117,9 @@ func (m *Machine) judgeReached(p *peer, now time.Duration) {
 	why := ""
 	switch {
 	case p.probed == never:
-		why = "its probe listener has not answered yet; its feed is heard"
+		why = "its probe listener has not responded yet; its feed is active"
 	case !fed:
-		why = "its feed is silent, but its probe listener answers: what is here of it is kept as it was"
+		why = "its feed is silent, but its probe listener responds: the local copy of its data is kept unchanged"
 	}
 	if p.state != plan.StateAway {
 		p.set(plan.StateUp, now, why)
@@ -130,7 +130,7 @@ func (m *Machine) judgeReached(p *peer, now time.Duration) {
 	}
 	hold := p.hold()
 	if answers := p.way() - p.steady; answers < hold || now-p.feed >= Suspect && answers < hold+feedGrace {
-		p.why = fmt.Sprintf("it answers again, and must for %v", hold)
+		p.why = fmt.Sprintf("it is responding again, and must keep responding for %v", hold)
 		return
 	}
 	p.set(plan.StateUp, now, why)

@@ -139,7 +139,7 @@ func TestJudge(t *testing.T) {
 			func(r *run) { r.link[2], r.feed[2] = false, false },
 			[]time.Duration{time.Hour},
 			[]string{"uu"},
-			"kept as it was",
+			"kept unchanged",
 		},
 		{
 			"the probe listener is silent, and nobody says otherwise",
@@ -163,7 +163,7 @@ func TestJudge(t *testing.T) {
 			func(r *run) { r.probe[2] = false; r.say(3, 2, true) },
 			[]time.Duration{2 * time.Second, time.Hour},
 			[]string{"su", "su"},
-			`answers region "dc3"`,
+			`responds to region "dc3"`,
 		},
 		{
 			"cut from one region only, whose feed comes through another",
@@ -171,7 +171,7 @@ func TestJudge(t *testing.T) {
 			func(r *run) { r.probe[2], r.link[2] = false, false; r.say(3, 2, true) },
 			[]time.Duration{2 * time.Second, 5 * time.Second},
 			[]string{"su", "au"},
-			"comes through others",
+			"arrives through other regions",
 		},
 		{
 			"a probe listener that was never open is not held against a region that is heard",
@@ -182,7 +182,7 @@ func TestJudge(t *testing.T) {
 			},
 			[]time.Duration{time.Minute},
 			[]string{"uu"},
-			"has not answered yet",
+			"has not responded yet",
 		},
 		{
 			"the island: nobody is reached",
@@ -285,7 +285,7 @@ func TestReturn(t *testing.T) {
 		r.all(true, 2)
 		r.pass(hold)
 		r.want("au")
-		if why := r.why(2); !strings.Contains(why, "must for "+hold.String()) {
+		if why := r.why(2); !strings.Contains(why, "must keep responding for "+hold.String()) {
 			t.Errorf("why: %q", why)
 		}
 		r.pass(stepEvery)

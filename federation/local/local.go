@@ -148,7 +148,7 @@ func Pause(ctx context.Context, d time.Duration) bool {
 func Encode(m proto.Message) ([]byte, error) {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "a message does not encode")
+		return nil, fault.Wrap(fault.Internal, err, "cannot encode a message")
 	}
 	return b, nil
 }

@@ -42,8 +42,8 @@ func (g *Registry) SetCost(ctx context.Context, name string, cost *time.Duration
 			doc.Costs = append(doc.Costs, &pb.RegionCost{Region: text, Cost: durationpb.New(*cost)})
 		}
 		if len(doc.Costs) > maxCosts {
-			return fault.New(fault.TooLarge, "costs are set for %d regions; there may be %d", len(doc.Costs), maxCosts).
-				WithHint("`supercluster region cost unset REGION` ends one")
+			return fault.New(fault.TooLarge, "costs are set for %d regions; the limit is %d", len(doc.Costs), maxCosts).
+				WithHint("remove a cost with `supercluster region cost unset REGION`")
 		}
 		return nil
 	})

@@ -31,14 +31,14 @@ func (g *Registry) signedDocument() (*pb.SignedRegion, error) {
 func openDocument(s *pb.SignedRegion) (*pb.Region, error) {
 	doc := &pb.Region{}
 	if err := proto.Unmarshal(s.GetDocument(), doc); err != nil || len(s.GetDocument()) == 0 {
-		return nil, fault.New(fault.Invalid, "the document of the region does not parse")
+		return nil, fault.New(fault.Invalid, "the region document is malformed")
 	}
 	key := doc.GetFeedKey()
 	if len(key) != ed25519.PublicKeySize {
-		return nil, fault.New(fault.Invalid, "the document of the region names no feed key")
+		return nil, fault.New(fault.Invalid, "the region document has no feed key")
 	}
 	if !ed25519.Verify(key, append([]byte(documentContext), s.GetDocument()...), s.GetSignature()) {
-		return nil, fault.New(fault.Denied, "the document of the region is not signed with the feed key that it names")
+		return nil, fault.New(fault.Denied, "the region document is not signed with the feed key that it specifies")
 	}
 	return doc, nil
 }

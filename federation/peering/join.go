@@ -48,11 +48,11 @@ func (a *Admission) Invite(ctx context.Context, lifetime time.Duration, w record
 		lifetime = defaultLifetime
 	}
 	if lifetime < 0 || lifetime > maxLifetime {
-		return nil, fault.Field("lifetime", "is %s; an invitation holds for at most %s", lifetime, maxLifetime)
+		return nil, fault.Field("lifetime", "is %s; an invitation is valid for at most %s", lifetime, maxLifetime)
 	}
 	secret := make([]byte, secretBytes)
 	if _, err := rand.Read(secret); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "no random bytes")
+		return nil, fault.Wrap(fault.Internal, err, "cannot generate random bytes")
 	}
 	expires := a.here.Now().Add(lifetime)
 	put := record.TxnOp{
@@ -79,7 +79,7 @@ func (g *Registry) system(ctx context.Context, w record.Writer, compare []record
 		Shard: record.ShardSystem, Compare: compare, Then: ops, Writer: w,
 	}})
 	if err == nil && r.Txn != nil && !r.Txn.Succeeded {
-		err = fault.New(fault.Conflict, "another call was faster")
+		err = fault.New(fault.Conflict, "a concurrent request changed the record first")
 	}
 	return err
 }
@@ -87,8 +87,8 @@ func (g *Registry) system(ctx context.Context, w record.Writer, compare []record
 // redeem deletes an invitation and returns who made it. It fails if the invitation does not exist, was used or has expired.
 func (a *Admission) redeem(ctx context.Context, secret []byte) (inviter string, err error) {
 	k := invitationKey(secret)
-	refused := fault.New(fault.Denied, "the invitation is not one of this region, or was used").
-		WithHint("make another: `supercluster region peer invite`")
+	refused := fault.New(fault.Denied, "the invitation was not issued by this region or has already been used").
+		WithHint("create a new invitation with `supercluster region peer invite`")
 	if _, err := a.here.Store.Linearize(ctx); err != nil {
 		return "", err
 	}
@@ -116,8 +116,8 @@ func (a *Admission) redeem(ctx context.Context, secret []byte) (inviter string, 
 		return "", err
 	}
 	if expires := time.Unix(0, int64(binary.BigEndian.Uint64(rec.Value))); a.here.Now().After(expires) {
-		return "", fault.New(fault.Denied, "the invitation ended at %s by the clock of the region that made it", expires.UTC().Format(time.RFC3339)).
-			WithHint("make another: `supercluster region peer invite`")
+		return "", fault.New(fault.Denied, "the invitation expired at %s according to the clock of the inviting region", expires.UTC().Format(time.RFC3339)).
+			WithHint("create a new invitation with `supercluster region peer invite`")
 	}
 	return inviter, nil
 }
@@ -137,7 +137,7 @@ func (a *Admission) Join(ctx context.Context, c *link.Conn) error {
 	}
 	call, err := rpc.Decode(m)
 	if err != nil || call.Method != rpc.Join {
-		return fault.New(fault.Denied, "a region without an invitation may only join")
+		return fault.New(fault.Denied, "a region that is not a peer can only request to join")
 	}
 	body, refused := a.welcome(ctx, c, call.Payload)
 	err = s.Send(ctx, call.Answer(body, refused))
@@ -154,7 +154,7 @@ func (a *Admission) Join(ctx context.Context, c *link.Conn) error {
 func (a *Admission) welcome(ctx context.Context, c *link.Conn, payload []byte) ([]byte, error) {
 	m := &pb.JoinRequest{}
 	if err := proto.Unmarshal(payload, m); err != nil {
-		return nil, fault.New(fault.Invalid, "the request to join does not parse")
+		return nil, fault.New(fault.Invalid, "the join request is malformed")
 	}
 	doc, err := openDocument(m.GetRegion())
 	if err != nil {
@@ -162,10 +162,10 @@ func (a *Admission) welcome(ctx context.Context, c *link.Conn, payload []byte) (
 	}
 	who, err := a.here.Identity.Claimed(c.TLS(), doc.GetCaCertificates())
 	if err != nil {
-		return nil, fault.Wrap(fault.Unauthenticated, err, "the certificate of the region that joins is not by its own CA")
+		return nil, fault.Wrap(fault.Unauthenticated, err, "the certificate of the joining region was not issued by its own CA")
 	}
 	if hex.EncodeToString(who.Region[:]) != doc.GetId() {
-		return nil, fault.New(fault.Denied, "the certificate of the region that joins is of region %x, not of %s", who.Region, doc.GetId())
+		return nil, fault.New(fault.Denied, "the certificate of the joining region belongs to region %x, not %s", who.Region, doc.GetId())
 	}
 	if err := a.peers.fits(who.Region, doc); err != nil {
 		return nil, err
@@ -177,7 +177,7 @@ func (a *Admission) welcome(ctx context.Context, c *link.Conn, payload []byte) (
 	if err != nil {
 		return nil, err
 	}
-	w := record.Writer{Actor: inviter, Message: "the region joined by an invitation", Time: a.here.Now().UnixNano()}
+	w := record.Writer{Actor: inviter, Message: "the region joined with an invitation", Time: a.here.Now().UnixNano()}
 	if err := a.peers.addPeer(ctx, who.Region, doc, w); err != nil {
 		return nil, err
 	}
@@ -192,10 +192,10 @@ func (a *Admission) welcome(ctx context.Context, c *link.Conn, payload []byte) (
 // fits fails if a region cannot become a peer by its document. nameIsFree judges its name.
 func (g *Registry) fits(id [16]byte, doc *pb.Region) error {
 	if id == g.here.Identity.RegionID {
-		return fault.New(fault.Invalid, "that is this region itself")
+		return fault.New(fault.Invalid, "a region cannot be its own peer")
 	}
 	if len(doc.GetFeedKey()) != 32 || len(doc.GetCaCertificates()) == 0 || doc.GetName() == "" || len(doc.GetAddresses()) == 0 {
-		return fault.New(fault.Invalid, "the region's document lacks its name, addresses, feed key or CA")
+		return fault.New(fault.Invalid, "the region document is missing its name, addresses, feed key or CA")
 	}
 	if p := g.Find(id); p != nil && !sameKeys(p.Doc, doc) {
 		return otherKeys(p)
@@ -204,8 +204,8 @@ func (g *Registry) fits(id [16]byte, doc *pb.Region) error {
 }
 
 func otherKeys(p *Peer) error {
-	return fault.New(fault.Exists, "region %q is a peer already, with another feed key or CA", p.Doc.GetName()).
-		WithHint("if the region was made anew, remove the peer before it joins again")
+	return fault.New(fault.Exists, "region %q is already a peer with a different feed key or CA", p.Doc.GetName()).
+		WithHint("if the region was recreated, remove the peer before it joins again")
 }
 
 // sameKeys reports whether two documents have the same feed key and at least one CA certificate in common.
@@ -240,15 +240,15 @@ func (a *Admission) Accept(ctx context.Context, inv *pb.Invitation, w record.Wri
 	var region [16]byte
 	id, err := hex.DecodeString(inv.GetRegionId())
 	if err != nil || len(id) != len(region) || len(inv.GetCaCertificates()) == 0 || len(inv.GetAddresses()) == 0 || len(inv.GetSecret()) == 0 {
-		return nil, fault.New(fault.Invalid, "the invitation is not whole").WithHint("make another: `supercluster region peer invite`")
+		return nil, fault.New(fault.Invalid, "the invitation is incomplete").WithHint("create a new invitation with `supercluster region peer invite`")
 	}
 	copy(region[:], id)
 	if prints := a.here.Identity.Fingerprints(inv.GetCaCertificates()); len(prints) == 0 || prints[0] != inv.GetFingerprint() {
-		return nil, fault.New(fault.Denied, "the fingerprint in the invitation is not that of its certificate: it was altered")
+		return nil, fault.New(fault.Denied, "the fingerprint in the invitation does not match its certificate: the invitation was modified")
 	}
 	// Whether its time is over says the region that made it: the clock of this one may be another.
 	if region == a.here.Identity.RegionID {
-		return nil, fault.New(fault.Invalid, "the invitation was made by this region itself").
+		return nil, fault.New(fault.Invalid, "the invitation was created by this region").
 			WithHint("accept it in the other region")
 	}
 	if err := a.mayAccept(region, inv); err != nil {
@@ -259,7 +259,7 @@ func (a *Admission) Accept(ctx context.Context, inv *pb.Invitation, w record.Wri
 		return nil, err
 	}
 	if doc.GetId() != inv.GetRegionId() {
-		return nil, fault.New(fault.Denied, "the region that answered is %s, not %s", doc.GetId(), inv.GetRegionId())
+		return nil, fault.New(fault.Denied, "the responding region is %s, not %s", doc.GetId(), inv.GetRegionId())
 	}
 	if err := a.peers.fits(region, doc); err != nil {
 		return nil, err
@@ -291,8 +291,8 @@ func (a *Admission) knock(ctx context.Context, region [16]byte, inv *pb.Invitati
 			return nil, err // it was heard and refused: another server of the region says the same
 		}
 	}
-	return nil, fault.Wrap(fault.Unavailable, last, "no server of the inviting region answers at %v", inv.GetAddresses()).
-		WithHint("is its federation port reachable over UDP from here?")
+	return nil, fault.Wrap(fault.Unavailable, last, "no server of the inviting region responded at %v", inv.GetAddresses()).
+		WithHint("check that its federation port is reachable over UDP from this region")
 }
 
 // knockAt sends the invitation to one address. reached reports that a server of the region got it, so that trying others is useless.
@@ -306,7 +306,7 @@ func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string
 	defer c.Close(nil)
 	who, err := a.here.Identity.Claimed(c.TLS(), inv.GetCaCertificates())
 	if err != nil || who.Region != region {
-		return nil, true, fault.New(fault.Denied, "the server at %s is not of the region that made the invitation", address)
+		return nil, true, fault.New(fault.Denied, "the server at %s does not belong to the inviting region", address)
 	}
 	s, err := c.Open(ctx, link.ClassCalls)
 	if err != nil {
@@ -330,7 +330,7 @@ func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string
 	}
 	out := &pb.JoinResponse{}
 	if err := proto.Unmarshal(answer.Body, out); err != nil {
-		return nil, true, fault.New(fault.Invalid, "the answer to the invitation does not parse")
+		return nil, true, fault.New(fault.Invalid, "the response to the invitation is malformed")
 	}
 	doc, err = openDocument(out.GetRegion())
 	return doc, true, err

@@ -30,7 +30,7 @@ func (g *Registry) KeepJoinedNames(ctx context.Context) error {
 		if p.kept || p.joined == "" {
 			continue
 		}
-		w := record.Writer{Actor: "federation", Message: "the name by which rules know the region", Time: g.here.Now().UnixNano()}
+		w := record.Writer{Actor: "federation", Message: "stored the name by which rules refer to the region", Time: g.here.Now().UnixNano()}
 		if err := g.keepJoinedName(ctx, p.ID, p.joined, w); err != nil {
 			return err
 		}

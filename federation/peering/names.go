@@ -72,7 +72,7 @@ func (g *Registry) RegionID(name string) ([16]byte, error) {
 			return [16]byte{}, registry.SeveralRegions("", name, ids)
 		}
 	}
-	return [16]byte{}, fault.New(fault.NotFound, "there is no region %q", name).WithHint("`supercluster region peer ls` lists the regions")
+	return [16]byte{}, fault.New(fault.NotFound, "there is no region %q", name).WithHint("run `supercluster region peer ls` to list the regions")
 }
 
 // all returns the regions whose documents satisfy a condition. The caller holds the lock.
@@ -95,8 +95,8 @@ func (g *Registry) SharedNames() (all []*pb.Disagreement) {
 	for _, name := range slices.Sorted(maps.Keys(g.shared)) {
 		all = append(all, &pb.Disagreement{
 			Region: name, About: "its name",
-			Problem: fmt.Sprintf("several regions have it: %s. It stands for none of them elsewhere, and each goes by its id there; "+
-				"`supercluster region rename NAME` in one of them ends that", strings.Join(g.shared[name], " and ")),
+			Problem: fmt.Sprintf("several regions share this name: %s. Other regions cannot resolve it and refer to each of them by id; "+
+				"run `supercluster region rename NAME` in one of them", strings.Join(g.shared[name], " and ")),
 		})
 	}
 	return all
@@ -111,7 +111,7 @@ func (g *Registry) nameIsFree(id, name string) error {
 	if !has(g.ownDocument()) && !slices.ContainsFunc(peers, func(p *Peer) bool { return has(p.Doc) || p.joined == name && p.Doc.GetId() != id }) {
 		return nil
 	}
-	return fault.New(fault.Exists, "another region is called %q", name).
+	return fault.New(fault.Exists, "another region is already named %q", name).
 		WithHint("choose another name, or rename the other region first: `supercluster region rename NAME`; `supercluster region peer ls` lists the names")
 }
 
@@ -142,4 +142,4 @@ func (g *Registry) PeerNamed(name string) ([16]byte, error) {
 	return id, err
 }
 
-var errNoPeer = fault.New(fault.Invalid, "that is this region itself; name another one")
+var errNoPeer = fault.New(fault.Invalid, "that is the local region; specify a different region")

@@ -259,7 +259,7 @@ func (g *Registry) trust(peers map[[16]byte]*Peer) {
 	}
 	for _, p := range peers {
 		if err := set(p.ID, p.Doc.GetCaCertificates()); err != nil {
-			g.here.Log.Warn("the certificates of a peer are not usable; its servers are refused", "region", p.Doc.GetName(), "error", err)
+			g.here.Log.Warn("a peer's certificates are not usable; rejecting its servers", "region", p.Doc.GetName(), "error", err)
 		}
 	}
 }
@@ -288,7 +288,7 @@ func (g *Registry) Adopt(ctx context.Context) error {
 			continue
 		}
 		op := record.Op{Type: record.OpPeer, Peer: &record.Peer{
-			RegionID: p.ID, Value: newer, Writer: record.Writer{Actor: "federation", Message: "as the region describes itself"},
+			RegionID: p.ID, Value: newer, Writer: record.Writer{Actor: "federation", Message: "updated from the region's own document"},
 		}}
 		if _, err := g.here.Propose(ctx, op); err != nil {
 			return err

@@ -92,7 +92,7 @@ func (g *Registry) StoredSelf() (doc *pb.Region, revision uint64, err error) {
 		}
 		revision = rec.ModifyRevision
 		if proto.Unmarshal(rec.Value, doc) != nil {
-			return fault.New(fault.Internal, "the stored document of this region does not parse")
+			return fault.New(fault.Internal, "the stored document of this region is malformed")
 		}
 		return nil
 	})

@@ -132,12 +132,12 @@ func (tb *Table) disagreement(r state.Reader, p *peering.Peer, links []state.Ten
 		if mine != "" && mine != said.GetHome() {
 			advice := ""
 			if adopted := new(pb.StoredAdoption); proto.Unmarshal(rec.Value, adopted) == nil && len(adopted.GetFrom()) > 0 {
-				advice = "; that is an adoption: follow it by naming the same home here, with --adopt"
+				advice = "; this is an adoption: to follow it, set the same home here with --adopt"
 			}
 			return &pb.Disagreement{
 				Region:  tb.peers.Name(p.ID),
 				About:   fmt.Sprintf("namespace %s, prefix %q", said.GetNamespace(), said.GetPrefix()),
-				Problem: fmt.Sprintf("it names region %s as the home, this region %s%s", said.GetHome(), mine, advice),
+				Problem: fmt.Sprintf("the peer has region %s as the home, but this region has %s%s", said.GetHome(), mine, advice),
 			}
 		}
 	}

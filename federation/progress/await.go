@@ -29,8 +29,8 @@ func (t *Tracker) Await(ctx context.Context, region [16]byte, incarnation, revis
 		case <-changed:
 		case <-heard:
 		case <-ctx.Done():
-			return fault.Wrap(fault.Deadline, ctx.Err(), "what is here of region %q does not cover revision %d yet", t.peers.Name(region), revision).
-				WithHint("`supercluster federation links` says how the links are; level local answers at once")
+			return fault.Wrap(fault.Deadline, ctx.Err(), "the local copy of region %q has not reached revision %d yet", t.peers.Name(region), revision).
+				WithHint("check the links with `supercluster federation links`; read level local responds immediately")
 		}
 	}
 }
@@ -41,7 +41,7 @@ func (t *Tracker) covered(r state.Reader, region [16]byte, incarnation, revision
 		return false, err
 	}
 	if !found {
-		return false, fault.New(fault.NotFound, "no region with the id %s is known here", hex.EncodeToString(region[:]))
+		return false, fault.New(fault.NotFound, "unknown region id %s", hex.EncodeToString(region[:]))
 	}
 	left := map[record.Class]bool{}
 	for _, c := range classes {
@@ -57,8 +57,8 @@ func (t *Tracker) covered(r state.Reader, region [16]byte, incarnation, revision
 			return nil // this region may no longer have the channel
 		}
 		if s.Position.Incarnation > incarnation {
-			return fault.New(fault.Compacted, "region %q has been restored since: what it was at revision %d before may be lost", t.peers.Name(region), revision).
-				WithHint("read without the token, and go on with the one of your next write")
+			return fault.New(fault.Compacted, "region %q has been restored since the token was issued: its earlier state at revision %d may be lost", t.peers.Name(region), revision).
+				WithHint("read without the token, and continue with the token from your next write")
 		}
 		delete(left, doc.Channel.Class)
 		all = all && s.Position.Incarnation == incarnation &&

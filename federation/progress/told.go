@@ -73,7 +73,7 @@ func decodeAges(b []byte) (told []toldAge, err error) {
 		t := toldAge{name: r.name(), age: time.Duration(r.number())}
 		t.head = coveredHead{incarnation: r.number(), sequence: r.number(), revision: r.number()}
 		if r.short || t.age < 0 {
-			return nil, fault.New(fault.Invalid, "what a node says of ages is cut off or broken")
+			return nil, fault.New(fault.Invalid, "a node's age report is truncated or malformed")
 		}
 		told = append(told, t)
 	}
@@ -112,7 +112,7 @@ func (t *Tracker) learn(ctx context.Context) error {
 			continue
 		}
 		if err := t.askAges(ctx, leader); err != nil && ctx.Err() == nil {
-			t.here.Log.Debug("the leader did not say how old what is here of others is", "leader", leader, "error", err)
+			t.here.Log.Debug("the leader did not report the age of imported data", "leader", leader, "error", err)
 		}
 	}
 	return nil

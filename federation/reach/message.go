@@ -101,7 +101,7 @@ type told struct {
 func decodeReachability(b []byte) (t told, err error) {
 	m := &pb.Reachability{}
 	if proto.Unmarshal(b, m) != nil {
-		return t, fault.New(fault.Invalid, "the leader sent something that does not say which regions are reached")
+		return t, fault.New(fault.Invalid, "the leader sent a malformed reachability report")
 	}
 	t.failures, t.clocks = map[[16]byte]string{}, clocksOf(m)
 	p := &t.picture

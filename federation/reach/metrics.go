@@ -30,27 +30,27 @@ func (x *metrics) stop() { _ = x.gauges.Unregister() }
 
 func reachGauges(m metric.Meter, r *Monitor) (metric.Registration, error) {
 	state, err := m.Int64ObservableGauge("supercluster.federation.region.state",
-		metric.WithDescription("0: the region is up; 1: suspect; 2: away, behind all that are not."))
+		metric.WithDescription("State of a region: 0 if up, 1 if suspect, 2 if away (ranked after all other regions)."))
 	if err != nil {
 		return nil, err
 	}
 	island, err := m.Int64ObservableGauge("supercluster.federation.island",
-		metric.WithDescription("1: this region reaches no other, and keeps what it has of them as it is."))
+		metric.WithDescription("1 if this region cannot reach any other region and keeps its copies of their data unchanged."))
 	if err != nil {
 		return nil, err
 	}
 	trip, err := m.Float64ObservableGauge("supercluster.federation.region.round_trip", metric.WithUnit("s"),
-		metric.WithDescription("The round trip to the probe listeners of a region: the least of the last ones."))
+		metric.WithDescription("Round-trip time to the probe listeners of a region: the minimum of the recent samples."))
 	if err != nil {
 		return nil, err
 	}
 	cost, err := m.Float64ObservableGauge("supercluster.federation.region.cost", metric.WithUnit("s"),
-		metric.WithDescription("What regions are ordered by: the round trip, or what an operator set."))
+		metric.WithDescription("Cost by which regions are ordered: the round-trip time, or a value set by an operator."))
 	if err != nil {
 		return nil, err
 	}
 	clock, err := m.Float64ObservableGauge("supercluster.federation.clock_offset", metric.WithUnit("s"),
-		metric.WithDescription("How far the clock of a region is ahead of this one's, and that of a node of this region of the one that leads; negative: behind."))
+		metric.WithDescription("Clock offset of another region from this region, or of a node of this region from the leader. Positive is ahead, negative is behind."))
 	if err != nil {
 		return nil, err
 	}

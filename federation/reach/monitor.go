@@ -169,9 +169,9 @@ func (r *Monitor) publish(next *plan.Reach, leads bool) {
 func (r *Monitor) tell(last, next *plan.Reach) {
 	if next.Island != last.Island {
 		if next.Island {
-			r.here.Log.Warn("this region reaches no other: what it holds of them stays as it is")
+			r.here.Log.Warn("all other regions are unreachable: keeping the local copies of their data unchanged")
 		} else {
-			r.here.Log.Info("this region reaches others again")
+			r.here.Log.Info("other regions are reachable again")
 		}
 	}
 	was := map[[16]byte]plan.State{}

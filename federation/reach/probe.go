@@ -58,7 +58,7 @@ func turn(all []string, n int) []string {
 func (r *Monitor) probeOnce(ctx context.Context, id [16]byte, addresses []string) {
 	asking, cancel := context.WithTimeout(ctx, probeWithin)
 	defer cancel()
-	at, answered, failure := r.stamp(), false, "it names no probe listener"
+	at, answered, failure := r.stamp(), false, "the region has no probe listener"
 	type answer struct {
 		roundTrip time.Duration
 		err       error

@@ -35,7 +35,7 @@ func (c *Caller) Run(ctx context.Context) error {
 		}
 		id, n := binary.Uvarint(m.Body)
 		if n <= 0 || m.Type != frameAnswer {
-			return fault.New(fault.Invalid, "a peer sent something that is no answer")
+			return fault.New(fault.Invalid, "a peer sent a message that is not a response")
 		}
 		c.mu.Lock()
 		w := c.waiting[id]
@@ -52,10 +52,10 @@ func (c *Caller) End(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err = err; err == nil {
-		c.err = fault.New(fault.Unavailable, "the link has ended")
+		c.err = fault.New(fault.Unavailable, "the link is closed")
 	}
 	for id, w := range c.waiting {
-		w <- Answer{lost: fault.Wrap(fault.OutcomeUnknown, c.err, "the link ended before the peer answered")}
+		w <- Answer{lost: fault.Wrap(fault.OutcomeUnknown, c.err, "the link closed before the peer responded")}
 		delete(c.waiting, id)
 	}
 }
@@ -77,7 +77,7 @@ func (c *Caller) Exchange(ctx context.Context, method Method, payload []byte) (A
 	c.mu.Lock()
 	if c.err != nil {
 		c.mu.Unlock()
-		return Answer{}, fault.Wrap(fault.Unavailable, c.err, "the link has ended")
+		return Answer{}, fault.Wrap(fault.Unavailable, c.err, "the link is closed")
 	}
 	c.next++
 	id := c.next
@@ -96,7 +96,7 @@ func (c *Caller) Exchange(ctx context.Context, method Method, payload []byte) (A
 		return a, a.lost
 	case <-ctx.Done():
 		c.forget(id)
-		return Answer{}, fault.Wrap(fault.OutcomeUnknown, ctx.Err(), "the peer did not answer in time")
+		return Answer{}, fault.Wrap(fault.OutcomeUnknown, ctx.Err(), "the peer did not respond in time")
 	}
 }
 

@@ -54,7 +54,7 @@ type Call struct {
 func Decode(m link.Message) (Call, error) {
 	id, n := binary.Uvarint(m.Body)
 	if m.Type != frameCall || n <= 0 || len(m.Body) == n {
-		return Call{}, fault.New(fault.Invalid, "a peer sent something that is no call")
+		return Call{}, fault.New(fault.Invalid, "a peer sent a message that is not a request")
 	}
 	return Call{id: id, Method: m.Body[n], Payload: m.Body[n+1:]}, nil
 }
@@ -99,7 +99,7 @@ func Once(ctx context.Context, s *link.Stream, method Method, payload []byte) (a
 		return Answer{}, true, err
 	}
 	if len(m.Body) < 2 {
-		return Answer{}, true, fault.New(fault.Invalid, "the answer to the invitation does not parse")
+		return Answer{}, true, fault.New(fault.Invalid, "the response to the invitation is malformed")
 	}
 	return DecodeAnswer(m.Body[1:]), true, nil
 }
@@ -113,7 +113,7 @@ func AppendAnswer(b, body []byte, err error) []byte {
 	b = append(b, 1, byte(fault.KindOf(err)))
 	e, ok := fault.As(err)
 	if !ok {
-		e = fault.New(fault.Internal, "the region failed; its log says why")
+		e = fault.New(fault.Internal, "internal error in the region; see its log for details")
 	}
 	b = binary.AppendUvarint(b, e.Revision)
 	for _, s := range []string{e.Message, e.Field, e.Hint} {
@@ -128,7 +128,7 @@ func DecodeAnswer(b []byte) Answer {
 		return Answer{Body: b[1:]}
 	}
 	if len(b) < 3 {
-		return Answer{Err: fault.New(fault.Invalid, "a peer sent an answer that does not parse")}
+		return Answer{Err: fault.New(fault.Invalid, "a peer sent a malformed response")}
 	}
 	e := &fault.Error{Kind: fault.Kind(b[1])}
 	rest := b[2:]

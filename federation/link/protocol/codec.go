@@ -27,12 +27,12 @@ func NewCodec(maxMessage int) (*Codec, error) {
 		zstd.WithEncoderConcurrency(workers), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false),
 		zstd.WithSingleSegment(false))
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "no compression")
+		return nil, fault.Wrap(fault.Internal, err, "cannot initialize compression")
 	}
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(workers), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxMemory(uint64(maxMessage)), zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "no decompression")
+		return nil, fault.Wrap(fault.Internal, err, "cannot initialize decompression")
 	}
 	return &Codec{encoder: e, decoder: d}, nil
 }
@@ -53,22 +53,22 @@ func (c *Codec) Pack(body []byte) (packed []byte, ok bool) {
 func (c *Codec) unpack(packed []byte, size int) ([]byte, error) {
 	var h zstd.Header
 	if err := h.Decode(packed); err != nil {
-		return nil, fault.Wrap(fault.Corrupt, err, "message does not decompress")
+		return nil, fault.Wrap(fault.Corrupt, err, "cannot decompress the message")
 	}
 	switch {
 	case h.Skippable || !h.HasFCS || h.FrameContentSize != uint64(size):
-		return nil, fault.New(fault.Corrupt, "compressed message of another size than the %d bytes announced", size)
+		return nil, fault.New(fault.Corrupt, "the size of the compressed message differs from the declared %d bytes", size)
 	case !h.SingleSegment && h.WindowSize > zstdWindow:
-		return nil, fault.New(fault.TooLarge, "compressed message looks back %d bytes, over the limit of %d", h.WindowSize, zstdWindow)
+		return nil, fault.New(fault.TooLarge, "the compressed message has a window of %d bytes, which exceeds the limit of %d", h.WindowSize, zstdWindow)
 	case len(packed) >= size:
-		return nil, fault.New(fault.Corrupt, "compressed message is not smaller than the %d bytes announced", size)
+		return nil, fault.New(fault.Corrupt, "the compressed message is not smaller than the declared %d bytes", size)
 	}
 	body, err := c.decoder.DecodeAll(packed, make([]byte, 0, size))
 	if err != nil {
-		return nil, fault.Wrap(fault.Corrupt, err, "message does not decompress")
+		return nil, fault.Wrap(fault.Corrupt, err, "cannot decompress the message")
 	}
 	if len(body) != size {
-		return nil, fault.New(fault.Corrupt, "message of %d bytes where %d were announced", len(body), size)
+		return nil, fault.New(fault.Corrupt, "the message has %d bytes, but %d were declared", len(body), size)
 	}
 	return body, nil
 }

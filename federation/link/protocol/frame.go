@@ -50,13 +50,13 @@ func parseHeader(b []byte, limit Bounds) (header, error) {
 	}
 	switch {
 	case h.length > limit.Frame:
-		return h, fault.New(fault.TooLarge, "frame of %d bytes is over the limit of %d", h.length, limit.Frame)
+		return h, fault.New(fault.TooLarge, "frame of %d bytes exceeds the limit of %d", h.length, limit.Frame)
 	case h.size > limit.Message:
-		return h, fault.New(fault.TooLarge, "message of %d bytes is over the limit of %d", h.size, limit.Message)
+		return h, fault.New(fault.TooLarge, "message of %d bytes exceeds the limit of %d", h.size, limit.Message)
 	case h.flags&^flagsKnow != 0 || b[10]|b[11] != 0:
-		return h, fault.New(fault.Unsupported, "frame with unknown flags: the peer does not speak this protocol")
+		return h, fault.New(fault.Unsupported, "frame has unknown flags: the peer uses a different protocol")
 	case h.length == 0 && h.flags != 0:
-		return h, fault.New(fault.Corrupt, "frame without a body where one belongs")
+		return h, fault.New(fault.Corrupt, "frame is missing its body")
 	}
 	return h, nil
 }
@@ -115,7 +115,7 @@ func (f *Reader) Next() (kind uint8, body []byte, err error) {
 			return 0, nil, unexpected(err)
 		}
 		if h.kind != first.kind || h.size != first.size || h.flags|flagMore != first.flags {
-			return 0, nil, fault.New(fault.Corrupt, "part of another message inside a message")
+			return 0, nil, fault.New(fault.Corrupt, "a message is interleaved with a fragment of another message")
 		}
 		if body, err = f.body(body, h); err != nil {
 			return 0, nil, err
@@ -125,7 +125,7 @@ func (f *Reader) Next() (kind uint8, body []byte, err error) {
 	case first.flags&flagZstd != 0:
 		body, err = f.codec.unpack(body, int(first.size))
 	case len(body) != int(first.size):
-		err = fault.New(fault.Corrupt, "message of %d bytes where %d were announced", len(body), first.size)
+		err = fault.New(fault.Corrupt, "the message has %d bytes, but %d were declared", len(body), first.size)
 	}
 	return first.kind, body, err
 }
@@ -143,7 +143,7 @@ func (f *Reader) body(buf []byte, h header) ([]byte, error) {
 	const step = 64 << 10
 	end := len(buf) + int(h.length)
 	if end > int(h.size) {
-		return nil, fault.New(fault.Corrupt, "more than the %d bytes that were announced", h.size)
+		return nil, fault.New(fault.Corrupt, "the message exceeds the declared %d bytes", h.size)
 	}
 	for len(buf) < end {
 		have := len(buf)

@@ -80,11 +80,11 @@ func ReadHello(r io.Reader) (Hello, error) {
 		return Hello{}, err
 	}
 	if string(head[:len(helloMagic)]) != helloMagic {
-		return Hello{}, fault.New(fault.Invalid, "not the link of a region: wrong first bytes")
+		return Hello{}, fault.New(fault.Invalid, "not a federation link: unexpected protocol header")
 	}
 	length := binary.BigEndian.Uint16(head[len(helloMagic):])
 	if length > maxHello {
-		return Hello{}, fault.New(fault.TooLarge, "hello of %d bytes is over the limit of %d", length, maxHello)
+		return Hello{}, fault.New(fault.TooLarge, "hello of %d bytes exceeds the limit of %d", length, maxHello)
 	}
 	fields := make([]byte, length)
 	if _, err := io.ReadFull(r, fields); err != nil {
@@ -160,15 +160,15 @@ func Negotiate(own, peer Hello, region [16]byte) (Negotiated, error) {
 	}
 	switch {
 	case peer.Versions.Min > peer.Versions.Max || peer.Versions.Max == 0:
-		return t, fault.New(fault.Invalid, "versions %d to %d are no range", peer.Versions.Min, peer.Versions.Max)
+		return t, fault.New(fault.Invalid, "%d to %d is not a valid version range", peer.Versions.Min, peer.Versions.Max)
 	case t.Version < own.Versions.Min || t.Version < peer.Versions.Min:
-		return t, fault.New(fault.Unsupported, "this end speaks versions %d to %d of the federation protocol, the other %d to %d",
+		return t, fault.New(fault.Unsupported, "this side supports versions %d to %d of the federation protocol, but the other side supports %d to %d",
 			own.Versions.Min, own.Versions.Max, peer.Versions.Min, peer.Versions.Max).
 			WithHint("upgrade the older region")
 	case peer.Region != region:
-		return t, fault.New(fault.Denied, "the hello and the certificate of the peer name different regions")
+		return t, fault.New(fault.Denied, "the peer's hello and certificate specify different regions")
 	case peer.MaxFrame < MinFrame || peer.MaxMessage < peer.MaxFrame:
-		return t, fault.New(fault.Invalid, "the peer takes frames of %d and messages of %d bytes, which is too little",
+		return t, fault.New(fault.Invalid, "the peer's limits of %d bytes per frame and %d bytes per message are too small",
 			peer.MaxFrame, peer.MaxMessage)
 	}
 	return t, nil
