@@ -20,8 +20,8 @@ func (p *publisher) attach(c *client) (*audience, error) {
 		return nil, errNotReady()
 	}
 	if _, _, ok := p.view.NamespaceIDs(c.namespace.Tenant, c.namespace.Namespace); !ok {
-		return nil, fault.Field("node.metadata", "there is no namespace %q of tenant %q",
-			c.namespace.Namespace, c.namespace.Tenant).WithHint("create it, or name another in %s and %s",
+		return nil, fault.Field("node.metadata", "there is no namespace %q in tenant %q",
+			c.namespace.Namespace, c.namespace.Tenant).WithHint("create the namespace, or specify a different one in %s and %s",
 			resources.MetadataTenant, resources.MetadataNamespace)
 	}
 	mesh, ks := p.kindStateOf(c)
@@ -52,7 +52,7 @@ func (p *publisher) attach(c *client) (*audience, error) {
 }
 
 func errNotReady() error {
-	return fault.New(fault.Unavailable, "this server has not read the registry yet").WithHint("it will in a moment; try again, or another server")
+	return fault.New(fault.Unavailable, "this server has not loaded the registry yet").WithHint("try again in a moment, or use another server")
 }
 
 // kindStateOf returns the state of a client's tenant and kind. The first client of a tenant and kind creates it.

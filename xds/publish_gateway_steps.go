@@ -323,6 +323,6 @@ func (g *gateway) dismiss() {
 }
 
 func (g *gateway) denied(c *client) error {
-	return fault.New(fault.Denied, "%q may not be gateway %q of namespace %q", c.principal, g.key.Name, g.key.Namespace).
-		WithHint("add it to `proxies` of the gateway")
+	return fault.New(fault.Denied, "%q is not allowed to act as gateway %q in namespace %q", c.principal, g.key.Name, g.key.Namespace).
+		WithHint("add the identity to the gateway's `proxies`")
 }

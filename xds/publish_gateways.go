@@ -127,7 +127,7 @@ func (p *publisher) certificate(b *batch, in registry.NamespaceKey, name string)
 	}
 	made, err := p.decrypted(secret.Name, in, c.Message)
 	if err != nil {
-		p.log.Error("xds: gateways go without a certificate, or with the one before", "tenant", in.Tenant, "namespace", in.Namespace, "certificate", name, "error", err)
+		p.log.Error("xds: cannot load a certificate; gateways use the previous version, if any", "tenant", in.Tenant, "namespace", in.Namespace, "certificate", name, "error", err)
 		return secret
 	}
 	return made
@@ -135,7 +135,7 @@ func (p *publisher) certificate(b *batch, in registry.NamespaceKey, name string)
 
 func (p *publisher) decrypted(name string, in registry.NamespaceKey, m *pb.TLSCertificate) (*resources.Resource, error) {
 	if p.secrets == nil {
-		return nil, fault.New(fault.Unsupported, "this server has no key to decrypt it with: set secrets.key, as on the other servers of the region")
+		return nil, fault.New(fault.Unsupported, "this server has no key to decrypt the certificate: set secrets.key to the same key as on the other servers of the region")
 	}
 	key, err := registry.OpenKey(p.secrets, in, m)
 	if err != nil {

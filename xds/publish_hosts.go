@@ -24,8 +24,8 @@ func (p *publisher) hosts(b *batch, has func(cluster string) bool, w *resources.
 	for n, name := range names {
 		if errs[n] != nil && sources[n].protected() {
 			p.stats.invalid.Add(1)
-			p.log.Error("xds: a host with an access or waf policy is not valid; it returns 503", "host", w.Name(name), "error", errs[n])
-			sources[n].invalid = &rejection{text: printable("the server cannot build it, so it returns 503: "+errs[n].Error(), maxNACKText), at: time.Now()}
+			p.log.Error("xds: a host with an access or waf policy is invalid and returns 503", "host", w.Name(name), "error", errs[n])
+			sources[n].invalid = &rejection{text: printable("the server cannot build the host, so it returns 503: "+errs[n].Error(), maxNACKText), at: time.Now()}
 			built[n], errs[n] = w.ClosedHost(sources[n].host)
 		}
 		switch {

@@ -88,7 +88,7 @@ func (p *publisher) preview(tenant string, records []*pb.Resource) (*preview, er
 		}
 	}
 	if size > maxPreviewed {
-		return nil, fault.New(fault.Unsupported, "tenant %q has %d services and routes, and above %d this is not computed", tenant, size, maxPreviewed)
+		return nil, fault.New(fault.Unsupported, "tenant %q has %d services and routes; the preview is limited to %d", tenant, size, maxPreviewed)
 	}
 	q := &preview{tenant: tenant, certificates: map[string]string{}, audiences: map[audienceKey]map[change]bool{}, clients: map[change]uint32{}}
 	var err error

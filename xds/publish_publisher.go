@@ -335,7 +335,7 @@ func (p *publisher) put(b *batch, t resources.Type) func(*resources.Resource, er
 		p.stats.built.Add(1)
 		if err != nil {
 			p.stats.invalid.Add(1)
-			p.log.Error("xds: a resource is not valid; its last good form stays", "type", t.String(), "error", err)
+			p.log.Error("xds: a resource is invalid; keeping its last valid version", "type", t.String(), "error", err)
 			return false
 		}
 		p.logMissing(r)

@@ -126,7 +126,7 @@ func (s *Server) DeltaAggregatedResources(g discoveryv3.AggregatedDiscoveryServi
 func (s *Server) synced() bool { return s.cfg.Synced == nil || s.cfg.Synced() }
 
 func errStopping() error {
-	return fault.New(fault.Unavailable, "this server is stopping").WithHint("connect to another")
+	return fault.New(fault.Unavailable, "this server is stopping").WithHint("connect to another server")
 }
 
 // followReach publishes the changes that follow from a new state of the other regions.
@@ -191,7 +191,7 @@ func (s *Server) add(st *stream) error {
 	case s.closed:
 		return errStopping()
 	case len(s.streams) >= s.limits.Streams:
-		return fault.New(fault.Exhausted, "this server has %d streams, its limit", s.limits.Streams).WithHint("connect to another")
+		return fault.New(fault.Exhausted, "this server has reached its limit of %d streams", s.limits.Streams).WithHint("connect to another server")
 	}
 	s.streams[st] = struct{}{}
 	s.running.Add(1)

@@ -178,7 +178,7 @@ func TestEnvoy_GatewayChangesKeepConnections(t *testing.T) {
 		if version == "1.40" {
 			eventually(t, "HTTP/3 with client certificates", s.isApplied(t, "gateway edge"))
 		} else {
-			eventually(t, "the version that HTTP/3 needs", s.isRejected(t, "gateway edge", "`http3` on a listener with `clients` needs Envoy 1.40"))
+			eventually(t, "the version that HTTP/3 needs", s.isRejected(t, "gateway edge", "`http3` on a listener with `clients` requires Envoy 1.40"))
 		}
 		s.acknowledged(t)
 		requireNoNacks(t, s)

@@ -119,7 +119,7 @@ func (q *tally) count(s *session) *variant {
 	}
 	for ref, features := range q.needs.unmet(s) {
 		if n, asked := q.rows[ref]; asked && features.Essential() != 0 {
-			text := "it runs Envoy " + s.client.version + ": " + strings.Join(slices.Collect(features.Essential().Requirements()), "; ")
+			text := "the proxy runs Envoy " + s.client.version + ": " + strings.Join(slices.Collect(features.Essential().Requirements()), "; ")
 			t := resources.VirtualHost
 			if features&(resources.FeatureLogText|resources.FeatureHTTP3Clients) != 0 {
 				t = resources.Listener

@@ -185,14 +185,14 @@ func (s *session) rejectionWarnings() (all []string) {
 func (f *fallback) effect(t resources.Type) string {
 	switch {
 	case t == resources.Listener && f.step == withdrawn:
-		return "it is closed, since its earlier version lacks the current protection"
+		return "it is closed, because its previous version lacks the current protection"
 	case t == resources.Listener:
-		return "it serves without logs and traces"
+		return "it runs without logs and traces"
 	case f.step == resources.CloseHost:
-		return "all its routes return 503, since its earlier version lacks the current protection"
+		return "all its routes return 503, because its previous version lacks the current protection"
 	case f.step == resources.SkipExpressions:
-		return "it is served without its new routes that have a regular expression"
+		return "it is served without the new routes that use a regular expression"
 	default:
-		return "routes whose access or waf policies are not in force return 503"
+		return "routes whose access or waf policies are not in effect return 503"
 	}
 }

@@ -51,43 +51,43 @@ func newStats(m metric.Meter, srv *Server) *stats {
 				return nil
 			}))
 		if err != nil {
-			srv.log.Warn("xds: a metric cannot be made", "name", name, "error", err)
+			srv.log.Warn("xds: cannot create a metric", "name", name, "error", err)
 		}
 	}
 	counter("supercluster.xds.responses", "{response}", "Responses sent.", &s.responses)
 	counter("supercluster.xds.sent", "By", "Bytes of responses sent.", &s.responseBytes)
-	counter("supercluster.xds.requests", "{request}", "Requests received, acknowledgements included.", &s.requests)
+	counter("supercluster.xds.requests", "{request}", "Requests received, including acknowledgements.", &s.requests)
 	counter("supercluster.xds.nacks", "{request}", "Responses that clients rejected.", &s.nacks)
-	counter("supercluster.xds.planned", "{service}", "Services planned again.", &s.planned)
+	counter("supercluster.xds.planned", "{service}", "Services whose endpoints were replanned.", &s.planned)
 	counter("supercluster.xds.built", "{resource}", "Resources built.", &s.built)
-	counter("supercluster.xds.changed", "{resource}", "Resources whose bytes changed.", &s.changed)
+	counter("supercluster.xds.changed", "{resource}", "Resources whose encoded content changed.", &s.changed)
 	counter("supercluster.xds.invalid", "{resource}", "Invalid resources; the last valid version of each stays published.", &s.invalid)
-	counter("supercluster.xds.refused", "{stream}", "Streams refused.", &s.refused)
-	counter("supercluster.xds.stalled", "{stream}", "Streams ended because their client did not receive or acknowledge a response in time.", &s.stalled)
+	counter("supercluster.xds.refused", "{stream}", "Streams rejected.", &s.refused)
+	counter("supercluster.xds.stalled", "{stream}", "Streams closed because the client did not receive or acknowledge a response in time.", &s.stalled)
 	var err error
 	s.ackTime, err = m.Float64Histogram("supercluster.xds.acknowledge.duration", metric.WithUnit("s"),
-		metric.WithDescription("From a response to its acknowledgement."))
+		metric.WithDescription("Time from sending a response to its acknowledgement."))
 	if err != nil {
-		srv.log.Warn("xds: a metric cannot be made", "name", "supercluster.xds.acknowledge.duration", "error", err)
+		srv.log.Warn("xds: cannot create a metric", "name", "supercluster.xds.acknowledge.duration", "error", err)
 		s.ackTime = noop.Float64Histogram{}
 	}
 	_, err = m.Int64ObservableGauge("supercluster.xds.held.back", metric.WithUnit("{resource}"),
-		metric.WithDescription("Resources whose newest version is held back because clients reject it, by resource and the record that it comes from; at most 100."),
+		metric.WithDescription("Resources whose latest version is held back because clients reject it, by resource and source record; at most 100."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			srv.cache.observeHeld(o)
 			return nil
 		}))
 	if err != nil {
-		srv.log.Warn("xds: a metric cannot be made", "name", "supercluster.xds.held.back", "error", err)
+		srv.log.Warn("xds: cannot create a metric", "name", "supercluster.xds.held.back", "error", err)
 	}
 	_, err = m.Int64ObservableGauge("supercluster.xds.streams", metric.WithUnit("{stream}"),
-		metric.WithDescription("Streams connected."),
+		metric.WithDescription("Connected streams."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			o.Observe(int64(len(srv.snapshot())))
 			return nil
 		}))
 	if err != nil {
-		srv.log.Warn("xds: a metric cannot be made", "name", "supercluster.xds.streams", "error", err)
+		srv.log.Warn("xds: cannot create a metric", "name", "supercluster.xds.streams", "error", err)
 	}
 	return s
 }

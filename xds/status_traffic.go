@@ -18,7 +18,7 @@ import (
 func (s *Server) newFigures() *figures.Server {
 	f, err := figures.New(figures.Config{Identify: s.reporter, Healthy: s.healthy, Limits: s.cfg.Figures, Meter: s.cfg.Meter})
 	if err != nil {
-		s.log.Warn("xds: a metric of traffic cannot be made", "error", err)
+		s.log.Warn("xds: cannot create a traffic metric", "error", err)
 	}
 	return f
 }
@@ -35,7 +35,7 @@ func (s *Server) reporter(ctx context.Context, n *corev3.Node) (figures.Proxy, e
 	}
 	in := c.namespace
 	if d := access.Decide(p, access.Request{Verb: access.VerbDiscover, Kind: access.KindXDS, Tenant: in.Tenant, Namespace: in.Namespace, Name: c.id}); !d.Allow {
-		return figures.Proxy{}, fault.New(fault.Denied, "%q may not report for tenant %q, namespace %q: %s", p.Name, in.Tenant, in.Namespace, d.Reason)
+		return figures.Proxy{}, fault.New(fault.Denied, "%q is not allowed to report metrics for tenant %q, namespace %q: %s", p.Name, in.Tenant, in.Namespace, d.Reason)
 	}
 	return figures.Proxy{
 		ID: c.id, Tenant: in.Tenant, Namespace: in.Namespace, Key: c.key, Sidecar: c.role == ir.RoleSidecar,

@@ -124,8 +124,8 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 		}
 		return c, err
 	default:
-		return nil, fault.Field("node.metadata "+resources.MetadataRole, "%q is not a role: edge, sidecar or grpc",
-			truncate(string(c.role), limits.NodeIDBytes)).WithHint("make a bootstrap with `supercluster proxy bootstrap`")
+		return nil, fault.Field("node.metadata "+resources.MetadataRole, "%q is not a valid role: use edge, sidecar or grpc",
+			truncate(string(c.role), limits.NodeIDBytes)).WithHint("generate a bootstrap with `supercluster proxy bootstrap`")
 	}
 }
 

@@ -67,5 +67,5 @@ func (r *deltaRequest) read(data mem.BufferSlice) error {
 }
 
 func errWireType(field int) error {
-	return fmt.Errorf("discovery request: field %d has a wrong wire type", field)
+	return fmt.Errorf("discovery request: field %d has the wrong wire type", field)
 }

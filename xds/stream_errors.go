@@ -19,7 +19,7 @@ func toStatus(err error) error {
 	f, ok := fault.As(err)
 	if !ok {
 		if errors.Is(err, context.Canceled) {
-			return status.Error(codes.Canceled, "the stream was cancelled")
+			return status.Error(codes.Canceled, "the stream was canceled")
 		}
 		return err // already a gRPC status
 	}

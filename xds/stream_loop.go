@@ -69,7 +69,7 @@ func (s *Server) serve(g grpc.ServerStream, delta bool) error {
 	s.running.Go(st.receive)
 	err := st.run()
 	if err != nil && status.Code(err) != codes.Canceled {
-		s.log.Info("xds: a stream ended", "client", st.name(), "address", st.address, "reason", err)
+		s.log.Info("xds: stream closed", "client", st.name(), "address", st.address, "reason", err)
 	}
 	return toStatus(err)
 }
@@ -79,7 +79,7 @@ func (s *Server) admit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.limits.NewStreamsWait)
 	defer cancel()
 	if err := s.admission.Wait(ctx); err != nil {
-		return fault.New(fault.Busy, "too many new streams").WithHint("try again in a while, or another server")
+		return fault.New(fault.Busy, "too many new streams").WithHint("try again later, or use another server")
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (st *stream) run() error {
 	case err := <-st.done:
 		return err
 	case <-first.C:
-		return fault.New(fault.Deadline, "no request came within %s", st.server.limits.FirstRequest)
+		return fault.New(fault.Deadline, "no request was received within %s", st.server.limits.FirstRequest)
 	case <-st.opened:
 	}
 	s := st.session.Load()
@@ -231,7 +231,7 @@ func (st *stream) check(now time.Time) {
 	limits := &st.server.limits
 	if since := st.sending.Load(); since != 0 && now.Sub(time.Unix(0, since)) > limits.Send {
 		st.server.stats.stalled.Add(1)
-		st.end(fault.New(fault.SlowConsumer, "the client did not take a response within %s", limits.Send))
+		st.end(fault.New(fault.SlowConsumer, "the client did not read a response within %s", limits.Send))
 	}
 	if at := st.session.Load().oldest(); !at.IsZero() && now.Sub(at) > limits.Acknowledge {
 		st.server.stats.stalled.Add(1)
@@ -329,7 +329,7 @@ func (st *stream) known(typeURL string) (uint64, bool) {
 }
 
 func (st *stream) tooLarge() error {
-	return fault.New(fault.TooLarge, "a request above %d bytes", st.server.limits.RequestBytes)
+	return fault.New(fault.TooLarge, "the request exceeds %d bytes", st.server.limits.RequestBytes)
 }
 
 // openSession creates the session at the first request.
@@ -349,8 +349,8 @@ func (st *stream) openSession(n *corev3.Node) (*session, error) {
 	})
 	if !decision.Allow {
 		srv.stats.refused.Add(1)
-		return nil, fault.New(fault.Denied, "%q may not discover what is of tenant %q, namespace %q: %s",
-			st.principal.Name, c.namespace.Tenant, c.namespace.Namespace, decision.Reason).WithHint("make the client's bootstrap for another one with --tenant and --namespace")
+		return nil, fault.New(fault.Denied, "%q is not allowed to discover the resources of tenant %q, namespace %q: %s",
+			st.principal.Name, c.namespace.Tenant, c.namespace.Namespace, decision.Reason).WithHint("generate the client's bootstrap for a different namespace with --tenant and --namespace")
 	}
 	c.end, c.dialect.NamedSecrets = st.end, c.gateway != "" && !st.delta
 	if text := c.tooOld(); text != "" {

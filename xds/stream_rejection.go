@@ -46,7 +46,7 @@ const (
 	// maxNACKText bounds the stored error message in bytes, keptRejections the messages stored for each type.
 	maxNACKText    = 2048
 	keptRejections = 8
-	lostText       = "the client rejected this; its reason was not kept"
+	lostText       = "the client rejected this resource; the reason was not retained"
 
 	// maxRetries bounds how often in a row the other resources of a rejected response are sent again.
 	maxRetries = 8

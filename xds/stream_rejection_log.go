@@ -64,6 +64,6 @@ func (s *session) writeRejection() {
 	s.pendingLog = nil
 	s.mu.Unlock()
 	if pendingLog != nil {
-		s.rejectionLog.log.LogAttrs(context.Background(), slog.LevelWarn, "xds: a client rejects what it was sent", pendingLog...)
+		s.rejectionLog.log.LogAttrs(context.Background(), slog.LevelWarn, "xds: a client rejected its configuration", pendingLog...)
 	}
 }

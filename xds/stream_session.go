@@ -160,7 +160,7 @@ func (s *session) leaveWildcard(sub *subscription) {
 func (s *session) checkNames(names []string) error {
 	for _, name := range names {
 		if name == "" || len(name) > s.limits.NameBytes {
-			return fault.Field("resource_names", "a name of %d bytes; names have 1 to %d", len(name), s.limits.NameBytes)
+			return fault.Field("resource_names", "a name has %d bytes; it must have 1 to %d", len(name), s.limits.NameBytes)
 		}
 	}
 	return nil
@@ -170,7 +170,7 @@ func (s *session) checkNames(names []string) error {
 func (s *session) subscribe(sub *subscription, name string) (*entry, bool, error) {
 	e, err := s.tenant.entryFor(sub.typ, name)
 	if err != nil {
-		return nil, false, fault.Field("resource_names", "%q is not a name of a %s", name, sub.typ)
+		return nil, false, fault.Field("resource_names", "%q is not a valid %s name", name, sub.typ)
 	}
 	added := sub.subscribe(e)
 	if added {
@@ -178,7 +178,7 @@ func (s *session) subscribe(sub *subscription, name string) (*entry, bool, error
 	}
 	// Names that were unsubscribed before they were answered count too. The set may hold each of them twice.
 	if s.names > s.limits.Names || len(sub.forced.list) > max(minCompact, 2*s.limits.Names) {
-		return nil, false, fault.New(fault.TooLarge, "the stream asks for more than %d names", s.limits.Names)
+		return nil, false, fault.New(fault.TooLarge, "the stream subscribes to more than %d names", s.limits.Names)
 	}
 	return e, added, nil
 }
@@ -294,7 +294,7 @@ func (s *session) handleUnknownType(req *discoveryv3.DeltaDiscoveryRequest) erro
 		return nil
 	}
 	if len(s.unknownTypes) >= maxUnknownTypes {
-		return fault.New(fault.Busy, "too many requests for types that do not exist here")
+		return fault.New(fault.Busy, "too many requests for unsupported resource types")
 	}
 	s.unknownTypes = append(s.unknownTypes, unknownTypeReply{url: req.GetTypeUrl(), names: names})
 	return nil

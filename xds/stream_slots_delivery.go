@@ -41,7 +41,7 @@ func (st *slotStream) subscribe(names []string, versions map[string]string) (oth
 		}
 		if st.sets[listener] == nil {
 			if len(st.sets) == maxSlotSets {
-				return nil, fault.New(fault.TooLarge, "the stream asks for the certificates of more than %d listeners", maxSlotSets)
+				return nil, fault.New(fault.TooLarge, "the stream subscribes to the certificates of more than %d listeners", maxSlotSets)
 			}
 			st.sets[listener] = &slotSet{listener: listener, rejected: map[string]rejectedCertificate{}}
 		}

@@ -72,23 +72,23 @@ func TestStream_Refusals(t *testing.T) {
 		code codes.Code
 		text string
 	}{
-		{"unknown role", set(resources.MetadataRole, "butler"), nil, codes.InvalidArgument, `"butler" is not a role`},
-		{"no role", set(resources.MetadataRole, ""), nil, codes.InvalidArgument, "is not a role"},
-		{"no address", set(resources.MetadataListen, ""), nil, codes.InvalidArgument, "must name the address"},
+		{"unknown role", set(resources.MetadataRole, "butler"), nil, codes.InvalidArgument, `"butler" is not a valid role`},
+		{"no role", set(resources.MetadataRole, ""), nil, codes.InvalidArgument, "is not a valid role"},
+		{"no address", set(resources.MetadataListen, ""), nil, codes.InvalidArgument, "must specify the address"},
 		{"bad address", set(resources.MetadataListen, "localhost:1"), nil, codes.InvalidArgument, "not an IP address"},
 		{"port 0", set(resources.MetadataListen, "127.0.0.1:0"), nil, codes.InvalidArgument, "not an IP address and port"},
 		{"unknown tenant", set(resources.MetadataTenant, "acme"), nil, codes.InvalidArgument, `no namespace "default" of tenant "acme"`},
 		{"unknown namespace", set(resources.MetadataNamespace, "x"), nil, codes.InvalidArgument, `no namespace "x"`},
 		{"no node.id", noID, nil, codes.InvalidArgument, "node.id"},
 		{"long node.id", longID, nil, codes.InvalidArgument, "300 bytes"},
-		{"large request", large, func(c *Config) { c.Limits.RequestBytes = 64 << 10 }, codes.ResourceExhausted, "above 65536 bytes"},
-		{"not synced", hello(nil), func(c *Config) { c.Synced = func() bool { return false } }, codes.Unavailable, "not read the registry yet"},
+		{"large request", large, func(c *Config) { c.Limits.RequestBytes = 64 << 10 }, codes.ResourceExhausted, "exceeds 65536 bytes"},
+		{"not synced", hello(nil), func(c *Config) { c.Synced = func() bool { return false } }, codes.Unavailable, "not loaded the registry yet"},
 		{
 			"not allowed", hello(nil),
 			func(c *Config) {
 				c.Authorize = func(context.Context) access.Principal { return access.Principal{Name: "eve"} }
 			},
-			codes.PermissionDenied, `"eve" may not discover`,
+			codes.PermissionDenied, `"eve" is not allowed to discover`,
 		},
 		{
 			"a proxy of another tenant", set(resources.MetadataTenant, "default"),
@@ -99,13 +99,13 @@ func TestStream_Refusals(t *testing.T) {
 			},
 			codes.PermissionDenied, `of tenant "default", namespace "default": its permissions are limited to tenant acme`,
 		},
-		{"silence", nil, func(c *Config) { c.Limits.FirstRequest = 20 * time.Millisecond }, codes.DeadlineExceeded, "no request came"},
+		{"silence", nil, func(c *Config) { c.Limits.FirstRequest = 20 * time.Millisecond }, codes.DeadlineExceeded, "no request was received"},
 		{
 			"too fast", hello(nil),
 			func(c *Config) { c.Limits.NewStreams = 0.001; c.Limits.NewStreamsWait = time.Millisecond },
 			codes.ResourceExhausted, "too many new streams",
 		},
-		{"too many", hello(nil), func(c *Config) { c.Limits.Streams = 1 }, codes.ResourceExhausted, "1 streams, its limit"},
+		{"too many", hello(nil), func(c *Config) { c.Limits.Streams = 1 }, codes.ResourceExhausted, "its limit of 1 streams"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

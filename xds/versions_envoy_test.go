@@ -206,7 +206,7 @@ func TestEnvoy_EveryVersion(t *testing.T) {
 			"telemetry text": "access log",
 		} {
 			inStatus := strings.Contains(s.says(), record+": ")
-			if s.isRejected(t, record, "needs Envoy 1.40")() != old || inStatus != old || strings.Contains(log.String(), feature) != old {
+			if s.isRejected(t, record, "requires Envoy 1.40")() != old || inStatus != old || strings.Contains(log.String(), feature) != old {
 				t.Errorf("%s: traffic status %v\nproxy status %s\nlog %s", record, s.statusOf(t, record), s.says(), log)
 			}
 		}

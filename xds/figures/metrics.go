@@ -41,17 +41,17 @@ func (s *Server) measure(m metric.Meter) error {
 		all, wrong = append(all, g), errors.Join(wrong, err)
 		return g
 	}
-	const within = " that Envoys answered within le seconds, for histogram_quantile, by "
-	i.answers[0] = counter("supercluster.traffic.requests", "{request}", "Requests that Envoys answered, by service and class of status.")
-	i.answers[1] = counter("supercluster.traffic.route.requests", "{request}", "Requests that Envoys answered, by route and class of status.")
+	const within = " that Envoy proxies completed within le seconds, for histogram_quantile, by "
+	i.answers[0] = counter("supercluster.traffic.requests", "{request}", "Requests that Envoy proxies completed, by service and status class.")
+	i.answers[1] = counter("supercluster.traffic.route.requests", "{request}", "Requests that Envoy proxies completed, by route and status class.")
 	i.times[0] = counter("supercluster.traffic.requests.within", "{request}", "Requests"+within+"service.")
 	i.times[1] = counter("supercluster.traffic.route.requests.within", "{request}", "Requests"+within+"route.")
-	i.active = gauge("supercluster.traffic.active", "{request}", "Requests that Envoys have under way, by service.")
-	i.connections = gauge("supercluster.traffic.connections", "{connection}", "Connections of Envoys to instances, by service.")
+	i.active = gauge("supercluster.traffic.active", "{request}", "Requests in flight in Envoy proxies, by service.")
+	i.connections = gauge("supercluster.traffic.connections", "{connection}", "Connections from Envoy proxies to instances, by service.")
 	i.backends = gauge("supercluster.traffic.backends", "{instance}",
-		"Instances of services that get requests, by state. healthy: all that may get them; ejected: the most that one Envoy leaves out because they failed.")
-	i.proxies = gauge("supercluster.traffic.proxies", "{proxy}", "Envoys that send their figures to this node.")
-	i.dropped = counter("supercluster.traffic.dropped", "{figure}", "Figures of Envoys that were over a limit.")
+		"Instances of services that receive requests, by state. healthy: all instances eligible for requests; ejected: the largest number that a single Envoy has ejected for failures.")
+	i.proxies = gauge("supercluster.traffic.proxies", "{proxy}", "Envoy proxies that send their metrics to this node.")
+	i.dropped = counter("supercluster.traffic.dropped", "{figure}", "Envoy metrics dropped because they exceeded a limit.")
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		s.observe(o, &i)
 		return nil

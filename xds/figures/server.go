@@ -116,7 +116,7 @@ func (s *Server) begin() error {
 	default:
 	}
 	if s.streams >= s.limits.Streams {
-		return fault.New(fault.Exhausted, "this server takes the figures of %d proxies, its limit", s.limits.Streams)
+		return fault.New(fault.Exhausted, "this server already receives metrics from %d proxies, which is the limit", s.limits.Streams)
 	}
 	s.streams++
 	s.running.Add(1)
@@ -168,7 +168,7 @@ func (s *Server) take(g metricsv3.MetricsService_StreamMetricsServer) error {
 			return err
 		case m := <-messages:
 			if !pace.Allow() {
-				return fault.New(fault.Exhausted, "the proxy sends more than %g messages a second", s.limits.Messages)
+				return fault.New(fault.Exhausted, "the proxy sends more than %g messages per second", s.limits.Messages)
 			}
 			if from == nil {
 				who, err := s.cfg.Identify(g.Context(), m.GetIdentifier().GetNode())

@@ -89,11 +89,11 @@ func PathWarnings(v *registry.View, in registry.NamespaceKey, q Request, all ite
 		switch {
 		case !s.matches(&q):
 		case len(s.Of) > 0:
-			return []string{fmt.Sprintf("proxies answer 400 instead: a service may read this path as that of route %q, which has a policy of its own", s.Of[0].Name)}
+			return []string{fmt.Sprintf("proxies return 400 instead: a service could interpret this path as belonging to route %q, which has its own policy", s.Of[0].Name)}
 		case s.Pattern == AmbiguousPath && h.PathDecidesAccess():
-			return []string{"proxies answer 400 instead: a service may read this path as that of a route with an access policy; `literal_paths: true` there allows it"}
+			return []string{"proxies return 400 instead: a service could interpret this path as belonging to a route with an access policy; set `literal_paths: true` in that policy to allow it"}
 		default:
-			return []string{"proxies answer 400 instead: a service may read this path as that of a route with a policy of its own; an access policy with `literal_paths: true` there allows it"}
+			return []string{"proxies return 400 instead: a service could interpret this path as belonging to a route with its own policy; to allow it, give that route an access policy with `literal_paths: true`"}
 		}
 	}
 	return nil
@@ -113,13 +113,13 @@ func guardsPaths(level *pb.Access) bool { return forRoute(level) && !level.GetLi
 
 func accessWarnings(p *pb.Access, targets Targets) (all []string) {
 	if registry.NeedsAuthService(p) && targets(registry.DefaultNamespace, registry.AuthService).Instances == 0 {
-		all = append(all, "no `supercluster auth` runs for this tenant: its own proxies answer 503 until you start one")
+		all = append(all, "`supercluster auth` is not running for this tenant: the tenant's own proxies return 503 until you start it")
 	}
 	if k := p.GetJwt().GetKeys(); k.GetService() != "" {
-		all = append(all, missing(k.GetService(), k.GetPort(), targets("", k.GetService()), "tokens are refused")...)
+		all = append(all, missing(k.GetService(), k.GetPort(), targets("", k.GetService()), "tokens are rejected")...)
 	}
 	if p.GetJwt() != nil && len(p.GetJwt().GetAudiences()) == 0 {
-		all = append(all, "jwt has no audiences: tokens that the issuer made for other applications are taken too")
+		all = append(all, "jwt has no audiences: tokens issued for other applications are also accepted")
 	}
 	if x := p.GetExternal(); x != nil {
 		all = append(all, externalWarnings(x, targets("", x.GetService()))...)
@@ -128,13 +128,13 @@ func accessWarnings(p *pb.Access, targets Targets) (all []string) {
 }
 
 func externalWarnings(x *pb.ExternalAuthorization, t Target) []string {
-	without := "requests are refused"
+	without := "requests are rejected"
 	if x.GetOnError() == pb.OnError_ON_ERROR_ALLOW {
-		without = "requests pass without it"
+		without = "requests bypass the service"
 	}
 	all := missing(x.GetService(), x.GetPort(), t, without)
 	if t.Known && cmp.Or(x.GetPath(), x.GetPort()) == "" && t.Protocol != pb.Protocol_PROTOCOL_GRPC && t.Protocol != pb.Protocol_PROTOCOL_HTTP2 {
-		all = append(all, fmt.Sprintf("external has no path, so it is asked over gRPC, and %s: supercluster service put %s --protocol grpc", without, x.GetService()))
+		all = append(all, fmt.Sprintf("external has no path, so it is called over gRPC, which the service is not defined to use, and %s: run supercluster service put %s --protocol grpc", without, x.GetService()))
 	}
 	return all
 }

@@ -56,22 +56,22 @@ func extProcWarnings(x *pb.ExtProc, targets Targets) []string {
 	if x.GetService() == "" {
 		return nil
 	}
-	without := "requests are refused"
+	without := "requests are rejected"
 	if x.GetOnError() == pb.OnError_ON_ERROR_ALLOW {
-		without = "requests pass without it"
+		without = "requests bypass the service"
 	}
 	t := targets("", x.GetService())
 	all := missing(x.GetService(), x.GetPort(), t, without)
 	if t.Known && x.GetPort() == "" && t.Protocol != pb.Protocol_PROTOCOL_GRPC && t.Protocol != pb.Protocol_PROTOCOL_HTTP2 {
-		all = append(all, fmt.Sprintf("ext_proc is gRPC, and service %q is not defined as such, so %s: supercluster service put %s --protocol grpc", x.GetService(), without, x.GetService()))
+		all = append(all, fmt.Sprintf("ext_proc requires gRPC, but service %q is not defined as a gRPC service, so %s: run supercluster service put %s --protocol grpc", x.GetService(), without, x.GetService()))
 	}
 	return all
 }
 
 func wafWarnings(p *pb.Waf, targets Targets) []string {
-	without := "requests are refused"
+	without := "requests are rejected"
 	if p.GetMode() == pb.WafMode_WAF_MODE_DETECT || p.GetOnError() == pb.OnError_ON_ERROR_ALLOW {
-		without = "requests pass unseen"
+		without = "requests are not inspected"
 	}
 	service, namespace, _ := strings.Cut(cmp.Or(p.GetService(), "waf"), ".")
 	all := missing(service, "", targets(cmp.Or(namespace, registry.DefaultNamespace), service), without)

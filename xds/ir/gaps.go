@@ -29,7 +29,7 @@ func inOther(in, from registry.NamespaceKey) string {
 	if in == from {
 		return ""
 	}
-	return fmt.Sprintf(" of namespace %q", in.Namespace)
+	return fmt.Sprintf(" in namespace %q", in.Namespace)
 }
 
 // GapWarnings says where a policy cannot be enforced, or closes a path to its target. The record
@@ -64,7 +64,7 @@ func Bounded(all []string) []string {
 	if len(all) <= maxGaps {
 		return all
 	}
-	return append(all[:maxGaps:maxGaps], fmt.Sprintf("%d more warnings like these are not shown", len(all)-maxGaps))
+	return append(all[:maxGaps:maxGaps], fmt.Sprintf("%d more similar warnings are not shown", len(all)-maxGaps))
 }
 
 // ViewOf finds a policy in a view.
@@ -156,7 +156,7 @@ func LeftBehind(v *registry.View, deleted registry.Ref) (all []string) {
 }
 
 func leftBehind(p *registry.PolicyView) gap {
-	return gap{p, fmt.Sprintf("%s applies to nothing, because there is no %s: change its target or delete it", Described(p, p.Target.NamespaceKey), p.Target)}
+	return gap{p, fmt.Sprintf("%s has no effect, because there is no %s: change its target or delete it", Described(p, p.Target.NamespaceKey), p.Target)}
 }
 
 // withoutListener returns the policies for listeners that a gateway does not have.

@@ -27,7 +27,7 @@ func listenerGaps(v *registry.View, g *pb.Gateway, from registry.NamespaceKey, o
 				for _, kind := range forwardedKinds {
 					for p := range v.PoliciesInForce(kind, t) {
 						if effect := withoutHTTP(v, p, Described(p, from), l, targets); effect != "" {
-							all = append(all, gap{p, fmt.Sprintf("listener %q of gateway %q%s forwards to service %q without reading HTTP, so %s",
+							all = append(all, gap{p, fmt.Sprintf("listener %q of gateway %q%s forwards to service %q without parsing HTTP, so %s",
 								l.GetName(), g.GetName(), inOther(in, from), f.GetService(), effect)})
 						}
 					}
@@ -41,7 +41,7 @@ func listenerGaps(v *registry.View, g *pb.Gateway, from registry.NamespaceKey, o
 // withoutHTTP says what becomes of a policy on a listener that forwards; empty if it works in full.
 // It agrees with forwarding.
 func withoutHTTP(v *registry.View, p *registry.PolicyView, name string, l *pb.GatewayListener, targets []registry.TargetKey) string {
-	const closed = "it admits nobody: %s needs HTTP; %s"
+	const closed = "it rejects all clients: %s requires HTTP; %s"
 	switch m := p.Policy.(type) {
 	case *pb.Access:
 		clients, everybody := admitted(m)
@@ -51,17 +51,17 @@ func withoutHTTP(v *registry.View, p *registry.PolicyView, name string, l *pb.Ga
 		case forService(m) && everybody:
 			return ""
 		case forService(m) && len(clients) == 0:
-			return fmt.Sprintf(closed, name, "use a route, or only rules with `clients`")
+			return fmt.Sprintf(closed, name, "use a route, or use only rules with `clients`")
 		case forService(m):
-			return fmt.Sprintf("only those rules of %s admit a client that have nothing but `clients`", name)
+			return fmt.Sprintf("only the rules of %s that contain nothing but `clients` can allow a client", name)
 		case everybody:
-			return fmt.Sprintf("%s does not protect it: restrict it with `allow: [{clients: [...]}]` in a policy for the service", name)
+			return fmt.Sprintf("%s does not protect the listener: restrict access with `allow: [{clients: [...]}]` in a policy for the service", name)
 		default:
-			return fmt.Sprintf("of %s only the `clients` are checked", name)
+			return fmt.Sprintf("only the `clients` of %s are checked", name)
 		}
 	case *pb.Waf:
 		if forService(m) && blocks((&Mesh{}).firewall(v, targets)) {
-			return fmt.Sprintf(closed, name, "use a route, or write the policy for the routes of the service")
+			return fmt.Sprintf(closed, name, "use a route, or apply the policy to the routes of the service")
 		}
 	case *pb.Limit:
 		if !restricts(m) || !isForTenant(m, targets[0].Tenant) {
@@ -77,7 +77,7 @@ func withoutHTTP(v *registry.View, p *registry.PolicyView, name string, l *pb.Ga
 			return ""
 		}
 	}
-	return name + " does not apply there"
+	return name + " does not apply to the listener"
 }
 
 // forRequestsOnly lists the fields of a policy that mean nothing to connections, or to packets.

@@ -15,7 +15,7 @@ func routeGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all [
 	in := registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
 	at, route := &Mesh{}, fmt.Sprintf("route %q%s", r.GetName(), inOther(in, from))
 	for _, p := range at.mirrorBlockers(v, in, r, nil) {
-		all = append(all, gap{p, fmt.Sprintf("%s sends no copies to its mirror %q, because they would not pass %s: mirror to a service without that policy",
+		all = append(all, gap{p, fmt.Sprintf("%s does not mirror requests to %q, because they would bypass %s: mirror to a service without that policy",
 			route, r.GetMirror().GetService(), Described(p, from))})
 	}
 	to := r.GetRewrite()
@@ -26,7 +26,7 @@ func routeGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all [
 		}
 		for _, p := range serviceGuards(v, targets) {
 			if hasPathRules(p.Policy) {
-				all = append(all, gap{p, fmt.Sprintf("%s rewrites the path, and the `paths` of %s match the path that the client sent, not the one that the service gets",
+				all = append(all, gap{p, fmt.Sprintf("%s rewrites the path, but the `paths` of %s match the path that the client sent, not the path that the service receives",
 					route, Described(p, from))})
 			}
 		}
@@ -47,7 +47,7 @@ func copyGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) []gap {
 	if !ok || p.Policy.(*pb.Transform).GetRequest() == nil || slices.Contains(slices.Concat(destinations(in, r, nil)...), service) {
 		return nil
 	}
-	return []gap{{p, fmt.Sprintf("the copies that route %q%s sends to its mirror %q are not changed by %s, but by the transforms of the route",
+	return []gap{{p, fmt.Sprintf("the requests that route %q%s mirrors to %q are not modified by %s, but by the transforms of the route",
 		r.GetName(), inOther(in, from), to.GetService(), Described(p, from))}}
 }
 
@@ -66,7 +66,7 @@ func weakenedGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (al
 			continue
 		}
 		if where, weaker := weakenedAt(v, in, targets); weaker {
-			all = append(all, gap{p, fmt.Sprintf("the waf policies that apply to route %q%s%s weaken %s: to prevent that, give namespace %q a waf policy",
+			all = append(all, gap{p, fmt.Sprintf("the waf policies that apply to route %q%s%s weaken %s: to prevent this, add a waf policy for namespace %q",
 				r.GetName(), inOther(in, from), where, Described(p, from), p.Target.Namespace)})
 		}
 	}
@@ -169,7 +169,7 @@ func (v Overlaps) Unguarded(view *registry.View, r *pb.Route) (all []string) {
 			continue
 		}
 		for _, p := range Guards(view, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, same[1].Name)) {
-			text := fmt.Sprintf("%s is for route %q and does not apply to the requests that this route takes from it", Described(p, in), same[1].Name)
+			text := fmt.Sprintf("%s targets route %q and does not apply to the requests that this route takes over from it", Described(p, in), same[1].Name)
 			if _, has := view.TrafficPolicyFor(p.Kind, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, r.GetName())); !has && !slices.Contains(all, text) {
 				all = append(all, text)
 			}

@@ -127,7 +127,7 @@ func callHashGaps(v *registry.View, r *pb.Route, host string, from registry.Name
 		clients := fmt.Sprintf("gRPC clients that call xds:///%s use route %q%s without a proxy", host, r.GetName(), inOther(in, from))
 		switch h := HashOf(p.Policy.(*pb.Resilience)); {
 		case h != nil && len(r.GetBackends()) > 1:
-			all = append(all, gap{p, clients + ", and choose a backend at random for each call, whatever the hash of " + Described(p, from) + " is"})
+			all = append(all, gap{p, clients + ", and choose a random backend for each call, ignoring the hash of " + Described(p, from)})
 		case h.GetCookie() != "" && t.Kind == pb.TargetKind_TARGET_KIND_ROUTE: // IgnoredByGRPC covers the other targets
 			all = append(all, gap{p, clients + ", and ignore balance.hash.cookie of " + Described(p, from)})
 		}

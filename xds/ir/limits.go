@@ -58,7 +58,7 @@ func costBy(all *pb.LimitLevels, counts func(*pb.Limit) bool) uint32 {
 func limitWarnings(p *pb.Limit) []string {
 	for _, r := range p.GetRates() {
 		if per := r.GetPer().AsDuration(); per > time.Minute && p.GetScope() != pb.LimitScope_LIMIT_SCOPE_GLOBAL {
-			return []string{fmt.Sprintf("a proxy forgets its counts whenever one of its routes changes: for a rate over %v write scope: global", per)}
+			return []string{fmt.Sprintf("a proxy resets its counters whenever one of its routes changes: for a rate over %v, set scope: global", per)}
 		}
 	}
 	return nil

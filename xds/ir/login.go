@@ -149,7 +149,7 @@ type loginPath struct{ field, path, effect string }
 
 // paths returns the callback, and the logout if the policy chose one.
 func (l login) paths() []loginPath {
-	all := []loginPath{{"callback", l.GetLogin().GetCallback(), "logins cannot finish"}}
+	all := []loginPath{{"callback", l.GetLogin().GetCallback(), "logins cannot complete"}}
 	if path := l.GetLogin().GetLogout(); path != registry.DefaultLogout {
 		all = append(all, loginPath{"logout", path, "users cannot log out"})
 	}
@@ -170,12 +170,12 @@ func (l login) obstacle(in registry.NamespaceKey, path string, r *pb.Route) stri
 		return "matches no route"
 	}
 	if _, all := l.appliesTo(in, r); !all {
-		return fmt.Sprintf("goes to route %q, where this policy does not apply to every request", r.GetName())
+		return fmt.Sprintf("matches route %q, where this policy does not apply to every request", r.GetName())
 	}
 	targets := sharesOf(in, r)[0]
 	for _, earlier := range targets[:max(0, slices.Index(targets, l.target))] {
 		if p, ok := l.view.TrafficPolicyFor(record.KindAccess, earlier); ok && !mayGet(p.Policy.(*pb.Access).GetAllow(), path) {
-			return fmt.Sprintf("matches no rule of access %q, which comes first", p.Policy.GetName())
+			return fmt.Sprintf("matches no rule of access %q, which is evaluated first", p.Policy.GetName())
 		}
 	}
 	return ""

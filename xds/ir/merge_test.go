@@ -109,7 +109,7 @@ func TestMesh_FollowsHashesAndUnmatched(t *testing.T) {
 	step(fmt.Sprintf(service, hash), plain)
 	step(fmt.Sprintf(service, other), copied)
 	split := &pb.Route{Name: "shop", Hosts: []string{"web"}, Backends: []*pb.Backend{{Service: "web"}, {Service: "next"}}}
-	if got := GapWarnings(f.view, split); len(got) != 1 || !strings.Contains(got[0], "choose a backend at random") {
+	if got := GapWarnings(f.view, split); len(got) != 1 || !strings.Contains(got[0], "choose a random backend") {
 		t.Errorf("the warnings about a sticky split for gRPC clients are %q", got)
 	}
 	step(fmt.Sprintf(route, other), plain)

@@ -108,7 +108,7 @@ type Targets func(namespace, service string) Target
 func (v Overlaps) Warnings(r *pb.Route, targets Targets) []string {
 	var all []string
 	if e, ok := fault.As(registry.CheckPrefix("prefix", prefixOf(r))); ok {
-		all = append(all, fmt.Sprintf("its prefix could not be written again: %s (%s)", e.Message, e.Hint))
+		all = append(all, fmt.Sprintf("its prefix is no longer valid for new writes: %s (%s)", e.Message, e.Hint))
 	}
 	all = append(all, v.conflicts(r)...)
 	if r.GetRedirect() != nil {
@@ -118,16 +118,16 @@ func (v Overlaps) Warnings(r *pb.Route, targets Targets) []string {
 	}
 	all = slices.Concat(all, v.rewriteWarnings(r), matchWarnings(r), portWarnings(r.GetRedirect()), variableWarnings(r))
 	if size := expressionSize(r); size > smallExpression {
-		all = append(all, fmt.Sprintf("its regular expression has some %d instructions: an Envoy whose bootstrap does not raise re2.max_program_size.error_level takes 100", size))
+		all = append(all, fmt.Sprintf("its regular expression has about %d instructions: Envoy accepts at most 100 unless its bootstrap raises re2.max_program_size.error_level", size))
 	}
 	if to := r.GetService(); to != "" {
-		all = append(all, missing(to, r.GetPort(), targets("", to), "requests are answered with 503")...)
+		all = append(all, missing(to, r.GetPort(), targets("", to), "requests fail with 503")...)
 	}
 	for _, b := range r.GetBackends() {
-		all = append(all, missing(b.GetService(), b.GetPort(), targets(b.GetNamespace(), b.GetService()), "its share of the requests is answered with 503")...)
+		all = append(all, missing(b.GetService(), b.GetPort(), targets(b.GetNamespace(), b.GetService()), "its share of the requests fails with 503")...)
 	}
 	if to := r.GetMirror(); to != nil {
-		all = append(all, missing(to.GetService(), to.GetPort(), targets(to.GetNamespace(), to.GetService()), "nothing is copied to it")...)
+		all = append(all, missing(to.GetService(), to.GetPort(), targets(to.GetNamespace(), to.GetService()), "no requests are mirrored to it")...)
 	}
 	return all
 }
@@ -144,9 +144,9 @@ func missing(name, port string, t Target, follows string) []string {
 	case t.Instances == 0:
 		return []string{fmt.Sprintf("service %q has no instance%s: %s until it has one", name, in, follows)}
 	case port != "" && !slices.Contains(t.Ports, port):
-		has := "it has no named port"
+		has := "it has no named ports"
 		if len(t.Ports) > 0 {
-			has = "it has " + listed(slices.Compact(slices.Sorted(slices.Values(t.Ports))))
+			has = "its named ports are " + listed(slices.Compact(slices.Sorted(slices.Values(t.Ports))))
 		}
 		return []string{fmt.Sprintf("service %q has no port %q%s: %s; %s", name, port, in, follows, has)}
 	}
@@ -157,9 +157,9 @@ func missing(name, port string, t Target, follows string) []string {
 // overlooked.
 func (v Overlaps) conflicts(r *pb.Route) []string {
 	const byLength = "the longer prefix wins"
-	byName := "both have this host and prefix, and the first by name wins"
+	byName := "both routes have the same host and prefix, and the first by name wins"
 	if r.GetMatch() != nil {
-		byName = "both match the same, and the first by name wins"
+		byName = "both routes have the same match, and the first by name wins"
 	}
 	ranks := map[string][]string{} // hosts and prefixes that each text is about
 	var texts []string             // texts in order
@@ -174,30 +174,30 @@ func (v Overlaps) conflicts(r *pb.Route) []string {
 	for _, host := range r.GetHosts() {
 		place := host + pathOf(r)
 		if by := v.HiddenBy(r, host); by != "" {
-			note("route %q gets the requests for", by, byName, place)
+			note("route %q receives the requests for", by, byName, place)
 			hidden++
 			continue
 		}
 		same := v.others(host, mine)
 		if next := 1 + slices.IndexFunc(same, func(o Route) bool { return o.Name == r.GetName() }); next < len(same) {
-			note("not route %q but this one gets the requests for", same[next].Name, byName, place)
+			note("this route, not route %q, receives the requests for", same[next].Name, byName, place)
 		}
 		if mine.Compare != ComparePrefix {
 			continue
 		}
 		// With both /api and /api/, the latter gets nearly all requests.
 		if other := v.others(host, Route{Prefix: mine.Prefix + "/", When: mine.When}); len(other) > 0 && mine.segments() && other[0].Target != mine.Target {
-			note("route %q gets the requests below", other[0].Name, byLength, place+"/")
+			note("route %q receives the requests below", other[0].Name, byLength, place+"/")
 		}
 		short := Route{Prefix: strings.TrimSuffix(mine.Prefix, "/"), Whole: true, When: mine.When}
 		if other := v.others(host, short); short.Prefix != mine.Prefix && short.segments() && len(other) > 0 && other[0].Target != mine.Target {
-			note("not route %q but this one gets the requests below", other[0].Name, byLength, place)
+			note("this route, not route %q, receives the requests below", other[0].Name, byLength, place)
 		}
 	}
 	for n, text := range texts {
 		texts[n] = fmt.Sprintf(text, listed(ranks[text]))
 		if hidden == len(r.GetHosts()) {
-			texts[n] = "it is hidden and never matches: " + texts[n]
+			texts[n] = "the route is shadowed and never matches: " + texts[n]
 		}
 	}
 	return texts

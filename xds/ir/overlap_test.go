@@ -24,20 +24,20 @@ func TestOverlaps_Warnings(t *testing.T) {
 	}{
 		{"alone", route("m", "/api", "web", "a"), []*pb.Route{route("a", "/api", "web", "b"), route("b", "/", "api", "a", "*")}, up, nil},
 		{"same place", route("m", "/api", "web", "a", "*.b"), []*pb.Route{route("a", "/api", "api", "a", "*.b")}, up, []string{
-			`it is hidden and never matches: route "a" gets the requests for a/api, *.b/api: both have this host and prefix, and the first by name wins`,
+			`the route is shadowed and never matches: route "a" receives the requests for a/api, *.b/api: both routes have the same host and prefix, and the first by name wins`,
 		}},
-		{"other form of it", route("m", "/caf%c3%a9", "web", "a"), []*pb.Route{route("a", "/café", "api", "A")}, up, []string{`it is hidden and never matches: route "a"`}},
-		{"one of two hosts", route("m", "/", "web", "a", "b"), []*pb.Route{route("a", "/", "api", "a")}, up, []string{`route "a" gets the requests for a/: `}},
-		{"first by name", route("m", "/", "web", "a"), []*pb.Route{route("n", "/", "api", "a")}, up, []string{`not route "n" but this one gets the requests for a/: `}},
-		{"slash of another", route("m", "/api", "web", "a"), []*pb.Route{route("a", "/api/", "api", "a")}, up, []string{`route "a" gets the requests below a/api/: the longer`}},
-		{"slash", route("m", "/api/", "web", "a"), []*pb.Route{route("a", "/api", "api", "a")}, up, []string{`not route "a" but this one gets the requests below a/api/: `}},
+		{"other form of it", route("m", "/caf%c3%a9", "web", "a"), []*pb.Route{route("a", "/café", "api", "A")}, up, []string{`the route is shadowed and never matches: route "a"`}},
+		{"one of two hosts", route("m", "/", "web", "a", "b"), []*pb.Route{route("a", "/", "api", "a")}, up, []string{`route "a" receives the requests for a/: `}},
+		{"first by name", route("m", "/", "web", "a"), []*pb.Route{route("n", "/", "api", "a")}, up, []string{`this route, not route "n", receives the requests for a/: `}},
+		{"slash of another", route("m", "/api", "web", "a"), []*pb.Route{route("a", "/api/", "api", "a")}, up, []string{`route "a" receives the requests below a/api/: the longer`}},
+		{"slash", route("m", "/api/", "web", "a"), []*pb.Route{route("a", "/api", "api", "a")}, up, []string{`this route, not route "a", receives the requests below a/api/: `}},
 		{"slash to the same service", route("m", "/api/", "web", "a"), []*pb.Route{route("a", "/api", "web", "a")}, up, nil},
 		{"two slashes", route("m", "//", "web", "a"), []*pb.Route{route("a", "/", "api", "a")}, up, nil},
-		{"old route beside it", route("m", "/api", "web", "a"), []*pb.Route{{Name: "a", Prefix: "/api", Service: "api", Hosts: []string{"A"}}}, up, []string{"it is hidden"}},
+		{"old route beside it", route("m", "/api", "web", "a"), []*pb.Route{{Name: "a", Prefix: "/api", Service: "api", Hosts: []string{"A"}}}, up, []string{"the route is shadowed"}},
 		{"no service", route("m", "/", "web", "a"), nil, Target{}, []string{`there is no service "web"`}},
 		{"no service in one of the regions", route("m", "/", "web", "a"), nil, Target{Region: "eu"}, []string{`there is no service "web" in region eu: `}},
 		{"no instance", route("m", "/", "web", "a"), nil, Target{Known: true}, []string{`service "web" has no instance`}},
-		{"no port", port, nil, up, []string{`service "web" has no port "metrics": requests are answered with 503; it has admin, grpc`}},
+		{"no port", port, nil, up, []string{`service "web" has no port "metrics": requests fail with 503; its named ports are admin, grpc`}},
 		{"refused prefix", &pb.Route{Name: "m", Prefix: "/*", Service: "web", Hosts: []string{"a"}}, nil, up, []string{`use "/" to match that path`}},
 	}
 	for _, tt := range tests {
@@ -69,7 +69,7 @@ func TestOverlaps_RedirectsThatGoRound(t *testing.T) {
 		{"to another port", route("m", "a", "/", &pb.Redirect{Port: 8443}), nil, ""},
 		{"to its own path", route("m", "a", "/", &pb.Redirect{Path: "/login"}), nil, "http://a/ leads to http://a/login, then http://a/login"},
 		{"to a path with a route", route("m", "a", "/", &pb.Redirect{Path: "/login"}), []*pb.Route{{Name: "l", Hosts: []string{"a"}, Prefix: "/login", WholeSegments: true, Service: "web"}}, ""},
-		{"deeper each time", route("m", "a", "/a", &pb.Redirect{Prefix: "/a/b"}), nil, "clients never arrive: http://a/a leads to http://a/a/b, then http://a/a/b/b, then http://a/a/b/b/b"},
+		{"deeper each time", route("m", "a", "/a", &pb.Redirect{Prefix: "/a/b"}), nil, "too many redirects: http://a/a redirects to http://a/a/b, then http://a/a/b/b, then http://a/a/b/b/b"},
 		{"by way of another host", route("m", "*.old", "/x", &pb.Redirect{Host: "new"}), []*pb.Route{route("n", "new", "/", &pb.Redirect{Host: "www.old"})}, "http://www.old/x leads to http://new/x, then http://www.old/x"},
 		{"a method and a header", post, nil, "http://a/ leads to http://a/x"},
 	} {

@@ -81,7 +81,7 @@ func unloadedSets(v *registry.View, targets []registry.TargetKey, route string, 
 	if len(sets) == 0 {
 		return nil
 	}
-	return []gap{{p, fmt.Sprintf("the rule sets %q are not loaded for %s, because %s chooses the rule sets for its services: add them there",
+	return []gap{{p, fmt.Sprintf("the rule sets %q are not loaded for %s, because %s selects the rule sets for its services: add them to that policy",
 		sets, route, Described(p, from))}}
 }
 
@@ -113,8 +113,8 @@ func identityGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (al
 			level := p.Policy.(*pb.Access)
 			claims, consumers = claims || registry.TakesClaims(level), consumers || registry.TakesConsumers(level)
 			if what := unverified(level, claims, consumers); what != "" && t.Kind != pb.TargetKind_TARGET_KIND_TENANT {
-				all = append(all, gap{p, fmt.Sprintf("on route %q%s, the rules of %s that ask for %s match nobody, because credentials that other namespaces "+
-					"check do not count: add credentials to that policy, or to one for its namespace or the tenant", r.GetName(), inOther(in, from), Described(p, from), what)})
+				all = append(all, gap{p, fmt.Sprintf("on route %q%s, the rules of %s that require %s never match, because credentials verified by other namespaces "+
+					"are not trusted: add credentials to that policy, or to a policy for its namespace or the tenant", r.GetName(), inOther(in, from), Described(p, from), what)})
 			}
 		}
 	}

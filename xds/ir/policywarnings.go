@@ -29,7 +29,7 @@ func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind rec
 	}
 	var all []string
 	if !t.Known {
-		all = append(all, fmt.Sprintf("there is no %s %q: the policy takes effect once there is one", kind.Name(), name))
+		all = append(all, fmt.Sprintf("there is no %s %q: the policy takes effect once it is created", kind.Name(), name))
 	}
 	switch p := p.(type) {
 	case *pb.Transform:
@@ -62,7 +62,7 @@ func IgnoredByGRPC(p registry.TrafficPolicy) []string {
 	case *pb.Resilience:
 		all = ignoredResilience(p)
 	case *pb.Transform, *pb.Telemetry, *pb.Waf, *pb.Limit, *pb.Access:
-		all = []string{"all of it"}
+		all = []string{"the entire policy"}
 	}
 	for n := range all {
 		all[n] = "ignored by gRPC clients: " + all[n]
@@ -76,19 +76,19 @@ func ignoredResilience(p *pb.Resilience) []string {
 		there bool
 		text  string
 	}{
-		{p.GetBalance().GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_LEAST_REQUEST || p.GetBalance().GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_LEAST_CONNECTIONS, "balance.policy: all but those in Go use round_robin, not least_request"},
-		{p.GetBalance().GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_RANDOM, "balance.policy: they use round_robin, not random"},
-		{p.GetBalance().GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_MAGLEV, "balance.policy: they use ring_hash, not maglev"},
+		{p.GetBalance().GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_LEAST_REQUEST || p.GetBalance().GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_LEAST_CONNECTIONS, "balance.policy: clients other than Go use round_robin instead of least_request"},
+		{p.GetBalance().GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_RANDOM, "balance.policy: they use round_robin instead of random"},
+		{p.GetBalance().GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_MAGLEV, "balance.policy: they use ring_hash instead of maglev"},
 		{p.GetBalance().GetHash().GetCookie() != "", "balance.hash.cookie"},
 		{p.GetBalance().GetSlowStart() != nil, "balance.slow_start"},
-		{slices.Contains(p.GetRetry().GetOn(), pb.RetryOn_RETRY_ON_BAD_GATEWAY), "retry.on: bad_gateway is no status of gRPC"},
+		{slices.Contains(p.GetRetry().GetOn(), pb.RetryOn_RETRY_ON_BAD_GATEWAY), "retry.on: bad_gateway is not a gRPC status"},
 		{p.GetRetry().GetBudget() != 0, "retry.budget"},
 		{p.GetRetry().GetHedge(), "retry.hedge"},
 		{p.GetTimeouts().GetIdle() != nil, "timeouts.idle"},
 		{p.GetTimeouts().GetTry() != nil, "timeouts.try"},
-		{countsInRow(p.GetBreaker()), "breaker.failures: they know only a ratio"},
-		{p.GetBreaker().GetProbe() != 0, "breaker.probe: after the recovery time all requests come back at once"},
-		{countsInRow(p.GetOutliers()), "outliers.failures: they know only a ratio"},
+		{countsInRow(p.GetBreaker()), "breaker.failures: they support only a ratio"},
+		{p.GetBreaker().GetProbe() != 0, "breaker.probe: all requests resume at once after the recovery time"},
+		{countsInRow(p.GetOutliers()), "outliers.failures: they support only a ratio"},
 		{p.GetBounds().GetConnections() != 0, "bounds.connections"},
 		{p.GetBounds().GetPending() != 0, "bounds.pending"},
 	} {

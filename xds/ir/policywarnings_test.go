@@ -16,8 +16,8 @@ func TestPolicyWarnings(t *testing.T) {
 		Breaker: &pb.Breaker{Ratio: 50},
 		Bounds:  &pb.Bounds{Requests: proto.Uint32(5), Pending: proto.Uint32(5)},
 	}
-	ignored := []string{"ignored by gRPC clients: balance.policy: they use ring_hash, not maglev", "ignored by gRPC clients: bounds.pending"}
-	noService := `there is no service "web": the policy takes effect once there is one`
+	ignored := []string{"ignored by gRPC clients: balance.policy: they use ring_hash instead of maglev", "ignored by gRPC clients: bounds.pending"}
+	noService := `there is no service "web": the policy takes effect once it is created`
 	for _, tt := range []struct {
 		name   string
 		kind   pb.TargetKind
@@ -29,7 +29,7 @@ func TestPolicyWarnings(t *testing.T) {
 		{"none", pb.TargetKind_TARGET_KIND_SERVICE, Target{}, append([]string{noService}, ignored...)},
 		{"a namespace", pb.TargetKind_TARGET_KIND_NAMESPACE, Target{}, ignored},
 		{"a route", pb.TargetKind_TARGET_KIND_ROUTE, Target{}, nil},
-		{"no gateway", pb.TargetKind_TARGET_KIND_GATEWAY, Target{}, []string{`there is no gateway "web": the policy takes effect once there is one`}},
+		{"no gateway", pb.TargetKind_TARGET_KIND_GATEWAY, Target{}, []string{`there is no gateway "web": the policy takes effect once it is created`}},
 	} {
 		p.Target = &pb.Target{Kind: tt.kind, Name: "web"}
 		got := PolicyWarnings(p, func(string, string) Target { return tt.target }, func(kind record.Kind, _ string) bool { return kind == record.KindRoute })

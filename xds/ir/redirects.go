@@ -69,12 +69,12 @@ func (v Overlaps) follow(q Request) string {
 		if way = append(way, at); seen[visit{at, q.Method}] {
 			hint := ""
 			if len(way) == 3 && way[0].scheme != at.scheme && way[0].host == at.host && way[0].path == at.path {
-				hint = "; `redirect_https` of a gateway's listener redirects only those who come without TLS"
+				hint = "; use `redirect_https` on a gateway listener to redirect only clients that connect without TLS"
 			}
-			return fmt.Sprintf("clients go round in circles: %s leads to %s%s", way[0], joined(way[1:]), hint)
+			return fmt.Sprintf("redirect loop: %s redirects to %s%s", way[0], joined(way[1:]), hint)
 		}
 		if len(way) > maxRedirects {
-			return fmt.Sprintf("clients never arrive: %s leads to %s and so on", way[0], joined(way[1:4]))
+			return fmt.Sprintf("too many redirects: %s redirects to %s and so on", way[0], joined(way[1:4]))
 		}
 		seen[visit{at, q.Method}] = true
 		q.Host, q.Path, q.Headers[forwardedProto] = at.host, at.path, at.scheme
@@ -198,5 +198,5 @@ func portWarnings(to *pb.Redirect) []string {
 	case to.GetScheme() == "":
 		return []string{fmt.Sprintf("redirect.port %d is for %s, but the redirect keeps the scheme of each request: add `scheme: %s`", to.GetPort(), usual, usual)}
 	}
-	return []string{fmt.Sprintf("redirect.port %d is for %s, but the scheme is %s: leave out the port to use the default", to.GetPort(), usual, to.GetScheme())}
+	return []string{fmt.Sprintf("redirect.port %d is for %s, but the scheme is %s: omit the port to use the default", to.GetPort(), usual, to.GetScheme())}
 }

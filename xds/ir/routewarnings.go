@@ -20,12 +20,12 @@ func (v Overlaps) rewriteWarnings(r *pb.Route) []string {
 	if to.GetRegex() == "" {
 		path := cmp.Or(to.GetPath(), to.GetPrefix(), r.GetRedirect().GetPath(), r.GetRedirect().GetPrefix())
 		if illegalInTarget.MatchString(ASCIIPath(path)) {
-			return []string{fmt.Sprintf("the new path %q has a `%%` that does not start an escape: the character itself is %%25", path)}
+			return []string{fmt.Sprintf("the new path %q contains a `%%` that does not start an escape: write a literal percent sign as %%25", path)}
 		}
 		return nil
 	}
 	if reason := neverRewrites(r); reason != "" {
-		return []string{"rewrite.regex never matches, so paths arrive unchanged: " + reason}
+		return []string{"rewrite.regex never matches, so paths are forwarded unchanged: " + reason}
 	}
 	var all, flaws []string
 	rewrite := substituter(to)
@@ -48,13 +48,13 @@ func (v Overlaps) rewriteWarnings(r *pb.Route) []string {
 func targetFlaw(before, after string) string {
 	switch {
 	case !strings.HasPrefix(after, "/"):
-		return "does not start with `/`: make the substitution start with one, or use rewrite.prefix"
+		return "does not start with `/`: start the substitution with a slash, or use rewrite.prefix"
 	case strings.Count(after, "?") > max(1, strings.Count(before, "?")):
-		return "has a second `?`: the query of a request is appended as it is, so keep `?` out of the substitution"
+		return "contains a second `?`: the query of a request is appended unchanged, so remove `?` from the substitution"
 	case strings.HasPrefix(after, "//") && !strings.HasPrefix(before, "//"):
 		return "starts with two slashes: match the slash in rewrite.regex, or use rewrite.prefix"
 	case illegalInTarget.MatchString(after) && !illegalInTarget.MatchString(before):
-		return "has a character that must be percent-encoded; a group is written `\\1`"
+		return "contains a character that must be percent-encoded; refer to a group as `\\1`"
 	}
 	return ""
 }
@@ -64,7 +64,7 @@ func targetFlaw(before, after string) string {
 func neverRewrites(r *pb.Route) string {
 	expression := r.GetRewrite().GetRegex()
 	if !matchesSomePath(expression, false) {
-		return "it requires `?`, but sees the path without the query"
+		return "it requires `?`, but is matched against the path without the query"
 	}
 	re, err := regexp.Compile(expression)
 	start, _ := anchoredText(expression)
@@ -80,7 +80,7 @@ func neverRewrites(r *pb.Route) string {
 	if err != nil || slices.ContainsFunc(wantedRoutes(r), possible) {
 		return ""
 	}
-	return "it sees the whole path, and the route matches " + matchedPaths(r)
+	return "it is matched against the whole path, and the route matches " + matchedPaths(r)
 }
 
 // matchWarnings describes a match that is written as in NGINX, where an expression matches a part of
@@ -89,12 +89,12 @@ func matchWarnings(r *pb.Route) []string {
 	expression := r.GetMatch().GetRegex()
 	if expression == "" {
 		if path := pathOf(r); strings.HasSuffix(path, "$") {
-			return []string{fmt.Sprintf("%q matches only paths that contain the `$`: use match.path without it for an exact path", path)}
+			return []string{fmt.Sprintf("%q matches only paths that contain a literal `$`: for an exact match, use match.path without the `$`", path)}
 		}
 		return nil
 	}
 	if !matchesSomePath(expression, true) {
-		return []string{"match.regex never matches: it must match the whole path, which starts with `/` and has no query; `.*` matches any start or end"}
+		return []string{"match.regex never matches: it must match the whole path, which starts with `/` and has no query; use `.*` to match any prefix or suffix"}
 	}
 	if text, whole := anchoredText(expression); whole {
 		return []string{fmt.Sprintf("match.regex must match the whole path, so it matches only %s: append `.*`, or use match.prefix", text)}

@@ -80,12 +80,12 @@ func TestWarnings_OfRoutes(t *testing.T) {
 		{redirect(nil, &pb.Redirect{Host: "b", Port: 443}), nil, "add `scheme: https`"},
 		{redirect(&pb.RouteMatch{Headers: plain}, &pb.Redirect{Scheme: "https"}), nil, ""},
 		{redirect(&pb.RouteMatch{Methods: post}, &pb.Redirect{Path: "/done", Status: 303}), nil, ""},
-		{redirect(&pb.RouteMatch{Methods: post}, &pb.Redirect{Path: "/done", Status: 307}), nil, "in circles"},
+		{redirect(&pb.RouteMatch{Methods: post}, &pb.Redirect{Path: "/done", Status: 307}), nil, "redirect loop"},
 		{redirect(&pb.RouteMatch{Query: map[string]string{"v": "1"}}, &pb.Redirect{Path: "/x"}), nil, "http://a/x?v=1, then http://a/x?v=1"},
-		{redirect(&pb.RouteMatch{Regex: "/[a-z]+"}, &pb.Redirect{Path: "/x"}), nil, "in circles"},
+		{redirect(&pb.RouteMatch{Regex: "/[a-z]+"}, &pb.Redirect{Path: "/x"}), nil, "redirect loop"},
 		{redirect(nil, &pb.Redirect{Prefix: "/app"}), &pb.Route{Prefix: "/app"}, ""},
-		{redirect(nil, &pb.Redirect{Prefix: "/app"}), &pb.Route{Match: &pb.RouteMatch{Path: "/app/"}}, "never arrive: http://a/a leads to http://a/app/a"},
-		{&pb.Route{Match: &pb.RouteMatch{Methods: post}}, &pb.Route{Match: &pb.RouteMatch{Methods: []string{"GET", "POST"}}}, "it is hidden"},
+		{redirect(nil, &pb.Redirect{Prefix: "/app"}), &pb.Route{Match: &pb.RouteMatch{Path: "/app/"}}, "too many redirects: http://a/a redirects to http://a/app/a"},
+		{&pb.Route{Match: &pb.RouteMatch{Methods: post}}, &pb.Route{Match: &pb.RouteMatch{Methods: []string{"GET", "POST"}}}, "the route is shadowed"},
 		{&pb.Route{Match: &pb.RouteMatch{Methods: []string{"GET", "POST"}}}, &pb.Route{Match: &pb.RouteMatch{Methods: post}}, ""},
 	} {
 		routes := []*pb.Route{tt.route}
@@ -117,7 +117,7 @@ func TestWarnings_OfPolicyText(t *testing.T) {
 		{&pb.Transform{Response: set("server", "shop")}, "changes server"},
 		{&pb.Transform{Response: remove("server")}, "changes server"},
 		{&pb.Transform{Response: remove("date")}, "removes date"},
-		{&pb.Transform{Request: remove("x-envoy-original-path")}, "writes this header afterwards"},
+		{&pb.Transform{Request: remove("x-envoy-original-path")}, "overwrites this header"},
 		{&pb.Resilience{Balance: &pb.Balance{Hash: &pb.Hash{Header: "$http_x_user"}}}, "balance.hash.header contains `$http_x_user`"},
 		{&pb.Telemetry{AccessLog: &pb.AccessLog{Format: "$remote_addr {status}"}}, "{client}"},
 	} {

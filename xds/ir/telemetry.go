@@ -155,9 +155,9 @@ func collectorWarnings(m *pb.Telemetry, targets Targets) []string {
 			return
 		}
 		t := targets("", service)
-		all = append(all, missing(service, port, t, what+" go nowhere")...)
+		all = append(all, missing(service, port, t, what+" are dropped")...)
 		if t.Known && port == "" && t.Protocol != pb.Protocol_PROTOCOL_GRPC && t.Protocol != pb.Protocol_PROTOCOL_HTTP2 {
-			all = append(all, fmt.Sprintf("OTLP goes over gRPC, and service %q is not defined as such, so %s go nowhere: supercluster service put %s --protocol grpc", service, what, service))
+			all = append(all, fmt.Sprintf("OTLP requires gRPC, but service %q is not defined as a gRPC service, so %s are dropped: run supercluster service put %s --protocol grpc", service, what, service))
 		}
 	}
 	note("logs", m.GetAccessLog().GetOtlp().GetService(), m.GetAccessLog().GetOtlp().GetPort())

@@ -55,17 +55,17 @@ func insteadOf(field, variable string) string {
 	case field == "rewrite.substitution" && group:
 		return "write `\\" + name + "` for that group"
 	case field == "rewrite.substitution":
-		return "refer to the groups of rewrite.regex by number, as `\\1`; the query is kept"
+		return "refer to the groups of rewrite.regex by number, such as `\\1`; the query is preserved"
 	case strings.HasPrefix(field, "rewrite."):
-		return "use rewrite.regex with `\\1` in rewrite.substitution for a part of the path; the query is kept"
+		return "to reuse part of the path, use rewrite.regex with `\\1` in rewrite.substitution; the query is preserved"
 	case strings.HasPrefix(field, "redirect."):
-		return "redirect.prefix keeps the rest of the path; the query, and the scheme and host unless they are set, are kept"
+		return "redirect.prefix preserves the rest of the path; the query is preserved, as are the scheme and host unless you set them"
 	case strings.HasPrefix(field, "access_log."):
 		return "write a field in braces, such as {client} or {header:x-user}"
 	case strings.HasPrefix(field, "balance."):
-		return "write the name of the header or cookie itself, or `source: true` for the client's address"
+		return "specify the name of the header or cookie, or `source: true` for the client's address"
 	case strings.HasPrefix(field, "request.headers."):
-		return "variables are not supported; an edge sets x-forwarded-for and x-forwarded-proto itself, and `lua` can compute other values"
+		return "variables are not supported; an edge proxy sets x-forwarded-for and x-forwarded-proto automatically, and `lua` can compute other values"
 	}
 	return "variables are not supported"
 }
@@ -118,17 +118,17 @@ type laterHeader struct {
 
 var (
 	laterRequestHeaders = []laterHeader{
-		{[]string{"x-envoy-expected-rq-timeout-ms"}, false, "Envoy writes this header afterwards if the route has a timeout"},
-		{[]string{"x-envoy-original-path", "x-envoy-original-host"}, false, "Envoy writes this header afterwards if the route has a rewrite"},
-		{[]string{"traceparent", "tracestate"}, false, "Envoy writes this header afterwards if the listener has tracing"},
+		{[]string{"x-envoy-expected-rq-timeout-ms"}, false, "Envoy overwrites this header if the route has a timeout"},
+		{[]string{"x-envoy-original-path", "x-envoy-original-host"}, false, "Envoy overwrites this header if the route has a rewrite"},
+		{[]string{"traceparent", "tracestate"}, false, "Envoy overwrites this header if the listener has tracing"},
 		{[]string{
 			"x-envoy-retry-on", "x-envoy-retry-grpc-on", "x-envoy-max-retries", "x-envoy-upstream-rq-timeout-ms", "x-envoy-upstream-rq-per-try-timeout-ms",
 			"x-envoy-hedge-on-per-try-timeout", "x-envoy-upstream-alt-stat-name",
 		}, true, "Envoy consumes this header, and the service does not receive it; use a resilience policy"},
 	}
 	laterResponseHeaders = []laterHeader{
-		{[]string{"server"}, false, "an edge proxy or gateway overwrites this header afterwards with `supercluster`; only sidecars honour the change"},
-		{[]string{"alt-svc"}, false, "a listener with `http3` overwrites this header afterwards"},
+		{[]string{"server"}, false, "an edge proxy or gateway overwrites this header with `supercluster`; only sidecars honor the change"},
+		{[]string{"alt-svc"}, false, "a listener with `http3` overwrites this header"},
 	}
 )
 
@@ -136,7 +136,7 @@ var (
 func overwrittenHeaders(t *pb.Transform) []string {
 	response, later := t.GetResponse().GetHeaders(), laterResponseHeaders
 	if len(t.GetCors().GetOrigins()) > 0 {
-		later = append(slices.Clip(later), laterHeader{[]string{"access-control-allow-origin"}, false, "`cors` overwrites this header afterwards for its origins"})
+		later = append(slices.Clip(later), laterHeader{[]string{"access-control-allow-origin"}, false, "`cors` overwrites this header for its origins"})
 	}
 	all := append(changesOf("request", t.GetRequest().GetHeaders(), laterRequestHeaders), changesOf("response", response, later)...)
 	if _, set := response.GetSet()["date"]; !set && slices.Contains(response.GetRemove(), "date") {

@@ -71,15 +71,15 @@ func matchedPaths(r *pb.Route) string {
 	case m.GetPath() != "":
 		return "the path " + m.GetPath()
 	case m.GetRegex() != "":
-		return "the paths that match " + m.GetRegex()
+		return "paths that match " + m.GetRegex()
 	case prefix == "/":
 		return "every path"
 	case r.GetWholeSegments() && !strings.HasSuffix(prefix, "/"):
 		return prefix + " and the paths below it"
 	case strings.HasSuffix(prefix, "/") || registry.EndsOpen(prefix):
-		return "the paths that begin with " + prefix
+		return "paths that start with " + prefix
 	default:
-		return "the paths that begin with " + prefix + ", also within a segment: an earlier version wrote the route"
+		return "paths that start with " + prefix + ", including within a segment, because an earlier version wrote the route"
 	}
 }
 

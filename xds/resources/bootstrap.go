@@ -28,8 +28,8 @@ func (t *TLS) validate() error {
 		return nil
 	}
 	if t.CA == "" || t.Cert == "" || t.Key == "" {
-		return fault.Field("tls", "the server asks for certificates: ca, cert and key are needed").
-			WithHint("give --ca, --cert and --key")
+		return fault.Field("tls", "the server requires client certificates: ca, cert and key must be set").
+			WithHint("specify --ca, --cert and --key")
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func parseAddress(field, text string) (address, error) {
 	if strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]") {
 		host = host[1 : len(host)-1]
 	} else if strings.Contains(host, ":") {
-		return address{}, fault.Field(field, "%q needs brackets around its IPv6 address", text)
+		return address{}, fault.Field(field, "%q must have brackets around the IPv6 address", text)
 	}
 	port, err := strconv.ParseUint(text[at+1:], 10, 16)
 	if err != nil || host == "" {
@@ -99,7 +99,7 @@ func parseAddress(field, text string) (address, error) {
 
 func parseServers(servers []string) ([]address, error) {
 	if len(servers) == 0 {
-		return nil, fault.Field("servers", "at least one server must be named")
+		return nil, fault.Field("servers", "at least one server is required")
 	}
 	addresses := make([]address, 0, len(servers))
 	for _, s := range servers {
@@ -125,7 +125,7 @@ func ParseHops(field, text string) (uint32, error) {
 	}
 	hops, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || hops > maxHops {
-		return 0, fault.Field(field, "%q is not a number of proxies from 0 to %d", text, maxHops)
+		return 0, fault.Field(field, "%q is not a valid number of proxies (0 to %d)", text, maxHops)
 	}
 	return uint32(hops), nil
 }
@@ -133,7 +133,7 @@ func ParseHops(field, text string) (uint32, error) {
 // ParseListen parses the IP address and port that an Envoy listens on.
 func ParseListen(field, text string) (netip.AddrPort, error) {
 	if text == "" {
-		return netip.AddrPort{}, fault.Field(field, "must name the address to listen on, such as 127.0.0.1:10000")
+		return netip.AddrPort{}, fault.Field(field, "must specify the address to listen on, such as 127.0.0.1:10000")
 	}
 	listen, err := netip.ParseAddrPort(text)
 	if err != nil || listen.Port() == 0 || listen.Addr().Zone() != "" {

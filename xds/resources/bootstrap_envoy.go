@@ -88,11 +88,11 @@ func (o *EnvoyBootstrapOptions) listeners(role ir.Role) (map[string]any, error) 
 	if o.Gateway != "" {
 		switch {
 		case role != ir.RoleEdge:
-			return nil, fault.Field("gateway", "is for an edge")
+			return nil, fault.Field("gateway", "is only valid for an edge proxy")
 		case o.Listen != "":
-			return nil, fault.Field("listen", "is not taken with a gateway, which says where its proxies listen")
+			return nil, fault.Field("listen", "cannot be used with a gateway, which defines its own listen addresses")
 		case o.TrustedHops > 0:
-			return nil, fault.Field("trusted-hops", "is not taken with a gateway: its listeners have `trusted_hops`")
+			return nil, fault.Field("trusted-hops", "cannot be used with a gateway: set `trusted_hops` on its listeners")
 		}
 		return map[string]any{MetadataGateway: o.Gateway}, registry.Label("gateway", o.Gateway)
 	}
@@ -107,7 +107,7 @@ func (o *EnvoyBootstrapOptions) listeners(role ir.Role) (map[string]any, error) 
 			return nil, err
 		}
 		if role != ir.RoleEdge {
-			return nil, fault.Field("trusted-hops", "is for an edge: a sidecar passes on what its program says")
+			return nil, fault.Field("trusted-hops", "is only valid for an edge proxy: a sidecar forwards the headers of its application unchanged")
 		}
 		metadata[MetadataHops] = hops
 	}
@@ -241,7 +241,7 @@ func bootstrapYAML(b object) ([]byte, error) {
 	}
 	var m bootstrapv3.Bootstrap
 	if err := protojson.Unmarshal(text, &m); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "the bootstrap is not one that Envoy reads")
+		return nil, fault.Wrap(fault.Internal, err, "the generated bootstrap is not a valid Envoy configuration")
 	}
 	if err := m.ValidateAll(); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "the bootstrap is not valid: %s", firstLine(err))

@@ -58,7 +58,7 @@ func (f Features) Essential() Features { return f &^ FeatureRetryAfter }
 func (f Features) Requirements() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, x := range features {
-			if f&x.Features != 0 && !yield(fmt.Sprintf("%s needs Envoy 1.%d or later; on older proxies %s", x.what, x.since, x.effect)) {
+			if f&x.Features != 0 && !yield(fmt.Sprintf("%s requires Envoy 1.%d or later; on older proxies %s", x.what, x.since, x.effect)) {
 				return
 			}
 		}

@@ -105,7 +105,7 @@ func Warnings(s *pb.Service) []string {
 	if s.GetTls() == nil || !speaks {
 		return nil
 	}
-	return []string{"not for gRPC clients that use xds:/// themselves, since they get no instance that speaks TLS: reach it through Envoy"}
+	return []string{"not supported for proxyless gRPC clients (xds:///), which do not receive instances that use TLS: connect to the service through Envoy"}
 }
 
 // GRPCReachable returns what gRPC clients get of the endpoints of a cluster: none if they speak TLS. These clients need xDS credentials in

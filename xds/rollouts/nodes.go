@@ -36,7 +36,7 @@ func (u *Runner) ask(ctx context.Context, node string, method uint8, k registry.
 func decodeQuestion(from string, payload []byte) (registry.RolloutKey, error) {
 	q := &pb.RolloutQuestion{}
 	if err := proto.Unmarshal(payload, q); err != nil {
-		return registry.RolloutKey{}, fault.New(fault.Invalid, "a question of node %q does not decode", from)
+		return registry.RolloutKey{}, fault.New(fault.Invalid, "cannot decode a request from node %q", from)
 	}
 	return registry.RolloutKey{Ref: registry.RefTo(record.KindNamed(q.GetKind()), q.GetTenant(), q.GetNamespace(), q.GetName()), ID: q.GetId()}, nil
 }
@@ -55,7 +55,7 @@ func (u *Runner) observe(ctx context.Context, r *registry.RolloutView) canary.Ob
 	asking.Wait()
 	for n, node := range nodes {
 		if errs[n] != nil {
-			u.cfg.Log.Debug("a node does not answer about a rollout", "node", node, "error", errs[n])
+			u.cfg.Log.Debug("a node did not respond to a rollout query", "node", node, "error", errs[n])
 			o.Silent = append(o.Silent, node)
 			continue
 		}

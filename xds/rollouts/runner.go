@@ -130,7 +130,7 @@ func (u *Runner) round(ctx context.Context) map[stepKey]*watched {
 		for _, r := range part {
 			switch w := steps[stepOf(r)]; {
 			case queued(r):
-				w.Waiting = fmt.Sprintf("%d rollouts of the tenant run, and this one begins when one of them ends", maxActive)
+				w.Waiting = fmt.Sprintf("the tenant has %d running rollouts; this rollout starts when one of them finishes", maxActive)
 			case w.Next != nil:
 				if u.store(ctx, v, r, w); r.Record.GetStep() == 0 {
 					active[r.Policy().Tenant]++
@@ -150,7 +150,7 @@ func (u *Runner) watched(r *registry.RolloutView) *watched {
 
 func (u *Runner) judge(ctx context.Context, v *registry.View, r *registry.RolloutView, w *watched) {
 	if v.WrittenAt(r.Policy()) != r.Record.GetBase() { // a write in this region would have removed the rollout
-		w.Next = r.Ended(pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK, "another region changed the policy meanwhile")
+		w.Next = r.Ended(pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK, "another region changed the policy during the rollout")
 		return
 	}
 	w.window, w.Decision = canary.Decide(r, w.window, u.observe(ctx, r))
@@ -161,20 +161,20 @@ func (u *Runner) store(ctx context.Context, v *registry.View, r *registry.Rollou
 	next := w.Next
 	err := u.write(ctx, v, r, next)
 	if fault.Is(err, fault.NotHome) {
-		next = r.Ended(pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK, "another region is the home of the policy: write it there")
+		next = r.Ended(pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK, "another region is the home of the policy: apply the policy there")
 		err = u.write(ctx, v, r, next)
 	}
 	of := r.Policy()
 	log := u.cfg.Log.With("tenant", of.Tenant, "namespace", of.Namespace, "kind", of.Kind.Name(), "name", of.Name, "step", next.GetStep())
 	switch {
 	case err != nil:
-		w.Waiting = "the decision cannot be written: " + err.Error()
+		w.Waiting = "cannot store the decision: " + err.Error()
 	case next.GetState() == pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK:
-		log.Warn("a new version of a policy is rolled back", "reason", next.GetReason())
+		log.Warn("rolled back a new version of a policy", "reason", next.GetReason())
 	case next.GetState() == pb.RolloutState_ROLLOUT_STATE_PROMOTED:
-		log.Info("a new version of a policy is promoted")
+		log.Info("promoted a new version of a policy")
 	default:
-		log.Info("a step of a rollout begins", "canaries", len(next.GetCanaries()), "proxies", next.GetProgress().GetProxies())
+		log.Info("starting a rollout step", "canaries", len(next.GetCanaries()), "proxies", next.GetProgress().GetProxies())
 	}
 }
 

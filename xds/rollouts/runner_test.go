@@ -106,7 +106,7 @@ func TestRollout_NodesAway(t *testing.T) {
 		r.silent = "n2"
 		r.after(5*minute, "WAITING 1 these nodes are not responding: n2", 1)
 		r.silent, r.leader = "", ""
-		r.after(5*minute, "WAITING 1 no leader", 1)
+		r.after(5*minute, "WAITING 1 the leader of the region is not responding", 1)
 		r.alive, r.leader = []string{"n2", "n3"}, "n2"
 		r.after(55*second, "RUNNING 1", 1)
 		r.after(10*second, "RUNNING 2", 10)
@@ -203,7 +203,7 @@ func TestRollout_WithAFullDisk(t *testing.T) {
 		r.begin(&pb.Rollout{}, "web")
 		r.run(5 * second)
 		r.Do(record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{Kind: record.AlarmNoSpace, Replica: 1, Raised: true}})
-		r.after(minute, "WAITING 1 the decision cannot be written", 1)
+		r.after(minute, "WAITING 1 cannot store the decision", 1)
 		r.status = answers(200, 503)
 		if r.run(20 * second); len(r.View.RunningRollouts()) > 0 {
 			r.t.Error("the canary keeps a version that fails")

@@ -20,7 +20,7 @@ func (u *Runner) Status(ctx context.Context, r *registry.RolloutView) *pb.Rollou
 	}
 	theirs := &pb.RolloutStatus{}
 	if leader == "" || u.ask(ctx, leader, MethodStatus, r.Key(), theirs) != nil {
-		own.State, own.Reason = pb.RolloutState_ROLLOUT_STATE_WAITING, "no leader of the region answers"
+		own.State, own.Reason = pb.RolloutState_ROLLOUT_STATE_WAITING, "the leader of the region is not responding"
 	} else if theirs.GetId() == own.GetId() {
 		return theirs
 	}
@@ -50,10 +50,10 @@ func (u *Runner) measure() {
 		return
 	}
 	_, err := u.cfg.Meter.Int64ObservableGauge("supercluster.rollout.state", metric.WithUnit("{rollout}"),
-		metric.WithDescription("1 for each policy whose last rollout is running, waiting, rolled_back or stopped; on the leader, at most 1,000."),
+		metric.WithDescription("1 for each policy whose last rollout is running, waiting, rolled_back or stopped. Reported by the leader, for at most 1,000 policies."),
 		metric.WithInt64Callback(u.observeStates))
 	if err != nil {
-		u.cfg.Log.Warn("a metric cannot be made", "name", "supercluster.rollout.state", "error", err)
+		u.cfg.Log.Warn("cannot create a metric", "name", "supercluster.rollout.state", "error", err)
 	}
 }
 
