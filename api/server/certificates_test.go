@@ -25,7 +25,7 @@ func TestMembers_Certificates(t *testing.T) {
 	both.Add(2)
 	h.region.call = func(ctx context.Context, node string, method uint8) ([]byte, error) {
 		if node == "n3" {
-			return nil, fault.New(fault.Unsupported, "node %q does not answer method %d", node, method)
+			return nil, fault.New(fault.Unsupported, "node %q does not support method %d", node, method)
 		}
 		both.Done()
 		asked := make(chan struct{})

@@ -166,7 +166,7 @@ func TestRoute_ExplainNamesTheOneThatMatches(t *testing.T) {
 					if want := explainedFor(t, routes, host, path); got != want {
 						t.Fatalf("%s%s: the %s takes %q, explain names %q", host, path, role, got, want)
 					}
-					if slices.ContainsFunc(said[got], func(w string) bool { return strings.HasPrefix(w, "it is hidden") }) {
+					if slices.ContainsFunc(said[got], func(w string) bool { return strings.HasPrefix(w, "the route is shadowed") }) {
 						t.Fatalf("%s%s: %s is said to be hidden", host, path, got)
 					}
 				}

@@ -23,7 +23,7 @@ const (
 )
 
 // instruction is what every text of a damaged replica has in common.
-var instruction = []string{"keep this node stopped", "restore the file", "start the version that wrote it", "restore", "check the node's name"}
+var instruction = []string{"keep this node stopped", "restore the file", "run the version that wrote the data directory", "restore", "check the node's name"}
 
 // bytes changes bytes of one replica of three, one at a time, while the others go on.
 func (r *runner) bytes(ctx context.Context) error {
