@@ -48,31 +48,31 @@ func (c *checker) identity() {
 	s := c.server
 	for _, f := range []struct{ key, value string }{{"region", s.Region}, {"node", s.Node}} {
 		if f.value == "" {
-			c.problem(f.key, "is missing")
+			c.problem(f.key, "is required")
 		} else if !nodeName.MatchString(f.value) {
-			c.problem(f.key, "%q is not a DNS label (a-z, 0-9, -, at most 63 bytes)", f.value)
+			c.problem(f.key, "%q is not a valid DNS label (a-z, 0-9, -, at most 63 bytes)", f.value)
 		} else if f.key == "region" && registry.RegionName(f.key, f.value) != nil {
-			c.problem(f.key, "%q is a reserved word of DNS names: choose another name", f.value)
+			c.problem(f.key, "%q is reserved in DNS names: choose another name", f.value)
 		}
 	}
 	if s.DataDir == "" {
-		c.problem("data-dir", "is missing: name a folder for the data of this node")
+		c.problem("data-dir", "is required: specify a directory for this node's data")
 	}
 	if s.Node == "" {
 		return
 	}
 	if len(s.Members) == 0 {
-		c.problem("members", "is missing: name every node of the region, this one included, with its Raft address, such as {%s: 127.0.0.1:8300}", s.Node)
+		c.problem("members", "is required: list every node of the region, including this node, with its Raft address, such as {%s: 127.0.0.1:8300}", s.Node)
 		return
 	}
 	if _, ok := s.Members[s.Node]; !ok {
-		c.problem("members", "does not name this node, %q", s.Node)
+		c.problem("members", "does not include this node, %q", s.Node)
 	}
 	used := map[string]string{}
 	for _, m := range getMembers(s) {
 		name, address, _ := strings.Cut(m, "=")
 		if !nodeName.MatchString(name) {
-			c.problem("members", "%q is not a DNS label (a-z, 0-9, -, at most 63 bytes)", name)
+			c.problem("members", "%q is not a valid DNS label (a-z, 0-9, -, at most 63 bytes)", name)
 		}
 		c.address("members."+name, address, false)
 		if other := used[address]; other != "" {
@@ -92,21 +92,21 @@ func (c *checker) addresses() {
 		}
 		c.address(l.Key, l.Addr, true)
 		if other := used[l.Network+l.Addr]; other != "" {
-			c.problem(l.Key, "%s is the address of %s too", l.Addr, other)
+			c.problem(l.Key, "%s is already used by %s", l.Addr, other)
 		}
 		if !strings.HasSuffix(l.Addr, ":0") {
 			used[l.Network+l.Addr] = l.Key
 		}
 	}
 	if !Loopback(s.Listen.Admin) && s.Listen.Admin != "" {
-		c.problem("listen.admin", "%s is not a loopback address: the admin listener is never reachable from outside", s.Listen.Admin)
+		c.problem("listen.admin", "%s is not a loopback address: the admin listener must not be reachable from other machines", s.Listen.Admin)
 	}
 	for _, a := range []struct{ key, value string }{
 		{"advertise.http", s.Advertise.HTTP}, {"advertise.grpc", s.Advertise.GRPC}, {"advertise.federation", s.Advertise.Federation},
 	} {
 		host, _, err := net.SplitHostPort(a.value)
 		if ip, bad := netip.ParseAddr(host); err == nil && (host == "" || bad == nil && ip.IsUnspecified()) {
-			c.problem(a.key, "%s is an address that nobody can connect to: name the one that others reach", a.value)
+			c.problem(a.key, "%s is not an address that clients can connect to: specify the address at which this node is reachable", a.value)
 			continue
 		}
 		c.address(a.key, a.value, false)
@@ -124,7 +124,7 @@ func (c *checker) address(key, value string, listen bool) {
 		return
 	}
 	if host == "" && !listen {
-		c.problem(key, "%q names no host", value)
+		c.problem(key, "%q has no host", value)
 	}
 	if n, err := strconv.Atoi(port); err != nil || n < 0 || n > 65535 || n == 0 && !listen {
 		c.problem(key, "port %s is not between 1 and 65535", port)
@@ -145,9 +145,9 @@ func (c *checker) keys() {
 	} {
 		switch {
 		case i.Dir != "" && f.value != "":
-			c.problem(f.key, "stands beside identity.dir: name the folder or the four files")
+			c.problem(f.key, "cannot be used with identity.dir: specify either the directory or the four files")
 		case i.Dir == "" && f.value == "":
-			c.problem(f.key, "is missing: identity.region, identity.feed-key, identity.ca-key and identity.ca-cert belong together")
+			c.problem(f.key, "is required: identity.region, identity.feed-key, identity.ca-key and identity.ca-cert must be set together")
 		}
 	}
 }
@@ -158,14 +158,14 @@ func (c *checker) tls() {
 		for _, l := range c.server.Listeners() {
 			_, _, err := net.SplitHostPort(l.Addr) // what is no address was reported
 			if l.NeedsTLS && !Loopback(l.Addr) && err == nil {
-				c.problem(l.Key, "%s is reachable from outside: that needs tls.cert, tls.key and tls.client-ca (without them use a loopback address)", l.Addr)
+				c.problem(l.Key, "%s is reachable from other machines, which requires tls.cert, tls.key and tls.client-ca (otherwise use a loopback address)", l.Addr)
 			}
 		}
 		return
 	}
 	for _, f := range []struct{ key, value string }{{"tls.cert", t.Cert}, {"tls.key", t.Key}, {"tls.client-ca", t.ClientCA}} {
 		if f.value == "" {
-			c.problem(f.key, "is missing: tls.cert, tls.key and tls.client-ca belong together")
+			c.problem(f.key, "is required: tls.cert, tls.key and tls.client-ca must be set together")
 		}
 	}
 }
@@ -180,10 +180,10 @@ func (c *checker) scoped(key, owner string, entries []string) {
 			bad = bad || name != "" && !nodeName.MatchString(name)
 		}
 		if bad {
-			c.problem(key, "%q is neither NAME, NAME=TENANT nor NAME=TENANT/NAMESPACE", text)
+			c.problem(key, "%q is not NAME, NAME=TENANT or NAME=TENANT/NAMESPACE", text)
 		}
 		if other, twice := seen[e.Name]; twice && other != text {
-			c.problem(key, "%q and %q are for one name: give the %s of each tenant a certificate of its own, or leave the tenant out", other, text, owner)
+			c.problem(key, "%q and %q use the same name: issue a separate certificate for the %s of each tenant, or omit the tenant", other, text, owner)
 		}
 		seen[e.Name] = text
 	}
@@ -192,7 +192,7 @@ func (c *checker) scoped(key, owner string, entries []string) {
 // Warnings lists what works and is better written otherwise.
 func (s *Server) Warnings() (all []string) {
 	if strings.HasPrefix(s.DataDir, "~") {
-		all = append(all, fmt.Sprintf("data-dir: the data is in %s below the folder that the server is started in: write ./%[1]s, or move it home", s.DataDir))
+		all = append(all, fmt.Sprintf("data-dir: the data is in %s under the server's working directory: use ./%[1]s, or move the data to the home directory", s.DataDir))
 	}
 	var open []string
 	for _, text := range s.Proxies {
@@ -201,7 +201,7 @@ func (s *Server) Warnings() (all []string) {
 		}
 	}
 	if len(open) > 0 {
-		all = append(all, fmt.Sprintf("proxies: %s may ask for the services of every tenant: write %s=TENANT, such as %[2]s=%s",
+		all = append(all, fmt.Sprintf("proxies: %s can request the services of every tenant: use %s=TENANT, such as %[2]s=%s",
 			strings.Join(open, ", "), open[0], registry.DefaultTenant))
 	}
 	return all
@@ -223,7 +223,7 @@ func (c *checker) rest() {
 		}
 	}
 	if after := s.Standby.After; after != 0 && after < 5*time.Second {
-		c.problem("standby.after", "%v is less than 5s, and a restart would cost a node its place; 0s is never", after)
+		c.problem("standby.after", "%v is less than 5s, so a node could be replaced during a restart; 0s disables replacement", after)
 	}
 	if s.DNS.TTL < 0 || s.DNS.TTL > time.Hour {
 		c.problem("dns.ttl", "%v is not between 0s and 1h", s.DNS.TTL)
@@ -236,11 +236,11 @@ func (c *checker) rest() {
 	}
 	for _, host := range s.HTTP.Hosts {
 		if host == "" || strings.ContainsAny(host, "/* ") {
-			c.problem("http.hosts", "%q is not a host name such as registry.example.org", host)
+			c.problem("http.hosts", "%q is not a valid host name such as registry.example.org", host)
 		}
 	}
 	if s.DNS.Domain == "" {
-		c.problem("dns.domain", "is missing")
+		c.problem("dns.domain", "is required")
 	}
 	for _, f := range []struct {
 		key   string
@@ -252,12 +252,12 @@ func (c *checker) rest() {
 		{"limits.watches", s.Limits.Watches},
 	} {
 		if f.value < 1 {
-			c.problem(f.key, "%d is less than 1", f.value)
+			c.problem(f.key, "must be at least 1, got %d", f.value)
 		}
 	}
 	if e := s.OTLP.Endpoint; e != "" {
 		if u, err := url.Parse(e); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			c.problem("otlp.endpoint", "%q is not a URL such as http://127.0.0.1:4317", e)
+			c.problem("otlp.endpoint", "%q is not a valid URL such as http://127.0.0.1:4317", e)
 		}
 	}
 }

@@ -124,7 +124,7 @@ func TestLoad_EnvWarnings(t *testing.T) {
 		}
 		var want []string
 		if near != "" {
-			want = []string{name + " is not read; did you mean " + near + "?"}
+			want = []string{name + " is ignored; did you mean " + near + "?"}
 		}
 		if !slices.Equal(warnings, want) {
 			t.Errorf("%s: warnings %q, want %q", name, warnings, want)
@@ -140,20 +140,20 @@ func TestLoad_BadFiles(t *testing.T) {
 		{"c.yaml", "quite-another-thing: 1\n", "c.yaml:1: unknown key \"quite-another-thing\"; `supercluster server config` prints all keys"},
 		{"c.yaml", "a: 1\nregion: b\nb: 2\n", "c.yaml:3: unknown key \"b\""},
 		{"c.yaml", "node: a\nnode: b\n", "c.yaml:2: node is specified twice"},
-		{"c.yaml", "node: [a]\n", "c.yaml:1: node must be text"},
+		{"c.yaml", "node: [a]\n", "c.yaml:1: node must be a string"},
 		{"c.yaml", "operators: ops\n", "c.yaml:1: operators must be a list"},
-		{"c.yaml", "operators: [{a: b}]\n", "c.yaml:1: operators: an item must be text"},
+		{"c.yaml", "operators: [{a: b}]\n", "c.yaml:1: operators: each item must be a string"},
 		{"c.yaml", "members: [a]\n", "c.yaml:1: members must be a mapping"},
-		{"c.yaml", "listen: here\n", "c.yaml:1: listen must hold keys and values"},
-		{"c.yaml", "- a\n", "c.yaml:1: the file must hold keys and values"},
-		{"c.yaml", "dns:\n  rate: many\n", `c.yaml:2: dns.rate: "many" is not a whole number`},
+		{"c.yaml", "listen: here\n", "c.yaml:1: listen must be a mapping of keys to values"},
+		{"c.yaml", "- a\n", "c.yaml:1: the file must be a mapping of keys to values"},
+		{"c.yaml", "dns:\n  rate: many\n", `c.yaml:2: dns.rate: "many" is not an integer`},
 		{"c.yaml", "dns: {ttl: 5}\n", `c.yaml:1: dns.ttl: "5" is not a duration such as 5s`},
-		{"c.yaml", "health: {allow-link-local: perhaps}\n", `"perhaps" is neither true nor false`},
+		{"c.yaml", "health: {allow-link-local: perhaps}\n", `"perhaps" is not true or false`},
 		{"c.yaml", "node: \"a\n", "c.yaml:1: found unexpected end"},
 		{"c.yaml", "a: b: c\n", "c.yaml:1: mapping values are not allowed"},
-		{"c.yaml", "node: a\n---\nnode: b\n", "c.yaml: holds more than one document"},
+		{"c.yaml", "node: a\n---\nnode: b\n", "c.yaml: contains more than one document"},
 		{"c.json", "{\n  \"node\": \"a\",\n}\n", "c.json:3: invalid character '}'"},
-		{"c.yaml", "listen.http: a\nlisten: {http: b}\n", "c.yaml:2: listen.http stands there twice"},
+		{"c.yaml", "listen.http: a\nlisten: {http: b}\n", "c.yaml:2: listen.http is specified twice"},
 		{"c.yaml", "node: a\nmembers:\n  a: b:1\n  a: b:2\n", "c.yaml:4: a is specified twice"},
 		{"c.json", "{\n\t\"nod\": \"a\"\n}\n", `c.json:2: unknown key "nod"; did you mean "node"?`},
 	}
@@ -222,47 +222,47 @@ func TestCheck(t *testing.T) {
 		want   string // "" passes
 	}{
 		{"as it is", func(*Server) {}, ""},
-		{"no node", func(s *Server) { s.Node = "" }, "node: is missing"},
-		{"bad node", func(s *Server) { s.Node = "N 1" }, "is not a DNS label"},
-		{"bad region", func(s *Server) { s.Region = "-" }, "region: \"-\" is not a DNS label"},
-		{"a region called as DNS calls all", func(s *Server) { s.Region = "global" }, "region: \"global\" is a reserved word of DNS names"},
-		{"no folder", func(s *Server) { s.DataDir = "" }, "data-dir: is missing"},
-		{"no members", func(s *Server) { s.Members = nil }, "members: is missing: name every node"},
-		{"a stranger", func(s *Server) { s.Node = "n9" }, `members: does not name this node, "n9"`},
+		{"no node", func(s *Server) { s.Node = "" }, "node: is required"},
+		{"bad node", func(s *Server) { s.Node = "N 1" }, "is not a valid DNS label"},
+		{"bad region", func(s *Server) { s.Region = "-" }, "region: \"-\" is not a valid DNS label"},
+		{"a region called as DNS calls all", func(s *Server) { s.Region = "global" }, "region: \"global\" is reserved in DNS names"},
+		{"no folder", func(s *Server) { s.DataDir = "" }, "data-dir: is required"},
+		{"no members", func(s *Server) { s.Members = nil }, "members: is required: list every node"},
+		{"a stranger", func(s *Server) { s.Node = "n9" }, `members: does not include this node, "n9"`},
 		{"members at one address", func(s *Server) { s.Members["n2"] = s.Members["n1"] }, "n1 and n2 have the same address"},
 		{"port 70000", func(s *Server) { s.Listen.HTTP = "127.0.0.1:70000" }, "listen.http: port 70000 is not between 1 and 65535"},
 		{"port 0 to listen", func(s *Server) { s.Listen.HTTP = "127.0.0.1:0"; s.Advertise.HTTP = "a:1" }, ""},
 		{"port 0 of a member", func(s *Server) { s.Members["n1"] = "127.0.0.1:0" }, "members.n1: port 0"},
 		{"no port", func(s *Server) { s.Listen.GRPC = "127.0.0.1" }, `listen.grpc: "127.0.0.1" is not host:port`},
-		{"one port twice", func(s *Server) { s.Listen.GRPC = s.Listen.HTTP }, "is the address of listen.http too"},
+		{"one port twice", func(s *Server) { s.Listen.GRPC = s.Listen.HTTP }, "is already used by listen.http"},
 		{"admin from outside", func(s *Server) { s.Listen.Admin = "0.0.0.0:8505" }, "listen.admin: 0.0.0.0:8505 is not a loopback address"},
-		{"HTTP from outside without TLS", func(s *Server) { s.Listen.HTTP = "0.0.0.0:8500" }, "listen.http: 0.0.0.0:8500 is reachable from outside"},
-		{"all addresses without TLS", func(s *Server) { s.Listen.GRPC = ":8502" }, "listen.grpc: :8502 is reachable from outside"},
+		{"HTTP from outside without TLS", func(s *Server) { s.Listen.HTTP = "0.0.0.0:8500" }, "listen.http: 0.0.0.0:8500 is reachable from other machines"},
+		{"all addresses without TLS", func(s *Server) { s.Listen.GRPC = ":8502" }, "listen.grpc: :8502 is reachable from other machines"},
 		{"DNS and probe from outside", func(s *Server) { s.Listen.DNS, s.Listen.Probe = "0.0.0.0:53", "0.0.0.0:8303" }, ""},
 		{"federation from outside", func(s *Server) { s.Listen.Federation, s.Advertise.Federation = "0.0.0.0:8302", "c:8302" }, ""},
-		{"Raft from outside without TLS", func(s *Server) { s.Listen.Raft = "0.0.0.0:8300" }, "listen.raft: 0.0.0.0:8300 is reachable from outside"},
+		{"Raft from outside without TLS", func(s *Server) { s.Listen.Raft = "0.0.0.0:8300" }, "listen.raft: 0.0.0.0:8300 is reachable from other machines"},
 		{"IPv6 loopback", func(s *Server) { s.Listen.HTTP = "[::1]:8500" }, ""},
 		{"proxies of tenants", func(s *Server) {
 			s.Proxies = []string{"edge.example.org", "web.example.org=shop", "spiffe://td/edge=shop/prod", "::1=shop", "a=b@example.org", "https://x/?a=b_c"}
 		}, ""},
-		{"a proxy of no tenant", func(s *Server) { s.Proxies = []string{"edge="} }, `proxies: "edge=" is neither NAME, NAME=TENANT nor`},
-		{"a proxy of no namespace", func(s *Server) { s.Proxies = []string{"edge=shop/"} }, `proxies: "edge=shop/" is neither`},
-		{"a proxy of a bad tenant", func(s *Server) { s.Proxies = []string{"edge=Shop!"} }, `proxies: "edge=Shop!" is neither`},
-		{"a proxy of two tenants", func(s *Server) { s.Proxies = []string{"edge=shop", "edge=bank"} }, `proxies: "edge=shop" and "edge=bank" are for one name`},
+		{"a proxy of no tenant", func(s *Server) { s.Proxies = []string{"edge="} }, `proxies: "edge=" is not NAME, NAME=TENANT or`},
+		{"a proxy of no namespace", func(s *Server) { s.Proxies = []string{"edge=shop/"} }, `proxies: "edge=shop/" is not NAME,`},
+		{"a proxy of a bad tenant", func(s *Server) { s.Proxies = []string{"edge=Shop!"} }, `proxies: "edge=Shop!" is not NAME,`},
+		{"a proxy of two tenants", func(s *Server) { s.Proxies = []string{"edge=shop", "edge=bank"} }, `proxies: "edge=shop" and "edge=bank" use the same name`},
 		{"an identity by its folder", func(s *Server) { s.Identity.Dir = "d" }, ""},
 		{"an identity by its files", func(s *Server) { s.Identity = Identity{"", "r", "f", "k", "c"} }, ""},
-		{"a part of an identity", func(s *Server) { s.Identity = Identity{"", "r", "f", "", "c"} }, "identity.ca-key: is missing: identity.region, "},
-		{"a folder and a file", func(s *Server) { s.Identity = Identity{Dir: "d", FeedKey: "f"} }, "identity.feed-key: stands beside identity.dir"},
-		{"half of TLS", func(s *Server) { s.TLS.Cert = "c"; s.TLS.Key = "k" }, "tls.client-ca: is missing"},
+		{"a part of an identity", func(s *Server) { s.Identity = Identity{"", "r", "f", "", "c"} }, "identity.ca-key: is required: identity.region, "},
+		{"a folder and a file", func(s *Server) { s.Identity = Identity{Dir: "d", FeedKey: "f"} }, "identity.feed-key: cannot be used with identity.dir"},
+		{"half of TLS", func(s *Server) { s.TLS.Cert = "c"; s.TLS.Key = "k" }, "tls.client-ca: is required"},
 		{"unspecified to advertise", func(s *Server) {
 			s.TLS, s.Listen.GRPC = TLS{"c", "k", "a"}, "0.0.0.0:8502"
-		}, "advertise.grpc: 0.0.0.0:8502 is an address that nobody can connect to"},
+		}, "advertise.grpc: 0.0.0.0:8502 is not an address that clients can connect to"},
 		{"a host", func(s *Server) { s.HTTP.Hosts = []string{"registry.example.org", "10.0.0.9"} }, ""},
-		{"a URL as a host", func(s *Server) { s.HTTP.Hosts = []string{"https://a.example"} }, "http.hosts: \"https://a.example\" is not a host name"},
+		{"a URL as a host", func(s *Server) { s.HTTP.Hosts = []string{"https://a.example"} }, "http.hosts: \"https://a.example\" is not a valid host name"},
 		{"log level", func(s *Server) { s.Log.Level = "loud" }, "log.level: \"loud\" is not one of"},
 		{"TTL", func(s *Server) { s.DNS.TTL = 2 * 3600e9 }, "dns.ttl: 2h0m0s is not between"},
-		{"domain", func(s *Server) { s.DNS.Domain = "" }, "dns.domain: is missing"},
-		{"limit", func(s *Server) { s.Limits.Watches = 0 }, "limits.watches: 0 is less than 1"},
+		{"domain", func(s *Server) { s.DNS.Domain = "" }, "dns.domain: is required"},
+		{"limit", func(s *Server) { s.Limits.Watches = 0 }, "limits.watches: must be at least 1, got 0"},
 		{"collector", func(s *Server) { s.OTLP.Endpoint = "127.0.0.1:4317" }, "otlp.endpoint"},
 	}
 	for _, tt := range tests {
@@ -283,7 +283,7 @@ func TestWarnings(t *testing.T) {
 		t.Errorf("warnings %q", got)
 	}
 	s.Proxies = []string{"edge.example.org", "web.example.org=shop"}
-	if got := s.Warnings(); len(got) != 1 || !strings.HasPrefix(got[0], "proxies: edge.example.org may ask for the services of every tenant: write edge.example.org=TENANT") {
+	if got := s.Warnings(); len(got) != 1 || !strings.HasPrefix(got[0], "proxies: edge.example.org can request the services of every tenant: use edge.example.org=TENANT") {
 		t.Errorf("warnings %q", got)
 	}
 }
@@ -291,7 +291,7 @@ func TestWarnings(t *testing.T) {
 func TestCheck_WhatIsNoAddressIsNotReachable(t *testing.T) {
 	s := valid()
 	s.Listen.HTTP = "8500"
-	if err := s.Check(); err == nil || strings.Contains(err.Error(), "reachable from outside") {
+	if err := s.Check(); err == nil || strings.Contains(err.Error(), "reachable from other machines") {
 		t.Errorf("listen.http: 8500 gives %v", err)
 	}
 }

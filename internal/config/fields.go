@@ -68,80 +68,80 @@ func Changed(a, b Server) (keys []string) {
 func identityFields() []Field {
 	return []Field{
 		text("region", "region", "Name of the region.", func(s *Server) *string { return &s.Region }),
-		text("node", "node", "Name of this node, unique in the region.", func(s *Server) *string { return &s.Node }),
-		dataDir(file("data-dir", "data-dir", "Folder for the data of this node alone.", func(s *Server) *string { return &s.DataDir })),
+		text("node", "node", "Name of this node, unique within the region.", func(s *Server) *string { return &s.Node }),
+		dataDir(file("data-dir", "data-dir", "Directory for this node's data; it cannot be shared.", func(s *Server) *string { return &s.DataDir })),
 		{
 			Key: "members", Flag: "member", kind: kindMap,
-			Doc: "The nodes that found the region, later where to ask for its members; always this one too. Each with the host:port of its Raft port (a flag for each: NAME=HOST:PORT).",
+			Doc: "Founding nodes of the region, including this node, each with its Raft host:port. After the first start, they are used to discover the current members. Repeat the flag for each node: NAME=HOST:PORT.",
 			set: setMembers, get: getMembers,
 		},
-		text("role", "role", "What this node joins as: voter, or standby, which has all data and no vote until it takes the place of a dead voter.", func(s *Server) *string { return &s.Role }),
-		duration("standby.after", "standby-after", "How long a voter must be dead until this standby takes its place, at least 5s; 0s: never.", func(s *Server) *time.Duration { return &s.Standby.After }),
-		text("upgrade.finish", "upgrade-finish", "auto: the feature level rises once every node can do more; manual: it waits for an operator, and until then nodes can go back.", func(s *Server) *string { return &s.Upgrade.Finish }),
+		text("role", "role", "Role that this node joins with: voter or standby. A standby replicates all data but does not vote until it replaces a dead voter.", func(s *Server) *string { return &s.Role }),
+		duration("standby.after", "standby-after", "How long a voter must be dead before this standby replaces it, at least 5s; 0s disables replacement.", func(s *Server) *time.Duration { return &s.Standby.After }),
+		text("upgrade.finish", "upgrade-finish", "When the feature level is raised: auto (as soon as every node supports it) or manual (by an operator; until then, nodes can be downgraded).", func(s *Server) *string { return &s.Upgrade.Finish }),
 	}
 }
 
 func listenFields() []Field {
 	return []Field{
-		text("listen.http", "http", "HTTP/JSON API, metrics, /healthz and /readyz.", func(s *Server) *string { return &s.Listen.HTTP }),
-		text("listen.grpc", "grpc", "gRPC: native API, xDS, health and reflection.", func(s *Server) *string { return &s.Listen.GRPC }),
-		text("listen.dns", "dns", "DNS over UDP and TCP.", func(s *Server) *string { return &s.Listen.DNS }),
-		text("listen.raft", "raft", "Raft and node channel; empty: this node's address in members.", func(s *Server) *string { return &s.Listen.Raft }),
-		text("listen.federation", "federation", "Federation over UDP; opened when the region has an identity.", func(s *Server) *string { return &s.Listen.Federation }),
-		text("listen.probe", "probe", "Probe: a short fixed answer to whoever connects, for reachability checks.", func(s *Server) *string { return &s.Listen.Probe }),
-		text("listen.admin", "admin", "Admin: pprof. Loopback always.", func(s *Server) *string { return &s.Listen.Admin }),
-		text("advertise.http", "advertise-http", "host:port of the HTTP API as others reach it; empty: listen.http.", func(s *Server) *string { return &s.Advertise.HTTP }),
-		text("advertise.grpc", "advertise-grpc", "host:port of gRPC as others and proxies reach it; empty: listen.grpc.", func(s *Server) *string { return &s.Advertise.GRPC }),
-		text("advertise.federation", "advertise-federation", "host:port of the federation port as other regions reach it, UDP; empty: listen.federation.", func(s *Server) *string { return &s.Advertise.Federation }),
-		text("advertise.probe", "advertise-probe", "host:port of the probe listener as other regions reach it; empty: listen.probe, or the host of advertise.federation with its port where that names no address.", func(s *Server) *string { return &s.Advertise.Probe }),
+		text("listen.http", "http", "Listen address for the HTTP/JSON API, metrics, /healthz and /readyz.", func(s *Server) *string { return &s.Listen.HTTP }),
+		text("listen.grpc", "grpc", "Listen address for gRPC: native API, xDS, health and reflection.", func(s *Server) *string { return &s.Listen.GRPC }),
+		text("listen.dns", "dns", "Listen address for DNS over UDP and TCP.", func(s *Server) *string { return &s.Listen.DNS }),
+		text("listen.raft", "raft", "Listen address for Raft and node-to-node RPCs; if empty, this node's address in members.", func(s *Server) *string { return &s.Listen.Raft }),
+		text("listen.federation", "federation", "Listen address for federation over UDP; opened only if the region has an identity.", func(s *Server) *string { return &s.Listen.Federation }),
+		text("listen.probe", "probe", "Listen address for reachability probes, which receive a short fixed response.", func(s *Server) *string { return &s.Listen.Probe }),
+		text("listen.admin", "admin", "Listen address for pprof; must be a loopback address.", func(s *Server) *string { return &s.Listen.Admin }),
+		text("advertise.http", "advertise-http", "host:port at which clients reach the HTTP API; if empty, listen.http.", func(s *Server) *string { return &s.Advertise.HTTP }),
+		text("advertise.grpc", "advertise-grpc", "host:port at which clients and proxies reach gRPC; if empty, listen.grpc.", func(s *Server) *string { return &s.Advertise.GRPC }),
+		text("advertise.federation", "advertise-federation", "host:port (UDP) at which other regions reach the federation listener; if empty, listen.federation.", func(s *Server) *string { return &s.Advertise.Federation }),
+		text("advertise.probe", "advertise-probe", "host:port at which other regions reach the probe listener; if empty, listen.probe, with the host of advertise.federation if listen.probe is a wildcard address.", func(s *Server) *string { return &s.Advertise.Probe }),
 	}
 }
 
 func accessFields() []Field {
 	return []Field{
-		file("identity.dir", "identity-dir", "Folder with the region's identity, as `supercluster region init` made it; or name the four files.", func(s *Server) *string { return &s.Identity.Dir }),
-		file("identity.region", "identity-region", "File with the region's id, region.yaml.", func(s *Server) *string { return &s.Identity.Region }),
+		file("identity.dir", "identity-dir", "Directory with the region's identity, as created by supercluster region init; an alternative to the four file keys.", func(s *Server) *string { return &s.Identity.Dir }),
+		file("identity.region", "identity-region", "File with the region's ID (region.yaml).", func(s *Server) *string { return &s.Identity.Region }),
 		file("identity.feed-key", "identity-feed-key", "PEM file with the private key that signs the region's feed; mode 0600.", func(s *Server) *string { return &s.Identity.FeedKey }),
 		file("identity.ca-key", "identity-ca-key", "PEM file with the private key of the region's CA; mode 0600.", func(s *Server) *string { return &s.Identity.CAKey }),
 		file("identity.ca-cert", "identity-ca-cert", "PEM file with the certificate of the region's CA.", func(s *Server) *string { return &s.Identity.CACert }),
 		file("tls.cert", "tls-cert", "PEM file with the certificate chain of this node.", func(s *Server) *string { return &s.TLS.Cert }),
-		file("tls.key", "tls-key", "PEM file with its private key.", func(s *Server) *string { return &s.TLS.Key }),
-		file("tls.client-ca", "tls-client-ca", "PEM file with the CA of clients and of the other nodes.", func(s *Server) *string { return &s.TLS.ClientCA }),
-		file("secrets.key", "secrets-key", "File with the key that encrypts private keys of certificates in the store: 32 bytes in base64, the same on every node of the region; mode 0600.", func(s *Server) *string { return &s.Secrets.Key }),
-		file("backup.credentials", "backup-credentials", "File with the S3 endpoint and credentials for backup schedules, in place of the AWS_* variables; read at each use.", func(s *Server) *string { return &s.Backup.Credentials }),
-		boolean("backup.paused", "backup-paused", "Run no backup schedules: for a copy of a region that is restored as a drill.", func(s *Server) *bool { return &s.Backup.Paused }),
-		list("http.hosts", "http-host", "Further host names that HTTP is called by, as of a load balancer; addresses, localhost, this machine's name and those of advertise.* need none.", func(s *Server) *[]string { return &s.HTTP.Hosts }),
-		list("operators", "operator", "Certificate names (SANs) that may read and write everything.", func(s *Server) *[]string { return &s.Operators }),
-		list("readers", "reader", "Certificate names that may read everything.", func(s *Server) *[]string { return &s.Readers }),
-		list("proxies", "proxy", "Certificate names that receive configuration over xDS: NAME=TENANT or NAME=TENANT/NAMESPACE; NAME alone is for every tenant.", func(s *Server) *[]string { return &s.Proxies }),
-		list("authenticators", "authenticator", "Certificate names of supercluster auth, which follows consumers and registers itself: NAME=TENANT; NAME alone is for every tenant.", func(s *Server) *[]string { return &s.Authenticators }),
+		file("tls.key", "tls-key", "PEM file with the private key of this node.", func(s *Server) *string { return &s.TLS.Key }),
+		file("tls.client-ca", "tls-client-ca", "PEM file with the CA that verifies clients and other nodes.", func(s *Server) *string { return &s.TLS.ClientCA }),
+		file("secrets.key", "secrets-key", "File with the key that encrypts stored certificate private keys: 32 bytes in base64, the same on every node of the region; mode 0600.", func(s *Server) *string { return &s.Secrets.Key }),
+		file("backup.credentials", "backup-credentials", "File with the S3 endpoint and credentials for backup schedules, used instead of the AWS_* variables; read on every use.", func(s *Server) *string { return &s.Backup.Credentials }),
+		boolean("backup.paused", "backup-paused", "Do not run backup schedules, for example in a copy of a region that is restored for a drill.", func(s *Server) *bool { return &s.Backup.Paused }),
+		list("http.hosts", "http-host", "Additional host names accepted in HTTP requests, such as a load balancer's. IP addresses, localhost, this machine's name and the advertise.* hosts are always accepted.", func(s *Server) *[]string { return &s.HTTP.Hosts }),
+		list("operators", "operator", "Certificate names (SANs) with full read and write access.", func(s *Server) *[]string { return &s.Operators }),
+		list("readers", "reader", "Certificate names with full read access.", func(s *Server) *[]string { return &s.Readers }),
+		list("proxies", "proxy", "Certificate names that receive configuration over xDS: NAME=TENANT or NAME=TENANT/NAMESPACE; NAME alone grants every tenant.", func(s *Server) *[]string { return &s.Proxies }),
+		list("authenticators", "authenticator", "Certificate names for supercluster auth, which watches consumers and registers itself: NAME=TENANT; NAME alone grants every tenant.", func(s *Server) *[]string { return &s.Authenticators }),
 	}
 }
 
 func serviceFields() []Field {
 	return []Field{
-		text("dns.domain", "dns-domain", "Domain that DNS answers for.", func(s *Server) *string { return &s.DNS.Domain }),
-		list("dns.aliases", "dns-alias", "Further domains with the same names.", func(s *Server) *[]string { return &s.DNS.Aliases }),
-		duration("dns.ttl", "dns-ttl", "Time to live of answers, at most 1h; 0s makes clients ask each time.", func(s *Server) *time.Duration { return &s.DNS.TTL }),
-		number("dns.rate", "dns-rate", "UDP answers a second for one source; -1 is no limit, 0 the default.", func(s *Server) *int { return &s.DNS.Rate }),
+		text("dns.domain", "dns-domain", "Domain that the DNS server is authoritative for.", func(s *Server) *string { return &s.DNS.Domain }),
+		list("dns.aliases", "dns-alias", "Additional domains that serve the same names.", func(s *Server) *[]string { return &s.DNS.Aliases }),
+		duration("dns.ttl", "dns-ttl", "TTL of DNS responses, at most 1h; 0s disables client caching.", func(s *Server) *time.Duration { return &s.DNS.TTL }),
+		number("dns.rate", "dns-rate", "Maximum UDP responses per second to one source; -1 disables the limit, and 0 selects the default.", func(s *Server) *int { return &s.DNS.Rate }),
 		list("dns.trusted", "dns-trusted", "Addresses and networks of resolvers that are exempt from dns.rate and from the truncation of large UDP responses.", func(s *Server) *[]string { return &s.DNS.Trusted }),
-		boolean("health.allow-link-local", "health-allow-link-local", "Let checks connect to link-local and metadata addresses.", func(s *Server) *bool { return &s.Health.AllowLinkLocal }),
-		boolean("federation.copies", "federation-copies", "Send each change to regions 20 ms round trip and further a second time, so that a lost packet costs no round trip.", func(s *Server) *bool { return &s.Federation.Copies }),
-		number("limits.read-rate", "limits-read-rate", "Reads a second of one principal.", func(s *Server) *int { return &s.Limits.ReadRate }),
-		number("limits.write-rate", "limits-write-rate", "Writes a second of one principal.", func(s *Server) *int { return &s.Limits.WriteRate }),
-		number("limits.open-rate", "limits-open-rate", "Streams opened a second by one principal.", func(s *Server) *int { return &s.Limits.OpenRate }),
-		number("limits.watches", "limits-watches", "Watches of one principal open at once.", func(s *Server) *int { return &s.Limits.Watches }),
-		text("log.level", "log-level", "debug, info, warn or error.", func(s *Server) *string { return &s.Log.Level }),
-		text("log.format", "log-format", "text or json.", func(s *Server) *string { return &s.Log.Format }),
-		text("otlp.endpoint", "otlp-endpoint", "URL of an OTLP/gRPC collector for traces (http:// or https://); empty: none.", func(s *Server) *string { return &s.OTLP.Endpoint }),
-		text("otlp.sample", "otlp-sample", "Share of new traces to sample, from 0 to 1; a caller's own decision is kept. Empty: as OTEL_TRACES_SAMPLER says, by default all.", func(s *Server) *string { return &s.OTLP.Sample }),
+		boolean("health.allow-link-local", "health-allow-link-local", "Allow health checks to connect to link-local and metadata addresses.", func(s *Server) *bool { return &s.Health.AllowLinkLocal }),
+		boolean("federation.copies", "federation-copies", "Send each change twice to regions with a round-trip time of 20 ms or more, so that a lost packet does not cost a round trip.", func(s *Server) *bool { return &s.Federation.Copies }),
+		number("limits.read-rate", "limits-read-rate", "Maximum reads per second for each principal.", func(s *Server) *int { return &s.Limits.ReadRate }),
+		number("limits.write-rate", "limits-write-rate", "Maximum writes per second for each principal.", func(s *Server) *int { return &s.Limits.WriteRate }),
+		number("limits.open-rate", "limits-open-rate", "Maximum new streams per second for each principal.", func(s *Server) *int { return &s.Limits.OpenRate }),
+		number("limits.watches", "limits-watches", "Maximum concurrent watches for each principal.", func(s *Server) *int { return &s.Limits.Watches }),
+		text("log.level", "log-level", "Log level: debug, info, warn or error.", func(s *Server) *string { return &s.Log.Level }),
+		text("log.format", "log-format", "Log format: text or json.", func(s *Server) *string { return &s.Log.Format }),
+		text("otlp.endpoint", "otlp-endpoint", "URL of an OTLP/gRPC collector for traces (http:// or https://); if empty, traces are not exported.", func(s *Server) *string { return &s.OTLP.Endpoint }),
+		text("otlp.sample", "otlp-sample", "Fraction of new traces to sample, from 0 to 1; a caller's sampling decision is respected. If empty, OTEL_TRACES_SAMPLER applies, which samples all traces by default.", func(s *Server) *string { return &s.OTLP.Sample }),
 	}
 }
 
 // one is the value of a key that takes exactly one.
 func one(values []string) (string, error) {
 	if len(values) != 1 {
-		return "", fmt.Errorf("takes one value, not %d", len(values))
+		return "", fmt.Errorf("accepts one value, got %d", len(values))
 	}
 	return values[0], nil
 }
@@ -171,7 +171,7 @@ func number(key, flag, doc string, at func(*Server) *int) Field {
 				return err
 			}
 			if *at(s), err = strconv.Atoi(v); err != nil {
-				return fmt.Errorf("%q is not a whole number", v)
+				return fmt.Errorf("%q is not an integer", v)
 			}
 			return nil
 		},
@@ -188,7 +188,7 @@ func boolean(key, flag, doc string, at func(*Server) *bool) Field {
 				return err
 			}
 			if v != "true" && v != "false" {
-				return fmt.Errorf("%q is neither true nor false", v)
+				return fmt.Errorf("%q is not true or false", v)
 			}
 			*at(s) = v == "true"
 			return nil
@@ -222,7 +222,7 @@ func setMembers(s *Server, values []string) error {
 			return fmt.Errorf("%q is not NAME=HOST:PORT", v)
 		}
 		if _, twice := members[name]; twice {
-			return fmt.Errorf("names %q twice", name)
+			return fmt.Errorf("specifies %q twice", name)
 		}
 		members[name] = address
 	}

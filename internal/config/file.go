@@ -39,7 +39,7 @@ func parse(path string, data []byte) (*yaml.Node, error) {
 	case err != nil:
 		return nil, err
 	case len(documents) > 1:
-		return nil, fault.New(fault.Invalid, "%s: holds more than one document", path)
+		return nil, fault.New(fault.Invalid, "%s: contains more than one document", path)
 	case len(documents) == 0 || len(documents[0].Content) == 0: // nothing but comments
 		return nil, nil
 	}
@@ -65,7 +65,7 @@ func (r *reader) mapping(prefix string, n *yaml.Node) {
 		if n.Tag == "!!null" {
 			return // "listen:" with nothing below
 		}
-		r.problem(n, "%s must hold keys and values", orTop(prefix))
+		r.problem(n, "%s must be a mapping of keys to values", orTop(prefix))
 		return
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -75,7 +75,7 @@ func (r *reader) mapping(prefix string, n *yaml.Node) {
 			name = prefix + "." + name
 		}
 		if r.seen[name] {
-			r.problem(key, "%s stands there twice", name)
+			r.problem(key, "%s is specified twice", name)
 			continue
 		}
 		r.seen[name] = true
@@ -128,7 +128,7 @@ func (r *reader) field(f Field, n *yaml.Node) {
 	case f.kind == kindList && n.Kind == yaml.SequenceNode:
 		for _, item := range n.Content {
 			if item.Kind != yaml.ScalarNode {
-				r.problem(item, "%s: an item must be text", f.Key)
+				r.problem(item, "%s: each item must be a string", f.Key)
 				return
 			}
 			values = append(values, item.Value)
@@ -149,7 +149,7 @@ func (r *reader) field(f Field, n *yaml.Node) {
 
 // String says what a value of the kind is.
 func (k kind) String() string {
-	return [...]string{"text", "a number", "true or false", "a list", "a mapping of names to addresses"}[k]
+	return [...]string{"a string", "a number", "true or false", "a list", "a mapping of names to addresses"}[k]
 }
 
 func orTop(prefix string) string {

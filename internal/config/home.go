@@ -19,11 +19,11 @@ func Path(path string) (string, error) {
 	case !ok || name != "" && !below:
 		return path, nil
 	case name != "":
-		return "", fault.New(fault.Invalid, "%q is not looked up among users: write the whole path, or ./%s for a folder of that name", path, path)
+		return "", fault.New(fault.Invalid, "%q: ~user paths are not supported: use the full path, or ./%s for a directory with that name", path, path)
 	}
 	home, err := os.UserHomeDir()
 	if err != nil || home == "" {
-		return "", fault.New(fault.Invalid, "%q is in the home folder of the user, and HOME does not name one: write the whole path", path)
+		return "", fault.New(fault.Invalid, "%q refers to the home directory, but HOME is not set to one: use the full path", path)
 	}
 	return filepath.Join(home, rest), nil
 }

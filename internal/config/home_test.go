@@ -16,8 +16,8 @@ func TestPath(t *testing.T) {
 		{"/home/ann", "./~/b", "./~/b"},
 		{"/home/ann", "", ""},
 		{"/home/ann", "~notes.txt", "~notes.txt"},
-		{"/home/ann", "~bob/sc", `error: "~bob/sc" is not looked up among users: write the whole path, or ./~bob/sc for a folder of that name`},
-		{"", "~/sc", `error: "~/sc" is in the home folder of the user, and HOME does not name one: write the whole path`},
+		{"/home/ann", "~bob/sc", `error: "~bob/sc": ~user paths are not supported: use the full path, or ./~bob/sc for a directory with that name`},
+		{"", "~/sc", `error: "~/sc" refers to the home directory, but HOME is not set to one: use the full path`},
 		{"", "/sc", "/sc"},
 	} {
 		t.Setenv("HOME", tt.home)
@@ -48,7 +48,7 @@ func TestLoad_Home(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 	for _, f := range Fields() {
-		names := strings.Contains(f.Doc, "older ") || strings.Contains(f.Doc, "ile with")
+		names := strings.Contains(f.Doc, "irectory ") || strings.Contains(f.Doc, "ile with")
 		if err := f.set(&s, []string{"~bob/x"}); names && err == nil {
 			t.Errorf("%s takes ~bob/x", f.Key)
 		}

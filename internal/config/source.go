@@ -70,7 +70,7 @@ func readEnv(s *Server, env []string) (warnings []string, err error) {
 		i := slices.Index(names, name)
 		if i < 0 {
 			if near := nearestEnv(name, names); near != "" {
-				warnings = append(warnings, fmt.Sprintf("%s is not read; did you mean %s?", name, near))
+				warnings = append(warnings, fmt.Sprintf("%s is ignored; did you mean %s?", name, near))
 			}
 			continue
 		}
