@@ -86,19 +86,19 @@ func TestMetrics(t *testing.T) {
 
 const metricsPage = `# Metrics
 
-` + "`GET /metrics`" + ` of every server has these as Prometheus text, beside those of the Go runtime, of the process and of Dragonboat. One that has
-no value yet is left out. This page is made from what a server registers (` + "`go test ./cmd/supercluster -run TestMetrics -update`" + `).
+Every server exposes these metrics in the Prometheus text format at ` + "`GET /metrics`" + `, together with Go runtime, process and Dragonboat metrics.
+A metric that has no value yet is omitted. This page is generated from the registered metrics (` + "`go test ./cmd/supercluster -run TestMetrics -update`" + `).
 
-[alerts.yaml](alerts.yaml) has rules, [runbook.md](operations/runbook.md) what to do when they fire. They want one job for each region with all its nodes as targets, and
-no target labels named ` + "`region` or `node`" + `, which would rename those of the metrics. The instance label must
-stay the same when a node restarts; on Kubernetes, relabel it to the name of the pod, as the chart does:
+[alerts.yaml](alerts.yaml) contains alerting rules, and [runbook.md](operations/runbook.md) describes how to respond to them. The rules require one scrape job per region,
+with all of its nodes as targets, and no target labels named ` + "`region` or `node`" + `, because Prometheus would then rename the metrics' own labels. The instance label must
+stay the same when a node restarts; on Kubernetes, relabel it to the pod name, as the Helm chart does:
 
 ` + "```yaml" + `
 rule_files: [alerts.yaml]
 scrape_configs:
   - job_name: dc1
     static_configs: [{targets: ["10.0.0.1:8500", "10.0.0.2:8500", "10.0.0.3:8500"]}]
-    scheme: https # with tls.*; the certificate has a name that is listed among readers
+    scheme: https # with tls.*; a name in the certificate must be listed in readers
     tls_config: {ca_file: ca.pem, cert_file: prometheus.pem, key_file: prometheus.key}
 ` + "```" + `
 
