@@ -32,17 +32,17 @@ type scene struct {
 }
 
 var scenes = []scene{
-	{"demo", "what SuperCluster does, step by step: one region, then three, with Envoy and gRPC clients under load", 3 * time.Minute, demo.Scene},
-	{"inproc", "plans of faults, made from seeds, for three regions in one process", 0, inproc.Scene},
-	{"full", "the same for real processes: killed, stopped, cut off, with broken disks and clocks; as root", 0, full.Scene},
-	{"bugs", "whether the tests and the seeds find the seeded bugs", 0, bugs.Scene},
-	{"leaders", "leaders, and servers that Envoy is connected to, killed under load", 10 * time.Minute, leaders.Scene},
-	{"rates", "a global limit of 1,000 requests a second over three servers and two Envoys, while each server is killed in turn", 5 * time.Minute, rates.Scene},
-	{"members", "an upgrade from the released version, two nodes replaced, down to one and up to three, under load", 10 * time.Minute, leaders.MembersScene},
-	{"catch-up", "time and memory in which a new node catches up, with 100,000 records and a million", 30 * time.Minute, leaders.CatchUpScene},
-	{"power", "power losses of one server and of three at once, and changed bytes in the files of a replica; as root", 0, power.Scene},
-	{"regions", "a region lost, and one cut off, while Envoy and gRPC clients send requests; as root", 10 * time.Minute, regions.Scene},
-	{"federation", "servers of three regions killed, a region cut off while 100,000 keys change, and relays killed", 15 * time.Minute, federation.Scene},
+	{"demo", "a step-by-step tour: one region, then three, with Envoy and gRPC clients under load", 3 * time.Minute, demo.Scene},
+	{"inproc", "run seeded fault schedules against three regions in one process", 0, inproc.Scene},
+	{"full", "run the same schedules against real processes: kills, pauses, partitions, disk and clock faults; requires root", 0, full.Scene},
+	{"bugs", "check that the tests and the seeds detect the seeded bugs", 0, bugs.Scene},
+	{"leaders", "kill leaders and the servers that Envoy is connected to, under load", 10 * time.Minute, leaders.Scene},
+	{"rates", "enforce a global limit of 1,000 requests per second across three servers and two Envoys, while each server is killed in turn", 5 * time.Minute, rates.Scene},
+	{"members", "upgrade from the released version, replace two nodes, shrink to one node and grow to three, under load", 10 * time.Minute, leaders.MembersScene},
+	{"catch-up", "measure the time and memory that a new node needs to catch up with 100,000 and 1,000,000 records", 30 * time.Minute, leaders.CatchUpScene},
+	{"power", "cut the power of one server and of three at once, and corrupt the files of a replica; requires root", 0, power.Scene},
+	{"regions", "kill one region and partition another while Envoy and gRPC clients send requests; requires root", 10 * time.Minute, regions.Scene},
+	{"federation", "kill servers in three regions, partition a region while 100,000 keys change, and kill relays", 15 * time.Minute, federation.Scene},
 	{name: load.Backend, define: load.ServeBackend},
 	{name: load.Caller, define: load.Call},
 }
@@ -67,11 +67,11 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		}
 	}
 	list(out)
-	return fmt.Errorf("there is no scene %q", args[0])
+	return fmt.Errorf("unknown scenario %q", args[0])
 }
 
 func list(out io.Writer) {
-	fmt.Fprintln(out, "go run ./chaos SCENE [flags]; --help shows the flags of a scene.\n\nScenes:")
+	fmt.Fprintln(out, "go run ./chaos SCENARIO [flags]; --help lists the flags of a scenario.\n\nScenarios:")
 	for _, s := range scenes {
 		if s.about != "" {
 			fmt.Fprintf(out, "  %-11s %s\n", s.name, s.about)
@@ -88,7 +88,7 @@ func (s *scene) play(ctx context.Context, args []string) error {
 	}
 	_ = f.Parse(args) // it ends the process
 	if f.NArg() > 0 {
-		return fmt.Errorf("%s: %q is no flag", s.name, f.Arg(0))
+		return fmt.Errorf("%s: %q is not a valid flag", s.name, f.Arg(0))
 	}
 	if s.limit > 0 {
 		var cancel context.CancelFunc

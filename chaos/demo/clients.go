@@ -31,7 +31,7 @@ func (r *regions) registerEcho(ctx context.Context, i int) error {
 
 // startCaller starts a gRPC client in dc1, in a process of its own, from a bootstrap that the server makes.
 func (r *regions) startCaller(ctx context.Context) error {
-	r.say("20. A gRPC client, from a bootstrap that the server makes: it calls xds:///echo.")
+	r.say("20. Start a gRPC client with a generated bootstrap. It calls xds:///echo.")
 	bootstrap, err := r.in(ctx, "dc1", "proxy", "bootstrap", "client-1", "--grpc")
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (r *regions) startCaller(ctx context.Context) error {
 	if err := procs.WaitUntil(starting, "the gRPC client", served, client); err != nil {
 		return err
 	}
-	r.Check(true, "the gRPC client is served, %v after its start", time.Since(start).Round(time.Millisecond))
+	r.Check(true, "the gRPC client gets a response %v after it starts", time.Since(start).Round(time.Millisecond))
 	return nil
 }
 

@@ -18,7 +18,7 @@ func (d *demo) statusOf(ctx context.Context, path string) int {
 
 // limit has the servers count requests for all proxies.
 func (d *demo) limit(ctx context.Context) error {
-	d.say("14. Each client may ask for /old five times an hour, whichever proxy it comes by.")
+	d.say("14. Limit each client to five requests per hour for /old, across all proxies.")
 	if err := d.apply(ctx, `kind: limit
 name: old-path
 target: {kind: route, name: old-path}
@@ -36,14 +36,14 @@ rates: [{requests: 5, per: 1h, key: [client]}]
 		answers[d.statusOf(ctx, "/old/users/1")]++
 	}
 	passed, refused := answers[http.StatusOK], answers[http.StatusTooManyRequests]
-	d.Check(passed == 5 && refused == 3, "of 8 requests %d pass, and %d are answered 429", passed, refused)
+	d.Check(passed == 5 && refused == 3, "of 8 requests, %d pass and %d are rejected with 429", passed, refused)
 	_, err := d.cli(ctx, "delete", "limit", "old-path")
 	return err
 }
 
 // firewall refuses an SQL injection.
 func (d *demo) firewall(ctx context.Context) error {
-	d.say("15. A firewall with the core rules of OWASP.\n  $ supercluster waf &")
+	d.say("15. Start a firewall with the OWASP Core Rule Set.\n  $ supercluster waf &")
 	ports, err := procs.FreePorts(1)
 	if err != nil {
 		return err
@@ -57,12 +57,12 @@ func (d *demo) firewall(ctx context.Context) error {
 	}
 	const name, attack = "O'Brien", "' OR '1'='1"
 	search := func(text string) int { return d.statusOf(ctx, "/old/users?name="+url.QueryEscape(text)) }
-	if err := procs.WaitUntil(ctx, "a refused attack", func(context.Context) bool { return search(attack) == http.StatusForbidden }, p); err != nil {
+	if err := procs.WaitUntil(ctx, "a blocked attack", func(context.Context) bool { return search(attack) == http.StatusForbidden }, p); err != nil {
 		return err
 	}
-	d.Check(search(name) == http.StatusOK, "a search for %s is answered 403, one for %s passes", attack, name)
+	d.Check(search(name) == http.StatusOK, "a search for %s is rejected with 403, and a search for %s passes", attack, name)
 	events := ""
-	err = procs.WaitUntil(ctx, "its event", func(ctx context.Context) bool {
+	err = procs.WaitUntil(ctx, "the firewall event", func(ctx context.Context) bool {
 		events, _ = d.quietly(ctx, "waf", "events")
 		return strings.Contains(events, "942100")
 	}, p)

@@ -52,7 +52,7 @@ func (r *regions) in(ctx context.Context, site string, args ...string) (string, 
 }
 
 func (r *regions) begin(ctx context.Context) error {
-	r.say("17. Three regions, with one command.")
+	r.say("17. Start three regions with one command.")
 	ports, err := procs.FreePorts(1)
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (r *regions) begin(ctx context.Context) error {
 	if err := r.addresses(ctx); err != nil {
 		return err
 	}
-	r.Check(len(r.grpc) == len(sites), "%d regions serve, %v after their start", len(r.grpc), time.Since(start).Round(time.Millisecond))
+	r.Check(len(r.grpc) == len(sites), "%d regions are ready %v after they start", len(r.grpc), time.Since(start).Round(time.Millisecond))
 	for _, site := range sites {
 		if _, err := r.in(ctx, site, "placement", "put", "dc2/", "--home", "dc2"); err != nil {
 			return err
@@ -94,7 +94,7 @@ func freeOffset() (int, error) {
 			return offset, nil
 		}
 	}
-	return 0, errors.New("no free ports for three regions were found")
+	return 0, errors.New("cannot find free ports for three regions")
 }
 
 // portsAt are what the regions listen on at an offset.
@@ -132,7 +132,7 @@ func (r *regions) addresses(ctx context.Context) error {
 
 // serve starts an instance in each region.
 func (r *regions) serve(ctx context.Context) error {
-	r.say("18. A backend in each region, registered there as web (HTTP) and echo (gRPC), and a route to web.")
+	r.say("18. Register a backend in each region as web (HTTP) and echo (gRPC), and add a route to web.")
 	ports, err := procs.FreePorts(2 * len(sites))
 	if err != nil {
 		return err
@@ -159,7 +159,7 @@ func (r *regions) serve(ctx context.Context) error {
 	if err := procs.WaitUntil(coming, "the instances of all regions in dc1", known); err != nil {
 		return err
 	}
-	r.Check(true, "dc1 knows the instances of all three regions")
+	r.Check(true, "dc1 has the instances of all three regions")
 	return nil
 }
 
@@ -184,7 +184,7 @@ func (r *regions) equal(ctx context.Context, from time.Time) {
 		for err != nil && ctx.Err() == nil && time.Since(from) < 20*time.Second {
 			_, err = r.in(ctx, site, "federation", "verify", "--timeout", "5s")
 		}
-		r.Check(err == nil, "%s equals its sources by digest, %.1f s later", site, time.Since(from).Seconds())
+		r.Check(err == nil, "%s matches the digests of its sources after %.1f s", site, time.Since(from).Seconds())
 	}
 }
 
@@ -194,8 +194,8 @@ func (r *regions) dev(ctx context.Context, args ...string) error {
 }
 
 func (r *regions) local(ctx context.Context) error {
-	r.say("21. %d requests a second through Envoy, and as many gRPC calls, in dc1.", r.rate)
-	r.ownOnly(r.meanwhile(ctx, time.Now(), 2*time.Second, nil), "all are answered by dc1's own instance")
+	r.say("21. In dc1, send %d requests per second through Envoy and as many gRPC calls.", r.rate)
+	r.ownOnly(r.meanwhile(ctx, time.Now(), 2*time.Second, nil), "the instance in dc1 serves all requests")
 	return nil
 }
 
@@ -221,38 +221,38 @@ func (r *regions) back(b both, what string) {
 }
 
 func (r *regions) fail(ctx context.Context) error {
-	r.say("22. The instance of dc1 dies (kill -9), then starts again.")
+	r.say("22. Kill the instance in dc1 (kill -9), then restart it.")
 	from := time.Now()
 	if err := r.running[0].Kill(); err != nil {
 		return err
 	}
 	over := r.meanwhile(ctx, from, 3*time.Second, func() bool { return r.answered(from, 1, 2) })
-	r.Check(r.answered(from, 1, 2), "another region takes over, for both")
+	r.Check(r.answered(from, 1, 2), "both clients fail over to another region")
 	r.few(over)
 	from = time.Now()
 	if err := r.startBackend(0); err != nil {
 		return err
 	}
 	b := r.meanwhile(ctx, from, time.Second, func() bool { return r.answered(from, 0) })
-	r.back(b, "traffic comes back to dc1, and nothing fails")
+	r.back(b, "traffic returns to dc1, and no request fails")
 	return nil
 }
 
 func (r *regions) cut(ctx context.Context) error {
-	r.say("23. dc1 is cut from dc2 and dc3 for some seconds; both sides write.")
+	r.say("23. Partition dc1 from dc2 and dc3 for a few seconds, and write on both sides.")
 	from := time.Now()
 	if err := errors.Join(r.dev(ctx, "cut", "dc1", "dc2"), r.dev(ctx, "cut", "dc1", "dc3")); err != nil {
 		return err
 	}
 	for _, site := range sites[:2] {
 		_, err := r.in(ctx, site, "config", "put", site+"/limit", "10")
-		r.Check(err == nil, "%s writes what it is the home of", site)
+		r.Check(err == nil, "%s accepts writes to the records that it is the home of", site)
 	}
-	r.ownOnly(r.meanwhile(ctx, from, 6*time.Second, nil), "dc1 goes on serving its own clients")
-	r.Check(r.listed(ctx, "web", r.backends) == len(sites) && r.listed(ctx, "echo", r.echoes) == len(sites), "none of the instances that dc1 knows is removed")
+	r.ownOnly(r.meanwhile(ctx, from, 6*time.Second, nil), "dc1 continues to serve its own clients")
+	r.Check(r.listed(ctx, "web", r.backends) == len(sites) && r.listed(ctx, "echo", r.echoes) == len(sites), "dc1 keeps all of its known instances")
 	_, err := r.in(ctx, "dc1", "config", "get", "dc2/limit", "--level", "local")
 	_, other := r.in(ctx, "dc3", "config", "get", "dc1/limit", "--level", "local")
-	r.Check(err != nil && other != nil, "what the other side wrote is not there yet")
+	r.Check(err != nil && other != nil, "writes from the other side have not arrived yet")
 	if err := r.dev(ctx, "heal"); err != nil {
 		return err
 	}
@@ -270,12 +270,12 @@ func (r *regions) read(ctx context.Context, from time.Time) error {
 			}
 		}
 	}
-	r.Check(found == 6, "%d of 6 reads find what both sides wrote", found)
+	r.Check(found == 6, "%d of 6 reads return the writes from both sides", found)
 	return nil
 }
 
 func (r *regions) lose(ctx context.Context) error {
-	r.say("24. dc1 has no instance for a while, and the region that answers for it is lost with its instance.")
+	r.say("24. Stop the instance in dc1, then kill the failover region and its instance.")
 	from := time.Now()
 	if err := r.running[0].Kill(); err != nil {
 		return err
@@ -290,16 +290,16 @@ func (r *regions) lose(ctx context.Context) error {
 		return err
 	}
 	b := r.meanwhile(ctx, from, takesOver+time.Second, nil)
-	r.Check(r.answered(from, left), "%s takes over from %s, for both", sites[left], sites[lost])
+	r.Check(r.answered(from, left), "%s takes over from %s for both clients", sites[left], sites[lost])
 	r.few(b)
 	b.each(func(client string, c load.Counts) {
-		r.Check(c.Failed == 0 || c.LastFailure <= takesOver, "%s: none later than %v", client, takesOver)
+		r.Check(c.Failed == 0 || c.LastFailure <= takesOver, "%s: no failure later than %v", client, takesOver)
 	})
 	from = time.Now()
 	if err := errors.Join(r.dev(ctx, "start-region", sites[lost]), r.startBackend(lost), r.startBackend(0)); err != nil {
 		return err
 	}
 	b = r.meanwhile(ctx, from, time.Second, func() bool { return r.answered(from, 0) })
-	r.back(b, sites[lost]+" is back, dc1 serves its own clients again, and nothing fails")
+	r.back(b, sites[lost]+" has recovered, dc1 serves its own clients again, and no request fails")
 	return r.read(ctx, from)
 }

@@ -15,7 +15,7 @@ import (
 
 // rollBack writes a policy that refuses the requests of the load. It reaches one of two Envoys, and the servers take it back.
 func (d *demo) rollBack(ctx context.Context, step, envoy string) error {
-	d.say("%s A second Envoy, and a bad policy: it forgets GET. One Envoy tries it, and it is rolled back by itself.", step)
+	d.say("%s Start a second Envoy and roll out a bad policy that omits GET. One Envoy gets it as a canary, and it is rolled back automatically.", step)
 	second, err := d.secondEnvoy(ctx, envoy)
 	if err != nil {
 		return err
@@ -34,7 +34,7 @@ rollout: {steps: [5, 50, 100], wait: 1m, max_errors: 1}
 		return err
 	}
 	_, err = d.cli(ctx, "rollout", "status", "access", "shop", "--wait", "45s")
-	d.Check(err != nil && strings.Contains(err.Error(), "was rolled back"), "it is rolled back, after %v", time.Since(from).Round(time.Second))
+	d.Check(err != nil && strings.Contains(err.Error(), "was rolled back"), "the policy is rolled back after %v", time.Since(from).Round(time.Second))
 	out, err := d.quietly(ctx, "rollout", "status", "access", "shop")
 	if err != nil {
 		return err
@@ -51,8 +51,8 @@ rollout: {steps: [5, 50, 100], wait: 1m, max_errors: 1}
 		return c.Total > 0 && c.Failed == 0
 	})
 	hit, spared := canary.Between(from, time.Now()), other.Between(from, time.Now())
-	d.Check(err == nil && hit.Failed > 0, "the canary refused %d requests, and serves again", hit.Failed)
-	d.Check(spared.Total > 0 && spared.Failed == 0, "the other Envoy never had the policy: %d of its %d requests failed %s", spared.Failed, spared.Total, spared.Problem)
+	d.Check(err == nil && hit.Failed > 0, "the canary rejected %d requests and has recovered", hit.Failed)
+	d.Check(spared.Total > 0 && spared.Failed == 0, "the other Envoy never received the policy: %d of its %d requests failed %s", spared.Failed, spared.Total, spared.Problem)
 	return nil
 }
 

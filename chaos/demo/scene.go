@@ -16,8 +16,8 @@ import (
 // Scene plays the demo.
 func Scene(f *flag.FlagSet) func(context.Context) error {
 	d := &demo{Tally: tally.Tally{Out: os.Stdout, Good: "  ok  ", Bad: "  FAIL"}}
-	f.StringVar(&d.binary, "binary", "bin/supercluster", "the server to show")
-	envoy := f.String("envoy", "", "the Envoy to use; default: ENVOY_BIN, then .tools/bin/envoy, then PATH")
-	f.IntVar(&d.rate, "rate", 250, "requests per second of each client")
+	f.StringVar(&d.binary, "binary", "bin/supercluster", "server binary to run")
+	envoy := f.String("envoy", "", "Envoy binary to run; default: ENVOY_BIN, then .tools/bin/envoy, then PATH")
+	f.IntVar(&d.rate, "rate", 250, "requests per second for each client")
 	return func(ctx context.Context) error { return d.End(d.run(ctx, procs.FindEnvoy(*envoy, ".")), "demo:") }
 }

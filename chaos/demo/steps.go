@@ -48,7 +48,7 @@ func (d *demo) say(format string, args ...any) { fmt.Fprintf(d.Out, format+"\n",
 // run plays the steps in order.
 func (d *demo) run(ctx context.Context, envoy string) error {
 	if envoy == "" {
-		return fmt.Errorf("there is no Envoy: run `make tools`, or set ENVOY_BIN")
+		return fmt.Errorf("cannot find Envoy: run `make tools`, or set ENVOY_BIN")
 	}
 	for _, act := range []func(context.Context, string) error{d.firstAct, d.secondAct} {
 		if err := d.play(ctx, act, envoy); err != nil {
@@ -114,7 +114,7 @@ func (d *demo) quietly(ctx context.Context, args ...string) (string, error) {
 }
 
 func (d *demo) startRegion(ctx context.Context) error {
-	d.say("1. A region, with one command.")
+	d.say("1. Start a region with one command.")
 	ports, err := procs.FreePorts(7)
 	if err != nil {
 		return err
@@ -132,12 +132,12 @@ func (d *demo) startRegion(ctx context.Context) error {
 	if err := procs.WaitUntil(starting, "supercluster dev", ready, server); err != nil {
 		return err
 	}
-	d.Check(true, "supercluster dev serves, %v after its start", time.Since(start).Round(time.Millisecond))
+	d.Check(true, "supercluster dev is ready %v after it starts", time.Since(start).Round(time.Millisecond))
 	return nil
 }
 
 func (d *demo) startBackends(ctx context.Context) error {
-	d.say("2. Three HTTP backends, registered with a health check, and a route to them.")
+	d.say("2. Register three HTTP backends with health checks, and add a route to them.")
 	ports, err := procs.FreePorts(len(d.backends))
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func (d *demo) register(ctx context.Context, i int) error {
 }
 
 func (d *demo) startEnvoy(ctx context.Context, step, envoy string) error {
-	d.say(step + " Envoy, from a bootstrap that the server makes.")
+	d.say(step + " Start Envoy with a generated bootstrap.")
 	ports, err := procs.FreePorts(2)
 	if err != nil {
 		return err
@@ -200,7 +200,7 @@ func (d *demo) startEnvoy(ctx context.Context, step, envoy string) error {
 	if err := procs.WaitUntil(starting, "Envoy", serving, proxy); err != nil {
 		return err
 	}
-	d.Check(true, "Envoy serves the route, %v after its start", time.Since(start).Round(time.Millisecond))
+	d.Check(true, "Envoy serves the route %v after it starts", time.Since(start).Round(time.Millisecond))
 	return nil
 }
 
@@ -247,11 +247,11 @@ func (d *demo) counted(client string, c load.Counts) {
 	if c.Failed > 0 {
 		d.say("       last failure %v into the step: %s", c.LastFailure.Round(time.Millisecond), c.Problem)
 	}
-	d.Check(c.PerSecond() >= leastRate, "%sat least %d requests a second (%.0f)", checked, leastRate, c.PerSecond())
+	d.Check(c.PerSecond() >= leastRate, "%sat least %d requests per second (%.0f)", checked, leastRate, c.PerSecond())
 }
 
 func (d *demo) steady(ctx context.Context) error {
-	d.say("4. %d requests a second through Envoy.", d.rate)
+	d.say("4. Send %d requests per second through Envoy.", d.rate)
 	from := time.Now()
 	all := func() bool {
 		for _, address := range d.backends {
@@ -263,12 +263,12 @@ func (d *demo) steady(ctx context.Context) error {
 	}
 	c := d.during(ctx, from, 3*time.Second, all)
 	d.counted("", c)
-	d.Check(c.Failed == 0 && len(c.Backends) == 3, "all three backends answer and nothing fails")
+	d.Check(c.Failed == 0 && len(c.Backends) == 3, "all three backends respond, and no request fails")
 	return nil
 }
 
 func (d *demo) leave(ctx context.Context) error {
-	d.say("5. %s leaves gracefully: it drains, then its process ends.", id(0))
+	d.say("5. Shut down %s gracefully: drain it, then stop its process.", id(0))
 	from := time.Now()
 	if _, err := d.cli(ctx, "service", "deregister", "web", id(0), "--drain", "2s"); err != nil {
 		return err
@@ -279,14 +279,14 @@ func (d *demo) leave(ctx context.Context) error {
 	d.running[0].Stop()
 	c := d.during(ctx, from, 4*time.Second, nil)
 	d.counted("", c)
-	d.Check(c.Failed == 0, "no failed request on a graceful leave")
+	d.Check(c.Failed == 0, "no request fails during a graceful shutdown")
 	late := d.load.Between(ended, time.Now()).Backends[d.backends[0]]
-	d.Check(late == 0, "no request went to it after its process ended")
+	d.Check(late == 0, "no request is sent to it after its process stops")
 	return nil
 }
 
 func (d *demo) comeBack(ctx context.Context) error {
-	d.say("6. %s comes back.", id(0))
+	d.say("6. Restart %s.", id(0))
 	from := time.Now()
 	if err := d.startBackend(0); err != nil {
 		return err
@@ -296,14 +296,14 @@ func (d *demo) comeBack(ctx context.Context) error {
 	}
 	c := d.during(ctx, from, time.Second, func() bool { return d.load.Since(from, d.backends[0]) > 0 })
 	d.counted("", c)
-	d.Check(c.Backends[d.backends[0]] > 0, "it gets requests again")
-	d.Check(c.Failed == 0, "nothing fails meanwhile")
+	d.Check(c.Backends[d.backends[0]] > 0, "it receives requests again")
+	d.Check(c.Failed == 0, "no request fails during the restart")
 	return nil
 }
 
 func (d *demo) kill(ctx context.Context) error {
 	limit := interval*fall + time.Second
-	d.say("7. %s dies (kill -9), without a word.", id(1))
+	d.say("7. Kill %s without warning (kill -9).", id(1))
 	from := time.Now()
 	if err := d.running[1].Kill(); err != nil {
 		return err
@@ -315,30 +315,30 @@ func (d *demo) kill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.Check(strings.Contains(out, id(0)) && strings.Contains(out, id(2)) && strings.Contains(out, "critical"), "lookup shows it as critical and gives the others")
+	d.Check(strings.Contains(out, id(0)) && strings.Contains(out, id(2)) && strings.Contains(out, "critical"), "lookup shows it as critical and returns the other instances")
 	return nil
 }
 
 func (d *demo) restart(ctx context.Context) error {
-	d.say("8. %s starts again; nobody registers it, its check finds it.", id(1))
+	d.say("8. Restart %s without registering it again. Its health check detects the recovery.", id(1))
 	from := time.Now()
 	if err := d.startBackend(1); err != nil {
 		return err
 	}
 	c := d.during(ctx, from, time.Second, func() bool { return d.load.Since(from, d.backends[1]) > 0 })
 	d.counted("", c)
-	d.Check(c.Backends[d.backends[1]] > 0, "it gets requests again")
-	d.Check(c.Failed == 0, "nothing fails meanwhile")
+	d.Check(c.Backends[d.backends[1]] > 0, "it receives requests again")
+	d.Check(c.Failed == 0, "no request fails during the restart")
 	return nil
 }
 
 func (d *demo) ask(ctx context.Context) error {
-	d.say("9. The same answer by DNS and for the proxy.")
+	d.say("9. Query DNS and the proxy status for the same endpoints.")
 	out, err := d.cli(ctx, "proxy", "status", "edge-1")
 	if err != nil {
 		return err
 	}
-	d.Check(strings.Contains(out, "edge-1"), "the server shows the proxy and what it acknowledged")
+	d.Check(strings.Contains(out, "edge-1"), "the server lists the proxy and the versions that it acknowledged")
 	dig, err := exec.LookPath("dig")
 	if err != nil {
 		return d.withoutDig()

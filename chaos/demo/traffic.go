@@ -52,7 +52,7 @@ func (d *demo) exchange(ctx context.Context, address, path string) (int, string,
 
 // split gives a new version a tenth of the requests.
 func (d *demo) split(ctx context.Context) error {
-	d.say("10. %s becomes a new version, web-next, which gets a tenth of the requests.", id(2))
+	d.say("10. Turn %s into a new version, web-next, and send it 10%% of the requests.", id(2))
 	if _, err := d.cli(ctx, "service", "deregister", "web", id(2)); err != nil {
 		return err
 	}
@@ -73,14 +73,14 @@ backends: [{service: web, weight: 90}, {service: web-next, weight: 10}]
 	c := d.during(ctx, from, 4*time.Second, nil)
 	d.counted("", c)
 	share := 100 * float64(c.Backends[d.backends[2]]) / float64(c.Total)
-	d.Check(share > 5 && share < 16, "the new version gets a tenth (%.0f %%)", share) // 5 deviations of a thousand requests
-	d.Check(c.Failed == 0, "nothing fails")
+	d.Check(share > 5 && share < 16, "the new version receives about a tenth of the requests (%.0f %%)", share) // 5 deviations of a thousand requests
+	d.Check(c.Failed == 0, "no request fails")
 	return nil
 }
 
 // rewrite gives a service another path than clients ask for.
 func (d *demo) rewrite(ctx context.Context) error {
-	d.say("11. The service sees another path than the client asked for.")
+	d.say("11. Rewrite the request path before it reaches the service.")
 	if err := d.apply(ctx, `kind: route
 name: old-path
 hosts: [`+host+`]
@@ -96,13 +96,13 @@ rewrite: {prefix: `+load.PathAnswer+`}
 		got, _ = d.get(ctx, d.envoy, "/old/users/1")
 		return got == want
 	})
-	d.Check(got == want, "/old/users/1 is %s there", got)
+	d.Check(got == want, "/old/users/1 reaches the service as %s", got)
 	return nil
 }
 
 // leaveOut has an instance fail that its check finds healthy.
 func (d *demo) leaveOut(ctx context.Context) error {
-	d.say("12. %s answers with errors, although its check passes. Such answers are asked for again elsewhere, and the instance is left out.", id(0))
+	d.say("12. %s returns errors although its check passes. Envoy retries on another instance and ejects the failing instance.", id(0))
 	before, err := d.accepted(ctx)
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ outliers: {failures: 5, recovery: 30s}
 	d.counted("", c)
 	d.Check(c.Failed == 0, "no request fails")
 	late := d.load.Between(from.Add(2*time.Second), from.Add(3*time.Second))
-	d.Check(late.Backends[d.backends[0]] == 0 && late.Backends[d.backends[1]] > 0, "the other instance has its requests")
+	d.Check(late.Backends[d.backends[0]] == 0 && late.Backends[d.backends[1]] > 0, "the other instance receives its requests")
 	return nil
 }
 
@@ -167,7 +167,7 @@ func (d *demo) acceptsMore(ctx context.Context, before [2]string) error {
 
 // explain asks why a request got what it got.
 func (d *demo) explain(ctx context.Context) error {
-	d.say("13. Why did this request get that?")
+	d.say("13. Explain how a request is routed.")
 	out, err := d.cli(ctx, "explain", "route", "--host", host, "--path", "/old/users/1")
 	if err != nil {
 		return err
@@ -175,6 +175,6 @@ func (d *demo) explain(ctx context.Context) error {
 	for line := range strings.Lines(out) {
 		d.say("    %s", strings.TrimRight(line, "\n"))
 	}
-	d.Check(strings.Contains(out, "route old-path: web") && strings.Contains(out, "resilience web"), "the answer names the route and the policy")
+	d.Check(strings.Contains(out, "route old-path: web") && strings.Contains(out, "resilience web"), "the explanation includes the route and the policy")
 	return nil
 }
