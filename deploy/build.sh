@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Builds what users install: deploy/build.sh [archives] [packages] [image]
+# Builds the release artifacts: deploy/build.sh [archives] [packages] [image]
 #
 #   PLATFORMS   default: linux/amd64 linux/arm64, and for archives darwin/amd64 darwin/arm64
-#   DIST        where the files go; default dist
+#   DIST        output directory; default dist
 #   PGO         the profile, or off
-#   CA_BUNDLE   the public CAs of the image, for S3, OTLP and HTTPS checks; default: Mozilla's, from the pinned package certifi
+#   CA_BUNDLE   the public CAs in the image, for S3, OTLP and HTTPS checks; default: Mozilla's, from the pinned package certifi
 #
-# The bytes depend on the commit, the Go version and these settings, and not on time, folder, user or umask.
+# The output depends on the commit, the Go version and these settings, but not on the time, directory, user or umask.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Brings what deploy/build.sh needs into .tools/deploy. With --test also what deploy/test needs: that takes root on Debian or Ubuntu, and
+# Installs the tools for deploy/build.sh in .tools/deploy. --test adds the tools for deploy/test, which requires root on Debian or Ubuntu, and
 # micromamba unless helm and docker-compose are on the path.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -16,7 +16,7 @@ pip kubernetes-validate==1.37.0 'cyclonedx-python-lib[json-validation]==11.14.0'
 hash helm docker-compose 2>/dev/null || micromamba create -y -q -p "$tools/conda" -c conda-forge kubernetes-helm=4.2.0 docker-compose=5.5.1
 hash mmdebstrap runc umoci ip 2>/dev/null ||
 	{ apt-get update -qq && apt-get install -y -qq --no-install-recommends mmdebstrap debian-archive-keyring runc umoci iproute2; }
-# The system on which packages are tried.
+# The system on which packages are tested.
 if [ ! -d "$tools/debian" ]; then
 	rm -rf "$tools/debian.new"
 	unshare --mount --pid --fork --mount-proc \

@@ -1,9 +1,9 @@
-# Three regions of one node each on this machine, to try federation. docs/getting-started/install.md has the steps: prepare.sh, up, peer.sh.
+# Three single-node regions on this machine, for trying out federation. See docs/getting-started/install.md for the steps: prepare.sh, up, peer.sh.
 name: supercluster
 
 x-server: &server
   image: ${SUPERCLUSTER_IMAGE:-supercluster:local}
-  # With --bootstrap a deleted data folder becomes an empty region. That suits a trial only.
+  # With --bootstrap, a deleted data directory becomes an empty region. Do not use this in production.
   command: [server, --config, /etc/supercluster/server.yaml, --bootstrap]
   user: ${OWNER:?run ./prepare.sh first}
   read_only: true

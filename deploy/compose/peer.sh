@@ -1,6 +1,6 @@
 #!/bin/sh
-# Adds the contexts compose-eu, compose-us and compose-ap, makes the regions peers, and shares the namespace default with eu as its home.
-# It may be run again. EU, US and AP name other addresses than the published ports.
+# Adds the contexts compose-eu, compose-us and compose-ap, peers the regions, and federates the namespace default with eu as its home.
+# Safe to run again. Set EU, US and AP to use addresses other than the published ports.
 set -eu
 cd "$(dirname "$0")"
 tls=$PWD/state/tls

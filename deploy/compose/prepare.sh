@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes certificates, identities and configurations in ./state. What exists is kept.
+# Creates certificates, identities and configurations in ./state. Existing files are kept.
 set -eu
 cd "$(dirname "$0")"
 owner=$(id -u):$(id -g)
@@ -21,7 +21,7 @@ listen: {http: ":8500", grpc: ":8502", dns: ":8600", federation: ":8302", probe:
 advertise: {http: "$region:8500", grpc: "$region:8502", federation: "$region:8302"}
 tls: {cert: /etc/supercluster/n1.pem, key: /etc/supercluster/n1.key, client-ca: /etc/supercluster/ca.pem}
 identity: {dir: /etc/supercluster/identity}
-operators: [ops, ops@eu, ops@us, ops@ap] # also when another region forwards the call
+operators: [ops, ops@eu, ops@us, ops@ap] # includes calls forwarded by other regions
 readers: [n1]
 proxies: [edge=default]
 END

@@ -1,15 +1,15 @@
-# A region of one node that serves this machine only. The packages install this file as /etc/supercluster/server.yaml.
-# docs/configuration.md has every key. After a change: supercluster server validate --config FILE
+# A single-node region that serves only this machine. The packages install this file as /etc/supercluster/server.yaml.
+# See docs/configuration.md for all keys. After a change, run: supercluster server validate --config FILE
 
-# Choose both names before the first start: the data folder belongs to them.
+# Choose both names before the first start: they are recorded in the data directory.
 region: dc1
 node: n1
 
-# A local SSD. Every write waits for its fsync.
+# Use a local SSD: every write waits for an fsync.
 data-dir: /var/lib/supercluster
 
-# The nodes that found the region, with their Raft addresses. Three survive the loss of one; see docs/getting-started/day-one.md.
-# A region that is to grow later needs tls, and an address here that other machines reach.
+# The founding nodes and their Raft addresses. Three nodes tolerate one failure; see docs/getting-started/day-one.md.
+# To add nodes later, configure tls and use an address that other machines can reach.
 members:
   n1: 127.0.0.1:8300
 
@@ -19,16 +19,16 @@ listen:
   grpc: 127.0.0.1:8502 # command line, proxies
   dns: 127.0.0.1:8600
 
-# With tls every caller needs a certificate of client-ca, and the name in it decides the role; see docs/guides/tls.md.
+# With tls, every caller needs a certificate issued by client-ca, and its name determines the caller's role; see docs/guides/tls.md.
 #tls: {cert: /etc/supercluster/node.pem, key: /etc/supercluster/node.key, client-ca: /etc/supercluster/ca.pem}
 #operators: [ops]
 #readers: [prometheus]
 #proxies: [edge=default]
 
-# To exchange with other regions: make it with `supercluster region init`, before the first start.
+# Required for federation. Create it with `supercluster region init` before the first start.
 #identity: {dir: /etc/supercluster/identity}
 
-# To store certificates for gateways: 32 random bytes in base64, mode 0600.
+# Required to store gateway certificates: 32 random bytes in base64, mode 0600.
 #secrets: {key: /etc/supercluster/secrets.key}
 
 log:

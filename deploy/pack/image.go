@@ -63,7 +63,7 @@ func (i *image) manifest(path string, roots []byte) (object, error) {
 	}
 	arch := map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[head.Machine]
 	if arch == "" || head.Section(".interp") != nil {
-		return nil, errors.New("an image needs a static program for amd64 or arm64")
+		return nil, errors.New("an image requires a static binary for amd64 or arm64")
 	}
 	var layer bytes.Buffer
 	zipped, unzipped := gzip.NewWriter(&layer), sha256.New()

@@ -1,4 +1,4 @@
-# deploy/build.sh runs nfpm in a folder with these sources.
+# deploy/build.sh runs nfpm in a directory with these sources.
 name: supercluster
 arch: ${ARCH}
 version: ${PACKAGE_VERSION}
@@ -8,8 +8,8 @@ section: net
 maintainer: The SuperCluster Authors
 license: MIT
 description: |-
-  Service registry and mesh control plane for many datacenters
-  The server and its command line client, as one static program.
+  Service registry and service mesh control plane for multiple datacenters
+  The server and its command-line client in one static binary.
 contents:
   - {src: supercluster, dst: /usr/bin/supercluster, file_info: {mode: 0755}}
   - {src: package/supercluster.service, dst: /usr/lib/systemd/system/supercluster.service}

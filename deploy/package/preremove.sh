@@ -1,5 +1,5 @@
 #!/bin/sh
-# A removal is `remove` (deb) or 0 (rpm). During an upgrade the server runs on.
+# A removal is `remove` (deb) or 0 (rpm). The server keeps running during an upgrade.
 set -e
 case "$1" in
 remove | 0)

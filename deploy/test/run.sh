@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds a release for this machine's platform and tries it. Needs root. Arguments go to unittest: run.sh -k deb
-# DIST names a release that is built already.
+# Builds a release for this machine's platform and tests it. Requires root. Arguments are passed to unittest: run.sh -k deb
+# Set DIST to test a release that is already built.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 deploy/tools.sh --test

@@ -26,7 +26,7 @@ class Packages(unittest.TestCase):
         self.assertEqual("failed", machine.sh(unit("ActiveState")))
         # No retry: ready means that it serves.
         said = machine.sh(page("getting-started/install.md", "first") + "curl -fsS http://127.0.0.1:8500/readyz", "/root")
-        self.assertIn("may not enter the working folder", said)
+        self.assertIn("cannot access the working directory", said)
         self.assertIn(sh("supercluster version"), machine.sh(page("getting-started/install.md", "try")))
         self.assertEqual("supercluster", machine.sh(f"stat -c %U /proc/$({unit('MainPID')})"))
         # The boot does not wait for a node that finds no majority, and a shutdown still stops it.

@@ -1,4 +1,4 @@
-# One of three nodes, each in a zone of its own. docs/getting-started/day-one.md makes the files that are named here.
+# One of three nodes, each in its own zone. See docs/getting-started/day-one.md to create the referenced files.
 region: dc1
 node: n2
 data-dir: /var/lib/supercluster
@@ -10,7 +10,7 @@ listen:
   federation: 10.0.0.2:8302 # UDP, from other regions
   probe: 10.0.0.2:8303 # TCP, from other regions
 tls: {cert: /etc/supercluster/n2.pem, key: /etc/supercluster/n2.key, client-ca: /etc/supercluster/ca.pem}
-# These two are the same on every node of a region, and differ between regions.
+# These two must be the same on every node of a region and different in each region.
 identity: {dir: /etc/supercluster/identity}
 secrets: {key: /etc/supercluster/secrets.key}
 operators: [ops]

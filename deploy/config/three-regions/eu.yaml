@@ -1,4 +1,4 @@
-# The first node of region eu; n2 and n3 differ in node, listen and tls. Peers are not configured but invited: docs/guides/federation.md.
+# The first node of region eu; n2 and n3 differ in node, listen and tls. Peers are added by invitation; see docs/guides/federation.md.
 region: eu
 node: n1
 data-dir: /var/lib/supercluster
@@ -10,10 +10,10 @@ listen:
   federation: 10.1.0.1:8302 # UDP, from other regions
   probe: 10.1.0.1:8303 # TCP, from other regions
 tls: {cert: /etc/supercluster/n1.pem, key: /etc/supercluster/n1.key, client-ca: /etc/supercluster/ca.pem}
-# These two are the same on every node of a region, and differ between regions.
+# These two must be the same on every node of a region and different in each region.
 identity: {dir: /etc/supercluster/identity}
 secrets: {key: /etc/supercluster/secrets.key}
-# Those of the other regions may write here through their own, and adopt this region's names if it is lost.
+# Operators of the other regions can write here through their own region, and can adopt this region's records if it is lost.
 operators: [ops, ops@us, ops@ap]
 readers: [prometheus]
 proxies: [edge=default]

@@ -1,7 +1,7 @@
 {{- define "supercluster.config" -}}
 {{- $service := printf "%s.%s" .Release.Name .Release.Namespace -}}
 region: {{ .Values.region | quote }}
-# A folder below the volume's root belongs to the server's user.
+# A subdirectory of the volume is owned by the server's user.
 data-dir: /var/lib/supercluster/data
 members:
   {{- range until (int .Values.replicas) }}

@@ -1,5 +1,5 @@
 {{- if .Values.serviceMonitor.enabled }}
-{{- $secret := required "serviceMonitor.tlsSecret is missing: /metrics needs the certificate of a reader" .Values.serviceMonitor.tlsSecret | quote }}
+{{- $secret := required "serviceMonitor.tlsSecret is required: /metrics requires a reader certificate" .Values.serviceMonitor.tlsSecret | quote }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -14,7 +14,7 @@ spec:
     - port: metrics
       scheme: https
       interval: {{ .Values.serviceMonitor.interval }}
-      # Metrics of traffic have labels namespace and service of their own.
+      # Traffic metrics have their own namespace and service labels.
       honorLabels: true
       relabelings:
         - {targetLabel: job, replacement: {{ quote .Values.region }}}

@@ -35,7 +35,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{ include "supercluster.labels" . }}
 spec:
-  # Nodes answer DNS queries also while the region has no leader, when no pod is ready.
+  # Nodes serve DNS even while the region has no leader and no pod is ready.
   publishNotReadyAddresses: true
   selector: {{ include "supercluster.labels" . }}
   ports:

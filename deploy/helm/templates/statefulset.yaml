@@ -1,7 +1,7 @@
 {{- $labels := include "supercluster.labels" . }}
 {{- $domain := include "supercluster.domain" . }}
 {{- $identity := .Values.federation.identitySecret }}
-{{- $secrets := dict "tls" (required "tlsSecret is missing: see docs/getting-started/install.md" .Values.tlsSecret) "key" .Values.keySecret "backup" .Values.backupSecret }}
+{{- $secrets := dict "tls" (required "tlsSecret is required: see docs/getting-started/install.md" .Values.tlsSecret) "key" .Values.keySecret "backup" .Values.backupSecret }}
 {{- $confined := "{allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}" -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -12,7 +12,7 @@ metadata:
 spec:
   serviceName: {{ .Release.Name }}-nodes
   replicas: {{ .Values.replicas }}
-  # No pod is ready before a majority runs. Updates still go one by one.
+  # No pod is ready until a majority is running. Updates still proceed one pod at a time.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:
@@ -57,11 +57,11 @@ spec:
       {{- end }}
       containers:
         - name: server
-          image: {{ required "image is missing: name where you pushed the result of `make image`" .Values.image | quote }}
+          image: {{ required "image is required: specify the pushed image from `make image`" .Values.image | quote }}
           args:
             - server
             - --config=/etc/supercluster/server.yaml
-            # Safe at every start: the other nodes refuse one that lost its volume.
+            # Safe at every start: the other nodes reject a node that lost its volume.
             - --bootstrap
             - --node=$(POD)
             - --advertise-grpc=$(POD).{{ $domain }}:8502
@@ -85,7 +85,7 @@ spec:
             httpGet: {path: "/readyz{{ if eq (.Values.readiness | default "leader") "local" }}?local{{ end }}", port: https, scheme: HTTPS}
             periodSeconds: 5
             timeoutSeconds: 3
-          # HTTP opens when the node has caught up. A restart does not help one that waits for a majority, so it gets a day.
+          # HTTP opens when the node has caught up. Restarting does not help a node that is waiting for a quorum, so allow a day.
           startupProbe:
             httpGet: {path: /healthz, port: https, scheme: HTTPS}
             periodSeconds: 5
