@@ -78,7 +78,7 @@ func TestCallouts_InARegionThatIsAlone(t *testing.T) {
 			}
 			c := startCallout(t, d.all[1].config.Listen.GRPC, tt.command, tt.flag+file)
 			c.awaitLog(": registered", 1)
-			c.reload(file, "broken", "cannot be reloaded")
+			c.reload(file, "broken", "cannot reload a file")
 			c.reload(file, tt.text, ": reloaded")
 			for _, in := range instancesOf(ctx, t, dc2, service, 1) {
 				if _, err := dc2.registry.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{Service: service, Id: in.GetId()}); err != nil {

@@ -27,7 +27,7 @@ func TestDevControl_Errors(t *testing.T) {
 		text       string
 	}{
 		{"cut", "dc1", "dc9", fault.NotFound, "there are dc1, dc2"},
-		{"cut", "dc1", "dc1", fault.Invalid, "name two different regions"},
+		{"cut", "dc1", "dc1", fault.Invalid, "specify two different regions"},
 		{"kill-region", "dc9", "", fault.NotFound, "there are dc1, dc2"},
 		{"kill-region", "dc2", "", fault.Conflict, "supercluster dev start-region dc2"},
 		{"start-region", "dc9", "", fault.NotFound, "there are dc1, dc2"},

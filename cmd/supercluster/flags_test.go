@@ -45,7 +45,7 @@ func TestFlags_SpeakPlainly(t *testing.T) {
 			}
 			tried[kind]++
 			text, code := fails(t, append(path, "--"+f.Name+"=\"x")...)
-			if code != 2 || !strings.HasPrefix(text, "error: --"+f.Name+": ") || strings.Contains(text, "a value that it takes") {
+			if code != 2 || !strings.HasPrefix(text, "error: --"+f.Name+": ") || strings.Contains(text, "a valid value") {
 				t.Errorf("%s --%s of type %s: exit %d, %q", c.CommandPath(), f.Name, kind, code, text)
 			}
 		})
@@ -57,19 +57,19 @@ func TestFlags_SpeakPlainly(t *testing.T) {
 
 func TestFlags_WhatIsWrong(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
-		{"dev --regions x", "error: --regions: \"x\" is not a whole number below 9223372036854775808 (see `supercluster dev --help`)\n"},
+		{"dev --regions x", "error: --regions: \"x\" is not an integer below 9223372036854775808 (see `supercluster dev --help`)\n"},
 		{"dev --delay 5", "error: --delay: \"5\" is not a duration such as 500ms, 10s or 5m (see `supercluster dev --help`)\n"},
 		{"service register web --port 99999999999", "error: --port: \"99999999999\" is not a number from 0 to 4294967295 (see `supercluster service register --help`)\n"},
-		{"service register web --named-port a=b", "error: --named-port: \"a=b\" is not NAME=NUMBER, or several separated by commas (see `supercluster service register --help`)\n"},
+		{"service register web --named-port a=b", "error: --named-port: \"a=b\" is not NAME=NUMBER or a comma-separated list of such pairs (see `supercluster service register --help`)\n"},
 		{"service register web --meta a", "error: --meta: \"a\" is not KEY=VALUE (see `supercluster service register --help`)\n"},
-		{"service put web --meta a=1 --meta a=2", "error: --meta: names \"a\" twice (see `supercluster service put --help`)\n"},
-		{"service register web --named-port a=1,a=2", "error: --named-port: names \"a\" twice (see `supercluster service register --help`)\n"},
+		{"service put web --meta a=1 --meta a=2", "error: --meta: specifies \"a\" twice (see `supercluster service put --help`)\n"},
+		{"service register web --named-port a=1,a=2", "error: --named-port: specifies \"a\" twice (see `supercluster service register --help`)\n"},
 		{"config watch --from-revision -3", "error: --from-revision: \"-3\" is not a number from 0 to 18446744073709551615 (see `supercluster config watch --help`)\n"},
 		{"lookup web --no-forward=maybe", "error: --no-forward: \"maybe\" is not true or false (see `supercluster lookup --help`)\n"},
-		{"lookup web -o", "error: --output: is given without a value (see `supercluster lookup --help`)\n"},
-		{"lookup web --tag", "error: --tag: is given without a value (see `supercluster lookup --help`)\n"},
+		{"lookup web -o", "error: --output: requires a value (see `supercluster lookup --help`)\n"},
+		{"lookup web --tag", "error: --tag: requires a value (see `supercluster lookup --help`)\n"},
 		{"lookup -x", "error: unknown flag: -x (see `supercluster lookup --help`)\n"},
-		{"lookup ---x", "error: \"---x\" is no flag (see `supercluster lookup --help`)\n"},
+		{"lookup ---x", "error: \"---x\" is not a valid flag (see `supercluster lookup --help`)\n"},
 		{"lookup --tga v1", "error: unknown flag: --tga (did you mean --tag?)\n"},
 		{"lookup --qqqqqqqqq", "error: unknown flag: --qqqqqqqqq (see `supercluster lookup --help`)\n"},
 	} {
