@@ -1,37 +1,51 @@
 package cli
 
 import (
-	"bytes"
+	"io/fs"
 	"os"
+	"path"
 	"regexp"
+	"strings"
 	"testing"
 )
 
-// The records in docs/traffic/README.md can be applied as they stand there.
-func TestExamplesOfTraffic(t *testing.T) { checkExamples(t, "traffic/README.md") }
+// yamlExample matches a YAML code block that starts with a document for apply.
+var yamlExample = regexp.MustCompile("(?sm)^```yaml\n(kind: .*?)^```")
 
-func TestExamplesOfAuthentication(t *testing.T) { checkExamples(t, "traffic/authentication.md") }
-
-func checkExamples(t *testing.T, page string) {
-	text, err := os.ReadFile("../../../docs/" + page)
+// Every document in the YAML examples of the manual passes the validation that apply runs locally.
+func TestExamplesOfManual(t *testing.T) {
+	manual, found := os.DirFS("../../../docs"), map[string]int{}
+	err := fs.WalkDir(manual, ".", func(page string, _ fs.DirEntry, err error) error {
+		if err != nil || path.Ext(page) != ".md" {
+			return err
+		}
+		text, err := fs.ReadFile(manual, page)
+		found[path.Dir(page)] += checkExamples(t, page, string(text))
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	records := 0
-	for _, block := range regexp.MustCompile("(?s)```yaml\n(kind: .*?)```").FindAllSubmatch(text, -1) {
-		if bytes.Contains(block[1], []byte(" ...\n")) {
-			continue // something is to be filled in
+	if found["traffic"] < 25 {
+		t.Errorf("found only %d documents in docs/traffic", found["traffic"])
+	}
+}
+
+// checkExamples validates the examples of a page and returns the number of documents in them.
+func checkExamples(t *testing.T, page, text string) (found int) {
+	t.Helper()
+	for _, block := range yamlExample.FindAllStringSubmatch(text, -1) {
+		if strings.Contains(block[1], " ...\n") {
+			continue // it has a placeholder
 		}
-		docs, err := parseDocuments(page, block[1])
+		docs, err := parseDocuments(page, []byte(block[1]))
 		if err == nil {
 			_, err = prepare(&client{}, docs)
 		}
 		if err != nil {
 			t.Errorf("%v in\n%s", err, block[1])
 		}
-		records += len(docs)
+		found += len(docs)
 	}
-	if records < 5 {
-		t.Errorf("only %d records were found", records)
-	}
+	return found
 }

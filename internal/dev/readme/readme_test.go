@@ -75,12 +75,12 @@ func TestRegions(t *testing.T) {
 	run(t, "regions", "dev --regions 3 --delay 40ms", "dc2", "equal", "127.0.0.1", "20")
 }
 
-// So does "API gateway in ten minutes".
+// So do the commands of the API gateway quick start.
 func TestAPIGateway(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
-	typed(t, checkout(t, prepared(t, "curl", "python3")), os.Environ(), fmt.Sprintf(harness, "dev", commands(t, "docs/traffic/README.md", "gateway")),
+	typed(t, checkout(t, prepared(t, "curl", "python3")), os.Environ(), fmt.Sprintf(harness, "dev", commands(t, "docs/getting-started/api-gateway.md", "gateway")),
 		"a wrong key: 401", "the free plan: 200 200 200 429", "an injection: 403", "limit api")
 }
 
