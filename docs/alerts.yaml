@@ -7,7 +7,7 @@ groups:
         expr: min by (job) (supercluster_region_leaderless_seconds) > 10
         annotations:
           summary: "{{ $labels.job }} has had no leader for {{ $value | humanizeDuration }} and cannot accept writes"
-          runbook: docs/operations/runbook.md#a-region-has-no-leader
+          runbook: docs/operations/runbook.md#no-leader
       - alert: RegionQuorumAtRisk # as seen by the node that reaches the most other nodes
         expr: |
           max by (job) (sum by (job, instance) (supercluster_region_node_up{voting!="no"}))
@@ -17,54 +17,54 @@ groups:
         for: 1m
         annotations:
           summary: "If one more node of {{ $labels.job }} fails, the region cannot accept writes"
-          runbook: docs/operations/runbook.md#a-node-is-dead
+          runbook: docs/operations/runbook.md#node-down
       - alert: NodeDead # no other node reaches it
         expr: max by (job, node) (supercluster_region_node_up) == 0
         for: 1m
         annotations:
           summary: "No node of {{ $labels.job }} can reach {{ $labels.node }}"
-          runbook: docs/operations/runbook.md#a-node-is-dead
+          runbook: docs/operations/runbook.md#node-down
       - alert: NodeNotScraped # the target was a SuperCluster node within the last week
         expr: up == 0 and on (job, instance) last_over_time(supercluster_region_leaderless_seconds[7d])
         for: 2m
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
-          runbook: docs/operations/runbook.md#a-node-is-dead
+          runbook: docs/operations/runbook.md#node-down
       - alert: NodeNotReady
         expr: supercluster_api_ready == 0
         for: 1m
         annotations:
           summary: "/readyz of {{ $labels.instance }} returns 503"
-          runbook: docs/operations/runbook.md#a-node-is-not-ready
+          runbook: docs/operations/runbook.md#node-not-ready
       - alert: DiskFills
         expr: supercluster_region_disk_free_bytes < 2 * supercluster_region_disk_reserve_bytes
         for: 10m
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left; the region will soon reject writes that add data"
-          runbook: docs/operations/runbook.md#a-disk-is-full
+          runbook: docs/operations/runbook.md#disk-full
       - alert: DiskFull
         expr: max by (job) (supercluster_region_no_space) == 1
         annotations:
           summary: "The disk of a node of {{ $labels.job }} is full: the region rejects writes that add data"
-          runbook: docs/operations/runbook.md#a-disk-is-full
+          runbook: docs/operations/runbook.md#disk-full
       - alert: CertificateExpires # within a fifth of its lifetime, capped at 14 days
         expr: supercluster_certificate_expiry_seconds - time() < clamp_max(supercluster_certificate_lifetime_seconds / 5, 14 * 86400)
         for: 5m
         annotations:
           summary: "The {{ $labels.use }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          runbook: docs/operations/runbook.md#a-certificate-expires
+          runbook: docs/operations/runbook.md#certificate-expiring-or-rejected
       - alert: CertificateRefused
         expr: supercluster_certificate_refused == 1
         for: 5m
         annotations:
           summary: "The new certificate files of {{ $labels.instance }} cannot be loaded; the previous certificate remains in use"
-          runbook: docs/operations/runbook.md#a-certificate-expires
+          runbook: docs/operations/runbook.md#certificate-expiring-or-rejected
       - alert: UpgradeStopped # a node has supported a higher feature level than the region's for a day
         expr: max by (job) (supercluster_region_version_level) > max by (job) (supercluster_region_feature_level)
         for: 1d
         annotations:
           summary: "Some nodes of {{ $labels.job }} run an older version than the others"
-          runbook: docs/operations/runbook.md#an-upgrade-stopped-half-way
+          runbook: docs/operations/runbook.md#upgrade-incomplete
       - alert: ProxiesRejectChange
         expr: supercluster_xds_held_back > 0
         for: 5m
@@ -75,13 +75,13 @@ groups:
         expr: max without (instance) (supercluster_rollout_state{state="rolled_back"}) > 0
         annotations:
           summary: "The new version of {{ $labels.kind }} {{ $labels.name }} in {{ $labels.tenant }}/{{ $labels.namespace }} was rolled back"
-          runbook: docs/operations/runbook.md#a-rollout-was-rolled-back-or-waits
+          runbook: docs/operations/runbook.md#rollout-rolled-back-or-waiting
       - alert: RolloutWaits
         expr: max without (instance) (supercluster_rollout_state{state="waiting"}) > 0
         for: 15m
         annotations:
           summary: "The rollout of {{ $labels.kind }} {{ $labels.name }} in {{ $labels.tenant }}/{{ $labels.namespace }} is waiting: its step cannot pass or fail"
-          runbook: docs/operations/runbook.md#a-rollout-was-rolled-back-or-waits
+          runbook: docs/operations/runbook.md#rollout-rolled-back-or-waiting
   - name: supercluster-federation
     rules:
       - alert: FederationCopyOld # +Inf while unknown: from a start until the first contact with the peer
@@ -89,47 +89,47 @@ groups:
         for: 1m
         annotations:
           summary: "The data replicated from {{ $labels.region }} is {{ $value | humanizeDuration }} old"
-          runbook: docs/operations/runbook-federation.md#a-region-is-cut-off
+          runbook: docs/operations/runbook-federation.md#link-down
       - alert: FederationBehind
         expr: max by (job, region, class) (supercluster_federation_behind) > 1000 # reported by the leader, which can change
         for: 5m
         annotations:
           summary: "{{ $value }} records of class {{ $labels.class }} from {{ $labels.region }} have not been replicated yet"
-          runbook: docs/operations/runbook-federation.md#a-region-is-behind
+          runbook: docs/operations/runbook-federation.md#replication-lag
       - alert: FederationLinkDown
         expr: max by (job, region) (supercluster_federation_link_up) == 0
         for: 2m
         annotations:
           summary: "The link to {{ $labels.region }} is down: its data is relayed by another region or not replicated at all"
-          runbook: docs/operations/runbook-federation.md#a-region-is-cut-off
+          runbook: docs/operations/runbook-federation.md#link-down
       - alert: FederationRegionAway
         expr: supercluster_federation_region_state == 2
         for: 30s
         annotations:
           summary: "Region {{ $labels.region }} is unreachable and has the lowest failover priority"
-          runbook: docs/operations/runbook-federation.md#a-region-is-away-or-this-one-is-an-island
+          runbook: docs/operations/runbook-federation.md#region-unreachable-or-isolated
       - alert: FederationIsland
         expr: supercluster_federation_island == 1
         for: 30s
         annotations:
           summary: "This region cannot reach any other region"
-          runbook: docs/operations/runbook-federation.md#a-region-is-away-or-this-one-is-an-island
+          runbook: docs/operations/runbook-federation.md#region-unreachable-or-isolated
       - alert: FederationRegionFlaps
         expr: increase(supercluster_federation_region_turns_total{state="away"}[1h]) > 3
         annotations:
           summary: "Region {{ $labels.region }} repeatedly becomes unreachable"
-          runbook: docs/operations/runbook-federation.md#a-region-is-away-or-this-one-is-an-island
+          runbook: docs/operations/runbook-federation.md#region-unreachable-or-isolated
       - alert: FederationClockOff
         expr: abs(supercluster_federation_clock_offset_seconds) > 60
         for: 5m
         annotations:
           summary: "The clock of {{ $labels.region }}{{ $labels.node }} is off by {{ $value | humanizeDuration }}"
-          runbook: docs/operations/runbook-federation.md#a-clock-is-wrong
+          runbook: docs/operations/runbook-federation.md#clock-skew
       - alert: FederationLinkStalls
         expr: increase(supercluster_link_stalls_total[10m]) > 3
         annotations:
           summary: "Links are being reset because replication is stalled"
-          runbook: docs/operations/runbook-federation.md#a-region-is-cut-off
+          runbook: docs/operations/runbook-federation.md#link-down
       - alert: FederationPulledAnew
         expr: sum by (job, reason) (rate(supercluster_federation_repulls_total[10m])) > 0.2
         for: 10m
@@ -141,13 +141,13 @@ groups:
         for: 1m
         annotations:
           summary: "Two regions have the same name, so the name resolves to neither"
-          runbook: docs/operations/runbook-federation.md#two-regions-with-one-name
+          runbook: docs/operations/runbook-federation.md#duplicate-region-name
       - alert: FederationFenced
         expr: supercluster_federation_fence == 1
         for: 1m
         annotations:
           summary: "This region started with outdated data and is healing from its peers"
-          runbook: docs/operations/runbook-federation.md#a-region-came-back-from-an-old-backup-or-disk-image
+          runbook: docs/operations/runbook-federation.md#region-restored-from-old-data
       - alert: FederationHealed
         # Healing happens right after a start, possibly before the first scrape, so there may be no increase.
         expr: |
@@ -155,12 +155,12 @@ groups:
           or supercluster_federation_fences_total{kind="healing"} > 0 and on (job, instance) time() - process_start_time_seconds < 3600
         annotations:
           summary: "This region detected outdated data within the last hour: review the healing report"
-          runbook: docs/operations/runbook-federation.md#a-region-came-back-from-an-old-backup-or-disk-image
+          runbook: docs/operations/runbook-federation.md#region-restored-from-old-data
       - alert: FederationClone
         expr: supercluster_federation_fence == 2
         annotations:
           summary: "Another copy of this region is running; this copy exports nothing"
-          runbook: docs/operations/runbook-federation.md#two-copies-of-a-region-live-fence_clone
+          runbook: docs/operations/runbook-federation.md#cloned-region
       - alert: FederationQuarantine
         expr: supercluster_federation_quarantined > 0
         for: 15m
@@ -191,18 +191,18 @@ groups:
         for: 15m
         annotations:
           summary: "Backup schedule {{ $labels.schedule }} of {{ $labels.job }} is late ({{ $labels.type }})"
-          runbook: docs/operations/backup.md#metrics
+          runbook: docs/operations/backup.md#monitor-backups
       - alert: BackupScheduleFailing
         expr: max by (job, schedule) (supercluster_backup_schedule_problems) > 0
         for: 15m
         annotations:
           summary: "Backup schedule {{ $labels.schedule }} of {{ $labels.job }} is failing"
-          runbook: docs/operations/backup.md#metrics
+          runbook: docs/operations/backup.md#monitor-backups
       - alert: BackupFileLost
         expr: increase(supercluster_backup_schedule_losses_total[1h]) > 0
         annotations:
           summary: "A backup file of {{ $labels.job }} has disappeared"
-          runbook: docs/operations/backup.md#metrics
+          runbook: docs/operations/backup.md#monitor-backups
       - alert: BackupFailed
         expr: increase(supercluster_backup_failures_total[1h]) > 0
         annotations:

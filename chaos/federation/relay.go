@@ -17,7 +17,7 @@ import (
 const (
 	relayDelay  = 20 * time.Millisecond // one way, of every line
 	changeEvery = 20 * time.Millisecond
-	takeoverIn  = 6 * time.Second // what docs/guides/federation.md calls about 3 s, and as much for a machine that is busy
+	takeoverIn  = 6 * time.Second // the 3 s stated in docs/reference/federation.md, doubled for a busy machine
 	steadyFor   = 8 * time.Second // a relay that took a channel over keeps it for so long, and who was killed is pulled from again
 	relayKey    = "dc1/relay"
 )

@@ -97,7 +97,7 @@ class Packages(unittest.TestCase):
         report = typed("check")
         for want in "✓ members", "✓ ports", "✓ clock", "✓ certificates", "✓ backups", "support/node-n3/metrics.txt":
             self.assertIn(want, report)
-        self.assertIn("refused with exit code 2", typed("sizes", "reference/limits.md"))
+        self.assertIn("rejected with exit code 2", typed("sizes", "reference/limits.md"))
         nodes[0].sh("supercluster doctor --cert tls/prometheus.pem --key tls/prometheus.key", "/desk")
         nodes[2].sh("systemctl stop supercluster")
         self.assertEqual("success", nodes[2].sh(unit("Result")))
