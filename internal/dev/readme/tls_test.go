@@ -16,7 +16,7 @@ func TestTLS(t *testing.T) {
 	page := func(kind string) string { return commands(t, "docs/guides/tls.md", kind) }
 	script := tlsBegin + page("quickstart") + page("renewal") + tlsReloaded + page("three") + page("grpc") + page("end") + tlsEnd
 	typed(t, dir, []string{"PATH=" + path, "HOME=" + t.TempDir()}, script,
-		"hello from web", "edge-1", "certificate tls/n1.pem until 20", "the configuration of node n1 in region dc1 is valid", "all has ended")
+		"hello from web", "edge-1", "certificate tls/n1.pem valid until 20", "the configuration of node n1 in region dc1 is valid", "all has ended")
 }
 
 const (
