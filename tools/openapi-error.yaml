@@ -4,23 +4,23 @@
             properties:
                 kind:
                     type: string
-                    description: One word of the list in docs/reference/errors.md. Programs decide by it.
+                    description: The error kind, one of those listed in docs/reference/errors.md. Programs should use this field to distinguish errors.
                 message:
                     type: string
-                    description: What is wrong, for people.
+                    description: A human-readable description of the error.
                 field:
                     type: string
-                    description: The request field that is wrong.
+                    description: The request field that caused the error.
                 hint:
                     type: string
-                    description: What to do about it.
+                    description: A suggestion for how to fix the error.
                 revision:
                     type: string
-                    description: The oldest kept revision (compacted), the newest (future-revision), the current one (conflict) or the one to resume from (slow-consumer).
+                    description: Depending on the error kind, the oldest retained revision (compacted), the latest revision (future-revision), the current revision of the record (conflict) or the revision to resume from (slow-consumer).
                 request_id:
                     type: string
-                    description: The id of the request, as in the X-Request-Id header and the server's log.
+                    description: The request ID, which also appears in the X-Request-Id header and in the server log.
                 retry_after_seconds:
                     type: integer
-                    description: How long to wait before a retry.
-            description: Error is the body of every answer that is not a success.
+                    description: The number of seconds to wait before retrying.
+            description: Error is the body of every error response.

@@ -10,7 +10,7 @@ paths:
         get:
             tags:
                 - BackupService
-            description: ListScheduleStatus asks the leader how far each schedule is.
+            description: ListScheduleStatus returns the status of each schedule, as reported by the leader.
             operationId: BackupService_ListScheduleStatus
             responses:
                 "200":
@@ -29,7 +29,9 @@ paths:
         get:
             tags:
                 - ProxyService
-            description: 'MakeBootstrap answers what a client''s bootstrap must name: every node of the region.'
+            description: |-
+                MakeBootstrap returns the settings for a client's bootstrap configuration, including the
+                 address of every node in the region.
             operationId: ProxyService_MakeBootstrap
             responses:
                 "200":
@@ -48,7 +50,7 @@ paths:
         post:
             tags:
                 - ClusterService
-            description: Compact makes history before a revision unavailable to reads and watches.
+            description: Compact makes the history before a revision unavailable to reads and watches.
             operationId: ClusterService_Compact
             requestBody:
                 content:
@@ -73,6 +75,7 @@ paths:
         get:
             tags:
                 - ConfigService
+            description: ListConfigs lists the config entries in a namespace.
             operationId: ConfigService_ListConfigs
             parameters:
                 - name: tenant
@@ -89,17 +92,19 @@ paths:
                     type: string
                 - name: keys_only
                   in: query
-                  description: Leave the values out.
+                  description: Omits the values.
                   schema:
                     type: boolean
                 - name: count_only
                   in: query
-                  description: Answer only how many there are.
+                  description: Returns only the number of entries.
                   schema:
                     type: boolean
                 - name: revision
                   in: query
-                  description: Read as of this revision; 0 is the newest.
+                  description: |-
+                    Reads the state as of this revision.
+                     Default: the latest revision.
                   schema:
                     type: string
                 - name: read.consistency
@@ -109,28 +114,39 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -150,7 +166,7 @@ paths:
         get:
             tags:
                 - ConfigService
-            description: ListConfigHistory lists the versions that are kept, newest first.
+            description: ListConfigHistory lists the retained versions of an entry, newest first.
             operationId: ConfigService_ListConfigHistory
             parameters:
                 - name: tenant
@@ -163,12 +179,14 @@ paths:
                     type: string
                 - name: keys_only
                   in: query
-                  description: Leave the values out.
+                  description: Omits the values.
                   schema:
                     type: boolean
                 - name: limit
                   in: query
-                  description: At most this many; 0 is all that are kept (32).
+                  description: |-
+                    The maximum number of versions to return.
+                     Default: all retained versions (up to 32).
                   schema:
                     type: integer
                     format: uint32
@@ -179,29 +197,39 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
-                  description: With a page size the answer is one page, which also ends at 3 MiB. Without one, an answer of more than 3 MiB is rejected.
+                  description: |-
+                    If set, the response is one page of at most this many items and 3 MiB. If omitted, the request
+                     fails when the response would exceed 3 MiB.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -221,7 +249,7 @@ paths:
         post:
             tags:
                 - ConfigService
-            description: RollbackConfig writes the content of an older revision as a new one.
+            description: RollbackConfig writes the content of an earlier revision as a new version.
             operationId: ConfigService_RollbackConfig
             requestBody:
                 content:
@@ -246,6 +274,7 @@ paths:
         get:
             tags:
                 - ConfigService
+            description: GetConfig returns a config entry, optionally as of an earlier revision.
             operationId: ConfigService_GetConfig
             parameters:
                 - name: tenant
@@ -258,7 +287,9 @@ paths:
                     type: string
                 - name: revision
                   in: query
-                  description: Read as of this revision; 0 is the newest.
+                  description: |-
+                    Reads the state as of this revision.
+                     Default: the latest revision.
                   schema:
                     type: string
                 - name: read.consistency
@@ -268,19 +299,25 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
             responses:
@@ -299,6 +336,7 @@ paths:
         put:
             tags:
                 - ConfigService
+            description: PutConfig creates or replaces a config entry.
             operationId: ConfigService_PutConfig
             requestBody:
                 content:
@@ -322,6 +360,7 @@ paths:
         delete:
             tags:
                 - ConfigService
+            description: DeleteConfig deletes a config entry.
             operationId: ConfigService_DeleteConfig
             parameters:
                 - name: tenant
@@ -334,21 +373,27 @@ paths:
                     type: string
                 - name: expect_revision
                   in: query
+                  description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
                   schema:
                     type: string
                 - name: options.request_id
                   in: query
-                  description: 'Makes retries safe: a write with an id that was applied before answers as it did then. At most 64 bytes.'
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
                   schema:
                     type: string
                 - name: options.seen_revision
                   in: query
-                  description: The highest revision the client had seen when it first sent this request id.
+                  description: The highest revision that the client had seen when it first sent this request ID.
                   schema:
                     type: string
                 - name: options.message
                   in: query
-                  description: Why, for people and the audit; at most 1,024 bytes.
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
                   schema:
                     type: string
             responses:
@@ -368,7 +413,9 @@ paths:
         post:
             tags:
                 - RegistryService
-            description: ExplainRoute answers what proxies do with one request, by which route and policies.
+            description: |-
+                ExplainRoute reports how proxies handle a given request, including the matching route and the
+                 policies that apply.
             operationId: RegistryService_ExplainRoute
             requestBody:
                 content:
@@ -394,8 +441,9 @@ paths:
             tags:
                 - RegistryService
             description: |-
-                Explain answers the same as Lookup, with what led to it: the order of the regions, tiers and shares, and for each
-                 endpoint, used or not, the records that it is made of, where they were written, and how old this copy of them is.
+                Explain returns the result of Lookup together with its derivation: the order of the regions,
+                 the tiers and their traffic shares, and the records behind each used or excluded endpoint, with
+                 their source and age.
             operationId: RegistryService_Explain
             parameters:
                 - name: service
@@ -413,7 +461,9 @@ paths:
                     type: string
                 - name: port
                   in: query
-                  description: The named port; empty is the default port.
+                  description: |-
+                    The named port of the service.
+                     Default: the default port.
                   schema:
                     type: string
                 - name: tag
@@ -422,7 +472,7 @@ paths:
                     type: string
                 - name: zone
                   in: query
-                  description: The zone of the client; it orders localities.
+                  description: The zone of the client, which determines the order of localities.
                   schema:
                     type: string
                 - name: read.consistency
@@ -432,34 +482,42 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: region
                   in: query
-                  description: 'Only the endpoints of this region: its name, one of its aliases or its id. Empty is the plan.'
+                  description: |-
+                    Returns only the endpoints in the region with this name, alias or ID. If omitted, the normal
+                     failover order selects the endpoints.
                   schema:
                     type: string
                 - name: all_regions
                   in: query
-                  description: The endpoints of all regions, nearest first. Not together with `region`.
+                  description: Returns the endpoints of all regions, nearest first. Cannot be combined with `region`.
                   schema:
                     type: boolean
                 - name: instance
                   in: query
-                  description: Of the endpoints only those of this instance; empty is all. Tiers and regions are those of the whole plan.
+                  description: Returns only the endpoints of this instance. Tiers and regions are not filtered.
                   schema:
                     type: string
             responses:
@@ -479,7 +537,9 @@ paths:
         get:
             tags:
                 - FederationService
-            description: 'GetFederation tells how this region stands: its incarnation, its fence, its peers, and what is wrong.'
+            description: |-
+                GetFederation returns the federation status of this region: its incarnation, fence, peers and
+                 problems.
             operationId: FederationService_GetFederation
             responses:
                 "200":
@@ -499,8 +559,10 @@ paths:
             tags:
                 - AdoptionService
             description: |-
-                Adopt changes a placement and keeps its records. In the new home the copies become its own records; any other region follows that adoption.
-                 It answers when all records have passed. After a time-out the work goes on, and the same call waits again.
+                Adopt changes the home of a placement and keeps its records. In the new home, the imported
+                 copies become the region's own records; in any other region, the call follows that adoption. It
+                 returns when all records have been transferred. If it times out, the adoption continues, and
+                 repeating the call resumes waiting.
             operationId: AdoptionService_Adopt
             requestBody:
                 content:
@@ -525,7 +587,7 @@ paths:
         get:
             tags:
                 - FederationService
-            description: ListChannels lists the channels of this region and those that are imported, with position, lag and age.
+            description: ListChannels lists the exported and imported channels with their position, lag and age.
             operationId: FederationService_ListChannels
             responses:
                 "200":
@@ -543,7 +605,7 @@ paths:
         post:
             tags:
                 - FederationService
-            description: PutChannel makes a channel of this region, or changes its name, selector or audience.
+            description: PutChannel creates a channel of this region, or changes its name, selector or audience.
             operationId: FederationService_PutChannel
             requestBody:
                 content:
@@ -569,8 +631,8 @@ paths:
             tags:
                 - FederationService
             description: |-
-                SetRegionCost says what it costs this region to reach another, instead of the round trip as measured; without a cost,
-                 the round trip counts again.
+                SetRegionCost sets the cost of reaching another region, overriding the measured round-trip
+                 time. A request without a cost removes the override.
             operationId: FederationService_SetRegionCost
             requestBody:
                 content:
@@ -595,7 +657,7 @@ paths:
         post:
             tags:
                 - FederationService
-            description: PutImport says what of a peer's records is shown here.
+            description: PutImport selects which of a peer's records are visible in this region.
             operationId: FederationService_PutImport
             requestBody:
                 content:
@@ -620,7 +682,7 @@ paths:
         post:
             tags:
                 - FederationService
-            description: 'CreateInvitation makes an invitation for one region: used once, within its time.'
+            description: CreateInvitation creates a single-use, expiring invitation for another region.
             operationId: FederationService_CreateInvitation
             requestBody:
                 content:
@@ -645,7 +707,7 @@ paths:
         post:
             tags:
                 - FederationService
-            description: AcceptInvitation joins this region with the one that made the invitation.
+            description: AcceptInvitation peers this region with the region that created the invitation.
             operationId: FederationService_AcceptInvitation
             requestBody:
                 content:
@@ -670,6 +732,7 @@ paths:
         get:
             tags:
                 - FederationService
+            description: ListLinks lists the network links to peer regions.
             operationId: FederationService_ListLinks
             responses:
                 "200":
@@ -688,7 +751,7 @@ paths:
         post:
             tags:
                 - FederationService
-            description: RenameRegion gives this region another name; the old one stays an alias.
+            description: RenameRegion renames this region. The old name remains as an alias.
             operationId: FederationService_RenameRegion
             requestBody:
                 content:
@@ -713,6 +776,7 @@ paths:
         get:
             tags:
                 - FederationService
+            description: ListPeers lists the peers of this region.
             operationId: FederationService_ListPeers
             responses:
                 "200":
@@ -731,7 +795,7 @@ paths:
         delete:
             tags:
                 - FederationService
-            description: RemovePeer ends the exchange with a region; what was imported from it is no longer shown.
+            description: RemovePeer stops replication with a region and hides the records imported from it.
             operationId: FederationService_RemovePeer
             parameters:
                 - name: region
@@ -756,6 +820,7 @@ paths:
         get:
             tags:
                 - FederationService
+            description: ListPlacements lists placements.
             operationId: FederationService_ListPlacements
             parameters:
                 - name: tenant
@@ -779,8 +844,8 @@ paths:
             tags:
                 - FederationService
             description: |-
-                PutPlacement gives the placed records of a namespace with a prefix to a home. The empty prefix declares the namespace
-                 federated.
+                PutPlacement assigns a home region to the records of a namespace whose names start with a
+                 prefix. An empty prefix federates the namespace.
             operationId: FederationService_PutPlacement
             requestBody:
                 content:
@@ -805,6 +870,9 @@ paths:
         post:
             tags:
                 - FederationService
+            description: |-
+                DeletePlacement deletes a placement. Its names fall back to the placement with the next shorter
+                 prefix.
             operationId: FederationService_DeletePlacement
             requestBody:
                 content:
@@ -829,7 +897,7 @@ paths:
         get:
             tags:
                 - FederationService
-            description: ListQuarantine lists imported records that are kept and not shown, and why.
+            description: ListQuarantine lists the imported records that are stored but not visible, with the reason.
             operationId: FederationService_ListQuarantine
             parameters:
                 - name: limit
@@ -854,7 +922,9 @@ paths:
         get:
             tags:
                 - AdoptionService
-            description: ListSuperseded lists what former homes set aside when they returned. Versions that this region had imported are left out.
+            description: |-
+                ListSuperseded lists the records that former homes set aside when they reconnected. Versions
+                 that this region had already imported are omitted.
             operationId: AdoptionService_ListSuperseded
             parameters:
                 - name: tenant
@@ -867,11 +937,12 @@ paths:
                     type: string
                 - name: prefix
                   in: query
-                  description: Only names with this prefix.
+                  description: Includes only names with this prefix.
                   schema:
                     type: string
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -890,7 +961,7 @@ paths:
         delete:
             tags:
                 - AdoptionService
-            description: DiscardSuperseded deletes what this region has set aside.
+            description: DiscardSuperseded deletes the records that this region has set aside.
             operationId: AdoptionService_DiscardSuperseded
             parameters:
                 - name: tenant
@@ -903,7 +974,7 @@ paths:
                     type: string
                 - name: prefix
                   in: query
-                  description: Only names with this prefix.
+                  description: Includes only names with this prefix.
                   schema:
                     type: string
             responses:
@@ -923,7 +994,9 @@ paths:
         post:
             tags:
                 - FederationService
-            description: LinkTenant shows the records of a tenant of another region under a tenant of this one.
+            description: |-
+                LinkTenant makes the records of a tenant in another region visible under a tenant of this
+                 region.
             operationId: FederationService_LinkTenant
             requestBody:
                 content:
@@ -948,7 +1021,7 @@ paths:
         post:
             tags:
                 - FederationService
-            description: Unfence ends the fence of a region that found another living copy of itself.
+            description: Unfence lifts the fence of a region that detected a running clone of itself.
             operationId: FederationService_Unfence
             requestBody:
                 content:
@@ -973,7 +1046,9 @@ paths:
         post:
             tags:
                 - FederationService
-            description: Verify asks every source for the digest of its channels, and compares them with what is here at the same position.
+            description: |-
+                Verify requests the digest of each channel from its source region and compares it with the
+                 local digest at the same position.
             operationId: FederationService_Verify
             requestBody:
                 content:
@@ -998,7 +1073,9 @@ paths:
         post:
             tags:
                 - RegistryService
-            description: 'Heartbeat tells that the TTL checks of instances are alive. It is no Raft entry: only transitions are written.'
+            description: |-
+                Heartbeat renews the TTL checks of instances. Only status transitions are written to the Raft
+                 log.
             operationId: RegistryService_Heartbeat
             requestBody:
                 content:
@@ -1024,9 +1101,10 @@ paths:
             tags:
                 - RegistryService
             description: |-
-                RegisterInstance writes an instance and its checks in one transaction. Registering again replaces them.
-                 A check keeps its status as long as it asks the same: at another address or port of the instance, or with another type,
-                 path, port or host, it begins anew and the instance gets no traffic before it passes.
+                RegisterInstance writes an instance and its checks in one transaction, replacing any earlier
+                 registration. A check keeps its status if it probes the same target. If the address or port of
+                 the instance changes, or the type, path, port, host, TLS settings or datagram of the check, the
+                 status is reset and the instance receives no traffic until the check passes.
             operationId: RegistryService_RegisterInstance
             requestBody:
                 content:
@@ -1051,7 +1129,9 @@ paths:
         get:
             tags:
                 - RegistryService
-            description: Lookup answers what a client of this place would get for a service, and why.
+            description: |-
+                Lookup returns the endpoints that a client in this region would receive for a service, and the
+                 reason.
             operationId: RegistryService_Lookup
             parameters:
                 - name: service
@@ -1069,7 +1149,9 @@ paths:
                     type: string
                 - name: port
                   in: query
-                  description: The named port; empty is the default port.
+                  description: |-
+                    The named port of the service.
+                     Default: the default port.
                   schema:
                     type: string
                 - name: tag
@@ -1078,7 +1160,7 @@ paths:
                     type: string
                 - name: zone
                   in: query
-                  description: The zone of the client; it orders localities.
+                  description: The zone of the client, which determines the order of localities.
                   schema:
                     type: string
                 - name: read.consistency
@@ -1088,29 +1170,37 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: region
                   in: query
-                  description: 'Only the endpoints of this region: its name, one of its aliases or its id. Empty is the plan.'
+                  description: |-
+                    Returns only the endpoints in the region with this name, alias or ID. If omitted, the normal
+                     failover order selects the endpoints.
                   schema:
                     type: string
                 - name: all_regions
                   in: query
-                  description: The endpoints of all regions, nearest first. Not together with `region`.
+                  description: Returns the endpoints of all regions, nearest first. Cannot be combined with `region`.
                   schema:
                     type: boolean
             responses:
@@ -1130,6 +1220,7 @@ paths:
         get:
             tags:
                 - ClusterService
+            description: ListMembers lists the nodes of the region.
             operationId: ClusterService_ListMembers
             responses:
                 "200":
@@ -1148,8 +1239,8 @@ paths:
             tags:
                 - MemberService
             description: |-
-                AddMember gives the token with which a node joins, in addition to the members or in place of a dead one. It revokes an earlier
-                 token for that name.
+                AddMember returns a token with which a node can join the region, as an additional member or as
+                 the replacement for a dead one. It revokes any earlier token for the same name.
             operationId: MemberService_AddMember
             requestBody:
                 content:
@@ -1174,7 +1265,7 @@ paths:
         delete:
             tags:
                 - MemberService
-            description: RemoveMember takes a node out of the region for good, and revokes the token for its name.
+            description: RemoveMember permanently removes a node from the region and revokes the token for its name.
             operationId: MemberService_RemoveMember
             parameters:
                 - name: name
@@ -1199,7 +1290,7 @@ paths:
         post:
             tags:
                 - MemberService
-            description: PromoteMember makes a standby a voter.
+            description: PromoteMember promotes a standby to a voter.
             operationId: MemberService_PromoteMember
             parameters:
                 - name: name
@@ -1230,15 +1321,21 @@ paths:
         get:
             tags:
                 - ProxyService
+            description: ListProxies lists the connected xDS clients.
             operationId: ProxyService_ListProxies
             parameters:
                 - name: page_size
                   in: query
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -1258,6 +1355,7 @@ paths:
         get:
             tags:
                 - ProxyService
+            description: GetProxy returns the connected xDS clients with the given ID.
             operationId: ProxyService_GetProxy
             parameters:
                 - name: id
@@ -1283,9 +1381,9 @@ paths:
             tags:
                 - ResourceService
             description: |-
-                ApplyResources writes documents in one transaction: all of them or none. They must have one
-                 home, and one tenant if that home is another region. Tenants, namespaces, placements and backup
-                 schedules are written with PutResource. Warnings come from CheckResources.
+                ApplyResources writes documents atomically in one transaction. They must have the same home
+                 and, if that is another region, the same tenant. Use PutResource for tenants, namespaces,
+                 placements and backup schedules, and CheckResources to obtain warnings.
             operationId: ResourceService_ApplyResources
             requestBody:
                 content:
@@ -1338,7 +1436,9 @@ paths:
         get:
             tags:
                 - ResourceService
-            description: 'ListResourceHistory lists the versions that are kept, newest first: the last 32, and deletions among them.'
+            description: |-
+                ListResourceHistory lists the last 32 versions of a resource, including deletions, newest
+                 first.
             operationId: ResourceService_ListResourceHistory
             parameters:
                 - name: kind
@@ -1360,7 +1460,9 @@ paths:
                     type: string
                 - name: limit
                   in: query
-                  description: At most this many; 0 is all that are kept.
+                  description: |-
+                    The maximum number of versions to return.
+                     Default: all retained versions (up to 32).
                   schema:
                     type: integer
                     format: uint32
@@ -1371,29 +1473,39 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
-                  description: With a page size the answer is one page, which also ends at 3 MiB. Without one, an answer of more than 3 MiB is rejected.
+                  description: |-
+                    If set, the response is one page of at most this many items and 3 MiB. If omitted, the request
+                     fails when the response would exceed 3 MiB.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -1414,8 +1526,8 @@ paths:
             tags:
                 - ResourceService
             description: |-
-                RollbackResource writes what a kept version says as a new one, also of a resource that was deleted since. It is judged
-                 as any write of today.
+                RollbackResource writes a retained version as a new version, even if the resource has since
+                 been deleted. The write is validated like any other.
             operationId: ResourceService_RollbackResource
             parameters:
                 - name: kind
@@ -1446,7 +1558,7 @@ paths:
         get:
             tags:
                 - ResourceService
-            description: WatchResources streams the changes of one kind, as WatchService.Watch does.
+            description: WatchResources streams the changes to one kind, in the same way as WatchService.Watch.
             operationId: ResourceService_WatchResources
             parameters:
                 - name: kind
@@ -1464,24 +1576,27 @@ paths:
                     type: string
                 - name: prefix
                   in: query
-                  description: Only names with this prefix.
+                  description: Includes only names with this prefix.
                   schema:
                     type: string
                 - name: from_revision
                   in: query
-                  description: First revision wanted; 0 starts after the newest.
+                  description: The first revision to report. 0 starts after the current revision.
                   schema:
                     type: string
                 - name: progress
                   in: query
-                  description: Send a progress mark at least this often when idle, 1 s to 10 min; default 30 s.
+                  description: |-
+                    The maximum interval between progress notifications on an idle watch.
+                     Default: 30s.
+                     Limit: 1s to 10m.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: from_incarnation
                   in: query
-                  description: 'The incarnation of the region in which the client saw what is before `from_revision`; 0: it does not know.'
+                  description: The incarnation in which the client observed the state before `from_revision`. 0 if unknown.
                   schema:
                     type: string
             responses:
@@ -1501,7 +1616,7 @@ paths:
         put:
             tags:
                 - ResourceService
-            description: 'PutResource writes a resource whole: fields that are left out are cleared.'
+            description: PutResource creates or replaces a resource. Omitted fields are cleared.
             operationId: ResourceService_PutResource
             requestBody:
                 content:
@@ -1526,6 +1641,7 @@ paths:
         get:
             tags:
                 - ResourceService
+            description: GetResource returns a resource, optionally as of an earlier revision.
             operationId: ResourceService_GetResource
             parameters:
                 - name: kind
@@ -1547,7 +1663,9 @@ paths:
                     type: string
                 - name: revision
                   in: query
-                  description: Read as of this revision; 0 is the newest.
+                  description: |-
+                    Reads the state as of this revision.
+                     Default: the latest revision.
                   schema:
                     type: string
                 - name: read.consistency
@@ -1557,19 +1675,25 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
             responses:
@@ -1588,6 +1712,7 @@ paths:
         delete:
             tags:
                 - ResourceService
+            description: DeleteResource deletes a resource.
             operationId: ResourceService_DeleteResource
             parameters:
                 - name: kind
@@ -1609,26 +1734,34 @@ paths:
                     type: string
                 - name: expect_revision
                   in: query
+                  description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
                   schema:
                     type: string
                 - name: options.request_id
                   in: query
-                  description: 'Makes retries safe: a write with an id that was applied before answers as it did then. At most 64 bytes.'
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
                   schema:
                     type: string
                 - name: options.seen_revision
                   in: query
-                  description: The highest revision the client had seen when it first sent this request id.
+                  description: The highest revision that the client had seen when it first sent this request ID.
                   schema:
                     type: string
                 - name: options.message
                   in: query
-                  description: Why, for people and the audit; at most 1,024 bytes.
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
                   schema:
                     type: string
                 - name: force
                   in: query
-                  description: As in PutResourceRequest.
+                  description: |-
+                    Allows a placement change that hides visible records. Without it, such a request is rejected
+                     with the number of affected records.
                   schema:
                     type: boolean
             responses:
@@ -1648,6 +1781,7 @@ paths:
         get:
             tags:
                 - ResourceService
+            description: ListResources lists the resources of one kind.
             operationId: ResourceService_ListResources
             parameters:
                 - name: kind
@@ -1665,7 +1799,7 @@ paths:
                     type: string
                 - name: prefix
                   in: query
-                  description: Only names with this prefix.
+                  description: Includes only names with this prefix.
                   schema:
                     type: string
                 - name: read.consistency
@@ -1675,30 +1809,39 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
-                  description: At most this many; 0 means 500, the limit is 5,000.
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
-                  description: '`next_page_token` of the answer before.'
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -1718,7 +1861,7 @@ paths:
         get:
             tags:
                 - RolloutService
-            description: ListRollouts shows the last rollout of each policy of a namespace.
+            description: ListRollouts returns the latest rollout of each policy in a namespace.
             operationId: RolloutService_ListRollouts
             parameters:
                 - name: tenant
@@ -1731,12 +1874,12 @@ paths:
                     type: string
                 - name: kind
                   in: query
-                  description: 'A kind of traffic policies; empty: all.'
+                  description: Returns only the rollouts of this kind of traffic policy.
                   schema:
                     type: string
                 - name: name
                   in: query
-                  description: 'Of one policy of that kind; empty: all.'
+                  description: Returns only the rollout of the policy with this name and `kind`.
                   schema:
                     type: string
                 - name: read.consistency
@@ -1746,28 +1889,39 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -1787,7 +1941,9 @@ paths:
         post:
             tags:
                 - RolloutService
-            description: ControlRollout stops, promotes, retries or discards a rollout. The caller must be allowed to write the policy.
+            description: |-
+                ControlRollout stops, promotes, retries or discards a rollout. The caller must be authorized to
+                 write the policy.
             operationId: RolloutService_ControlRollout
             parameters:
                 - name: kind
@@ -1823,6 +1979,7 @@ paths:
         get:
             tags:
                 - RegistryService
+            description: ListRoutes lists the routes in a namespace.
             operationId: RegistryService_ListRoutes
             parameters:
                 - name: tenant
@@ -1840,28 +1997,39 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -1881,6 +2049,7 @@ paths:
         get:
             tags:
                 - RegistryService
+            description: GetRoute returns a route.
             operationId: RegistryService_GetRoute
             parameters:
                 - name: name
@@ -1903,19 +2072,25 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
             responses:
@@ -1934,6 +2109,7 @@ paths:
         delete:
             tags:
                 - RegistryService
+            description: DeleteRoute deletes a route.
             operationId: RegistryService_DeleteRoute
             parameters:
                 - name: name
@@ -1951,21 +2127,27 @@ paths:
                     type: string
                 - name: expect_revision
                   in: query
+                  description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
                   schema:
                     type: string
                 - name: options.request_id
                   in: query
-                  description: 'Makes retries safe: a write with an id that was applied before answers as it did then. At most 64 bytes.'
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
                   schema:
                     type: string
                 - name: options.seen_revision
                   in: query
-                  description: The highest revision the client had seen when it first sent this request id.
+                  description: The highest revision that the client had seen when it first sent this request ID.
                   schema:
                     type: string
                 - name: options.message
                   in: query
-                  description: Why, for people and the audit; at most 1,024 bytes.
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
                   schema:
                     type: string
             responses:
@@ -1985,6 +2167,7 @@ paths:
         put:
             tags:
                 - RegistryService
+            description: PutRoute creates or replaces a route.
             operationId: RegistryService_PutRoute
             parameters:
                 - name: route.name
@@ -2015,6 +2198,7 @@ paths:
         get:
             tags:
                 - RegistryService
+            description: ListServices lists the services in a namespace.
             operationId: RegistryService_ListServices
             parameters:
                 - name: tenant
@@ -2027,7 +2211,7 @@ paths:
                     type: string
                 - name: tag
                   in: query
-                  description: Only services that have an instance with this tag.
+                  description: Returns only services that have an instance with this tag.
                   schema:
                     type: string
                 - name: read.consistency
@@ -2037,28 +2221,39 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -2078,6 +2273,7 @@ paths:
         get:
             tags:
                 - RegistryService
+            description: GetService returns the definition and the instances of a service.
             operationId: RegistryService_GetService
             parameters:
                 - name: name
@@ -2100,29 +2296,39 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
-                  description: With a page size the answer is one page, which also ends at 3 MiB. Without one, an answer of more than 3 MiB is rejected.
+                  description: |-
+                    If set, the response is one page of at most this many items and 3 MiB. If omitted, the request
+                     fails when the response would exceed 3 MiB.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -2141,7 +2347,7 @@ paths:
         delete:
             tags:
                 - RegistryService
-            description: DeleteService removes the definition; instances stay.
+            description: DeleteService deletes a service definition. The instances remain registered.
             operationId: RegistryService_DeleteService
             parameters:
                 - name: name
@@ -2159,21 +2365,27 @@ paths:
                     type: string
                 - name: expect_revision
                   in: query
+                  description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
                   schema:
                     type: string
                 - name: options.request_id
                   in: query
-                  description: 'Makes retries safe: a write with an id that was applied before answers as it did then. At most 64 bytes.'
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
                   schema:
                     type: string
                 - name: options.seen_revision
                   in: query
-                  description: The highest revision the client had seen when it first sent this request id.
+                  description: The highest revision that the client had seen when it first sent this request ID.
                   schema:
                     type: string
                 - name: options.message
                   in: query
-                  description: Why, for people and the audit; at most 1,024 bytes.
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
                   schema:
                     type: string
             responses:
@@ -2193,6 +2405,7 @@ paths:
         put:
             tags:
                 - RegistryService
+            description: PutService creates or replaces a service definition.
             operationId: RegistryService_PutService
             parameters:
                 - name: service.name
@@ -2223,6 +2436,7 @@ paths:
         get:
             tags:
                 - RegistryService
+            description: ListInstances lists the instances of a service.
             operationId: RegistryService_ListInstances
             parameters:
                 - name: service
@@ -2248,7 +2462,7 @@ paths:
                     type: string
                 - name: health
                   in: query
-                  description: Only instances of this health; unspecified is all.
+                  description: Returns only instances with this health status.
                   schema:
                     type: integer
                     format: enum
@@ -2259,33 +2473,44 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
                 - name: region
                   in: query
-                  description: 'Only instances of this region: its name, one of its aliases or its id. Empty is all regions.'
+                  description: Returns only instances in the region with this name, alias or ID.
                   schema:
                     type: string
             responses:
@@ -2306,8 +2531,8 @@ paths:
             tags:
                 - RegistryService
             description: |-
-                DeregisterInstance removes an instance and its checks. With `drain` it is first marked as draining and
-                 removed when the time is over.
+                DeregisterInstance removes an instance and its checks. With `drain`, the instance is first
+                 marked as draining and is removed when the period has elapsed.
             operationId: RegistryService_DeregisterInstance
             parameters:
                 - name: service
@@ -2330,24 +2555,32 @@ paths:
                     type: string
                 - name: drain
                   in: query
-                  description: How long the instance drains before it is removed, 0 to 1 h. The call returns once it is marked.
+                  description: |-
+                    How long the instance drains before it is removed. The call returns as soon as the instance is
+                     marked as draining.
+                     Limit: 0s to 1h.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: options.request_id
                   in: query
-                  description: 'Makes retries safe: a write with an id that was applied before answers as it did then. At most 64 bytes.'
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
                   schema:
                     type: string
                 - name: options.seen_revision
                   in: query
-                  description: The highest revision the client had seen when it first sent this request id.
+                  description: The highest revision that the client had seen when it first sent this request ID.
                   schema:
                     type: string
                 - name: options.message
                   in: query
-                  description: Why, for people and the audit; at most 1,024 bytes.
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
                   schema:
                     type: string
             responses:
@@ -2367,11 +2600,14 @@ paths:
         get:
             tags:
                 - ClusterService
+            description: GetStatus returns the status of the responding node and its region.
             operationId: ClusterService_GetStatus
             parameters:
                 - name: state_hash
                   in: query
-                  description: 'Fill in `state_hash` and `content_hash`: reads all of the state; for operators.'
+                  description: |-
+                    Computes `state_hash` and `content_hash`, which reads the entire state. Only operators can
+                     request this.
                   schema:
                     type: boolean
             responses:
@@ -2391,6 +2627,7 @@ paths:
         get:
             tags:
                 - TenantService
+            description: ListTenants lists the tenants of the region.
             operationId: TenantService_ListTenants
             parameters:
                 - name: read.consistency
@@ -2400,30 +2637,39 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
-                  description: At most this many; 0 means 500, the limit is 5,000.
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
-                  description: '`next_page_token` of the answer before.'
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -2442,6 +2688,7 @@ paths:
         post:
             tags:
                 - TenantService
+            description: CreateTenant creates a tenant and its `default` namespace.
             operationId: TenantService_CreateTenant
             requestBody:
                 content:
@@ -2466,6 +2713,7 @@ paths:
         post:
             tags:
                 - TenantService
+            description: CreateNamespace creates a namespace in a tenant.
             operationId: TenantService_CreateNamespace
             parameters:
                 - name: namespace.tenant
@@ -2496,7 +2744,9 @@ paths:
         delete:
             tags:
                 - TenantService
-            description: DeleteTenant is refused while the tenant has a namespace other than an empty `default`.
+            description: |-
+                DeleteTenant deletes a tenant. It fails if the tenant has any namespace other than an empty
+                 `default`.
             operationId: TenantService_DeleteTenant
             parameters:
                 - name: name
@@ -2506,17 +2756,22 @@ paths:
                     type: string
                 - name: options.request_id
                   in: query
-                  description: 'Makes retries safe: a write with an id that was applied before answers as it did then. At most 64 bytes.'
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
                   schema:
                     type: string
                 - name: options.seen_revision
                   in: query
-                  description: The highest revision the client had seen when it first sent this request id.
+                  description: The highest revision that the client had seen when it first sent this request ID.
                   schema:
                     type: string
                 - name: options.message
                   in: query
-                  description: Why, for people and the audit; at most 1,024 bytes.
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
                   schema:
                     type: string
             responses:
@@ -2536,6 +2791,7 @@ paths:
         get:
             tags:
                 - TenantService
+            description: ListNamespaces lists the namespaces of a tenant.
             operationId: TenantService_ListNamespaces
             parameters:
                 - name: tenant
@@ -2550,28 +2806,39 @@ paths:
                     format: enum
                 - name: read.max_age
                   in: query
-                  description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: read.forward
                   in: query
-                  description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
                   schema:
                     type: boolean
                 - name: read.session
                   in: query
-                  description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
                 - name: page_size
                   in: query
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -2591,7 +2858,7 @@ paths:
         delete:
             tags:
                 - TenantService
-            description: DeleteNamespace is refused while the namespace holds a record.
+            description: DeleteNamespace deletes a namespace. It fails if the namespace contains any records.
             operationId: TenantService_DeleteNamespace
             parameters:
                 - name: tenant
@@ -2606,17 +2873,22 @@ paths:
                     type: string
                 - name: options.request_id
                   in: query
-                  description: 'Makes retries safe: a write with an id that was applied before answers as it did then. At most 64 bytes.'
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
                   schema:
                     type: string
                 - name: options.seen_revision
                   in: query
-                  description: The highest revision the client had seen when it first sent this request id.
+                  description: The highest revision that the client had seen when it first sent this request ID.
                   schema:
                     type: string
                 - name: options.message
                   in: query
-                  description: Why, for people and the audit; at most 1,024 bytes.
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
                   schema:
                     type: string
             responses:
@@ -2636,7 +2908,7 @@ paths:
         get:
             tags:
                 - ProxyService
-            description: ListTraffic shows what the Envoys of the region handled in the last seconds, the busiest first.
+            description: ListTraffic returns recent traffic metrics from the region's Envoy proxies, busiest first.
             operationId: ProxyService_ListTraffic
             parameters:
                 - name: by
@@ -2646,7 +2918,9 @@ paths:
                     format: enum
                 - name: tenant
                   in: query
-                  description: 'Empty: all.'
+                  description: |-
+                    Returns only the traffic of this tenant.
+                     Default: all tenants.
                   schema:
                     type: string
                 - name: namespace
@@ -2655,7 +2929,10 @@ paths:
                     type: string
                 - name: limit
                   in: query
-                  description: The busiest that are wanted; 0 is 1000.
+                  description: |-
+                    The maximum number of rows to return.
+                     Default: 1,000.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
@@ -2676,7 +2953,7 @@ paths:
         post:
             tags:
                 - ProxyService
-            description: PreviewTraffic says for which connected clients something would change if some records were written. It writes nothing.
+            description: PreviewTraffic reports which connected clients a write would affect. It writes nothing.
             operationId: ProxyService_PreviewTraffic
             requestBody:
                 content:
@@ -2701,7 +2978,9 @@ paths:
         get:
             tags:
                 - ProxyService
-            description: ListTrafficStatus shows whether all clients of the region have what routes, gateways, policies and the like say.
+            description: |-
+                ListTrafficStatus reports whether all clients in the region have applied each route, gateway,
+                 certificate, policy and service definition.
             operationId: ProxyService_ListTrafficStatus
             parameters:
                 - name: tenant
@@ -2714,21 +2993,28 @@ paths:
                     type: string
                 - name: kind
                   in: query
-                  description: 'route, gateway, certificate, service or a kind of traffic policies, such as resilience; empty: all.'
+                  description: |-
+                    Returns only this kind: `route`, `gateway`, `certificate`, `service`, or a kind of traffic
+                     policy such as `resilience`.
                   schema:
                     type: string
                 - name: name
                   in: query
-                  description: 'Of the one that is wanted; empty: all.'
+                  description: Returns only the resources with this name.
                   schema:
                     type: string
                 - name: page_size
                   in: query
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
                   schema:
                     type: integer
                     format: uint32
                 - name: page_token
                   in: query
+                  description: The `next_page_token` of the previous response.
                   schema:
                     type: string
             responses:
@@ -2748,7 +3034,7 @@ paths:
         post:
             tags:
                 - ConfigService
-            description: Txn compares, then runs one of two lists of operations, atomically.
+            description: Txn atomically evaluates a list of comparisons and runs one of two lists of operations.
             operationId: ConfigService_Txn
             requestBody:
                 content:
@@ -2773,7 +3059,7 @@ paths:
         post:
             tags:
                 - MemberService
-            description: FinishUpgrade raises the feature level to the highest one that all members can do.
+            description: FinishUpgrade raises the feature level to the highest level that all members support.
             operationId: MemberService_FinishUpgrade
             requestBody:
                 content:
@@ -2798,7 +3084,7 @@ paths:
         get:
             tags:
                 - FirewallService
-            description: ListFirewallEvents shows the requests that matched rules, the newest first.
+            description: ListFirewallEvents lists the requests that matched rules, newest first.
             operationId: FirewallService_ListFirewallEvents
             parameters:
                 - name: tenant
@@ -2811,23 +3097,26 @@ paths:
                     type: string
                 - name: policy
                   in: query
-                  description: Only those of a policy.
+                  description: Returns only the events of this policy.
                   schema:
                     type: string
                 - name: rule
                   in: query
-                  description: Only those that match a rule.
+                  description: Returns only the events that matched this rule.
                   schema:
                     type: integer
                     format: uint32
                 - name: refused
                   in: query
-                  description: Only refused requests.
+                  description: Returns only blocked requests.
                   schema:
                     type: boolean
                 - name: limit
                   in: query
-                  description: How many at most; 0 is 100.
+                  description: |-
+                    The maximum number of events to return.
+                     Default: 100.
+                     Limit: at most 1,000.
                   schema:
                     type: integer
                     format: uint32
@@ -2847,7 +3136,9 @@ paths:
         post:
             tags:
                 - FirewallService
-            description: ReportFirewallEvents takes what `supercluster waf` found. The node that gets it keeps the last 10,000, for as long as it runs.
+            description: |-
+                ReportFirewallEvents receives events from `supercluster waf`. The receiving node keeps the
+                 latest 10,000 events in memory.
             operationId: FirewallService_ReportFirewallEvents
             requestBody:
                 content:
@@ -2873,8 +3164,9 @@ paths:
             tags:
                 - WatchService
             description: |-
-                Watch streams events: ordered, gap-free, without duplicates, resumable from a revision. Over HTTP each
-                 line is one JSON message. A watcher that does not keep up is cancelled with its resume revision.
+                Watch streams events in order, without gaps or duplicates, and can resume from a revision. Over
+                 HTTP, each line is one JSON message. A client that falls behind is disconnected with an error
+                 that contains the revision to resume from.
             operationId: WatchService_Watch
             parameters:
                 - name: tenant
@@ -2892,32 +3184,38 @@ paths:
                     format: enum
                 - name: prefix
                   in: query
-                  description: Only names with this prefix. Instances and checks are named `<service>/<id>[/<check>]`.
+                  description: |-
+                    Reports only names with this prefix. Instances are named `SERVICE/ID`, and checks
+                     `SERVICE/ID/CHECK`.
                   schema:
                     type: string
                 - name: from_revision
                   in: query
-                  description: First revision wanted; 0 starts after the newest.
+                  description: The first revision to report. 0 starts after the current revision.
                   schema:
                     type: string
                 - name: progress
                   in: query
-                  description: Send a progress mark at least this often when idle, 1 s to 10 min; default 30 s.
+                  description: |-
+                    The maximum interval between progress notifications on an idle watch.
+                     Default: 30s.
+                     Limit: 1s to 10m.
                   schema:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
                 - name: previous
                   in: query
-                  description: Also send the value before each change.
+                  description: Includes the previous value with each change.
                   schema:
                     type: boolean
                 - name: from_incarnation
                   in: query
                   description: |-
-                    The incarnation of the region in which the client saw what is before `from_revision`: that of the last message, or of
-                     the header of the answer that it goes on from. A region that was put back in time since answers `compacted`: what
-                     it was at that revision may be lost, so list again. 0: the client does not know; nothing is judged.
+                    The incarnation in which the client observed the state before `from_revision`, taken from the
+                     last watch message or from the header of the preceding read. If the region has since been
+                     restored to an earlier state, the watch fails with `compacted` and the client must list again.
+                     0 skips this check.
                   schema:
                     type: string
             responses:
@@ -2950,81 +3248,139 @@ components:
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 target:
-                    $ref: '#/components/schemas/Target'
+                    allOf:
+                        - $ref: '#/components/schemas/Target'
+                    description: |-
+                        The traffic that the policy applies to: a tenant, namespace, gateway, service or route.
+                         Required.
                 jwt:
                     allOf:
                         - $ref: '#/components/schemas/Jwt'
-                    description: Takes tokens of an issuer.
+                    description: Accepts JSON Web Tokens from one issuer.
                 allow:
                     type: array
                     items:
                         $ref: '#/components/schemas/AccessRule'
-                    description: 'A request must match one of them; empty: every request may come in that has credentials.'
+                    description: |-
+                        Authorization rules. A request must match at least one rule; otherwise it is rejected with
+                         status 403.
+                         Default: allow every request that has valid credentials.
+                         Limit: at most 32 entries.
                 api_key:
                     allOf:
                         - $ref: '#/components/schemas/ApiKey'
-                    description: Takes the keys of the consumers of its namespace.
+                    description: |-
+                        Accepts the API keys of the consumers in the policy's namespace. Write `api_key: {}` to use the
+                         default header.
                 basic:
                     allOf:
                         - $ref: '#/components/schemas/BasicAuth'
-                    description: Takes the names and passwords of these consumers.
+                    description: Accepts the user names and passwords of the consumers in the policy's namespace.
                 login:
                     allOf:
                         - $ref: '#/components/schemas/Login'
-                    description: Sends browsers to an OpenID Connect provider.
+                    description: |-
+                        Redirects browsers to an OpenID Connect provider to log in. Cannot be combined with `jwt.jwks`
+                         or `jwt.keys.service`.
                 external:
                     allOf:
                         - $ref: '#/components/schemas/ExternalAuthorization'
-                    description: A service that must allow each request, too.
+                    description: An external service that must also approve each request.
                 literal_paths:
                     type: boolean
-                    description: The service takes `//`, `;`, `%2F` and `%5C` in a path literally. Otherwise such paths are refused where the path decides about access.
+                    description: |-
+                        Declares that the service treats `//`, `;`, `%2F` and `%5C` in a path literally. If false, such
+                         paths are rejected wherever access depends on the path.
+                         Default: `false`.
                 locked:
                     type: array
                     items:
                         type: string
-                    description: 'Not taken: nothing overrides these policies.'
+                    description: |-
+                        Not supported, because access policies are never overridden.
+                         Limit: must be empty.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
                 rollout:
                     allOf:
                         - $ref: '#/components/schemas/Rollout'
-                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
+                    description: |-
+                        Rolls out a new version of the policy in stages.
+                         Default: all proxies receive it at once.
             description: |-
-                Access lets in requests with credentials, and of these those that a rule and the external service allow. One of the credentials that it names
-                 (`jwt`, `api_key`, `basic`, `login`) is enough. Policies do not override each other: where several apply, each must let a request in.
+                An access policy authenticates and authorizes requests. A request must present one of the
+                 configured credentials (`jwt`, `api_key`, `basic` or `login`), match a rule in `allow`, and be
+                 approved by the `external` service. Each of these three steps is optional, but at least one must
+                 be configured. Access policies do not override each other: a request must pass every policy that
+                 applies to it.
         AccessLog:
             type: object
             properties:
                 to:
                     type: string
-                    description: '`/dev/stdout`, `/dev/stderr`, or a file below /var/log on the machine of each proxy. Empty: /dev/stdout, unless there is `otlp`.'
+                    description: |-
+                        The destination: `/dev/stdout`, `/dev/stderr`, or a file under `/var/log` on the host of each
+                         proxy.
+                         Default: `/dev/stdout`, unless `otlp` is set.
+                         Limit: at most 1,024 characters.
                 otlp:
                     allOf:
                         - $ref: '#/components/schemas/Collector'
-                    description: A service that takes logs as OTLP over gRPC, instead of `to` or beside it.
+                    description: A collector that receives the log. If `to` is also set, both receive it.
                 format:
                     type: string
-                    description: '`json` (the default), `combined` as NGINX and Apache have it, or a line with fields in braces: `{client} "{method} {path}" {status}`.'
+                    description: |-
+                        `json`, `combined` (the NGINX and Apache format), or a template with field names in braces,
+                         such as `{client} "{method} {path}" {status}`. The fields are `time`, `method`, `path`,
+                         `query`, `protocol`, `host`, `status`, `grpc_status`, `flags`, `bytes`, `received`, `duration`,
+                         `upstream`, `route`, `service`, `tenant`, `request_id`, `trace_id`, `user_agent`, `referer`,
+                         `client`, `server_name`, `header:NAME` and `response:NAME`.
+                         Default: `json`.
+                         Limit: at most 2,048 characters.
                 fields:
                     type: object
                     additionalProperties:
                         type: string
-                    description: 'json and otlp: more fields, each a line as in `format`: `{plan: "{header:x-plan}"}`. An empty one takes a field away.'
+                    description: |-
+                        Additional fields for JSON and OTLP logs. Each value is a template as in `format`, for example
+                         `{plan: "{header:x-plan}"}`. An empty string removes a field.
+                         Limit: at most 64 entries.
                 only:
                     allOf:
                         - $ref: '#/components/schemas/Logged'
-                    description: Absent is all.
-            description: AccessLog is a line for each request, or for each connection where a listener forwards connections.
+                    description: |-
+                        Filters the log.
+                         Default: log every request.
+            description: |-
+                An access log, with one entry per request, or per connection on listeners that forward
+                 connections.
         AccessRule:
             type: object
             properties:
@@ -3032,57 +3388,77 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Empty is all.
+                    description: |-
+                        The allowed HTTP methods.
+                         Default: all methods.
+                         Limit: at most 16 entries of up to 32 characters.
                 paths:
                     type: array
                     items:
                         type: string
-                    description: Paths and what is below them; empty is all.
+                    description: |-
+                        The allowed paths. Each starts with `/` and also covers the paths below it. Wildcards are not
+                         supported.
+                         Default: all paths.
+                         Limit: at most 16 entries of up to 1,024 characters.
                 claims:
                     type: object
                     additionalProperties:
                         type: string
-                    description: 'What the token must say: a claim is equal to the text, or is a list that has it. `a.b` is the claim b within a.'
+                    description: |-
+                        The required claims of the token or login. Each claim must equal the value or be a list that
+                         contains it. `a.b` refers to the claim `b` nested in `a`.
+                         Limit: at most 16 entries.
                 clients:
                     type: array
                     items:
                         type: string
-                    description: 'Addresses of clients: IP addresses and networks such as 10.0.0.0/8; empty is all.'
+                    description: |-
+                        The allowed client addresses, as IP addresses or CIDR ranges such as `10.0.0.0/8`.
+                         Default: all addresses.
+                         Limit: at most 64 entries of up to 64 characters.
                 consumers:
                     type: array
                     items:
                         type: string
-                    description: 'Names of consumers, one of them; empty: no consumer is needed.'
+                    description: |-
+                        The names of the allowed consumers. If omitted, the request does not have to come from a
+                         consumer.
+                         Limit: at most 64 entries of up to 63 characters.
                 plans:
                     type: array
                     items:
                         type: string
-                    description: 'Plans of consumers, one of them; empty: no plan is needed.'
-            description: AccessRule allows requests for which all of it holds.
+                    description: |-
+                        The allowed consumer plans. If omitted, no plan is required.
+                         Limit: at most 16 entries of up to 63 characters.
+            description: An authorization rule. A request matches the rule if it meets all of its conditions.
         AddMemberRequest:
             type: object
             properties:
                 name:
                     type: string
-                    description: 'Of the new node: a DNS label.'
+                    description: The name of the new node, a DNS label.
                 standby:
                     type: boolean
-                    description: It gets all data and no vote.
+                    description: Adds the node as a standby, which replicates all data but does not vote.
                 replaces:
                     type: string
-                    description: The dead voter whose place it takes; may be the same as name.
+                    description: The dead voter that the node replaces. It can be the same as `name`.
         AddMemberResponse:
             type: object
             properties:
                 token:
                     type: string
-                    description: A secret, shown once. Empty when the node has joined already and runs.
+                    description: |-
+                        The secret join token, which is returned only once. Empty if the node has already joined and is
+                         running.
                 expires:
                     type: string
                     format: date-time
                 replaced_replica:
                     type: string
-                    description: The replica id of the node that is replaced.
+                    description: The replica ID of the replaced node.
         AdoptRequest:
             type: object
             properties:
@@ -3090,7 +3466,7 @@ components:
                     $ref: '#/components/schemas/Placement'
                 force:
                     type: boolean
-                    description: Adopt although the present home is still heard.
+                    description: Adopts the records even if the current home is still reachable.
         AdoptResponse:
             type: object
             properties:
@@ -3101,7 +3477,7 @@ components:
                     description: The name of the former home.
                 records:
                     type: string
-                    description: The new home's records under the placement, in this region.
+                    description: The number of records under the placement that the new home owns, as seen in this region.
                 warnings:
                     type: array
                     items:
@@ -3111,34 +3487,47 @@ components:
             properties:
                 status:
                     type: integer
+                    description: |-
+                        The HTTP status code.
+                         Required.
+                         Limit: 200 to 599.
                     format: uint32
                 body:
                     type: string
-                    description: At most 4 KiB.
+                    description: |-
+                        The response body.
+                         Limit: at most 4 KiB.
                 content_type:
                     type: string
-                    description: Default `text/plain`.
-            description: Answer is what the proxy answers itself.
+                    description: |-
+                        The value of the Content-Type header.
+                         Default: `text/plain`.
+                         Limit: at most 255 characters.
+            description: A direct response, which the proxy sends without contacting a service.
         AnswerCounts:
             type: object
             properties:
                 succeeded:
                     type: string
-                    description: Below 400.
+                    description: Responses with a status below 400.
                 refused:
                     type: string
-                    description: 400 to 499.
+                    description: Responses with status 400 to 499.
                 failed:
                     type: string
-                    description: 500 to 599.
-            description: AnswerCounts counts the answers of proxies by their status.
+                    description: Responses with status 500 to 599.
+            description: AnswerCounts counts the responses of proxies by HTTP status.
         ApiKey:
             type: object
             properties:
                 header:
                     type: string
-                    description: Default `x-api-key`. In `authorization` the key follows `Bearer `.
-            description: ApiKey says where requests have the key of a consumer.
+                    description: |-
+                        The request header that carries the key. In `authorization`, the key follows the `Bearer`
+                         scheme.
+                         Default: `x-api-key`.
+                         Limit: at most 128 characters.
+            description: API key authentication. The key is removed from the request before it is forwarded.
         ApplyResourcesRequest:
             type: object
             properties:
@@ -3146,12 +3535,14 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Document'
-                    description: No two may name the same record. CheckResources says how many fit.
+                    description: |-
+                        The documents. Each must refer to a different record. CheckResources determines how many fit in
+                         one transaction.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
                 at_once:
                     type: boolean
-                    description: Write policies at once although they have `rollout`.
+                    description: Writes policies immediately, ignoring their `rollout` field.
         ApplyResourcesResponse:
             type: object
             properties:
@@ -3162,7 +3553,7 @@ components:
                     items:
                         type: integer
                         format: uint32
-                    description: The indexes of the documents that are new versions of policies with `rollout`.
+                    description: The indexes of the documents that started a rollout.
         ApplyStep:
             type: object
             properties:
@@ -3175,98 +3566,169 @@ components:
                 transaction:
                     type: boolean
                     description: |-
-                        True: one call of ApplyResources. False: one document for the call of its kind, because no
-                         transaction can hold it or its home runs an earlier version.
+                        If true, the step is one call to ApplyResources. If false, it is a single document that must be
+                         written with the method for its kind, because it cannot be part of a transaction or its home
+                         runs an earlier version.
                 await:
                     type: boolean
                     description: |-
-                        The step writes, in another region, policies that protect documents of later steps. Read with
-                         its session token before the next step, so that this region has them.
+                        True if the step writes policies in another region that protect documents of later steps.
+                         Before the next step, read with the step's session token to ensure that this region has
+                         imported them.
             description: ApplyStep is one write.
         Backend:
             type: object
             properties:
                 service:
                     type: string
+                    description: |-
+                        The name of the service.
+                         Required.
+                         Limit: at most 63 characters.
                 namespace:
                     type: string
-                    description: The namespace of the service; empty is that of the route.
+                    description: |-
+                        The namespace of the service.
+                         Default: the namespace of the route.
+                         Limit: at most 63 characters.
                 port:
                     type: string
-                    description: The named port; empty is the default port.
+                    description: |-
+                        The named port of the service.
+                         Default: the default port.
+                         Limit: at most 63 characters.
                 weight:
                     type: integer
-                    description: Its share is this part of the sum of all weights; absent is 1, 0 is none.
+                    description: |-
+                        The share of requests, relative to the sum of all weights. `0` sends no requests, but at least
+                         one backend must have a positive weight.
+                         Default: `1`.
+                         Limit: at most 1,000,000.
                     format: uint32
                 region:
                     type: string
-                    description: Only instances of this region; empty is the nearest region that has healthy ones.
-            description: Backend is one of several services that share the requests of a route.
+                    description: |-
+                        Uses only the instances in this region.
+                         Default: the nearest region with healthy instances.
+                         Limit: at most 63 characters.
+            description: A service that receives a weighted share of a route's requests.
         BackendTLS:
             type: object
             properties:
                 ca:
                     type: string
                     description: |-
-                        Who must have signed the certificate: certificates in PEM, or `system` for the authorities that the client's machine trusts, which is
-                         the default. Private keys are refused.
+                        The CA certificates, in PEM format, that must have signed the instance's certificate, or
+                         `system` for the CAs that the connecting host trusts. Private keys are rejected.
+                         Default: `system`.
+                         Limit: at most 64 KiB.
                 name:
                     type: string
                     description: |-
-                        The DNS name or IP address that the certificate must be for. Default of a service is its name as in `lookup`: `web`, in another
-                         namespace than `default` `web.prod`.
+                        The DNS name or IP address for which the certificate must be valid.
+                         Default: for a service, its name (`web`, or `web.prod` in the namespace `prod`); for a check,
+                         `host` or the address of the instance.
+                         Limit: at most 253 characters.
                 sni:
                     type: string
-                    description: The server name that is sent (SNI); default `name`, unless that is an address.
+                    description: |-
+                        The server name sent in the TLS handshake (SNI).
+                         Default: the value of `name`, unless that is an IP address.
+                         Limit: at most 253 characters.
                 certificate:
                     type: string
-                    description: 'The client certificate and its private key: PEM files on the machine of each proxy.'
+                    description: |-
+                        The absolute path of a client certificate in PEM format on the host of each proxy. Requires
+                         `key`. Not valid in a health check.
+                         Limit: at most 1,024 characters.
                 key:
                     type: string
+                    description: |-
+                        The absolute path of the client certificate's private key on the host of each proxy. Requires
+                         `certificate`.
+                         Limit: at most 1,024 characters.
                 insecure_skip_verify:
                     type: boolean
-                    description: Take any certificate, so that whoever gets between client and instance can read and change everything.
-            description: BackendTLS says how clients of an instance verify its certificate, and what they show of their own.
+                    description: |-
+                        Accepts any certificate, which allows an attacker on the network path to read and modify the
+                         traffic. Cannot be combined with `ca` or `name`.
+                         Default: `false`.
+            description: TLS settings for connections to instances.
         BackupSchedule:
             type: object
             properties:
                 name:
                     type: string
+                    description: |-
+                        The name of the schedule.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 to:
                     type: string
-                    description: The absolute path of a folder that every node reaches, or `s3://BUCKET/PREFIX`. The S3 endpoint and the credentials come from each node.
+                    description: |-
+                        The destination: the absolute path of a directory that every node can access, or
+                         `s3://BUCKET/PREFIX`. The S3 endpoint and credentials are configured on each node.
+                         Required.
+                         Limit: at most 512 bytes.
                 every:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: Time between full backups, 1 s to 31 days; default 24 h.
+                    description: |-
+                        The interval between full backups.
+                         Default: `24h`.
+                         Limit: 1s to 744h (31 days).
                 changes_every:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'How often the changes since the last file are added, 1 s to 1 h; default 1 min. 0s: full backups only.'
+                    description: |-
+                        The interval between incremental backups. `0s` disables them. A schedule can retain at most
+                         200,000 incremental files, calculated as `every` / `changes_every` × `keep`.
+                         Default: `1m`.
+                         Limit: 0s, or 1s to 1h.
                 keep:
                     type: integer
-                    description: How many full backups are kept, with the changes after them, 1 to 1,000; default 7.
+                    description: |-
+                        The number of full backups to retain, together with their incremental backups.
+                         Default: `7`.
+                         Limit: 1 to 1,000.
                     format: uint32
                 recipients:
                     type: array
                     items:
                         type: string
-                    description: Public keys of age (`age1...`), at most 32. If there are any, files are encrypted, and the private key of each can read them.
+                    description: |-
+                        Public keys in age format (`age1...`). If set, backups are encrypted, and any of the
+                         corresponding private keys can decrypt them.
+                         Default: no encryption.
+                         Limit: at most 32 entries.
                 profile:
                     type: string
-                    description: The section of the nodes' credentials file to use for a bucket; default `default`.
+                    description: |-
+                        The profile to use from the credentials file of each node. Only valid for S3.
+                         Default: `default`.
+                         Limit: at most 63 bytes.
                 paused:
                     type: boolean
-                    description: Write and remove nothing.
+                    description: |-
+                        Suspends the schedule, so that no backups are written or deleted.
+                         Default: `false`.
                 meta:
-                    $ref: '#/components/schemas/Meta'
-            description: BackupSchedule makes the leader back up the whole region. It belongs to no tenant and never leaves its region.
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
+            description: |-
+                A backup schedule makes the leader back up the entire region periodically. It does not belong to
+                 a tenant and is never replicated to other regions.
         BackupStatus:
             type: object
             properties:
                 last:
                     type: string
-                    description: 'When the last one began that a client took to its end; absent: there is none. Whether it is on a disk there, only the client knows.'
+                    description: |-
+                        The start time of the last backup that a client received completely. Absent if there is none.
+                         The server cannot tell whether the client saved it.
                     format: date-time
                 size:
                     type: string
@@ -3275,51 +3737,82 @@ components:
                     type: string
                 failures:
                     type: string
-                    description: Those that were begun and not taken, when the last of them began, and why it ended.
+                    description: The number of backups that started but did not complete.
                 failed:
                     type: string
+                    description: The start time of the last failed backup.
                     format: date-time
                 failure:
                     type: string
-            description: BackupStatus tells of the backups that the node which answers made since it started.
+                    description: The error of the last failed backup.
+            description: BackupStatus describes the backups that the responding node has streamed since it started.
         Balance:
             type: object
             properties:
                 policy:
                     type: integer
+                    description: |-
+                        The load balancing algorithm.
+                         Default: `round_robin`, or `ring_hash` if `hash` is set.
                     format: enum
                 hash:
-                    $ref: '#/components/schemas/Hash'
+                    allOf:
+                        - $ref: '#/components/schemas/Hash'
+                    description: Enables session affinity. Only valid with `ring_hash` and `maglev`, or without `policy`.
                 slow_start:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: The share of a new instance grows for so long, 1 s to 1 h. For round robin and least request.
+                    description: |-
+                        The period over which a new instance ramps up to its full share of traffic. Only valid with
+                         `round_robin` and `least_request`.
+                         Default: no slow start.
+                         Limit: 1s to 1h.
                 zone_aware:
                     type: boolean
-                    description: A proxy prefers the instances of its own zone, and shares requests with the others of the region as these fail.
-            description: Balance says which instance gets a request.
+                    description: |-
+                        Prefers instances in the proxy's own zone. Traffic spills over to the other zones of the region
+                         as those instances become unhealthy.
+                         Default: `false`.
+            description: Load balancing across the instances of a service.
         Bandwidth:
             type: object
             properties:
                 upload:
                     type: integer
+                    description: |-
+                        The rate for request bodies, in bytes per second.
+                         Default: unlimited.
+                         Limit: at least 1,024.
                     format: uint32
                 download:
                     type: integer
+                    description: |-
+                        The rate for response bodies, in bytes per second.
+                         Default: unlimited.
+                         Limit: at least 1,024.
                     format: uint32
                 key:
                     type: array
                     items:
                         type: string
-                    description: 'What has a bandwidth of its own: `tenant`, `route`.'
-            description: Bandwidth slows bodies down, in each proxy. Values are bytes a second, from 1,024 on and rounded down to whole KiB; 0 is no limit.
+                    description: |-
+                        The request attributes that select an allowance: `tenant` and `route`.
+                         Default: one allowance for all requests.
+                         Limit: at most 2 entries of up to 128 characters.
+            description: |-
+                A limit on the transfer rate of bodies, enforced by each proxy separately. At least one of
+                 `upload` and `download` must be set. Values are rounded down to whole KiB.
         BasicAuth:
             type: object
             properties:
                 realm:
                     type: string
-                    description: What browsers keep passwords by; default the name of the policy.
-            description: BasicAuth is HTTP basic authentication (RFC 7617).
+                    description: |-
+                        The realm, under which browsers store the password. It must be ASCII without quotes or
+                         backslashes.
+                         Default: the name of the policy.
+                         Limit: at most 128 characters.
+            description: HTTP basic authentication (RFC 7617).
         BodyChange:
             type: object
             properties:
@@ -3327,62 +3820,104 @@ components:
                     type: array
                     items:
                         type: string
+                    description: |-
+                        The paths of the fields to remove.
+                         Limit: at most 64 entries.
                 rename:
                     type: object
                     additionalProperties:
                         type: string
-                    description: The new names of fields, which stay where they are.
+                    description: |-
+                        Maps the path of a field to its new name. The field stays in the same object.
+                         Limit: at most 64 entries.
                 pick:
                     type: object
                     additionalProperties:
                         type: string
-                    description: The body has these names only, each with the value of a field.
+                    description: |-
+                        Replaces the body with an object that has only these keys. Each value is the path of the field
+                         to copy.
+                         Limit: at most 64 entries.
             description: |-
-                BodyChange changes the fields of JSON bodies: drops some, renames some, then picks some. A field is the path to it from the top,
-                 `account.name`; a dot or backslash within a name has a backslash before it. An array on the way stands for each of its elements.
+                Changes to the fields of a JSON body of up to 1 MiB, applied in the order `drop`, `rename`,
+                 `pick`. A field is identified by its path from the root, such as `account.name`. Escape a dot or
+                 backslash in a name with a backslash. A path that crosses an array applies to each element.
         Bounds:
             type: object
             properties:
                 connections:
                     type: integer
+                    description: |-
+                        The maximum number of connections.
+                         Default: `65536`.
+                         Limit: at least 1.
                     format: uint32
                 pending:
                     type: integer
-                    description: Requests that wait for a connection.
+                    description: |-
+                        The maximum number of requests that wait for a connection.
+                         Default: `65536`.
+                         Limit: at least 1.
                     format: uint32
                 requests:
                     type: integer
+                    description: |-
+                        The maximum number of requests in flight.
+                         Default: `65536`.
+                         Limit: at least 1.
                     format: uint32
-            description: Bounds are for each proxy. What is beyond them is answered 503 at once. Absent is 65,536.
+            description: |-
+                Concurrency limits, which each proxy applies to all instances of the service together. Requests
+                 beyond a limit are rejected immediately with status 503.
         Breaker:
             type: object
             properties:
                 failures:
                     type: integer
-                    description: So many failures in a row open it. 0 is 5 without a `ratio`, and none with one.
+                    description: |-
+                        The number of consecutive failures that opens the breaker.
+                         Default: `5`, or disabled if `ratio` is set.
+                         Limit: at most 10,000.
                     format: uint32
                 ratio:
                     type: integer
-                    description: 'So many failures of a hundred requests of one second open it; 0: they are not counted.'
+                    description: |-
+                        The percentage of failed requests within one second that opens the breaker.
+                         Default: disabled.
+                         Limit: at most 100.
                     format: uint32
                 min_requests:
                     type: integer
-                    description: With fewer requests in the second, `ratio` says nothing. 0 is 20.
+                    description: |-
+                        The minimum number of requests within the second for `ratio` to apply. Requires `ratio`.
+                         Default: `20`.
+                         Limit: at most 1,000,000.
                     format: uint32
                 recovery:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long it stays open, 1 s to 1 h. Absent is 10 s.
+                    description: |-
+                        How long the breaker stays open.
+                         Default: `10s`.
+                         Limit: 1s to 1h.
                 probe:
                     type: integer
+                    description: |-
+                        How traffic is restored.
+                         Default: all traffic resumes after `recovery`.
                     format: enum
                 half_open:
                     type: integer
-                    description: 'Refused: proxies cannot count calls of a breaker that is half open. `probe: gradual` is the nearest.'
+                    description: |-
+                        Not supported, because proxies cannot count the requests of a half-open breaker. Use
+                         `probe: gradual` instead.
+                         Limit: must not be set.
                     format: uint32
             description: |-
-                Breaker keeps requests from a service that fails. Each proxy counts for itself, for each instance. A failure is an answer 500 to 599 (of
-                 gRPC the statuses of these), a broken connection or a time-out.
+                A circuit breaker, which stops traffic to failing instances. It can eject all instances; requests
+                 then fail over to another region or receive status 503. Each proxy counts failures separately for
+                 each instance. A failure is a response with status 500 to 599 (or the equivalent gRPC status), a
+                 broken connection or a timeout.
         CapacitySummary:
             type: object
             properties:
@@ -3393,24 +3928,25 @@ components:
                     items:
                         $ref: '#/components/schemas/ZoneCapacity'
             description: |-
-                CapacitySummary is what a region has of a service, in numbers: the value of a summary record. Channels of the class
-                 summaries carry it to regions that get no instances.
+                CapacitySummary counts the instances of a service in one region. It is the value of a summary
+                 record, which channels of the class `summaries` carry to regions that do not import the
+                 instances.
         Certificate:
             type: object
             properties:
                 use:
                     type: string
-                    description: server (tls.cert), client-ca (tls.client-ca) or identity-ca.
+                    description: One of `server` (`tls.cert`), `client-ca` (`tls.client-ca`) and `identity-ca`.
                 not_after:
                     type: string
                     format: date-time
                 ends_soon:
                     type: boolean
-                    description: Less than 30 days are left, and less than a third of its life.
+                    description: True if less than 30 days and less than a third of the certificate's lifetime remain.
                 problem:
                     type: string
-                    description: Why the files that replaced it are not in use; empty when none are waiting.
-            description: Certificate tells when one ends.
+                    description: The reason why the replacement files are not in use. Empty if no replacement is pending.
+            description: Certificate describes the expiry of a certificate.
         Channel:
             type: object
             properties:
@@ -3421,10 +3957,10 @@ components:
                     type: string
                 class:
                     type: string
-                    description: control, config, services, endpoints, summaries.
+                    description: One of `control`, `config`, `services`, `endpoints` and `summaries`.
                 projection:
                     type: string
-                    description: full or summary.
+                    description: Either `full` or `summary`.
                 generation:
                     type: string
                 selector:
@@ -3435,7 +3971,9 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Regions, by name or id, that may have it; none is every peer.
+                    description: |-
+                        The names or IDs of the regions that may import the channel. If empty, every peer may import
+                         it.
         ChannelPosition:
             type: object
             properties:
@@ -3447,18 +3985,18 @@ components:
                     type: string
                 sequence:
                     type: string
-            description: ChannelPosition is how far a channel of another region has come here.
+            description: ChannelPosition is the position up to which a channel of another region has been imported.
         ChannelStatus:
             type: object
             properties:
                 region:
                     type: string
-                    description: The region that the channel is of.
+                    description: The region that exports the channel.
                 region_id:
                     type: string
                 own:
                     type: boolean
-                    description: This region's own channel.
+                    description: True if this region exports the channel.
                 channel:
                     $ref: '#/components/schemas/Channel'
                 incarnation:
@@ -3475,7 +4013,7 @@ components:
                     type: string
                 log_from:
                     type: string
-                    description: First sequence that the log here still has.
+                    description: The first sequence number that the local log still contains.
                 log_bytes:
                     type: string
                 quarantined:
@@ -3484,69 +4022,104 @@ components:
                     type: boolean
                 walking:
                     type: boolean
-                    description: A backfill or remap is under way.
+                    description: True while a backfill or remap is in progress.
                 via:
                     type: string
-                    description: 'Of an imported channel: the region that it comes through, and how far it is behind.'
+                    description: For an imported channel, the region through which it is received.
                 head_sequence:
                     type: string
+                    description: For an imported channel, the latest known sequence number at its source.
                 age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
+                    description: For an imported channel, the age of the local copy.
                 withdrawn:
                     type: boolean
-                    description: 'Of an imported channel: its home keeps it from this region now. What came of it is no longer here.'
+                    description: |-
+                        True if the source region has stopped offering the channel to this region. The records imported
+                         from it have been removed.
         Check:
             type: object
             properties:
                 id:
                     type: string
-                    description: 'The id, unique within the instance; empty in a registration: the type''s name.'
+                    description: |-
+                        The ID of the check, unique within the instance.
+                         Default: the name of the type, such as `http`.
+                         Limit: a DNS label of at most 63 characters.
                 type:
                     type: integer
+                    description: |-
+                        The type of check.
+                         Required.
                     format: enum
                 path:
                     type: string
-                    description: 'HTTP and HTTPS: the path, from `/`. gRPC: the service name asked for. Else empty.'
+                    description: |-
+                        For `http` and `https` checks, the request path. For `grpc` checks, the service name to query.
+                         Not valid for other types.
+                         Default: `/` for `http` and `https`.
+                         Limit: at most 1,024 characters.
                 port:
                     type: integer
-                    description: The port probed; 0 is the instance's own.
+                    description: |-
+                        The port to probe.
+                         Default: the default port of the instance.
+                         Limit: at most 65535.
                     format: uint32
                 interval:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: Time between probes, 100 ms to 1 h; default 2 s.
+                    description: |-
+                        The time between probes.
+                         Default: `2s`.
+                         Limit: 100ms to 1h.
                 timeout:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: Limit of one probe, at most the interval; default 1 s, or the interval if that is shorter.
+                    description: |-
+                        The timeout of each probe.
+                         Default: `1s`, or `interval` if that is shorter.
+                         Limit: 1ms to the value of `interval`.
                 rise:
                     type: integer
-                    description: Successes in a row that make it passing, 1 to 10; default 1.
+                    description: |-
+                        The number of consecutive successes after which the check is passing.
+                         Default: `1`.
+                         Limit: 1 to 10.
                     format: uint32
                 fall:
                     type: integer
-                    description: Failures in a row that make it critical, 1 to 10; default 3.
+                    description: |-
+                        The number of consecutive failures after which the check is critical.
+                         Default: `3`.
+                         Limit: 1 to 10.
                     format: uint32
                 ttl:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'TTL checks: critical when no heartbeat came for this long, 1 s to 24 h; default 15 s.'
+                    description: |-
+                        The time without a heartbeat after which the check is critical. Only valid for `ttl` checks.
+                         Default: `15s`.
+                         Limit: 1s to 24h.
                 host:
                     type: string
-                    description: 'HTTP and HTTPS checks: the Host header; default the instance''s address.'
+                    description: |-
+                        The Host header. Only valid for `http` and `https` checks.
+                         Default: the address of the instance.
+                         Limit: at most 253 characters.
                 tls:
                     allOf:
                         - $ref: '#/components/schemas/BackendTLS'
                     description: |-
-                        HTTPS and TLS checks: how the certificate is verified if the definition of the service has no `tls`, which goes before this. Without both
-                         the authorities that the server's machine trusts must have signed it. The default name is `host`, or else the instance's address. Checks
-                         have no client certificate.
+                        Certificate verification for `https` and `tls` checks. The `tls` settings of the service
+                         definition take precedence. If neither is set, the certificate is verified against the system
+                         CAs of the server. Checks do not support client certificates.
                 udp:
                     allOf:
                         - $ref: '#/components/schemas/UDPProbe'
-                    description: 'UDP checks: what is sent, and what must come back.'
-            description: Check is the definition of one health check of an instance.
+                    description: The datagram to send and the expected reply. Only valid for `udp` checks.
+            description: A health check of an instance. A `ttl` check supports only the fields `id`, `type` and `ttl`.
         CheckResourcesRequest:
             type: object
             properties:
@@ -3554,10 +4127,10 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Document'
-                    description: No two may name the same record.
+                    description: The documents. Each must refer to a different record.
                 at_once:
                     type: boolean
-                    description: As in ApplyResourcesRequest.
+                    description: Validates policies as if they were written immediately, ignoring their `rollout` field.
         CheckResourcesResponse:
             type: object
             properties:
@@ -3565,50 +4138,65 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/DocumentCheck'
-                    description: One result for each document, in the order of the request.
+                    description: One result for each document, in request order.
                 steps:
                     type: array
                     items:
                         $ref: '#/components/schemas/ApplyStep'
-                    description: 'The writes in the order in which they are safe: policies come before what they protect.'
+                    description: 'The writes in a safe order: policies precede the resources that they protect.'
         CheckStatus:
             type: object
             properties:
                 check_id:
                     type: string
+                    description: The ID of the check.
                 health:
                     type: integer
+                    description: The status of the check.
                     format: enum
                 output:
                     type: string
-                    description: What the probe saw, for people; at most 512 bytes.
+                    description: The human-readable result of the probe, truncated to 512 bytes.
                 since:
                     type: string
-                    description: When the transition was seen, by the clock of the node that saw it. For display only.
+                    description: |-
+                        The time of the transition, according to the clock of the node that observed it. For display
+                         only.
                     format: date-time
                 node:
                     type: string
-                    description: The node that saw it.
-            description: CheckStatus is the last transition of a check. It is written only when the health changes.
+                    description: The node that observed the transition.
+            description: The latest status transition of a check. It is written only when the health changes.
         ClientCertificates:
             type: object
             properties:
                 ca:
                     type: string
-                    description: The PEM text of the CAs that they must be of.
+                    description: |-
+                        The CA certificates, in PEM format, that client certificates must chain to.
+                         Required.
+                         Limit: at most 64 KiB.
                 optional:
                     type: boolean
-                    description: A client without a certificate is let in, too; one with a wrong one is not.
-            description: ClientCertificates says which certificates clients must have.
+                    description: |-
+                        Also accepts clients that present no certificate. An invalid certificate is still rejected.
+                         Default: `false`.
+            description: Validation of client certificates.
         Collector:
             type: object
             properties:
                 service:
                     type: string
+                    description: |-
+                        The name of the service, in the policy's namespace.
+                         Limit: at most 63 characters.
                 port:
                     type: string
-                    description: The named port; empty is the default port.
-            description: Collector is a service that speaks OTLP over gRPC, in the namespace of the policy.
+                    description: |-
+                        The named port of the service.
+                         Default: the default port.
+                         Limit: at most 63 characters.
+            description: A service that accepts OTLP over gRPC.
         CompactRequest:
             type: object
             properties:
@@ -3632,12 +4220,12 @@ components:
                     format: enum
                 number:
                     type: string
-                    description: What a revision or the version is compared with. Rejected with the target `value`.
+                    description: The operand for the revision and version targets. Not valid with the target `value`.
                 value:
                     type: string
-                    description: What the value is compared with. Rejected with the other targets.
+                    description: The operand for the target `value`. Not valid with other targets.
                     format: bytes
-            description: Compare is one condition of a transaction on a config entry.
+            description: Compare is a condition on a config entry in a transaction.
         Compress:
             type: object
             properties:
@@ -3646,52 +4234,100 @@ components:
                     items:
                         type: integer
                         format: enum
-                    description: The first of these that the client accepts. A response of unknown length skips zstd, which would delay it.
+                    description: |-
+                        The algorithms in order of preference. The first one that the client accepts is used. Responses
+                         of unknown length skip `zstd`, which would delay streaming. Must be set when the target is a
+                         tenant or a namespace.
+                         Limit: at most 3 entries, without duplicates.
                 min_size:
                     type: integer
-                    description: Bytes from which a response is compressed; absent is 1024. One whose length is not known beforehand always is.
+                    description: |-
+                        The minimum size of a response to compress, in bytes. Responses of unknown length are always
+                         compressed.
+                         Default: `1024`.
+                         Limit: at most 1 GiB.
                     format: uint32
                 types:
                     type: array
                     items:
                         type: string
-                    description: Content types, such as `text/html`, `text/*`, `application/*+json` or `*/*`; absent are texts, JSON, XML, JavaScript and SVG.
-            description: Compress compresses responses for clients that accept it.
+                    description: |-
+                        The content types to compress, such as `text/html`, `text/*`, `application/*+json` or `*/*`.
+                         Default: text, JSON, XML, JavaScript and SVG.
+                         Limit: at most 64 entries.
+            description: Compression of responses for clients that support it.
         Config:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
-                    description: 'The name: `/`-separated, valid UTF-8 without NUL, empty or `..` segments; at most 512 bytes.'
+                    description: |-
+                        The name of the entry, as segments separated by `/`. It must be valid UTF-8 without control
+                         characters, and no segment can be empty, `.` or `..`.
+                         Required.
+                         Limit: at most 512 bytes.
                 value:
                     type: string
-                    description: The content, at most 1 MiB.
+                    description: |-
+                        The content, which must be valid UTF-8. Documents for `supercluster apply` contain it as a
+                         string; the HTTP API encodes it in base64.
+                         Limit: at most 1 MiB.
                     format: bytes
                 format:
                     type: integer
+                    description: |-
+                        The format of the value.
+                         Default: `text`.
                     format: enum
                 digest:
                     type: string
-                    description: 'SHA-256 of the canonical form, in hex: equal for two texts that mean the same. Set by the server.'
+                    description: |-
+                        The SHA-256 hash of the canonical form, in hexadecimal. Equivalent values have the same digest
+                         regardless of formatting.
+                         Output only.
                 author:
                     type: string
-                    description: Who wrote this version, when and why. Answers only.
+                    description: |-
+                        The principal that wrote this version.
+                         Output only.
                 time:
                     type: string
+                    description: |-
+                        The time at which this version was written.
+                         Output only.
                     format: date-time
                 message:
                     type: string
+                    description: |-
+                        The change message of this version.
+                         Output only.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
-            description: 'Config is one config entry: bytes kept as given, with a declared format and a canonical digest.'
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
+            description: |-
+                A config entry stores application configuration under a hierarchical name. The value is validated
+                 against its format and any matching schemas, and is stored byte for byte.
         ConfigVersion:
             type: object
             properties:
@@ -3699,66 +4335,116 @@ components:
                     $ref: '#/components/schemas/Config'
                 deleted:
                     type: boolean
-                    description: The version is a deletion.
-            description: ConfigVersion is one kept version of a config entry.
+                    description: The version records a deletion.
+            description: ConfigVersion is a retained version of a config entry.
         ConnectionLimit:
             type: object
             properties:
                 max:
                     type: integer
+                    description: |-
+                        The maximum number that can be open. Further requests are rejected with status 429.
+                         Required.
+                         Limit: 1 to 1,000,000.
                     format: uint32
                 key:
                     type: array
                     items:
                         type: string
-                    description: 'What is counted apart: `tenant`, `route`, `client`, `consumer`.'
-            description: 'ConnectionLimit bounds what is open at a time in all proxies of a region: WebSockets, streams and requests that are not answered yet.'
+                    description: |-
+                        The request attributes that select a counter: `tenant`, `route`, `client` and `consumer`.
+                         Default: one counter for all requests.
+                         Limit: at most 4 entries of up to 128 characters.
+            description: |-
+                A limit on the WebSockets, streams and in-flight requests that are open at the same time across
+                 all proxies in a region. Idle connections are not counted.
         Consumer:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 plan:
                     type: string
-                    description: A label that rules and limits may name.
+                    description: |-
+                        A label, such as `gold`, that access rules and rate limits can refer to.
+                         Limit: a DNS label of at most 63 characters.
                 keys:
                     type: array
                     items:
                         $ref: '#/components/schemas/ConsumerKey'
+                    description: |-
+                        The API keys of the consumer. Two consumers in a namespace cannot share a key.
+                         Limit: at most 16 entries.
                 username:
                     type: string
-                    description: The name in basic authentication; default `name`.
+                    description: |-
+                        The user name for basic authentication. It must be unique in the namespace and cannot contain a
+                         colon.
+                         Default: the value of `name`.
+                         Limit: at most 256 bytes.
                 password_hash:
                     type: string
-                    description: A bcrypt hash with a cost of at most 12, as `htpasswd -B` writes it.
+                    description: |-
+                        The bcrypt hash of the password, as generated by `htpasswd -B`.
+                         Limit: a bcrypt cost of 4 to 12.
                 disabled:
                     type: boolean
-                    description: Its keys and its password are refused.
+                    description: |-
+                        Rejects the consumer's keys and password.
+                         Default: `false`.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
-            description: 'Consumer is a caller that the access policies of its namespace know. It has hashes only: keys and passwords never reach a server.'
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
+            description: |-
+                A consumer is an API client that the access policies of its namespace can authenticate by API key
+                 or password. Only hashes are stored: keys and passwords never reach a server. Writing a consumer
+                 replaces it, so keys that the new version omits are revoked.
         ConsumerKey:
             type: object
             properties:
                 name:
                     type: string
-                    description: Tells it from the other keys of the consumer.
+                    description: |-
+                        The name of the key, unique within the consumer.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 hash:
                     type: string
-                    description: '`sha256:` and the SHA-256 of the key in 64 hexadecimal digits.'
+                    description: |-
+                        `sha256:` followed by the SHA-256 hash of the key as 64 lowercase hexadecimal digits.
+                         Required.
                 expires:
                     type: string
-                    description: 'From when it is refused; absent: never.'
+                    description: |-
+                        The time from which the key is rejected.
+                         Default: never expires.
                     format: date-time
-            description: ConsumerKey is an API key.
+            description: An API key.
         ControlRolloutRequest:
             type: object
             properties:
@@ -3787,37 +4473,57 @@ components:
                     type: array
                     items:
                         type: string
-                    description: '`https://a.example`, `https://*.b.example` for every host below it, or `*` for all.'
+                    description: |-
+                        The allowed origins: an exact origin such as `https://a.example`, `https://*.b.example` for all
+                         subdomains, or `*` for any origin. Must be set when the target is a tenant or a namespace.
+                         Limit: at most 64 entries.
                 methods:
                     type: array
                     items:
                         type: string
-                    description: 'Absent: GET, HEAD and POST.'
+                    description: |-
+                        The allowed HTTP methods.
+                         Default: `[GET, HEAD, POST]`.
+                         Limit: at most 16 entries.
                 headers:
                     type: array
                     items:
                         type: string
-                    description: The headers that requests may have, besides those that any page may send.
+                    description: |-
+                        The allowed request headers, in addition to the CORS-safelisted headers.
+                         Limit: at most 64 entries.
                 expose:
                     type: array
                     items:
                         type: string
-                    description: The headers of responses that pages may read, besides the common ones.
+                    description: |-
+                        The response headers that pages can read, in addition to the CORS-safelisted headers.
+                         Limit: at most 64 entries.
                 credentials:
                     type: boolean
-                    description: Whether requests may have cookies and the like.
+                    description: |-
+                        Allows requests with credentials, such as cookies. Cannot be combined with the origin `*`.
+                         Default: `false`.
                 max_age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long a browser keeps the answer to a preflight, up to 24 h; absent is the browser's choice, 5 s.
-            description: Cors lets pages of other origins read responses in a browser. The proxy answers their preflights.
+                    description: |-
+                        How long browsers may cache a preflight response.
+                         Default: the browser's default of 5s.
+                         Limit: at most 24h.
+            description: |-
+                Cross-origin resource sharing, which lets web pages from other origins read responses. The proxy
+                 responds to preflight requests itself.
         CreateInvitationRequest:
             type: object
             properties:
                 lifetime:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 10 minutes if absent; at most a day.
+                    description: |-
+                        How long the invitation is valid.
+                         Default: 10m.
+                         Limit: at most 24h.
         CreateInvitationResponse:
             type: object
             properties:
@@ -3872,7 +4578,9 @@ components:
                     type: string
                 force:
                     type: boolean
-                    description: As in PutPlacementRequest.
+                    description: |-
+                        Allows a placement change that hides visible records. Without it, such a request is rejected
+                         with the number of affected records.
         DeletePlacementResponse:
             type: object
             properties: {}
@@ -3885,7 +4593,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Policies that are left without a target.
+                    description: Warnings about policies whose target was deleted.
         DeleteRouteResponse:
             type: object
             properties:
@@ -3895,7 +4603,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Policies that are left without a target.
+                    description: Warnings about policies whose target was deleted.
         DeleteServiceResponse:
             type: object
             properties:
@@ -3905,7 +4613,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Policies that are left without a target.
+                    description: Warnings about policies whose target was deleted.
         DeleteTenantResponse:
             type: object
             properties:
@@ -3937,19 +4645,19 @@ components:
                     $ref: '#/components/schemas/Resource'
                 instance:
                     $ref: '#/components/schemas/Instance'
-            description: Document is one record of a file.
+            description: Document is one resource or instance from a file.
         DocumentCheck:
             type: object
             properties:
                 error:
                     allOf:
                         - $ref: '#/components/schemas/DocumentError'
-                    description: Why its write would be rejected; absent if it would be accepted.
+                    description: The reason why the write would be rejected. Absent if it would be accepted.
                 warnings:
                     type: array
                     items:
                         type: string
-                    description: As in PutResourceResponse, for the state after all documents are written.
+                    description: Warnings as in PutResourceResponse, for the state after all documents are written.
             description: DocumentCheck is the result of validating one document.
         DocumentError:
             type: object
@@ -3962,7 +4670,7 @@ components:
                     type: string
                 hint:
                     type: string
-            description: DocumentError has the fields of an error of the API.
+            description: DocumentError has the same fields as an API error.
         Endpoint:
             type: object
             properties:
@@ -3987,13 +4695,15 @@ components:
                     type: string
                 priority:
                     type: integer
-                    description: 'The tier: 0 is used first, a later one when those before it have no healthy endpoint.'
+                    description: |-
+                        The failover tier. Tier 0 is used first; a later tier is used when the earlier ones have no
+                         healthy endpoint.
                     format: uint32
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where the instance was written and how old this copy is.
-            description: Endpoint is one address a client gets.
+                    description: The region in which the instance was registered, and the age of the local copy.
+            description: Endpoint is an address that discovery returns to a client.
         Event:
             type: object
             properties:
@@ -4060,16 +4770,18 @@ components:
                 previous_config:
                     allOf:
                         - $ref: '#/components/schemas/Config'
-                    description: The config value before the change, if asked for and still known.
+                    description: The config entry before the change, if it was requested and is still available.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
                     description: |-
-                        Of what another region owns: where it was written and how old this region's copy was. Of a deletion: the region that
-                         owned it, and the revision up to which this region had its changes when it took the record away. For a record that was
-                         deleted there that is the revision of its deletion. What is no longer shown for another reason is still there. The revision
-                         of a record that went because its region keeps it from this one is that of its last version here.
-            description: Event is one change of one record.
+                        For records that another region owns: where the record was written, and the age of the local
+                         copy. For a deletion: the former owner, and the revision up to which its changes had been
+                         imported when the record was removed here. If the owner deleted the record, this is the
+                         revision of the deletion. A record that is hidden for another reason still exists in its own
+                         region. If the owner stopped exporting the record to this region, the revision is that of the
+                         last imported version.
+            description: Event is a change to one record.
         ExcludedEndpoint:
             type: object
             properties:
@@ -4077,7 +4789,7 @@ components:
                     $ref: '#/components/schemas/Endpoint'
                 reason:
                     type: string
-            description: ExcludedEndpoint is an instance that the plan left out.
+            description: ExcludedEndpoint is an instance that receives no traffic.
         ExplainResponse:
             type: object
             properties:
@@ -4085,21 +4797,21 @@ components:
                     $ref: '#/components/schemas/ReadHeader'
                 rule:
                     type: string
-                    description: Which rule of the plan decided, for people.
+                    description: A human-readable description of the rule that selected the endpoints.
                 protocol:
                     type: integer
                     format: enum
                 last_known:
                     type: boolean
-                    description: 'No instance is healthy, in no region: the tiers are those that were last known.'
+                    description: True if no region has a healthy instance, so that the tiers contain the last known endpoints.
                 island:
                     type: boolean
-                    description: 'This region reaches no other: none is demoted.'
+                    description: True if this region cannot reach any other region. No region is demoted in that case.
                 regions:
                     type: array
                     items:
                         $ref: '#/components/schemas/ExplainedRegion'
-                    description: This region and the others that have an instance, in the order in which they are used.
+                    description: This region and the other regions that have instances, in order of preference.
                 tiers:
                     type: array
                     items:
@@ -4108,20 +4820,22 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/ExplainedEndpoint'
-                    description: The endpoints in the order of their priority, then those that get no traffic; at most 1,000.
+                    description: |-
+                        The endpoints in priority order, followed by those that receive no traffic. At most 1,000 are
+                         returned.
                 endpoints_left_out:
                     type: integer
-                    description: How many endpoints are not shown.
+                    description: The number of endpoints omitted from `endpoints`.
                     format: uint32
                 routes:
                     type: array
                     items:
                         $ref: '#/components/schemas/ExplainedRoute'
-                    description: The routes of the namespace that lead to the service.
+                    description: The routes in the namespace that forward to the service.
                 definition:
                     allOf:
                         - $ref: '#/components/schemas/ExplainedRecord'
-                    description: The definition of the service, if it has one.
+                    description: The service definition, if there is one.
         ExplainRouteRequest:
             type: object
             properties:
@@ -4131,13 +4845,17 @@ components:
                     type: string
                 host:
                     type: string
-                    description: The host of the request, with or without port.
+                    description: The host of the request, with or without a port.
                 path:
                     type: string
-                    description: The path with the query; empty is `/`.
+                    description: |-
+                        The path, including the query string.
+                         Default: `/`.
                 method:
                     type: string
-                    description: Empty is GET.
+                    description: |-
+                        The HTTP method.
+                         Default: `GET`.
                 headers:
                     type: object
                     additionalProperties:
@@ -4146,7 +4864,9 @@ components:
                     $ref: '#/components/schemas/ReadOptions'
                 gateway:
                     type: string
-                    description: 'The gateway of the namespace that the request comes by. Empty: the policies for gateways do not count, nor which hosts these give to others.'
+                    description: |-
+                        The gateway in the namespace through which the request arrives. If omitted, gateway policies
+                         and the assignment of hosts to other namespaces are ignored.
         ExplainRouteResponse:
             type: object
             properties:
@@ -4155,27 +4875,28 @@ components:
                 route:
                     allOf:
                         - $ref: '#/components/schemas/MatchingRoute'
-                    description: 'The route that counts. Absent: none matches, and the request is answered with 404.'
+                    description: The selected route. Absent if no route matches, in which case proxies respond with status 404.
                 others:
                     type: array
                     items:
                         $ref: '#/components/schemas/MatchingRoute'
-                    description: Others that match, in the order in which they would count; at most 20.
+                    description: Up to 20 other matching routes, in order of precedence.
                 settings:
                     type: array
                     items:
                         $ref: '#/components/schemas/ExplainedSetting'
-                    description: What policies say of the request, each value with the policy that it comes from.
+                    description: The policy settings that apply to the request, each with the policy that defines it.
                 warnings:
                     type: array
                     items:
                         type: string
-                    description: What may not be meant with the route, as the answer to a put says it.
+                    description: Warnings about the route, as returned when it is written.
                 tenant:
                     type: string
-                    description: The namespace whose routes the gateway takes for the host, if that is another one.
+                    description: The tenant of `namespace`.
                 namespace:
                     type: string
+                    description: The namespace to which the gateway assigns the host, if it differs from the gateway's own.
                 result:
                     type: string
                     description: The location of a redirect, or the path and query that the service receives after a rewrite.
@@ -4186,16 +4907,16 @@ components:
                     $ref: '#/components/schemas/Endpoint'
                 share:
                     type: number
-                    description: Its part of the requests of its tier, 0 to 1.
+                    description: The endpoint's share of the tier's requests, from 0 to 1.
                     format: double
                 excluded:
                     type: string
-                    description: Why it gets no traffic; empty when it is in a tier.
+                    description: The reason why the endpoint receives no traffic. Empty if it is in a tier.
                 records:
                     type: array
                     items:
                         $ref: '#/components/schemas/ExplainedRecord'
-            description: ExplainedEndpoint is an instance and the records that it is made of.
+            description: ExplainedEndpoint is an endpoint together with the records that it is derived from.
         ExplainedLocality:
             type: object
             properties:
@@ -4208,25 +4929,27 @@ components:
                     format: uint32
                 share:
                     type: number
-                    description: Its part of the requests of the tier, 0 to 1.
+                    description: The locality's share of the tier's requests, from 0 to 1.
                     format: double
         ExplainedRecord:
             type: object
             properties:
                 kind:
                     type: string
-                    description: 'What kind it is: instance, check, check-status, service or route.'
+                    description: The kind of the record, such as `instance`, `check`, `check-status`, `service` or `route`.
                 name:
                     type: string
-                    description: Its name within the namespace.
+                    description: The name of the record within the namespace.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: The region that wrote it, the revision of that region at which it last changed, and how old this copy is.
+                    description: |-
+                        The region that wrote the record, the revision of its last change, and the age of the local
+                         copy.
                 says:
                     type: string
-                    description: What it says, for people.
-            description: ExplainedRecord is a record that a plan is made of.
+                    description: A human-readable summary of the record.
+            description: ExplainedRecord is a record that contributes to the result.
         ExplainedRegion:
             type: object
             properties:
@@ -4238,22 +4961,25 @@ components:
                 cost:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'What orders it: the round trip as measured, or as set. Absent where it is not known, and of this region.'
+                    description: The measured round-trip time or the configured cost. Absent if unknown, and for this region.
                 why:
                     type: string
-                    description: Why it stands where it stands, for people.
+                    description: A human-readable reason for the region's position.
                 instances:
                     type: integer
-                    description: How many instances the service has there, and how many of them are in the tiers.
+                    description: The number of instances of the service in the region.
                     format: uint32
                 serving:
                     type: integer
+                    description: The number of those instances that are in a tier.
                     format: uint32
                 age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How old this region's copy of its records is; of this region, the answer. Absent where that is not known.
-            description: ExplainedRegion is a region of a plan, and what decided where it stands.
+                    description: |-
+                        The age of the local copy of the region's records or, for this region, the age of the response.
+                         Absent if unknown.
+            description: ExplainedRegion describes the position of a region in the failover order.
         ExplainedRoute:
             type: object
             properties:
@@ -4267,26 +4993,26 @@ components:
                     type: string
                 port:
                     type: string
-                    description: The named port of the service; empty is the default port.
+                    description: The named port of the service. Empty for the default port.
                 cluster:
                     type: string
-                    description: The cluster that proxies know it by.
+                    description: The name of the cluster in the proxy configuration.
                 hidden:
                     type: array
                     items:
                         type: string
-                    description: 'The hosts for which another route gets all that this one matches, with that route''s name: `HOST: ROUTE`.'
+                    description: 'The hosts on which another route shadows this route entirely, in the form `HOST: ROUTE`.'
                 record:
                     $ref: '#/components/schemas/ExplainedRecord'
                 matches:
                     type: string
-                    description: Which paths it matches, for people.
+                    description: A human-readable description of the paths that the route matches.
                 warnings:
                     type: array
                     items:
                         type: string
-                    description: What may not be meant, as the answer to a put says it.
-            description: ExplainedRoute is a route that leads to the service.
+                    description: Warnings about the route, as returned when it is written.
+            description: ExplainedRoute is a route that forwards to the service.
         ExplainedSetting:
             type: object
             properties:
@@ -4297,7 +5023,7 @@ components:
                     type: string
                 target:
                     type: string
-                    description: What the policy is for, such as `service web`.
+                    description: The target of the policy, such as `service web`.
                 policy:
                     $ref: '#/components/schemas/ExplainedRecord'
             description: ExplainedSetting is a value that a traffic policy sets.
@@ -4306,7 +5032,7 @@ components:
             properties:
                 priority:
                     type: integer
-                    description: 0 is used first, a later one when those before it have no healthy endpoint.
+                    description: Tier 0 is used first; a later tier is used when the earlier ones have no healthy endpoint.
                     format: uint32
                 region:
                     type: string
@@ -4314,104 +5040,183 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/ExplainedLocality'
-            description: ExplainedTier is what is used together.
+            description: ExplainedTier is a group of endpoints that share traffic at the same priority.
         ExtProc:
             type: object
             properties:
                 service:
                     type: string
-                    description: In the namespace of the policy.
+                    description: |-
+                        The name of the service, in the policy's namespace. Must be set when the target is a tenant or
+                         a namespace.
+                         Limit: at most 63 characters.
                 port:
                     type: string
-                    description: The named port; empty is the default port.
+                    description: |-
+                        The named port of the service.
+                         Default: the default port.
+                         Limit: at most 63 characters.
                 timeout:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long it may take for each answer, 1 ms to 1 min; absent is 1 s.
+                    description: |-
+                        How long the proxy waits for each response from the service.
+                         Default: `1s`.
+                         Limit: 1ms to 1m.
                 on_error:
                     type: integer
-                    description: What happens when it does not answer.
+                    description: |-
+                        The action when the service fails or times out. `deny` responds with status 500 or 504.
+                         Default: `deny`.
                     format: enum
                 request_body:
                     type: integer
+                    description: |-
+                        How request bodies are sent to the service.
+                         Default: `none`.
                     format: enum
                 response_body:
                     type: integer
+                    description: |-
+                        How response bodies are sent to the service.
+                         Default: `none`.
                     format: enum
-            description: ExtProc has a service look at requests and responses, and change them. It speaks Envoy's `ext_proc` over gRPC.
+            description: |-
+                An external service that inspects and modifies requests and responses. It must implement Envoy's
+                 `ext_proc` gRPC API and be defined with `protocol: grpc`.
         ExternalAuthorization:
             type: object
             properties:
                 service:
                     type: string
+                    description: |-
+                        The authorization service, in the policy's namespace.
+                         Required.
+                         Limit: at most 63 characters.
                 port:
                     type: string
-                    description: The named port; empty is the default port.
+                    description: |-
+                        The named port of the service.
+                         Default: the default port.
+                         Limit: at most 63 characters.
                 path:
                     type: string
-                    description: 'The path at which it is asked over HTTP. Empty: it is asked over gRPC, as envoy.service.auth.v3.Authorization.'
+                    description: |-
+                        The path at which the service is called over HTTP. If omitted, the service is called over gRPC
+                         as `envoy.service.auth.v3.Authorization`.
+                         Limit: at most 1,024 characters.
                 send:
                     type: array
                     items:
                         type: string
-                    description: Headers of the request that an HTTP service gets beside `authorization`, `cookie` and `accept`. A gRPC service gets all.
+                    description: |-
+                        Request headers sent to an HTTP service in addition to `authorization`, `cookie` and `accept`.
+                         A gRPC service receives all headers.
+                         Limit: at most 32 entries of up to 128 characters.
                 take:
                     type: array
                     items:
                         type: string
-                    description: Headers of its answer that are put into the request. What a client sent under these names is removed first.
+                    description: |-
+                        Headers copied from the service's response into the request. Client-supplied headers with these
+                         names are removed first, except `authorization` and `cookie`. A header cannot be in both `send`
+                         and `take`.
+                         Limit: at most 32 entries of up to 128 characters.
                 timeout:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 1 ms to 1 min; absent is 1 s.
+                    description: |-
+                        How long the proxy waits for the service.
+                         Default: `1s`.
+                         Limit: 1ms to 1m.
                 on_error:
                     type: integer
-                    description: 'What becomes of a request when the service fails or is late: `deny` answers 503.'
+                    description: |-
+                        The action when the service fails or times out. `deny` responds with status 503.
+                         Default: `deny`.
                     format: enum
-            description: ExternalAuthorization is a service of the namespace that decides about requests by their headers.
+            description: A service that allows or denies each request based on its headers.
         Fault:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 target:
-                    $ref: '#/components/schemas/Target'
+                    allOf:
+                        - $ref: '#/components/schemas/Target'
+                    description: |-
+                        The traffic that the policy applies to: a tenant, namespace, gateway, service or route.
+                         Required.
                 percent:
                     type: number
-                    description: The share of requests, in percent; absent is all.
+                    description: |-
+                        The percentage of requests that are affected.
+                         Default: `100`.
+                         Limit: 0 to 100.
                     format: double
                 delay:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long a request waits before it goes on, 1 ms to 5 min.
+                    description: |-
+                        The delay added before a request is forwarded or aborted.
+                         Default: no delay.
+                         Limit: 1ms to 5m.
                 status:
                     type: integer
-                    description: 'What is answered instead of the service''s answer, 400 to 599; 0: the request goes on.'
+                    description: |-
+                        Aborts the request with this HTTP status. If omitted, the request is forwarded to the service.
+                         Limit: 400 to 599.
                     format: uint32
                 until:
                     type: string
-                    description: When it ends; at most 30 days after the write.
+                    description: |-
+                        The time at which the fault expires.
+                         Required.
                     format: date-time
                 locked:
                     type: array
                     items:
                         type: string
-                    description: Fields that no policy of a more special target overrides.
+                    description: |-
+                        The top-level fields of this policy that policies with a more specific target cannot override.
+                         Limit: at most 16 entries.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
                 rollout:
                     allOf:
                         - $ref: '#/components/schemas/Rollout'
-                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
-            description: Fault delays or fails requests on purpose, until a time at which it ends by itself.
+                    description: |-
+                        Rolls out a new version of the policy in stages.
+                         Default: all proxies receive it at once.
+            description: |-
+                A fault policy injects delays and errors into requests, to test how clients handle failures. It
+                 expires automatically. At least one of `delay` and `status` must be set.
         FinishUpgradeRequest:
             type: object
             properties:
@@ -4419,7 +5224,9 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Dead members whose version does not count. They must be upgraded before they start again, or be replaced.
+                    description: |-
+                        Dead members whose version is ignored. They must be upgraded before they restart, or be
+                         replaced.
         FinishUpgradeResponse:
             type: object
             properties:
@@ -4434,7 +5241,7 @@ components:
                     format: date-time
                 tenant:
                     type: string
-                    description: Of the route; the policy may be one for its tenant or gateway.
+                    description: The tenant of the route. The policy may target the whole tenant or a gateway.
                 namespace:
                     type: string
                 policy:
@@ -4443,7 +5250,7 @@ components:
                     type: boolean
                 status:
                     type: integer
-                    description: That of the answer, if it was refused.
+                    description: The response status, if the request was blocked.
                     format: uint32
                 client:
                     type: string
@@ -4453,15 +5260,15 @@ components:
                     type: string
                 path:
                     type: string
-                    description: Without the query, which may have secrets.
+                    description: The request path. The query string is omitted because it may contain secrets.
                 request_id:
                     type: string
-                    description: As in `x-request-id`, and in the answer to a refused request.
+                    description: The value of `x-request-id`, which also appears in the response to a blocked request.
                 matches:
                     type: array
                     items:
                         $ref: '#/components/schemas/FirewallMatch'
-            description: FirewallEvent is a request that matched a rule, or that was refused.
+            description: FirewallEvent describes a request that matched a rule or was blocked.
         FirewallMatch:
             type: object
             properties:
@@ -4474,11 +5281,11 @@ components:
                     type: string
                 where:
                     type: string
-                    description: The part of the request, such as `ARGS:q`.
+                    description: The part of the request that matched, such as `ARGS:q`.
                 value:
                     type: string
-                    description: The beginning of what matched, at most 100 bytes; empty where a secret may stand.
-            description: FirewallMatch is a rule that a request matched.
+                    description: The first 100 bytes of the matching value. Empty if the value may be a secret.
+            description: FirewallMatch describes a rule that a request matched.
         Forward:
             type: object
             properties:
@@ -4486,87 +5293,157 @@ components:
                     type: array
                     items:
                         type: string
-                    description: 'passthrough and tls: the names that clients ask for; empty is every other one.'
+                    description: |-
+                        The server names (SNI) that select this entry on a `tls` or `passthrough` listener. Only one
+                         entry can omit the field.
+                         Default: all names that no other entry matches.
+                         Limit: at most 100 entries of up to 253 characters.
                 service:
                     type: string
+                    description: |-
+                        The destination service, in the gateway's namespace.
+                         Required.
+                         Limit: at most 63 characters.
                 port:
                     type: string
-            description: Forward sends connections to a service.
+                    description: |-
+                        The named port of the service.
+                         Default: the default port.
+                         Limit: at most 63 characters.
+            description: Forwards the connections of a listener to a service.
         Gateway:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 listeners:
                     type: array
                     items:
                         $ref: '#/components/schemas/GatewayListener'
+                    description: |-
+                        The ports on which the proxies listen.
+                         Required.
+                         Limit: 1 to 64 entries.
                 proxies:
                     type: array
                     items:
                         type: string
                     description: |-
-                        The proxies that may be this gateway, by the names in their certificates; `*` is every proxy of the namespace. Needed where a listener has a
-                         certificate of the registry, since they get its key. Empty: every proxy of the namespace.
+                        The proxies that may act as this gateway, identified by the names in their client certificates.
+                         `*` matches every proxy in the namespace. The field must be set if a listener uses a
+                         `certificate` resource, because the proxies receive its private key, or if `serves` refers to
+                         another tenant, because they receive its instances.
+                         Default: every proxy in the namespace.
+                         Limit: at most 1,000 entries of up to 253 characters.
                 serves:
                     type: array
                     items:
                         $ref: '#/components/schemas/ServedHosts'
                     description: |-
-                        Hosts that the routes of other namespaces and tenants serve. For each host the entry with the most special pattern counts; what none
-                         has is for the routes of the gateway's own namespace. With another tenant `proxies` are needed, since they learn its instances.
+                        Assigns hosts to other namespaces and tenants, whose routes then serve them. For each host, the
+                         entry with the most specific pattern applies. Hosts that match no entry are served by the
+                         gateway's own namespace.
+                         Limit: at most 1,000 entries.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
-            description: Gateway is the listeners of the Envoys whose bootstrap names it. They serve the routes of its namespace.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
+            description: |-
+                A gateway defines the listeners of the Envoy proxies that are bootstrapped with its name
+                 (`supercluster proxy bootstrap --gateway NAME`). The proxies serve the routes of the gateway's
+                 namespace and, with `serves`, those of other namespaces.
         GatewayListener:
             type: object
             properties:
                 name:
                     type: string
-                    description: The name, unique within the gateway.
+                    description: |-
+                        The name of the listener, unique within the gateway.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 port:
                     type: integer
-                    description: The port, 1 to 65535.
+                    description: |-
+                        The port number.
+                         Required.
+                         Limit: 1 to 65535.
                     format: uint32
                 protocol:
                     type: integer
+                    description: |-
+                        The protocol that clients use.
+                         Default: `http`.
                     format: enum
                 address:
                     type: string
-                    description: The IP address; default 0.0.0.0.
+                    description: |-
+                        The IP address to bind. Use `::` for all IPv6 addresses.
+                         Default: `0.0.0.0`.
+                         Limit: at most 45 characters.
                 certificates:
                     type: array
                     items:
                         $ref: '#/components/schemas/ServedCertificate'
-                    description: 'https and tls: the certificates, the one for clients that ask for another host first.'
+                    description: |-
+                        The server certificates. The proxy selects one by server name (SNI) and falls back to the
+                         first. Must be set for `https` and `tls`, and is not valid for other protocols.
+                         Limit: at most 256 entries.
                 http3:
                     type: boolean
-                    description: 'https: also HTTP/3, on the UDP port of the same number. Answers over TCP announce it.'
+                    description: |-
+                        Also serves HTTP/3 on the UDP port with the same number, and advertises it in responses over
+                         TCP. Only valid for `https`.
+                         Default: `false`.
                 clients:
                     allOf:
                         - $ref: '#/components/schemas/ClientCertificates'
-                    description: 'https and tls: which client certificates are asked for.'
+                    description: Enables client certificate authentication (mutual TLS). Only valid for `https` and `tls`.
                 redirect_https:
                     type: boolean
-                    description: 'http: every request is answered with a redirect to https.'
+                    description: |-
+                        Redirects every request to HTTPS. Only valid for `http`.
+                         Default: `false`.
                 forward:
                     type: array
                     items:
                         $ref: '#/components/schemas/Forward'
-                    description: 'tls, passthrough, tcp, udp: where connections go.'
+                    description: |-
+                        The services that receive the connections. Must be set for `tls`, `passthrough`, `tcp` and
+                         `udp`, and is not valid for other protocols.
+                         Limit: at most 256 entries; 1 for `tcp` and `udp`.
                 trusted_hops:
                     type: integer
-                    description: 'http and https: the proxies in front of it whose x-forwarded-for and x-forwarded-proto are believed, at most 16.'
+                    description: |-
+                        The number of proxies in front of this listener whose `x-forwarded-for` and `x-forwarded-proto`
+                         headers are trusted. Only valid for `http` and `https`.
+                         Default: `0`.
+                         Limit: at most 16.
                     format: uint32
-            description: GatewayListener is a port of a gateway.
+            description: A port on which the proxies of a gateway listen.
         GetConfigResponse:
             type: object
             properties:
@@ -4581,7 +5458,7 @@ components:
                     $ref: '#/components/schemas/Region'
                 fingerprint:
                     type: string
-                    description: The fingerprint of the region's CA; empty without an identity.
+                    description: The fingerprint of the region's CA. Empty if the region has no identity.
                 incarnation:
                     type: string
                 fence:
@@ -4589,7 +5466,7 @@ components:
                     format: enum
                 fence_reason:
                     type: string
-                    description: Why it is fenced, or was the last time.
+                    description: The reason for the current or most recent fence.
                 fenced_at:
                     type: string
                     format: date-time
@@ -4599,20 +5476,22 @@ components:
                         $ref: '#/components/schemas/Peer'
                 quarantined:
                     type: string
-                    description: Imported records that are kept and not shown.
+                    description: The number of imported records that are stored but not visible.
                 disagreements:
                     type: array
                     items:
                         $ref: '#/components/schemas/Disagreement'
-                    description: Namespaces whose home other regions see elsewhere, and other contradictions.
+                    description: Conflicts with other regions, such as namespaces for which they have a different home.
                 healing:
                     allOf:
                         - $ref: '#/components/schemas/Healing'
-                    description: What the last healing brought back; absent if there was none since this node leads.
+                    description: |-
+                        The result of the most recent healing. Absent if there has been none since this node became the
+                         leader.
                 reachability:
                     allOf:
                         - $ref: '#/components/schemas/Reachability'
-                    description: Which regions this one reaches, and which of them each other one says that it reaches.
+                    description: The regions that this region can reach, and the regions that each of them reports as reachable.
         GetProxyResponse:
             type: object
             properties:
@@ -4642,7 +5521,7 @@ components:
                 service:
                     allOf:
                         - $ref: '#/components/schemas/Service'
-                    description: The definition; with `defined` false it shows the defaults.
+                    description: The service definition, or the defaults if `defined` is false.
                 defined:
                     type: boolean
                 instances:
@@ -4654,11 +5533,11 @@ components:
                     items:
                         $ref: '#/components/schemas/RegionSummary'
                     description: |-
-                        What the regions say that they have of the service which send summaries here. A region that sends its instances too has
-                         them above as well.
+                        The capacity summaries from the regions that export them. If a region also exports its
+                         instances, they appear in `instances` as well.
                 next_page_token:
                     type: string
-                    description: Continues `instances`.
+                    description: The token for the next page of `instances`. Empty on the last page.
         GetStatusResponse:
             type: object
             properties:
@@ -4666,21 +5545,23 @@ components:
                     type: string
                 region_id:
                     type: string
-                    description: The 16-byte id of the region, in hex.
+                    description: The 16-byte ID of the region, in hexadecimal.
                 node:
                     type: string
                 version:
                     type: string
                 leader:
                     type: string
-                    description: The node that leads now; empty when none is known.
+                    description: The current leader. Empty if none is known.
                 term:
                     type: string
                 applied_index:
                     type: string
                 revision:
                     type: string
-                    description: Revision of shard 1 (data) and what history is kept of it.
+                    description: |-
+                        The current revision of shard 1 (data). `compacted_revision` and `purged_revision` delimit its
+                         retained history.
                 compacted_revision:
                     type: string
                 purged_revision:
@@ -4688,7 +5569,7 @@ components:
                 age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: Since the node last knew that it was not behind.
+                    description: The time since the node last confirmed that it was up to date.
                 alarms:
                     type: array
                     items:
@@ -4707,65 +5588,87 @@ components:
                     format: uint32
                 feature_level:
                     type: integer
-                    description: 'The feature level of the region: what an upgrade brings beyond it is refused until every node can do it. It never falls.'
+                    description: |-
+                        The feature level of the region. Features of a higher level are rejected until every node
+                         supports them. The level never decreases.
                     format: uint32
                 state_hash:
                     type: string
                     description: |-
-                        The hash of the state at `revision` and `applied_index`, in hex, when it was asked for; equal on every member at the
-                         same applied index, and that of a backup of it.
+                        The hash of the state at `revision` and `applied_index`, in hexadecimal, if requested. It is
+                         the same on every member at the same applied index, and in a backup of that state.
                 content_hash:
                     type: string
                     description: |-
-                        The hash of what the region holds, in hex, when it was asked for: that of a backup of it, and of a region that was restored from
-                         that backup, until somebody writes. It leaves out where log, alarms, fence and channels stand.
+                        The hash of the region's data, in hexadecimal, if requested. It is the same in a backup and,
+                         until the next write, in a region restored from that backup. It excludes the state of the log,
+                         alarms, fence and channels.
                 backup:
                     $ref: '#/components/schemas/BackupStatus'
                 leaderless:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: For how long the node has known no leader; absent while it knows one. Without a leader the region takes no writes.
+                    description: |-
+                        How long the node has been without a leader. Absent if it has one. A region without a leader
+                         does not accept writes.
                 dead_nodes:
                     type: array
                     items:
                         type: string
-                    description: Nodes of the region that this one has not heard for 2 s, by name.
+                    description: The names of the nodes with which this node has had no contact for 2s.
                 certificates:
                     type: array
                     items:
                         $ref: '#/components/schemas/Certificate'
-                    description: The certificates that somebody has to renew; none without TLS and identity.
+                    description: The certificates that an operator must renew. Empty without TLS and a region identity.
                 version_level:
                     type: integer
-                    description: The highest feature level that the version of this node can do.
+                    description: The highest feature level that this node's version supports.
                     format: uint32
                 nodes_behind:
                     type: array
                     items:
                         type: string
-                    description: 'The nodes that keep the region below it, by name: of an earlier version, or not started yet.'
+                    description: |-
+                        The names of the nodes that keep the region below `version_level` because they run an earlier
+                         version or have not started yet.
                 manual_finish:
                     type: boolean
-                    description: 'This node has upgrade.finish: manual, so the feature level waits for FinishUpgrade.'
+                    description: |-
+                        True if this node is configured with `upgrade.finish: manual`, so that only FinishUpgrade
+                         raises the feature level.
                 secrets:
                     allOf:
                         - $ref: '#/components/schemas/SecretsStatus'
-                    description: Absent on versions that do not report it.
+                    description: Absent if the node's version does not report it.
         Hash:
             type: object
             properties:
                 header:
                     type: string
+                    description: |-
+                        The name of the request header to hash.
+                         Limit: at most 128 characters.
                 cookie:
                     type: string
+                    description: |-
+                        The name of the cookie to hash.
+                         Limit: at most 256 characters.
                 ttl:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'With it the proxy sets the cookie, if a request has none, for so long; 0s: until the browser ends. Absent: the service sets it.'
+                    description: |-
+                        Makes the proxy set the cookie, with this lifetime, if a request does not have it. `0s` creates
+                         a session cookie. If omitted, the service must set the cookie. Requires `cookie`.
+                         Limit: at most 87600h (10 years).
                 source:
                     type: boolean
-                    description: The address of the client.
-            description: 'Hash is what keeps requests on one instance: the first of these that a request has.'
+                    description: |-
+                        Hashes the client's IP address.
+                         Default: `false`.
+            description: |-
+                The request attribute that is hashed for session affinity. The first of `header`, `cookie` and
+                 `source` that a request has is used. At least one must be set.
         HeaderChange:
             type: object
             properties:
@@ -4773,17 +5676,27 @@ components:
                     type: array
                     items:
                         type: string
+                    description: |-
+                        The names of the headers to remove.
+                         Limit: at most 64 entries.
                 set:
                     type: object
                     additionalProperties:
                         type: string
-                    description: Each stands in place of all headers of its name.
+                    description: |-
+                        Headers to set. Each replaces all existing values of that header.
+                         Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
                 add:
                     type: object
                     additionalProperties:
                         type: string
-                    description: Each comes after those of its name.
-            description: HeaderChange removes headers, then sets some, then adds some. The changes of several policies merge by header name.
+                    description: |-
+                        Headers to append after any existing values.
+                         Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
+            description: |-
+                Header changes, applied in the order `remove`, `set`, `add`. Changes from several policies are
+                 merged by header name. Names are case-insensitive and values are literal. `host`,
+                 `content-length`, pseudo-headers and hop-by-hop headers cannot be changed.
         Healing:
             type: object
             properties:
@@ -4794,7 +5707,9 @@ components:
                     type: string
                 kept:
                     type: string
-                    description: Records that were changed here since, and so kept; at most 100 are named.
+                    description: |-
+                        The number of records that were kept because they had been changed locally in the meantime.
+                         `kept_names` lists at most 100 of them.
                 kept_names:
                     type: array
                     items:
@@ -4803,20 +5718,24 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Channels that no peer could give back.
+                    description: The channels that no peer could restore.
                 lost:
                     type: array
                     items:
                         type: string
                     description: |-
-                        What could not be healed because nobody who was reached has it, in words: regions that were not reached, namespaces that are
-                         not federated, records of namespaces that this region does not know to be federated, and channels that are younger than the state.
+                        Human-readable descriptions of the data that no reachable peer could provide: unreachable
+                         regions, namespaces that are not federated or not known here to be federated, and channels
+                         created after the restored state.
                 revision:
                     type: string
-                    description: The revision at which healing began, and the highest revision of this region that a peer had seen.
+                    description: The revision at which healing started.
                 seen_revision:
                     type: string
-            description: Healing is what a region brought back from its peers after it was found on old data.
+                    description: The highest revision of this region that a peer had seen.
+            description: |-
+                Healing describes the records that a region recovered from its peers after it detected that it
+                 was running on outdated data.
         HeartbeatRequest:
             type: object
             properties:
@@ -4832,7 +5751,9 @@ components:
                     items:
                         type: integer
                         format: uint32
-                    description: Indexes of targets that are not registered or have no such TTL check; the client should register them again, with one.
+                    description: |-
+                        The indexes of the targets that are not registered or have no such TTL check. The client should
+                         register them again with a TTL check.
         HeartbeatTarget:
             type: object
             properties:
@@ -4846,89 +5767,158 @@ components:
                     type: string
                 check:
                     type: string
-                    description: 'Empty: every TTL check of the instance.'
+                    description: |-
+                        The ID of the check.
+                         Default: every TTL check of the instance.
                 health:
                     type: integer
-                    description: What the client says of itself; unspecified is passing.
+                    description: |-
+                        The status that the instance reports.
+                         Default: passing.
                     format: enum
                 output:
                     type: string
-            description: HeartbeatTarget names the TTL check that is alive.
+            description: HeartbeatTarget identifies the TTL check to renew.
         Instance:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 service:
                     type: string
+                    description: |-
+                        The name of the service. `global`, `ns` and `service` are reserved.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 id:
                     type: string
-                    description: 'The id, unique within the service and region. Empty in a registration: the server makes `<address>-<port>`.'
+                    description: |-
+                        The ID of the instance, unique within the service and region. It can contain letters, digits
+                         and the characters `-._:@+~`.
+                         Default: `ADDRESS-PORT`.
+                         Limit: at most 128 characters.
                 address:
                     type: string
-                    description: An IP address (v4 or v6); a host name is refused.
+                    description: |-
+                        The IPv4 or IPv6 address. Host names are not supported.
+                         Required.
+                         Limit: at most 253 characters.
                 port:
                     type: integer
+                    description: |-
+                        The default port.
+                         Required.
+                         Limit: 1 to 65535.
                     format: uint32
                 ports:
                     type: object
                     additionalProperties:
                         type: integer
                         format: uint32
-                    description: Further ports by the names of the definition.
+                    description: |-
+                        Additional ports, as a map from port name to number. They override the numbers in the service
+                         definition.
+                         Limit: at most 32 entries; ports 1 to 65535.
                 zone:
                     type: string
+                    description: |-
+                        The availability zone, used for zone-aware load balancing. It cannot contain spaces or slashes.
+                         Limit: at most 63 characters.
                 weight:
                     type: integer
-                    description: Share of traffic among equals, 1 to 65535; 0 in a registration means 100.
+                    description: |-
+                        The load balancing weight, relative to the other instances.
+                         Default: `100`.
+                         Limit: 1 to 65535.
                     format: uint32
                 tags:
                     type: array
                     items:
                         type: string
+                    description: |-
+                        Labels by which lookups can filter instances.
+                         Limit: at most 32 entries of up to 63 characters.
                 metadata:
                     type: object
                     additionalProperties:
                         type: string
+                    description: |-
+                        Arbitrary key-value pairs.
+                         Limit: at most 64 entries; keys up to 128 bytes, values up to 4,096 bytes.
                 draining:
                     type: boolean
-                    description: 'Set while the instance leaves gracefully: it gets no new requests, those in flight end.'
+                    description: |-
+                        Marks the instance as shutting down. It receives no new requests, and requests in flight can
+                         complete.
+                         Default: `false`.
                 checks:
                     type: array
                     items:
                         $ref: '#/components/schemas/Check'
-                    description: The checks of the instance; stored as records of their own.
+                    description: |-
+                        The health checks. An instance without checks is always passing. Each check is stored as a
+                         separate record.
+                         Limit: at most 16 entries.
                 region:
                     type: string
-                    description: The region of the instance. Set by the server.
+                    description: |-
+                        The region in which the instance is registered.
+                         Output only.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 health:
                     type: integer
-                    description: The combined health of the checks. Answers only.
+                    description: |-
+                        The worst status among the checks.
+                         Output only.
                     format: enum
                 check_status:
                     type: array
                     items:
                         $ref: '#/components/schemas/CheckStatus'
-                    description: The state of each check. Answers only.
+                    description: |-
+                        The status of each check.
+                         Output only.
                 drain_until:
                     type: string
-                    description: When a draining instance is removed, by the clock of the node that marked it. Set by the server.
+                    description: |-
+                        The time at which a draining instance is removed, according to the clock of the node that
+                         marked it.
+                         Output only.
                     format: date-time
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
                 deregister_after:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: |-
-                        Remove the instance once it has been critical for this long without a break, 10 s to 30 days; absent: never. When a
-                         third of a service's instances or of all of the region, and at least 3, would go within a minute, none goes.
-            description: Instance is one running copy of a service. It belongs to the region it was registered in.
+                        Removes the instance after it has been critical continuously for this long. Requires at least
+                         one check. As a safeguard, nothing is removed if at least 3 instances, making up a third of the
+                         service or of the region, would be removed within one minute.
+                         Default: never.
+                         Limit: 10s to 720h (30 days).
+            description: |-
+                An instance is one running copy of a service, with its address and health checks. It belongs to
+                 the region in which it is registered. Registering the same ID again replaces the instance and its
+                 checks.
         Invitation:
             type: object
             properties:
@@ -4953,114 +5943,201 @@ components:
                     items:
                         type: string
                         format: bytes
-                    description: The certificates (DER) of the region's CA; `fingerprint` is that of the first.
-            description: Invitation is what the operator carries to the other region, as a file.
+                    description: The region's CA certificates, in DER format. `fingerprint` refers to the first one.
+            description: Invitation is the content of the file that an operator transfers to the other region.
         Jwt:
             type: object
             properties:
                 issuer:
                     type: string
-                    description: What they say that made them.
+                    description: |-
+                        The exact value of the `iss` claim.
+                         Required.
+                         Limit: at most 1,024 characters.
                 audiences:
                     type: array
                     items:
                         type: string
-                    description: 'Those that they may be for, one of them; empty: any.'
+                    description: |-
+                        The accepted audiences. The `aud` claim must contain at least one of them.
+                         Default: any audience.
+                         Limit: at most 16 entries of up to 1,024 characters.
                 jwks:
                     type: string
-                    description: The public keys of the issuer, as a JWKS document in JSON.
+                    description: |-
+                        The public keys of the issuer, as a JWKS document in JSON. Cannot be combined with `keys`.
+                         Limit: at most 64 KiB.
                 keys:
                     allOf:
                         - $ref: '#/components/schemas/KeyService'
-                    description: 'Instead of `jwks`: where the keys are fetched. Without both, `supercluster auth` finds them by OpenID Connect discovery at the issuer.'
+                    description: The location from which the public keys are fetched. Cannot be combined with `jwks`.
                 header:
                     type: string
-                    description: Another header, whose whole value is the token.
+                    description: |-
+                        A header to read instead of `authorization`. Its entire value is the token.
+                         Limit: at most 128 characters.
                 clock_skew:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How far the clock of the issuer may differ, 1 s to 10 min; absent is 1 min.
-            description: 'Jwt describes the JSON Web Tokens that are taken, as `authorization: Bearer TOKEN`.'
+                    description: |-
+                        The tolerated difference between the clocks of the issuer and the verifier.
+                         Default: `1m`.
+                         Limit: 1s to 10m.
+            description: |-
+                Validation of JSON Web Tokens, which clients send as `authorization: Bearer TOKEN`. A token must
+                 be signed with RSA, ECDSA or Ed25519 and must have an `exp` claim. If neither `jwks` nor `keys`
+                 is set, `supercluster auth` finds the keys by OpenID Connect discovery, and `issuer` must be an
+                 HTTPS URL. If `supercluster auth` verifies the tokens, `jwt` and `login` together are limited to
+                 9 KiB.
         KeyService:
             type: object
             properties:
                 service:
                     type: string
-                    description: A service of the namespace, which proxies ask.
+                    description: |-
+                        A service in the policy's namespace, from which proxies fetch the keys.
+                         Limit: at most 63 characters.
                 port:
                     type: string
-                    description: The named port; empty is the default port.
+                    description: |-
+                        The named port of the service.
+                         Default: the default port.
+                         Limit: at most 63 characters.
                 path:
                     type: string
-                    description: From `/`; default `/.well-known/jwks.json`.
+                    description: |-
+                        The request path on `service`. It must start with `/`.
+                         Default: `/.well-known/jwks.json`.
+                         Limit: at most 1,024 characters.
                 keep:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long they are kept, 10 s to 24 h; absent is 5 min.
+                    description: |-
+                        How long fetched keys are cached.
+                         Default: `5m`.
+                         Limit: 10s to 24h.
                 host:
                     type: string
-                    description: The Host header for the service; default its name.
+                    description: |-
+                        The Host header sent to `service`.
+                         Default: the name of the service.
+                         Limit: at most 253 characters.
                 url:
                     type: string
-                    description: 'Instead of a service: an https URL, which `supercluster auth` asks.'
-            description: KeyService is where the keys of an issuer are fetched.
+                    description: |-
+                        An HTTPS URL from which `supercluster auth` fetches the keys. Cannot be combined with
+                         `service`, `port`, `path` or `host`.
+                         Limit: at most 1,024 characters.
+            description: The location of an issuer's JWKS document. Set either `service` or `url`.
         Limit:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 target:
-                    $ref: '#/components/schemas/Target'
+                    allOf:
+                        - $ref: '#/components/schemas/Target'
+                    description: |-
+                        The traffic that the policy applies to: a tenant, namespace, gateway, service or route.
+                         Required.
                 rates:
                     type: array
                     items:
                         $ref: '#/components/schemas/Rate'
-                    description: A request must be within all of them.
+                    description: |-
+                        The rate limits. A request that exceeds any of them is rejected with status 429.
+                         Limit: at most 8 entries.
                 scope:
                     type: integer
-                    description: Who counts the rates.
+                    description: |-
+                        Where requests are counted.
+                         Default: `local`.
                     format: enum
                 cost:
                     type: integer
-                    description: How many requests one request counts as, in all rates of this tenant that apply to it; 0 is what a more general policy says, or 1.
+                    description: |-
+                        The number of requests that one request counts as, in all rates of this tenant that apply to
+                         it. It cannot exceed the burst of a rate in this policy.
+                         Default: the cost of a more general policy, or `1`.
+                         Limit: at most 1,000,000.
                     format: uint32
                 on_error:
                     type: integer
-                    description: What happens to a request whose global rates cannot be counted; absent is `allow`.
+                    description: |-
+                        The action when the servers cannot count a request. `deny` responds with status 503. Requires
+                         `scope: global`.
+                         Default: `allow`.
                     format: enum
                 timeout:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long a proxy waits for the servers, 10 ms to 10 s; absent is 250 ms.
+                    description: |-
+                        How long a proxy waits for the servers. Requires `scope: global`.
+                         Default: `250ms`.
+                         Limit: 10ms to 10s.
                 connections:
-                    $ref: '#/components/schemas/ConnectionLimit'
+                    allOf:
+                        - $ref: '#/components/schemas/ConnectionLimit'
+                    description: 'Limits concurrent requests and streams. Requires `scope: global`.'
                 bandwidth:
-                    $ref: '#/components/schemas/Bandwidth'
+                    allOf:
+                        - $ref: '#/components/schemas/Bandwidth'
+                    description: Limits the transfer rate of request and response bodies.
                 tenants:
                     type: array
                     items:
                         type: string
-                    description: 'In a policy for a gateway: it holds only for the hosts of these tenants. Empty is all.'
+                    description: |-
+                        Restricts the policy to the hosts of these tenants. Only valid when the target is a gateway.
+                         Default: all tenants.
+                         Limit: at most 1,000 entries of up to 63 characters.
                 locked:
                     type: array
                     items:
                         type: string
-                    description: Fields that no policy of a more special target overrides. Only `cost` could be.
+                    description: |-
+                        The fields that policies with a more specific target cannot override. Only `cost` can be
+                         overridden, so locking other fields has no effect.
+                         Limit: at most 16 entries.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
                 rollout:
                     allOf:
                         - $ref: '#/components/schemas/Rollout'
-                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
-            description: 'Limit bounds requests, connections and bandwidth. Limits do not override each other: all that apply hold, and a target may have several.'
+                    description: |-
+                        Rolls out a new version of the policy in stages.
+                         Default: all proxies receive it at once.
+            description: |-
+                A limit policy restricts request rates, concurrent connections and bandwidth. At least one of
+                 `rates`, `connections`, `bandwidth` and `cost` must be set. Limits do not override each other:
+                 every limit that applies to a request is enforced. A target can have up to 8 limit policies, not
+                 counting those that set `tenants`.
         Link:
             type: object
             properties:
@@ -5070,7 +6147,7 @@ components:
                     type: string
                 state:
                     type: string
-                    description: connecting, up, stalled, refused.
+                    description: One of `connecting`, `up`, `stalled` and `refused`.
                 since:
                     type: string
                     format: date-time
@@ -5109,7 +6186,9 @@ components:
                     type: string
                 remote:
                     type: string
-                    description: The uid of the tenant in that region, in hex, or its name as that region last told; empty with `remove`.
+                    description: |-
+                        The UID of the tenant in the other region, in hexadecimal, or its name as last reported by that
+                         region. Empty if `remove` is set.
                 remove:
                     type: boolean
         LinkTenantResponse:
@@ -5119,7 +6198,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: 'With `remove`: as in RemovePeerResponse.'
+                    description: If `remove` is set, warnings as in RemovePeerResponse.
         ListChannelsResponse:
             type: object
             properties:
@@ -5138,6 +6217,7 @@ components:
                         $ref: '#/components/schemas/ConfigVersion'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListConfigsResponse:
             type: object
             properties:
@@ -5151,6 +6231,7 @@ components:
                     type: string
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListFirewallEventsResponse:
             type: object
             properties:
@@ -5169,6 +6250,7 @@ components:
                         $ref: '#/components/schemas/Instance'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListLinksResponse:
             type: object
             properties:
@@ -5178,7 +6260,7 @@ components:
                         $ref: '#/components/schemas/Link'
                 node:
                     type: string
-                    description: The node that holds the links; another one answers for it.
+                    description: The node that holds the links. Other nodes respond on its behalf.
         ListMembersResponse:
             type: object
             properties:
@@ -5197,6 +6279,7 @@ components:
                         $ref: '#/components/schemas/Namespace'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListPeersResponse:
             type: object
             properties:
@@ -5220,6 +6303,7 @@ components:
                         $ref: '#/components/schemas/Proxy'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListQuarantineResponse:
             type: object
             properties:
@@ -5240,6 +6324,7 @@ components:
                         $ref: '#/components/schemas/ResourceVersion'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListResourcesResponse:
             type: object
             properties:
@@ -5249,9 +6334,10 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Resource'
-                    description: Config entries come with their values.
+                    description: The resources. Config entries include their values.
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListRolloutsResponse:
             type: object
             properties:
@@ -5263,6 +6349,7 @@ components:
                         $ref: '#/components/schemas/RolloutStatus'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListRoutesResponse:
             type: object
             properties:
@@ -5274,22 +6361,23 @@ components:
                         $ref: '#/components/schemas/Route'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListScheduleStatusResponse:
             type: object
             properties:
                 node:
                     type: string
-                    description: 'The node that makes the backups: the leader.'
+                    description: The node that creates the backups, which is the leader.
                 schedules:
                     type: array
                     items:
                         $ref: '#/components/schemas/ScheduleStatus'
                 revision:
                     type: string
-                    description: The revision of the region now.
+                    description: The current revision of the region.
                 system_revision:
                     type: string
-                    description: That of its system shard, which has tenants, namespaces and peers.
+                    description: The current revision of the system shard, which holds tenants, namespaces and peers.
         ListServicesResponse:
             type: object
             properties:
@@ -5301,6 +6389,7 @@ components:
                         $ref: '#/components/schemas/ServiceSummary'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListSupersededResponse:
             type: object
             properties:
@@ -5308,13 +6397,14 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Superseded'
-                    description: At most 1,000, or about 1 MiB.
+                    description: A page of at most 1,000 records or about 1 MiB.
                 total:
                     type: string
                 header:
                     $ref: '#/components/schemas/ReadHeader'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListTenantsResponse:
             type: object
             properties:
@@ -5326,6 +6416,7 @@ components:
                         $ref: '#/components/schemas/Tenant'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
         ListTrafficResponse:
             type: object
             properties:
@@ -5342,52 +6433,81 @@ components:
                         $ref: '#/components/schemas/TrafficStatus'
                 next_page_token:
                     type: string
+                    description: The token for the next page. Empty on the last page.
                 silent_nodes:
                     type: array
                     items:
                         type: string
-                    description: 'Nodes that did not answer: their clients are not counted.'
-            description: ListTrafficStatusResponse has the statuses by kind and name.
+                    description: The nodes that did not respond. Their clients are not counted.
+            description: ListTrafficStatusResponse lists the statuses, sorted by kind and name.
         Logged:
             type: object
             properties:
                 status:
                     type: integer
-                    description: Answers with this HTTP status or a higher one, gRPC calls that failed at the server, and connections that failed.
+                    description: |-
+                        Logs responses with this HTTP status or higher, gRPC calls that failed on the server, and
+                         failed connections.
+                         Limit: 100 to 599.
                     format: uint32
                 slower:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: What took longer, 1 ms to 1 h.
+                    description: |-
+                        Logs requests that took longer than this.
+                         Limit: 1ms to 1h.
                 percent:
                     type: number
-                    description: A share of all, in percent.
+                    description: |-
+                        Logs this percentage of all requests.
+                         Limit: 0 to 100.
                     format: double
-            description: 'Logged says what is logged: whatever one of these holds for.'
+            description: An access log filter. A request is logged if it meets any of the conditions.
         Login:
             type: object
             properties:
                 issuer:
                     type: string
-                    description: The https URL of the provider.
+                    description: |-
+                        The HTTPS URL of the provider, without `/.well-known/openid-configuration`.
+                         Required.
+                         Limit: at most 1,024 characters.
                 client_id:
                     type: string
+                    description: |-
+                        The client ID that the provider assigned to the application.
+                         Required.
+                         Limit: at most 256 characters.
                 scopes:
                     type: array
                     items:
                         type: string
-                    description: What is asked for beside `openid`.
+                    description: |-
+                        The scopes to request in addition to `openid`.
+                         Limit: at most 16 entries of up to 128 characters.
                 callback:
                     type: string
-                    description: The path that the provider sends browsers back to; default `/oauth2/callback`. The policy must apply to it.
+                    description: |-
+                        The path to which the provider redirects browsers after login. The policy must apply to this
+                         path.
+                         Default: `/oauth2/callback`.
+                         Limit: at most 256 characters.
                 logout:
                     type: string
-                    description: The path that ends a session; default `/oauth2/logout`.
+                    description: |-
+                        The path that ends the session.
+                         Default: `/oauth2/logout`.
+                         Limit: at most 256 characters.
                 session:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long a login holds, 1 min to 30 days; absent is 8 h.
-            description: Login is the authorization code flow of OpenID Connect, with PKCE. The client secret is in a file of `supercluster auth`.
+                    description: |-
+                        The lifetime of a session.
+                         Default: `8h`.
+                         Limit: 1m to 720h (30 days).
+            description: |-
+                Browser login with the OpenID Connect authorization code flow and PKCE. The client secret is not
+                 part of the policy: `supercluster auth` reads it from its `--secrets` file.
         LookupResponse:
             type: object
             properties:
@@ -5397,21 +6517,21 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Endpoint'
-                    description: The endpoints in the order of their priority.
+                    description: The endpoints in priority order.
                 excluded:
                     type: array
                     items:
                         $ref: '#/components/schemas/ExcludedEndpoint'
-                    description: The instances that get no traffic, with the reason.
+                    description: The instances that receive no traffic, with the reason.
                 rule:
                     type: string
-                    description: Which rule of the plan decided, for people.
+                    description: A human-readable description of the rule that selected the endpoints.
                 protocol:
                     type: integer
                     format: enum
                 last_known:
                     type: boolean
-                    description: 'No instance is healthy, in no region: the endpoints are those that were last known.'
+                    description: True if no region has a healthy instance, so that the last known endpoints are returned.
         MakeBootstrapResponse:
             type: object
             properties:
@@ -5421,25 +6541,25 @@ components:
                     type: array
                     items:
                         type: string
-                    description: The gRPC addresses of every node of the region, host:port.
+                    description: The gRPC address of every node in the region, as host:port.
                 tls:
                     type: boolean
-                    description: The server listens with TLS and asks for a client certificate.
+                    description: True if the server uses TLS and requests a client certificate.
                 role:
                     type: string
-                    description: 'What the caller is here: proxy, reader or operator.'
+                    description: 'The caller''s role: `proxy`, `reader` or `operator`.'
         MatchingRoute:
             type: object
             properties:
                 host:
                     type: string
-                    description: The host of the route that matches.
+                    description: The host pattern that matched.
                 matches:
                     type: string
-                    description: Which requests of its hosts it matches, for people.
+                    description: A human-readable description of the route's match conditions.
                 goes_to:
                     type: string
-                    description: Where they go, for people.
+                    description: A human-readable description of the route's destination.
                 record:
                     $ref: '#/components/schemas/ExplainedRecord'
             description: MatchingRoute is a route that matches a request.
@@ -5455,7 +6575,7 @@ components:
                 last_heard:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: Since this node last heard from it.
+                    description: The time since the responding node last had contact with the member.
                 proxies:
                     type: integer
                     format: uint32
@@ -5464,75 +6584,116 @@ components:
                 certificate:
                     allOf:
                         - $ref: '#/components/schemas/Certificate'
-                    description: That of the node's server; absent without TLS, and while the node does not answer.
+                    description: The member's server certificate. Absent without TLS, or if the member does not respond.
                 role:
                     type: string
-                    description: 'voter, joining, standby or leaving. Servers of versions before leave it empty: all their members vote.'
+                    description: |-
+                        One of `voter`, `joining`, `standby` and `leaving`. Empty in responses from earlier versions,
+                         in which all members vote.
                 progress:
                     type: string
-                    description: 'Of a node that joins or leaves: how far it is, or what it waits for.'
+                    description: For a joining or leaving member, its progress or the condition that it is waiting for.
         MessageChange:
             type: object
             properties:
                 headers:
-                    $ref: '#/components/schemas/HeaderChange'
+                    allOf:
+                        - $ref: '#/components/schemas/HeaderChange'
+                    description: Changes to the headers.
                 body:
-                    $ref: '#/components/schemas/BodyChange'
-            description: MessageChange is what changes in requests, or in responses.
+                    allOf:
+                        - $ref: '#/components/schemas/BodyChange'
+                    description: Changes to a JSON body.
+            description: Changes to a request or a response.
         Meta:
             type: object
             properties:
                 create_revision:
                     type: string
-                    description: Revision at which the record was created.
+                    description: The revision at which the record was created.
                 modify_revision:
                     type: string
                     description: |-
-                        Revision of this region at which it last changed here. Of what this region owns it is what If-Match and
-                         `expect_revision` compare; of other records that is `source.revision`.
+                        The revision of this region at which the record last changed. For records that this region
+                         owns, `If-Match` and `expect_revision` are compared with this value. For other records, they
+                         are compared with `source.revision`.
                 version:
                     type: string
-                    description: How many times the record changed since it was created, from 1.
+                    description: The number of times the record has been written, starting at 1.
                 region:
                     type: string
                     description: The region that owns the record.
-            description: Meta says where an answer stands in the history of the store. Answers only; ignored in requests.
+            description: The position of a resource in the history of the store. It is ignored in requests.
         Mirror:
             type: object
             properties:
                 service:
                     type: string
+                    description: |-
+                        The service that receives the copies.
+                         Required.
+                         Limit: at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace of the service.
+                         Default: the namespace of the route.
+                         Limit: at most 63 characters.
                 port:
                     type: string
+                    description: |-
+                        The named port of the service.
+                         Default: the default port.
+                         Limit: at most 63 characters.
                 percent:
                     type: number
-                    description: The share of requests, in percent; absent is all.
+                    description: |-
+                        The percentage of requests to mirror.
+                         Default: `100`.
+                         Limit: 0 to 100.
                     format: double
                 keep_host:
                     type: boolean
-                    description: Sends the host unchanged. By default `-shadow` is appended to the host name of a copy. Needs feature level 6.
-            description: Mirror sends copies of requests to a service, whose answers are dropped.
+                    description: |-
+                        Sends the Host header unchanged instead of appending `-shadow` to the host name. Requires
+                         feature level 6.
+                         Default: `false`.
+            description: Request mirroring. The proxy sends copies of requests to a service and discards its responses.
         Namespace:
             type: object
             properties:
                 tenant:
                     type: string
-                    description: The tenant the namespace belongs to.
+                    description: |-
+                        The tenant that the namespace belongs to.
+                         Default: `default`.
+                         Limit: at most 63 characters.
                 name:
                     type: string
-                    description: 'The name: a DNS label of at most 63 bytes, not one of the reserved words `global`, `ns`, `service`.'
+                    description: |-
+                        The name of the namespace. `global`, `ns` and `service` are reserved.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 description:
                     type: string
-                    description: Free text for people.
+                    description: |-
+                        A free-form description.
+                         Limit: at most 1,024 bytes.
                 id:
                     type: integer
-                    description: The local numeric id, never reused. Set by the server.
+                    description: |-
+                        The numeric ID within this region. IDs are never reused.
+                         Output only.
                     format: uint32
                 meta:
-                    $ref: '#/components/schemas/Meta'
-            description: Namespace groups names within a tenant.
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
+            description: |-
+                A namespace groups the resources of a tenant and scopes their names. `supercluster apply` leaves
+                 an existing namespace unchanged.
         Node:
             type: object
             properties:
@@ -5540,25 +6701,31 @@ components:
                     type: string
                 replica:
                     type: string
-                    description: The replica id in the Raft group.
+                    description: The replica ID in the Raft group.
                 grpc_address:
                     type: string
-                    description: 'Addresses other programs reach: host:port.'
+                    description: The advertised gRPC address, as host:port.
                 http_address:
                     type: string
+                    description: The advertised HTTP address, as host:port.
                 raft_address:
                     type: string
+                    description: The advertised Raft address, as host:port.
                 federation_address:
                     type: string
-                    description: Where other regions reach it, over UDP; empty when it has no identity.
+                    description: |-
+                        The UDP address at which other regions connect to the node. Empty if the region has no
+                         identity.
                 probe_address:
                     type: string
-                    description: Where other regions probe it, over TCP; empty when it has no identity.
+                    description: The TCP address at which other regions probe the node. Empty if the region has no identity.
                 feature_level:
                     type: integer
-                    description: 'The highest feature level of log entries that it applies; 0: it is of a version that does not tell, with level 4 at most.'
+                    description: |-
+                        The highest feature level of log entries that the node can apply. 0 if the node's version does
+                         not report it, which means level 4 or lower.
                     format: uint32
-            description: Node is one server of the region, as the bootstrap of proxies names it.
+            description: Node is a server of the region, as listed in proxy bootstrap configurations.
         NodeClock:
             type: object
             properties:
@@ -5567,29 +6734,50 @@ components:
                 offset:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'Ahead; negative: behind.'
-            description: NodeClock is how far the clock of a node is from that of the node that leads its region.
+                    description: Positive if the node's clock is ahead, negative if it is behind.
+            description: NodeClock is the offset of a node's clock from the leader's clock.
         Outliers:
             type: object
             properties:
                 failures:
                     type: integer
+                    description: |-
+                        The number of consecutive failures that ejects an instance.
+                         Default: `5`, or disabled if `ratio` is set.
+                         Limit: at most 10,000.
                     format: uint32
                 ratio:
                     type: integer
+                    description: |-
+                        The percentage of failed requests within one second that ejects an instance.
+                         Default: disabled.
+                         Limit: at most 100.
                     format: uint32
                 min_requests:
                     type: integer
+                    description: |-
+                        The minimum number of requests within the second for `ratio` to apply. Requires `ratio`.
+                         Default: `20`.
+                         Limit: at most 1,000,000.
                     format: uint32
                 recovery:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long it is out, 1 s to 1 h. Absent is 10 s.
+                    description: |-
+                        How long an instance stays ejected.
+                         Default: `10s`.
+                         Limit: 1s to 1h.
                 max_ejected:
                     type: integer
-                    description: At most this share of the instances, in percent; 0 is 50.
+                    description: |-
+                        The maximum percentage of instances that can be ejected at the same time.
+                         Default: `50`.
+                         Limit: at most 100.
                     format: uint32
-            description: Outliers takes single instances out that fail while others work. What a failure is says Breaker.
+            description: |-
+                Outlier detection, which ejects individual failing instances while the others keep serving. A
+                 failure is a response with status 500 to 599 (or the equivalent gRPC status), a broken connection
+                 or a timeout.
         Peer:
             type: object
             properties:
@@ -5597,20 +6785,20 @@ components:
                     $ref: '#/components/schemas/Region'
                 alias:
                     type: integer
-                    description: The number that stands for the region in this region's store.
+                    description: The number that identifies the peer in this region's store.
                     format: uint32
                 fingerprints:
                     type: array
                     items:
                         type: string
-                    description: Fingerprints of its CA certificates.
+                    description: The fingerprints of the peer's CA certificates.
                 link:
                     type: string
-                    description: connecting, up, stalled, refused; empty on a node that holds no link.
+                    description: One of `connecting`, `up`, `stalled` and `refused`. Empty on a node that holds no link.
                 age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'How old what this region has of it is; absent: never heard.'
+                    description: The age of the local copy of the peer's records. Absent if there has never been any contact.
                 quarantined:
                     type: string
         Placement:
@@ -5618,32 +6806,68 @@ components:
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant of the namespace.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the placement applies to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 prefix:
                     type: string
+                    description: |-
+                        The name prefix. A placement without a prefix, or with `/`, covers the whole namespace and
+                         federates it.
+                         Default: the whole namespace.
+                         Limit: at most 1,024 bytes.
                 home:
                     type: string
-                    description: Name or id of the home region.
+                    description: |-
+                        The name or ID of the home region.
+                         Required.
                 epoch:
                     type: string
-                    description: How often the home changed, from 1; 0 in the answers of ResourceService.
+                    description: |-
+                        A counter that starts at 1 and increases each time the home changes. It is 0 in responses from
+                         ResourceService.
+                         Output only.
                 meta:
                     allOf:
                         - $ref: '#/components/schemas/Meta'
-                    description: Of the answers of ResourceService only.
+                    description: |-
+                        The revisions of the resource. Set only in responses from ResourceService.
+                         Output only.
+            description: |-
+                A placement assigns a home region to the resources in a namespace whose names start with a
+                 prefix. The home accepts the writes; other regions hold read-only copies and forward writes to
+                 it. The longest matching prefix wins. Instances and certificates always belong to the region in
+                 which they are written. Apply the same placements in every region.
         Port:
             type: object
             properties:
                 name:
                     type: string
+                    description: |-
+                        The name of the port, unique within the service.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 port:
                     type: integer
+                    description: |-
+                        The port number, for instances that do not list this name in their own `ports`. If omitted,
+                         each instance must specify the number.
+                         Limit: at most 65535.
                     format: uint32
                 protocol:
                     type: integer
+                    description: |-
+                        The protocol of the port.
+                         Default: `http`.
                     format: enum
-            description: Port is a named port of a service.
+            description: A named port of a service.
         PreviewTrafficRequest:
             type: object
             properties:
@@ -5651,7 +6875,7 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Resource'
-                    description: Records as they would be written. Those that configure no proxies are ignored.
+                    description: The resources as they would be written. Resources that do not configure proxies are ignored.
         PreviewTrafficResponse:
             type: object
             properties:
@@ -5663,10 +6887,10 @@ components:
                     type: array
                     items:
                         type: string
-                    description: 'Nodes that did not answer: what changes for their clients is not known.'
+                    description: The nodes that did not respond. The changes for their clients are unknown.
                 not_computed:
                     type: string
-                    description: Why it was not computed; empty if it was.
+                    description: The reason why the preview was not computed. Empty if it was.
         PromoteMemberRequest:
             type: object
             properties:
@@ -5682,22 +6906,22 @@ components:
                     type: string
                 client:
                     type: string
-                    description: '`envoy` or `grpc`.'
+                    description: Either `envoy` or `grpc`.
                 role:
                     type: string
-                    description: '`edge`, `sidecar` or `grpc`.'
+                    description: One of `edge`, `sidecar` and `grpc`.
                 user_agent:
                     type: string
                 address:
                     type: string
                 node:
                     type: string
-                    description: The server it is connected to.
+                    description: The server that the client is connected to.
                 zone:
                     type: string
                 protocol:
                     type: string
-                    description: '`delta` or `sotw`.'
+                    description: Either `delta` or `sotw`.
                 connected:
                     type: string
                     format: date-time
@@ -5711,19 +6935,21 @@ components:
                     type: string
                 version:
                     type: string
-                    description: The version of an Envoy, such as 1.40.0; empty if it is not known.
+                    description: The Envoy version, such as 1.40.0. Empty if unknown.
                 warnings:
                     type: array
                     items:
                         type: string
-                    description: What the proxy does not serve or enforce, because it rejects a resource or is too old for a policy.
-            description: Proxy is one connected xDS client.
+                    description: |-
+                        The configuration that the proxy does not serve or enforce, because it rejected a resource or
+                         is too old for a policy.
+            description: Proxy is a connected xDS client.
         ProxyType:
             type: object
             properties:
                 type:
                     type: string
-                    description: 'Short name: cluster, endpoint, listener, route, host, secret.'
+                    description: One of `cluster`, `endpoint`, `listener`, `route`, `host` and `secret`.
                 subscribed:
                     type: integer
                     format: uint32
@@ -5736,12 +6962,12 @@ components:
                 acked_age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: Since the last acknowledgement.
+                    description: The time since the last ACK.
                 pending:
                     type: boolean
                 nack:
                     type: string
-                    description: The text of the last NACK, empty when the last answer was an acknowledgement.
+                    description: The error message of the last NACK. Empty if the client's last reply was an ACK.
                 nack_time:
                     type: string
                     format: date-time
@@ -5751,8 +6977,10 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/TrafficRejection'
-                    description: Resources of which the client gets an earlier version, since others rejected the newest.
-            description: ProxyType is the state of one resource type on one stream.
+                    description: |-
+                        The resources for which the client receives an earlier version because other clients rejected
+                         the latest one.
+            description: ProxyType is the state of one xDS resource type on one stream.
         PutChannelRequest:
             type: object
             properties:
@@ -5767,7 +6995,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Policies that do not reach a region to which their targets go.
+                    description: Warnings about policies that are not exported to a region that receives their targets.
         PutConfigRequest:
             type: object
             properties:
@@ -5775,10 +7003,10 @@ components:
                     $ref: '#/components/schemas/Config'
                 expect_revision:
                     type: string
-                    description: Refuse unless the entry is at this revision (the ETag); 0 does not check.
+                    description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
                 create_only:
                     type: boolean
-                    description: Refuse if the entry exists.
+                    description: Rejects the write if the entry exists.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
         PutConfigResponse:
@@ -5789,12 +7017,14 @@ components:
                 config:
                     allOf:
                         - $ref: '#/components/schemas/Config'
-                    description: Without the value; of `meta` the modify revision and the region.
+                    description: The stored entry without its value. In `meta`, only the modify revision and the region are set.
                 warnings:
                     type: array
                     items:
                         type: string
-                    description: 'What may not be meant, for people: a put without a format turned a JSON, YAML or TOML entry into text.'
+                    description: |-
+                        Human-readable warnings, for example that a write without a format changed a JSON, YAML or TOML
+                         entry to text.
         PutImportRequest:
             type: object
             properties:
@@ -5804,7 +7034,7 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Term'
-                    description: None shows everything.
+                    description: The records to make visible. If empty, all records are visible.
         PutImportResponse:
             type: object
             properties:
@@ -5812,7 +7042,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Policies that the selector hides, although it shows their targets.
+                    description: Warnings about policies that the selector hides although their targets are visible.
         PutPlacementRequest:
             type: object
             properties:
@@ -5820,7 +7050,9 @@ components:
                     $ref: '#/components/schemas/Placement'
                 force:
                     type: boolean
-                    description: Do it although records that are shown would no longer be. Without it such a request is refused with their number.
+                    description: |-
+                        Allows a placement change that hides visible records. Without it, such a request is rejected
+                         with the number of affected records.
         PutPlacementResponse:
             type: object
             properties:
@@ -5830,7 +7062,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Policies that do not reach a region to which their targets go.
+                    description: Warnings about policies that are not exported to a region that receives their targets.
         PutResourceRequest:
             type: object
             properties:
@@ -5838,20 +7070,20 @@ components:
                     $ref: '#/components/schemas/Resource'
                 expect_revision:
                     type: string
-                    description: Refuse unless the resource is at this revision (the ETag); 0 does not check.
+                    description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
                 create_only:
                     type: boolean
-                    description: Refuse if it exists.
+                    description: Rejects the write if the resource exists.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
                 force:
                     type: boolean
                     description: |-
-                        Do it although records that are shown would no longer be: a placement may take them out of sight. Without it such a request is refused
-                         with their number.
+                        Allows a placement change that hides visible records. Without it, such a request is rejected
+                         with the number of affected records.
                 at_once:
                     type: boolean
-                    description: Write a policy at once although it has `rollout`.
+                    description: Writes a policy immediately, ignoring its `rollout` field.
         PutResourceResponse:
             type: object
             properties:
@@ -5860,15 +7092,17 @@ components:
                 resource:
                     allOf:
                         - $ref: '#/components/schemas/Resource'
-                    description: As it is stored. A config entry comes without its value.
+                    description: The stored resource. A config entry is returned without its value.
                 warnings:
                     type: array
                     items:
                         type: string
-                    description: What was accepted and is probably not meant, or is not honoured by all clients.
+                    description: Warnings about settings that are probably unintended or that some clients do not support.
                 rolling_out:
                     type: boolean
-                    description: 'The resource is a new version of a policy with `rollout`: it is stored once it has passed all steps.'
+                    description: |-
+                        True if the write started a rollout. The new version is stored as the policy once it has passed
+                         all steps.
         PutRouteRequest:
             type: object
             properties:
@@ -5876,6 +7110,7 @@ components:
                     $ref: '#/components/schemas/Route'
                 expect_revision:
                     type: string
+                    description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
         PutRouteResponse:
@@ -5890,8 +7125,8 @@ components:
                     items:
                         type: string
                     description: |-
-                        What may not be meant, for people: another route that takes requests from this one or loses some to it, a service that does
-                         not exist. The route is written all the same.
+                        Human-readable warnings, for example about overlapping routes or a service that does not exist.
+                         The route is written regardless.
         PutServiceRequest:
             type: object
             properties:
@@ -5899,7 +7134,7 @@ components:
                     $ref: '#/components/schemas/Service'
                 expect_revision:
                     type: string
-                    description: Refuse unless the definition is at this revision; 0 does not check.
+                    description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
         PutServiceResponse:
@@ -5913,7 +7148,9 @@ components:
                     type: array
                     items:
                         type: string
-                    description: 'What may not be meant, for people: clients that do not reach the instances as the definition says. It is written all the same.'
+                    description: |-
+                        Human-readable warnings about clients that cannot connect to the instances as defined. The
+                         definition is written regardless.
         QuarantinedRecord:
             type: object
             properties:
@@ -5930,7 +7167,7 @@ components:
                     type: string
                 reason:
                     type: string
-                    description: collision, not-home, malformed.
+                    description: One of `collision`, `not-home` and `malformed`.
                 sequence:
                     type: string
         Rate:
@@ -5938,34 +7175,50 @@ components:
             properties:
                 requests:
                     type: integer
+                    description: |-
+                        The number of requests allowed in each period.
+                         Required.
+                         Limit: 1 to 1,000,000,000.
                     format: uint32
                 per:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: Whole tenths of a second, up to 31 days; absent is 1 s.
+                    description: |-
+                        The period.
+                         Default: `1s`.
+                         Limit: a multiple of 100ms, up to 744h (31 days).
                 burst:
                     type: integer
-                    description: How many may come at once; 0 is `requests`.
+                    description: |-
+                        The size of the bucket, which is the number of requests allowed at once.
+                         Default: the value of `requests`.
+                         Limit: at most 1,000,000,000.
                     format: uint32
                 key:
                     type: array
                     items:
                         type: string
                     description: |-
-                        What is counted apart: `tenant`, `route`, `client` (the address), `header:NAME`, and in global rates `consumer` and `claim:NAME`; of
-                         several each combination. Requests without such a value are counted together. Empty: all are.
+                        The request attributes that select a bucket: `tenant`, `route`, `client` (the client address),
+                         `header:NAME` and, with `scope: global`, `consumer` and `claim:NAME`. Each combination of
+                         values has its own bucket. Requests that lack a value share a bucket.
+                         Default: one bucket for all requests.
+                         Limit: at most 4 entries of up to 128 characters.
                 plans:
                     type: array
                     items:
                         type: string
-                    description: 'In a global rate: it holds only for consumers with one of these plans. Empty is everybody.'
-            description: Rate is so many requests in a time.
+                    description: |-
+                        Restricts the rate to consumers on one of these plans. Requires `scope: global`.
+                         Default: all requests.
+                         Limit: at most 8 entries of up to 63 characters.
+            description: A request rate, enforced with a token bucket.
         ReachRow:
             type: object
             properties:
                 region:
                     type: string
-                    description: Absent where the region is the one that answers.
+                    description: The reporting region. Empty if it is the responding region.
                 region_id:
                     type: string
                 age:
@@ -5977,9 +7230,9 @@ components:
                         $ref: '#/components/schemas/ReachSeen'
                 clock:
                     type: string
-                    description: The clock of the region that answers, when it answered.
+                    description: The clock of the responding region at the time of the response.
                     format: date-time
-            description: ReachRow is what one region says that it reaches.
+            description: ReachRow lists the regions that one region reports as reachable.
         ReachSeen:
             type: object
             properties:
@@ -5997,11 +7250,13 @@ components:
             properties:
                 island:
                     type: boolean
-                    description: 'This region reaches nobody: what it holds of others is as it was, and nobody is away because of it.'
+                    description: |-
+                        True if this region cannot reach any other region. Imported records are kept as they are, and
+                         no region is marked as away for that reason.
                 for:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long that has been so.
+                    description: How long that has been the case.
                 regions:
                     type: array
                     items:
@@ -6010,39 +7265,39 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/ReachRow'
-                    description: What each other region said last, and how long ago.
+                    description: The latest report from each other region, with its age.
                 nodes:
                     type: array
                     items:
                         $ref: '#/components/schemas/NodeClock'
-                    description: The clocks of the other nodes of this region, as the one that leads sees them.
+                    description: The clock offsets of the other nodes in this region, as measured by the leader.
             description: |-
-                Reachability is what this region knows of how regions can be reached. It orders them: one that is away comes last, and
-                 nothing of it is removed.
+                Reachability is this region's view of which regions are reachable. It affects only their order: a
+                 region that is away is used last, but none of its records are removed.
         ReadHeader:
             type: object
             properties:
                 region:
                     type: string
-                    description: The region that answered.
+                    description: The region that responded.
                 node:
                     type: string
-                    description: The node that answered.
+                    description: The node that responded.
                 revision:
                     type: string
-                    description: The revision of shard 1 (data) that the answer shows.
+                    description: The revision of shard 1 (data) that the response reflects.
                 age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long ago this node last knew that it was not behind. Zero for a linearizable read.
+                    description: The time since the node last confirmed that it was up to date. Zero for a linearizable read.
                 incarnation:
                     type: string
                     description: |-
-                        The incarnation of the region that `revision` is of; a watch that goes on from here gives it as `from_incarnation`.
-                         0 while the region exchanges nothing with others.
+                        The incarnation of the region that `revision` belongs to. Pass it as `from_incarnation` to a
+                         watch that continues from this read. 0 if the region does not federate.
             description: |-
-                ReadHeader says how fresh an answer is. Over HTTP the headers X-Supercluster-Region, -Node, -Revision, -Incarnation and
-                 -Age of the answer say the same.
+                ReadHeader describes the freshness of a response. Over HTTP, the headers `X-Supercluster-Region`,
+                 `-Node`, `-Revision`, `-Incarnation` and `-Age` carry the same values.
         ReadOptions:
             type: object
             properties:
@@ -6052,94 +7307,125 @@ components:
                 max_age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'BOUNDED, and every level but HOME if it is given: how old the copy of each region whose records the answer shows may be, and what this node has of its own.'
+                    description: |-
+                        The maximum age of the node's own state and of its copy of each region that appears in the
+                         response. Used by BOUNDED and, if set, by every other level except HOME.
                 forward:
                     type: boolean
-                    description: 'BOUNDED: when a copy is older, ask the home of the records instead of failing.'
+                    description: |-
+                        With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                         too old.
                 session:
                     type: string
-                    description: 'SESSION, and every level but HOME if it is given: the `session_token` of an answer, or several separated by commas.'
-            description: ReadOptions name the read level of a request.
+                    description: |-
+                        The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                         SESSION and, if set, by every other level except HOME.
+            description: ReadOptions selects the consistency of a read.
         Redirect:
             type: object
             properties:
                 scheme:
                     type: string
-                    description: '`http` or `https`.'
+                    description: |-
+                        The new scheme.
+                         Limit: `http` or `https`.
                 host:
                     type: string
+                    description: |-
+                        The new host.
+                         Limit: at most 253 characters.
                 port:
                     type: integer
+                    description: |-
+                        The new port.
+                         Default: the port of the request, unless the scheme changes or `host` is set.
+                         Limit: at most 65535.
                     format: uint32
                 path:
                     type: string
-                    description: The whole path, or what stands for the prefix of the route. The query stays.
+                    description: |-
+                        Replaces the entire path. Cannot be combined with `prefix`.
+                         Limit: at most 1,024 characters.
                 prefix:
                     type: string
+                    description: |-
+                        Replaces the matched prefix, in the same way as `rewrite.prefix`.
+                         Limit: at most 1,024 characters.
                 status:
                     type: integer
-                    description: 301, 302, 303, 307 or 308; 0 is 302.
+                    description: |-
+                        The HTTP status code.
+                         Default: `302`.
+                         Limit: 301, 302, 303, 307 or 308.
                     format: uint32
             description: |-
-                Redirect answers with another address. What it does not name stays as it was asked for, except that the port of the
-                 request is dropped when the scheme changes or `host` is set.
+                An HTTP redirect. At least one field other than `status` must be set. The other parts of the URL,
+                 including the query string, are taken from the request.
         Region:
             type: object
             properties:
                 id:
                     type: string
-                    description: The 16-byte id in hex, minted at the first start of the region and never changed.
+                    description: The 16-byte ID in hexadecimal. It is generated when the region first starts and never changes.
                 name:
                     type: string
-                    description: 'The name: a DNS label of at most 63 bytes, not one of `addr`, `global`, `ns`, `service`.'
+                    description: |-
+                        The name, a DNS label of at most 63 characters. `addr`, `global`, `ns` and `service` are
+                         reserved.
                 aliases:
                     type: array
                     items:
                         type: string
-                    description: Further names that mean this region, such as one it had before.
+                    description: Alternative names of the region, such as former names.
                 addresses:
                     type: array
                     items:
                         type: string
-                    description: 'Where its federation listeners are: host:port.'
+                    description: The addresses of the federation listeners, as host:port.
                 feed_key:
                     type: string
-                    description: The public key (Ed25519) that its feeds are signed with.
+                    description: The Ed25519 public key that verifies the region's feeds.
                     format: bytes
                 ca_certificates:
                     type: array
                     items:
                         type: string
                         format: bytes
-                    description: The certificates (DER) of its root authorities.
+                    description: The region's root CA certificates, in DER format.
                 trust_domain:
                     type: string
-                    description: The trust domain of its SPIFFE ids.
+                    description: The trust domain of the region's SPIFFE IDs.
                 updated:
                     type: string
-                    description: When this last changed, by the clock of the node that wrote it. For display only.
+                    description: |-
+                        The time of the last change, according to the clock of the node that wrote it. For display
+                         only.
                     format: date-time
                 probe_addresses:
                     type: array
                     items:
                         type: string
-                    description: 'Where its probe listeners are: host:port. What they answer is what other regions measure.'
+                    description: |-
+                        The addresses of the probe listeners, as host:port. Other regions use them to measure
+                         reachability and round-trip time.
                 costs:
                     type: array
                     items:
                         $ref: '#/components/schemas/RegionCost'
-                    description: What an operator set as the cost from this region to others, instead of the round trip as measured.
-            description: 'Region is a region as another one knows it: this region itself, or a peer.'
+                    description: |-
+                        Costs from this region to other regions, set by an operator to override the measured round-trip
+                         time.
+            description: Region describes this region or one of its peers.
         RegionCost:
             type: object
             properties:
                 region:
                     type: string
-                    description: The id of the region in hex.
+                    description: The ID of the region, in hexadecimal.
                 cost:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-            description: RegionCost is the cost to a region. Regions are preferred by it, the least first.
+            description: RegionCost is the cost of reaching a region. Regions with a lower cost are preferred.
         RegionReach:
             type: object
             properties:
@@ -6153,70 +7439,78 @@ components:
                 for:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long it has had the state.
+                    description: How long the region has been in this state.
                 why:
                     type: string
                 cost:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'What regions are ordered by; absent: not known.'
+                    description: The cost by which regions are ordered. Absent if unknown.
                 cost_set:
                     type: boolean
-                    description: The cost was set by an operator.
+                    description: True if an operator set the cost.
                 round_trip:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'As measured; absent: not yet.'
+                    description: The measured round-trip time. Absent until the first measurement.
                 probed:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: |-
-                        How long ago its probe listener answered, it answered on the own link, and what is here of it was the newest; absent:
-                         never.
+                    description: The time since the region's probe listener last responded. Absent if it never has.
                 heard:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
+                    description: The time since the region last responded on the direct link. Absent if it never has.
                 feed:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
+                    description: |-
+                        The time since the local copy of the region's records was last up to date. Absent if it never
+                         was.
                 falls:
                     type: integer
-                    description: How often it went away lately; a region that did must answer the longer before it is up again.
+                    description: |-
+                        The number of times the region has recently been away. The higher the number, the longer the
+                         region must respond before it is considered up again.
                     format: uint32
                 confirmed:
                     type: boolean
-                    description: That it is away was said by another region too.
+                    description: True if another region also reports this region as away.
                 known:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long it has been known, how long ago it went away last, and how long it has answered again; between nodes.
+                    description: How long the region has been known. Used between nodes.
                 fell:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
+                    description: The time since the region last became away. Used between nodes.
                 steady:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
+                    description: How long the region has been responding again. Used between nodes.
                 probe_error:
                     type: string
-                    description: Why the last probe failed; empty when it did not.
+                    description: The error of the last probe. Empty if it succeeded.
                 clock_offset:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'How far its clock is ahead of this region''s, to half a round trip; negative: behind; absent: not known.'
-            description: RegionReach is how this region can reach another.
+                    description: |-
+                        How far the region's clock is ahead of the local clock, accurate to half a round trip. Negative
+                         if it is behind, and absent if unknown.
+            description: RegionReach describes the reachability of another region from this region.
         RegionSummary:
             type: object
             properties:
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: The region, its revision at which the numbers changed last, and how old this copy of them is.
+                    description: The region, the revision at which the counts last changed, and the age of the local copy.
                 zones:
                     type: array
                     items:
                         $ref: '#/components/schemas/ZoneCapacity'
-                    description: By zone; instances without a zone are in one of an empty name.
-            description: RegionSummary is what another region says that it has of a service, in numbers.
+                    description: The counts by zone. Instances without a zone are counted under an empty name.
+            description: RegionSummary holds the instance counts that another region reports for a service.
         RegisterInstanceRequest:
             type: object
             properties:
@@ -6241,7 +7535,9 @@ components:
                     type: array
                     items:
                         type: string
-                    description: How many routes, config entries and service definitions of the region were shown here until now.
+                    description: |-
+                        Warnings with the number of the peer's routes, config entries and service definitions that the
+                         removal hides.
         RenameRegionRequest:
             type: object
             properties:
@@ -6267,53 +7563,92 @@ components:
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 target:
-                    $ref: '#/components/schemas/Target'
+                    allOf:
+                        - $ref: '#/components/schemas/Target'
+                    description: |-
+                        The traffic that the policy applies to: a tenant, namespace, gateway, service or route.
+                         Required.
                 balance:
-                    $ref: '#/components/schemas/Balance'
+                    allOf:
+                        - $ref: '#/components/schemas/Balance'
+                    description: The load balancing algorithm and session affinity.
                 retry:
-                    $ref: '#/components/schemas/Retry'
+                    allOf:
+                        - $ref: '#/components/schemas/Retry'
+                    description: The retry policy.
                 timeouts:
                     allOf:
                         - $ref: '#/components/schemas/Timeouts'
-                    description: The `timeouts` of a route win over these, field by field.
+                    description: |-
+                        Request timeouts. The `timeouts` of a route override these field by field, unless they are
+                         locked.
                 breaker:
-                    $ref: '#/components/schemas/Breaker'
+                    allOf:
+                        - $ref: '#/components/schemas/Breaker'
+                    description: |-
+                        The circuit breaker. It takes precedence over `outliers` from another policy, and one policy
+                         cannot configure both.
                 outliers:
                     allOf:
                         - $ref: '#/components/schemas/Outliers'
-                    description: Not with a breaker, which goes before these. An empty one of either takes that of a more general policy away.
+                    description: Outlier detection. One policy cannot configure both `breaker` and `outliers`.
                 bounds:
-                    $ref: '#/components/schemas/Bounds'
+                    allOf:
+                        - $ref: '#/components/schemas/Bounds'
+                    description: Limits on concurrent connections and requests to the service.
                 locked:
                     type: array
                     items:
                         type: string
-                    description: Fields that no policy of a more special target overrides.
+                    description: |-
+                        The top-level fields of this policy that policies with a more specific target cannot override.
+                         Limit: at most 16 entries.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
                 rollout:
                     allOf:
                         - $ref: '#/components/schemas/Rollout'
-                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
+                    description: |-
+                        Rolls out a new version of the policy in stages.
+                         Default: all proxies receive it at once.
             description: |-
-                Resilience is a traffic policy. One for a route takes only what concerns single requests: `retry` without its budget, `timeouts` and
-                 `balance.hash`. What gRPC clients do not honour the answer of a write says.
+                A resilience policy configures load balancing, retries, timeouts and circuit breaking. At least
+                 one setting must be present. A policy for a route or a gateway supports only per-request
+                 settings: `retry` (except `retry.budget`), `timeouts` and `balance.hash`. An empty object, such
+                 as `breaker: {}`, removes the setting inherited from a more general policy. A write returns
+                 warnings for settings that proxyless gRPC clients ignore.
         Resource:
             type: object
             properties:
                 service:
-                    allOf:
-                        - $ref: '#/components/schemas/Service'
-                    description: The names of these fields are the names of the kinds, with `_` for `-`.
+                    $ref: '#/components/schemas/Service'
                 route:
                     $ref: '#/components/schemas/Route'
                 config:
@@ -6351,14 +7686,21 @@ components:
                 author:
                     type: string
                     description: |-
-                        Who wrote this version, when and why. Answers only; empty where the region does not keep it (below feature level 5
-                         that is everything but config).
+                        The principal that wrote this version. Below feature level 5, `author`, `time` and `message`
+                         are recorded only for config entries.
+                         Output only.
                 time:
                     type: string
+                    description: |-
+                        The time at which this version was written.
+                         Output only.
                     format: date-time
                 message:
                     type: string
-            description: Resource is one record, and who wrote it last.
+                    description: |-
+                        The change message of this version.
+                         Output only.
+            description: Resource holds a resource of any kind and the details of its last write.
         ResourceVersion:
             type: object
             properties:
@@ -6366,56 +7708,94 @@ components:
                     $ref: '#/components/schemas/Resource'
                 deleted:
                     type: boolean
-                    description: 'The version is a deletion: `resource` has only names, revisions and who did it.'
-            description: ResourceVersion is one kept version.
+                    description: The version records a deletion. `resource` contains only the names, revisions and author.
+            description: ResourceVersion is a retained version of a resource.
         Retry:
             type: object
             properties:
                 attempts:
                     type: integer
-                    description: Not counting the first; absent is 2, 0 is never.
+                    description: |-
+                        The number of retries after the first attempt. `0` disables retries and cannot be combined with
+                         the other retry fields.
+                         Default: `2`.
+                         Limit: at most 10.
                     format: uint32
                 on:
                     type: array
                     items:
                         type: integer
                         format: enum
-                    description: 'Answers after which a request is sent again: GET, HEAD, OPTIONS and calls to a gRPC service.'
+                    description: |-
+                        The response statuses that trigger a retry. They apply to GET, HEAD and OPTIONS requests and to
+                         gRPC calls.
+                         Limit: at most 16 entries, without duplicates.
                 all_methods:
                     type: boolean
-                    description: Also other methods, of which some do their work twice then.
+                    description: |-
+                        Extends `on` and `hedge` to all other HTTP methods. The service may then process a request
+                         twice. Requires `on` or `hedge`.
+                         Default: `false`.
                 budget:
                     type: integer
-                    description: At most this share of the requests under way to a service are repeated ones, in percent; 3 always may be.
+                    description: |-
+                        The maximum percentage of in-flight requests to the service that can be retries. Three
+                         concurrent retries are always allowed.
+                         Default: no budget.
+                         Limit: 1 to 100.
                     format: uint32
                 backoff:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: The time before the first one, 1 ms to 1 min; it doubles up to ten times that, and a random part of it is waited. Absent is 25 ms.
+                    description: |-
+                        The base delay before the first retry. It doubles with each retry, up to ten times the base,
+                         and the proxy waits for a random fraction of it.
+                         Default: `25ms`.
+                         Limit: 1ms to 1m.
                 hedge:
                     type: boolean
-                    description: When an attempt takes longer than `timeouts.try`, it goes on while the next one starts, and the first answer counts.
-            description: Retry says how often and when a failed request is sent again. One that cannot have been worked on always is.
+                    description: |-
+                        Starts the next attempt without cancelling the current one when `timeouts.try` elapses. The
+                         first response is used. Requires `timeouts.try`.
+                         Default: `false`.
+            description: |-
+                When and how often a failed request is retried. A request that the service cannot have processed,
+                 for example after a connection failure, is retried regardless of `on`.
         Rewrite:
             type: object
             properties:
                 prefix:
                     type: string
                     description: |-
-                        Stands for the prefix of the route: with `/api` and the rewrite `/`, /api/users is /users. One slash joins it to the
-                         rest of the path, unless it or the prefix ends within a segment, as `/img-` does.
+                        Replaces the matched prefix. For example, with the route prefix `/api` and the value `/`,
+                         `/api/users` becomes `/users`. Exactly one slash joins the new prefix to the rest of the path,
+                         unless either prefix ends inside a segment, as `/img-` does. Not valid with `match.path` or
+                         `match.regex`.
+                         Limit: at most 1,024 characters.
                 path:
                     type: string
-                    description: Stands for the whole path. The query stays.
+                    description: |-
+                        Replaces the entire path.
+                         Limit: at most 1,024 characters.
                 regex:
                     type: string
-                    description: Each match of this regular expression (RE2) in the path is replaced by `substitution`, in which \1 is the first group.
+                    description: |-
+                        An RE2 regular expression. Each match in the path is replaced with `substitution`.
+                         Limit: at most 1,024 characters and 1,000 compiled instructions.
                 substitution:
                     type: string
+                    description: |-
+                        The replacement for matches of `regex`. `\1` to `\9` refer to capture groups, and `\0` to the
+                         entire match.
+                         Limit: at most 1,024 characters.
                 host:
                     type: string
-                    description: The host that the service sees.
-            description: Rewrite changes what the service sees of a request. At most one of `prefix`, `path` and `regex` is set.
+                    description: |-
+                        Replaces the Host header.
+                         Limit: at most 253 characters.
+            description: |-
+                Changes to the path and host of a request before it is forwarded. At most one of `prefix`, `path`
+                 and `regex` can be set. The query string is preserved.
         RollbackConfigRequest:
             type: object
             properties:
@@ -6427,9 +7807,10 @@ components:
                     type: string
                 to_revision:
                     type: string
-                    description: The revision of the version whose content is written again, at the home of the entry (`source.revision`).
+                    description: The revision of the version to restore, in the entry's home region (`source.revision`).
                 expect_revision:
                     type: string
+                    description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
         RollbackConfigResponse:
@@ -6452,14 +7833,17 @@ components:
                     type: string
                 to_revision:
                     type: string
-                    description: The revision of the version that is written again, at the home of the resource (`source.revision`).
+                    description: The revision of the version to restore, in the resource's home region (`source.revision`).
                 expect_revision:
                     type: string
+                    description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
                 force:
                     type: boolean
-                    description: As in PutResourceRequest.
+                    description: |-
+                        Allows a placement change that hides visible records. Without it, such a request is rejected
+                         with the number of affected records.
         RollbackResourceResponse:
             type: object
             properties:
@@ -6471,7 +7855,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: As in PutResourceResponse.
+                    description: Warnings as in PutResourceResponse.
         Rollout:
             type: object
             properties:
@@ -6480,43 +7864,57 @@ components:
                     items:
                         type: integer
                         format: uint32
-                    description: The share of the proxies that have the new version in each step, in percent, rising; empty is 5, 50, 100.
+                    description: |-
+                        The percentage of proxies that receive the new version in each step.
+                         Default: `[5, 50, 100]`.
+                         Limit: at most 10 increasing values from 1 to 100.
                 wait:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long each step is watched at least, 1 s to 24 h; absent is 1 min.
+                    description: |-
+                        The minimum time for which each step is observed.
+                         Default: `1m`.
+                         Limit: 1s to 24h.
                 max_errors:
                     type: number
-                    description: By how many percentage points the share of answers 400 to 599 may be above that with the old version; absent is 1.
+                    description: |-
+                        The number of percentage points by which the error rate (status 400 to 599) of the new version
+                         may exceed that of the old version.
+                         Default: `1`.
+                         Limit: 0 to 100.
                     format: double
                 min_requests:
                     type: integer
-                    description: How many requests must succeed with the new version in each step; absent is 20. With 0 a step passes without traffic.
+                    description: |-
+                        The number of requests that must succeed with the new version in each step. With `0`, a step
+                         can pass without traffic.
+                         Default: `20`.
                     format: uint32
             description: |-
-                Rollout says how a new version of a policy reaches the proxies: in steps, each of which is watched. A version that proxies reject, or
-                 that causes errors, is rolled back.
+                A staged rollout. The new version of the policy reaches a growing share of the proxies, and is
+                 rolled back automatically if proxies reject it or it causes errors. Write `rollout: {}` to use
+                 the defaults.
         RolloutProgress:
             type: object
             properties:
                 proxies:
                     type: integer
-                    description: Connected Envoys that the policy concerns.
+                    description: The number of connected Envoy proxies that the policy affects.
                     format: uint32
                 canaries:
                     type: integer
-                    description: Those of them that get the new version.
+                    description: The number of those proxies that receive the new version.
                     format: uint32
                 canary_ids:
                     type: array
                     items:
                         type: string
-                    description: The ids of the first 20.
+                    description: The IDs of the first 20 canaries.
                 new_version:
                     $ref: '#/components/schemas/AnswerCounts'
                 old_version:
                     $ref: '#/components/schemas/AnswerCounts'
-            description: RolloutProgress is what was observed in a step.
+            description: RolloutProgress holds the observations of one step.
         RolloutStatus:
             type: object
             properties:
@@ -6526,130 +7924,200 @@ components:
                     type: string
                 id:
                     type: string
-                    description: Differs between the rollouts of a policy.
+                    description: Distinguishes the rollouts of one policy.
                 state:
                     type: integer
                     format: enum
                 step:
                     type: integer
-                    description: 'Counts from 1; 0: no proxy has got the new version.'
+                    description: The current step, starting at 1. 0 if no proxy has received the new version yet.
                     format: uint32
                 steps:
                     type: array
                     items:
                         type: integer
                         format: uint32
-                    description: The shares of all steps, in percent.
+                    description: The percentage of proxies in each step.
                 reason:
                     type: string
-                    description: What it waits for, or why it ended.
+                    description: The reason why the rollout is waiting or has ended.
                 progress:
                     $ref: '#/components/schemas/RolloutProgress'
                 since:
                     type: string
-                    description: When the step began, or the rollout ended.
+                    description: The time at which the step started or the rollout ended.
                     format: date-time
                 candidate:
                     allOf:
                         - $ref: '#/components/schemas/Resource'
-                    description: The new version and who wrote it. Only if the request names the policy.
-            description: RolloutStatus is the last rollout of a policy.
+                    description: The new version and its author. Set only if the request specifies the policy.
+            description: RolloutStatus describes the latest rollout of a policy.
         Route:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 hosts:
                     type: array
                     items:
                         type: string
-                    description: 'The hosts: exact names, `*` for all, or `*.example.org`.'
+                    description: |-
+                        The hosts to match, without a port: exact names, wildcards such as `*.example.org`, or `*` for
+                         all hosts.
+                         Required.
+                         Limit: 1 to 32 entries of up to 253 characters.
                 prefix:
                     type: string
-                    description: The path prefix, from `/`; default `/`.
+                    description: |-
+                        The path prefix to match. It starts with `/` and matches whole segments: `/api` matches `/api`
+                         and `/api/v1`, but not `/apiary`. A prefix that ends with a punctuation character other than a
+                         slash also matches inside a segment: `/img-` matches `/img-1.png`. Cannot be combined with
+                         `match.path` or `match.regex`.
+                         Default: `/`.
+                         Limit: at most 1,024 characters.
                 service:
                     type: string
-                    description: The service requests go to.
+                    description: |-
+                        The service that receives the requests, in the route's namespace.
+                         Limit: at most 63 characters.
                 port:
                     type: string
-                    description: The named port; empty is the default port.
+                    description: |-
+                        The named port of `service`.
+                         Default: the default port.
+                         Limit: at most 63 characters.
                 whole_segments:
                     type: boolean
                     description: |-
-                        Whether the prefix ends at a path segment: `/api` matches /api and /api/v1, not /apiary. The server sets it with every write,
-                         whatever is sent, unless the prefix ends with neither a letter, a digit nor a slash: `/img-` matches /img-1.png. It is false in
-                         routes of versions that did not know it, too: these match all that begins with the prefix.
+                        Whether `prefix` matches only whole path segments. The server derives the value from the prefix
+                         on every write. It is false for routes written by release 0.1.0, which match every path that
+                         starts with the prefix.
+                         Output only.
                 match:
-                    $ref: '#/components/schemas/RouteMatch'
+                    allOf:
+                        - $ref: '#/components/schemas/RouteMatch'
+                    description: Additional conditions on the path, method, headers and query parameters.
                 backends:
                     type: array
                     items:
                         $ref: '#/components/schemas/Backend'
-                    description: Several services that share the requests.
+                    description: |-
+                        Splits the requests among several services by weight.
+                         Limit: at most 16 entries.
                 rewrite:
-                    $ref: '#/components/schemas/Rewrite'
+                    allOf:
+                        - $ref: '#/components/schemas/Rewrite'
+                    description: Rewrites the path or host before forwarding. Requires `service` or `backends`.
                 redirect:
-                    $ref: '#/components/schemas/Redirect'
+                    allOf:
+                        - $ref: '#/components/schemas/Redirect'
+                    description: Responds with a redirect.
                 answer:
-                    $ref: '#/components/schemas/Answer'
+                    allOf:
+                        - $ref: '#/components/schemas/Answer'
+                    description: Responds directly with a fixed status and body.
                 mirror:
-                    $ref: '#/components/schemas/Mirror'
+                    allOf:
+                        - $ref: '#/components/schemas/Mirror'
+                    description: Sends copies of the requests to another service. Requires `service` or `backends`.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
                 timeouts:
-                    $ref: '#/components/schemas/Timeouts'
+                    allOf:
+                        - $ref: '#/components/schemas/Timeouts'
+                    description: Request timeouts. They override those of resilience policies, unless a policy locks `timeouts`.
             description: |-
-                Route says what happens to the requests of some hosts. It has exactly one of `service`, `backends`, `redirect` and `answer`. Of the
-                 routes that match a request one counts: the more exact host, then an exact path, a regular expression, the longest prefix, a
-                 method, more headers, more parameters of the query, the first name.
+                A route matches HTTP requests by host, path and other conditions, and forwards, redirects or
+                 responds to them. Exactly one of `service`, `backends`, `redirect` and `answer` must be set.
+
+                 If several routes match a request, the most specific host wins. Ties are broken in this order: an
+                 exact path, a regular expression, the longest prefix, a method condition, more header conditions,
+                 more query conditions, and the name that sorts first.
         RouteMatch:
             type: object
             properties:
                 prefix:
                     type: string
-                    description: The same as `prefix` of the route, where the server moves it to.
+                    description: |-
+                        An alternative spelling of the route's `prefix` field, to which the server moves the value.
+                         Limit: at most 1,024 characters.
                 path:
                     type: string
-                    description: The whole path, without the query.
+                    description: |-
+                        Matches the exact path, excluding the query string.
+                         Limit: at most 1,024 characters.
                 regex:
                     type: string
-                    description: A regular expression (RE2) for the whole path, without the query.
+                    description: |-
+                        Matches the entire path, excluding the query string, against an RE2 regular expression.
+                         Limit: at most 1,024 characters and 1,000 compiled instructions.
                 methods:
                     type: array
                     items:
                         type: string
-                    description: One of these methods, in capitals.
+                    description: |-
+                        Matches any of these HTTP methods. They are stored in upper case.
+                         Default: all methods.
+                         Limit: at most 16 entries of up to 32 characters.
                 headers:
                     type: object
                     additionalProperties:
                         type: string
-                    description: Headers with exactly these values; names in any letter case.
+                    description: |-
+                        Matches headers with exactly these values. Header names are case-insensitive.
+                         Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
                 header_patterns:
                     type: object
                     additionalProperties:
                         type: string
-                    description: Headers whose whole value matches a regular expression (RE2); `.*` asks only that the header is there.
+                    description: |-
+                        Matches the entire value of each header against an RE2 regular expression. Use `.*` to require
+                         only that the header is present.
+                         Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
                 query:
                     type: object
                     additionalProperties:
                         type: string
-                    description: Parameters of the query with exactly these values, as the client escapes them.
+                    description: |-
+                        Matches query parameters with exactly these values, in the URL-encoded form that the client
+                         sends.
+                         Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
                 query_patterns:
                     type: object
                     additionalProperties:
                         type: string
-                    description: Parameters of the query whose whole value matches a regular expression (RE2).
+                    description: |-
+                        Matches the entire value of each query parameter against an RE2 regular expression.
+                         Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
             description: |-
-                RouteMatch says which requests of its hosts a route is for. All that it names must hold. At most one of `prefix`, `path` and
-                 `regex` is set; none is every path.
+                The conditions that a request must meet, in addition to the host. All conditions must be true. At
+                 most one of `prefix`, `path` and `regex` can be set; without any of them, every path matches.
         ScheduleStatus:
             type: object
             properties:
@@ -6659,62 +8127,91 @@ components:
                     type: string
                 state:
                     type: string
-                    description: '`starting`, `ok`, `failing` or `paused`.'
+                    description: One of `starting`, `ok`, `failing` and `paused`.
                 last_full:
                     type: string
-                    description: The newest full backup, and its size in bytes.
+                    description: The time of the latest full backup.
                     format: date-time
                 size:
                     type: string
+                    description: The size of the latest full backup, in bytes.
                 covered_until:
                     type: string
                     description: Every write that was acknowledged before this time can be restored.
                     format: date-time
                 revision:
                     type: string
-                    description: The newest revision that can be restored.
+                    description: The latest revision that can be restored.
                 problems:
                     type: array
                     items:
                         type: string
-                    description: What fails now, and what to do about it.
+                    description: The current failures and how to fix them.
                 system_revision:
                     type: string
-                    description: The newest revision of the system shard that the leader knows to be stored.
+                    description: The latest revision of the system shard that the leader has confirmed as stored.
                 warnings:
                     type: array
                     items:
                         type: string
                     description: Conditions that need attention but do not stop the backups.
-            description: ScheduleStatus says what a schedule has stored and verified.
+            description: ScheduleStatus describes the backups that a schedule has stored and verified.
         Schema:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 prefix:
                     type: string
-                    description: 'It is for the entries whose names begin so; empty: for all of the namespace.'
+                    description: |-
+                        The schema applies to the config entries whose names start with this prefix.
+                         Default: all entries in the namespace.
+                         Limit: at most 512 bytes.
                 document:
                     type: string
-                    description: The schema in JSON or YAML, draft 2020-12 unless `$schema` names another one, at most 64 KiB. A `$ref` stays within it.
+                    description: |-
+                        The JSON Schema, as a string that contains JSON or YAML. Draft 2020-12 is used unless `$schema`
+                         specifies another draft. `$ref` can only refer to the document itself.
+                         Required.
+                         Limit: at most 64 KiB.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
-            description: Schema is a JSON Schema that config entries must meet.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
+            description: |-
+                A schema validates config entries against a JSON Schema. A write to an entry must satisfy every
+                 schema whose prefix matches its name. Existing entries are not affected until they are written
+                 again.
         SealedKey:
             type: object
             properties:
                 key:
                     type: string
-                    description: The id of the key in the file `secrets.key` of the region's servers.
+                    description: The ID of the key in the `secrets.key` file of the region's servers.
                 data_key:
                     type: string
                     description: The data key, encrypted with that key.
@@ -6723,95 +8220,153 @@ components:
                     type: string
                     description: The private key, encrypted with the data key.
                     format: bytes
-            description: SealedKey is an encrypted private key.
+            description: An encrypted private key.
         SecretsStatus:
             type: object
             properties:
                 key_id:
                     type: string
-                    description: Identifies the key in the node's `secrets.key` without revealing it; empty if the node has none.
+                    description: |-
+                        Identifies the key in the node's `secrets.key` without revealing it. Empty if the node has no
+                         key.
                 problems:
                     type: array
                     items:
                         type: string
                     description: The secrets that the node cannot decrypt, with one entry for each cause.
-            description: SecretsStatus says whether a node can decrypt the secrets that its region stores.
+            description: SecretsStatus reports whether a node can decrypt the secrets that its region stores.
         ServedCertificate:
             type: object
             properties:
                 certificate:
                     type: string
-                    description: A name, or a path that begins with `/`.
+                    description: |-
+                        The name of a `certificate` resource, or the absolute path of a PEM file with the certificate
+                         chain, server certificate first.
+                         Required.
+                         Limit: at most 1,024 characters.
                 key:
                     type: string
-                    description: The path of the key; only beside a path.
+                    description: |-
+                        The absolute path of the private key file. Must be set if `certificate` is a path, and is not
+                         valid otherwise.
+                         Limit: at most 1,024 characters.
             description: |-
-                ServedCertificate is a certificate with its key: a `certificate` of the namespace by its name, or PEM files on the machine of each
-                 proxy, the chain with the server's certificate first. A client gets the one that is for the host that it asks for.
+                A server certificate and its key: either a `certificate` resource in the gateway's namespace, or
+                 PEM files on the host of each proxy.
         ServedHosts:
             type: object
             properties:
                 tenant:
                     type: string
-                    description: 'Empty: that of the gateway.'
+                    description: |-
+                        The tenant whose routes serve the hosts.
+                         Default: the tenant of the gateway.
+                         Limit: at most 63 characters.
                 namespace:
                     type: string
-                    description: 'Empty: `default`.'
+                    description: |-
+                        The namespace whose routes serve the hosts.
+                         Default: `default`.
+                         Limit: at most 63 characters.
                 hosts:
                     type: array
                     items:
                         type: string
-                    description: Exact names, `*.shop.example`, or `*` for all; at most 10,000 in all entries together.
+                    description: |-
+                        Exact host names, wildcards such as `*.shop.example`, or `*` for all hosts. A pattern can
+                         appear in only one entry.
+                         Required.
+                         Limit: at most 10,000 hosts across all entries, each up to 253 characters.
                 scripts:
                     type: boolean
-                    description: Scripts (`lua`) of another tenant run, too. They could take the memory of the proxy, so without this their routes answer 503.
+                    description: |-
+                        Allows the Lua scripts of another tenant to run. A script can exhaust the memory of the proxy,
+                         so routes with scripts respond with status 503 unless this is set.
+                         Default: `false`.
                 access_log:
                     allOf:
                         - $ref: '#/components/schemas/AccessLog'
                     description: |-
-                        A log with only the requests that routes of this namespace serve; its collector is a service there. The gateway says it, not the tenant,
-                         since a change of a log renews the connections of all. At most 100 entries may have one.
-            description: ServedHosts are hosts of a gateway that belong to a namespace.
+                        A separate access log for the requests that this namespace serves. An OTLP collector is looked
+                         up in that namespace. The log is configured here instead of by the tenant because changing it
+                         drains the connections of all tenants.
+                         Limit: one per namespace, 100 per gateway.
+            description: |-
+                Hosts of a gateway that are assigned to a namespace. At least one of `tenant` and `namespace`
+                 must be set.
         Service:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the service. `global`, `ns` and `service` are reserved.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 protocol:
                     type: integer
-                    description: The protocol of the default port.
+                    description: |-
+                        The protocol of the default port.
+                         Default: `http`.
                     format: enum
                 ports:
                     type: array
                     items:
                         $ref: '#/components/schemas/Port'
-                    description: Named ports beside the default one.
+                    description: |-
+                        Named ports in addition to the default port.
+                         Limit: at most 32 entries.
                 metadata:
                     type: object
                     additionalProperties:
                         type: string
+                    description: |-
+                        Arbitrary key-value pairs.
+                         Limit: at most 64 entries; keys up to 128 bytes, values up to 4,096 bytes.
                 fail_closed:
                     type: boolean
                     description: |-
-                        What clients get when no instance is healthy, in no region: none when it is set, otherwise those that were last
-                         known, marked so. Instances that were never checked, or that drain, are never among them.
+                        Controls discovery when no region has a healthy instance. If true, clients receive no
+                         endpoints. If false, they receive the last known endpoints, marked as such. Draining instances
+                         and instances that were never checked are always excluded.
+                         Default: `false`.
                 tls:
                     allOf:
                         - $ref: '#/components/schemas/BackendTLS'
-                    description: 'The instances speak TLS on all their ports: how proxies and health checks verify them. Absent: they speak plain text.'
+                    description: |-
+                        Enables TLS on all ports of all instances, and configures how proxies and health checks verify
+                         them. Write `tls: {}` to use the defaults.
+                         Default: plaintext.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
             description: |-
-                Service is the optional definition of a service: placed at one home, with defaults when missing.
-                 A service exists once it has an instance, with or without a definition.
+                A service definition sets the protocol, named ports and TLS settings of a service. The definition
+                 is optional: a service exists as soon as it has an instance, and uses the defaults until it is
+                 defined. In a federation, the definition has one home region, while instances can be registered
+                 in any region.
         ServiceSummary:
             type: object
             properties:
@@ -6853,30 +8408,37 @@ components:
                     type: array
                     items:
                         type: string
-                    description: The regions that have an instance, this one first. The numbers above count the instances of all of them.
+                    description: |-
+                        The regions that have instances, starting with this region. The instance counts cover all of
+                         them.
                 sources:
                     type: array
                     items:
                         $ref: '#/components/schemas/Source'
                     description: |-
-                        Of each of `regions`, in that order, then of the region of the definition and of each of `summary_regions` if it is none
-                         of these: the newest revision of it that is shown, and how old the copy is.
+                        The latest visible revision and the age of the local copy for each region: first those in
+                         `regions`, in the same order, then the home of the definition and those in `summary_regions`,
+                         unless already listed.
                 summary_regions:
                     type: array
                     items:
                         type: string
-                    description: The other regions that send a summary of the service. The numbers above count nothing of it.
-            description: ServiceSummary is one row of a list of services.
+                    description: |-
+                        The other regions that export a summary of the service. The instance counts do not include
+                         these summaries.
+            description: ServiceSummary is one entry in a list of services.
         SetRegionCostRequest:
             type: object
             properties:
                 region:
                     type: string
-                    description: Name or id of a peer.
+                    description: The name or ID of a peer.
                 cost:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: 'From 0 to 10 s; absent: as measured.'
+                    description: |-
+                        The cost. If omitted, the measured round-trip time is used.
+                         Limit: 0s to 10s.
         SetRegionCostResponse:
             type: object
             properties:
@@ -6884,85 +8446,92 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/RegionCost'
-                    description: Every cost that is set, by region.
+                    description: All configured costs, by region.
         Source:
             type: object
             properties:
                 region:
                     type: string
-                    description: The region that owns it.
+                    description: The region that owns the record.
                 revision:
                     type: string
                     description: |-
-                        The revision of that region at which it, or a check or status of it, last changed. Of records with one home it is
-                         the ETag, and what `expect_revision` and `to_revision` mean.
+                        The revision of the owning region at which the record, or one of its checks or check statuses,
+                         last changed. For records with a single home, this is the ETag and the value that
+                         `expect_revision` and `to_revision` refer to.
                 age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: |-
-                        How long ago the region that answers last knew that its copy was not behind. Of what it owns itself that is the age
-                         of the answer: 0s of a linearizable read and of a write, else since its node last knew that it was not behind. Absent
-                         where nobody knows it, and in watches for what the region that answers owns.
+                        The time since the responding region last confirmed that its copy was up to date. For its own
+                         records, this is the age of the response: 0s for a write or a linearizable read, and otherwise
+                         the time since the node last confirmed that it was up to date. Absent if unknown, and in watch
+                         events for the responding region's own records.
                 incarnation:
                     type: string
                     description: |-
-                        The incarnation of that region which `revision` is of: with it the position is one of a single history. 0 where
-                         it is not known: of records that an earlier version took over, and of a region that exchanges nothing.
+                        The incarnation of the owning region that `revision` belongs to. Together they identify a
+                         position in a single history. 0 if unknown, which is the case for records imported by an
+                         earlier version and for regions that do not federate.
             description: |-
-                Source says where something that an answer shows was written, and how old this region's copy of it is. Over HTTP the
-                 headers X-Supercluster-Source-Region, -Source-Revision, -Source-Incarnation and -Source-Age say it of the one region of
-                 those shown whose copy is the oldest, and X-Supercluster-Sources how many regions are shown.
+                The region in which a record was written, and the staleness of the local copy. Over HTTP, the
+                 headers `X-Supercluster-Source-Region`, `-Source-Revision`, `-Source-Incarnation` and
+                 `-Source-Age` carry these values for the region with the oldest copy in the response, and
+                 `X-Supercluster-Sources` carries the number of regions.
         SourcePosition:
             type: object
             properties:
                 region:
                     type: string
-                    description: The region that owns it.
+                    description: The region that owns the records.
                 revision:
                     type: string
                     description: |-
-                        Whatever that region wrote up to this revision of it, in the kinds that the watch shows and as far as it is shown here,
-                         was sent or was there when the watch began. 0 while that is not known: before the first records of a region are all
-                         here, and while they are gone through because a selector, link or placement changed here.
+                        Every change that the region made up to this revision has been sent or predates the watch. This
+                         covers only the watched kinds and the records that are visible in the responding region. 0 if
+                         unknown: during the initial import, and while records are reevaluated after a selector, tenant
+                         link or placement has changed.
                 age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long ago this region last knew that its copy was not behind. Absent where that is not known.
+                    description: |-
+                        The time since the responding region last confirmed that its copy was up to date. Absent if
+                         unknown.
                 incarnation:
                     type: string
-                    description: The incarnation of that region which `revision` is of.
+                    description: The incarnation of the owning region that `revision` belongs to.
                 channels:
                     type: array
                     items:
                         $ref: '#/components/schemas/ChannelPosition'
-                    description: The channels by which it comes, of the classes that the watch shows.
-            description: SourcePosition says how far a watch has come with what one other region owns, and how old that is.
+                    description: The positions of the channels that carry the watched kinds.
+            description: SourcePosition describes the progress of a watch through the records of another region.
         Error:
             type: object
             required: [kind, message]
             properties:
                 kind:
                     type: string
-                    description: One word of the list in docs/reference/errors.md. Programs decide by it.
+                    description: The error kind, one of those listed in docs/reference/errors.md. Programs should use this field to distinguish errors.
                 message:
                     type: string
-                    description: What is wrong, for people.
+                    description: A human-readable description of the error.
                 field:
                     type: string
-                    description: The request field that is wrong.
+                    description: The request field that caused the error.
                 hint:
                     type: string
-                    description: What to do about it.
+                    description: A suggestion for how to fix the error.
                 revision:
                     type: string
-                    description: The oldest kept revision (compacted), the newest (future-revision), the current one (conflict) or the one to resume from (slow-consumer).
+                    description: Depending on the error kind, the oldest retained revision (compacted), the latest revision (future-revision), the current revision of the record (conflict) or the revision to resume from (slow-consumer).
                 request_id:
                     type: string
-                    description: The id of the request, as in the X-Request-Id header and the server's log.
+                    description: The request ID, which also appears in the X-Request-Id header and in the server log.
                 retry_after_seconds:
                     type: integer
-                    description: How long to wait before a retry.
-            description: Error is the body of every answer that is not a success.
+                    description: The number of seconds to wait before retrying.
+            description: Error is the body of every error response.
         Superseded:
             type: object
             properties:
@@ -6970,112 +8539,211 @@ components:
                     type: string
                     description: The former home.
                 kept:
-                    $ref: '#/components/schemas/Resource'
+                    allOf:
+                        - $ref: '#/components/schemas/Resource'
+                    description: The version that the former home set aside.
                 current:
                     allOf:
                         - $ref: '#/components/schemas/Resource'
-                    description: Absent if there is none of the name.
-            description: Superseded is a record of a former home beside the one that counts.
+                    description: The record in effect. Absent if no record has this name.
+            description: Superseded pairs a record of a former home with the record that is in effect.
         TLSCertificate:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 chain:
                     type: string
-                    description: 'The certificates in PEM: that of the server first, then those of the authorities between it and a root.'
+                    description: |-
+                        The certificate chain in PEM format: the server certificate first, followed by the intermediate
+                         certificates. An expired certificate is rejected.
+                         Required.
+                         Limit: at most 64 KiB.
                 key:
                     type: string
-                    description: The private key in PEM, without a passphrase. No answer has it. Left out it stays as it is.
+                    description: |-
+                        The private key in PEM format, without a passphrase. It is required when the certificate is
+                         created; if an update omits it, the stored key is kept. The API never returns it.
+                         Limit: at most 16 KiB.
                 names:
                     type: array
                     items:
                         type: string
-                    description: The names that the certificate is for, and when it ends. Answers only.
+                    description: |-
+                        The DNS names and IP addresses for which the certificate is valid.
+                         Output only.
                 expires:
                     type: string
+                    description: |-
+                        The time at which the certificate expires.
+                         Output only.
                     format: date-time
                 sealed:
                     allOf:
                         - $ref: '#/components/schemas/SealedKey'
-                    description: The key as the region stores it. No answer has it.
+                    description: |-
+                        The encrypted private key as the region stores it. It is removed from every response.
+                         Output only.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
-            description: TLSCertificate is a certificate with its private key, for the gateways of its namespace that name it. It never leaves its region.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
+            description: |-
+                A certificate holds a TLS certificate chain and its private key. Gateways in the same namespace
+                 refer to it by name. The key is encrypted at rest, which requires `secrets.key` on every server.
+                 Certificates are never replicated to other regions.
         Target:
             type: object
             properties:
                 kind:
                     type: integer
+                    description: |-
+                        The type of target.
+                         Required.
                     format: enum
                 name:
                     type: string
-                    description: The name; empty for a namespace or a tenant.
+                    description: |-
+                        The name of the gateway, listener, service or route. Must be omitted for a namespace or a
+                         tenant, and set otherwise.
+                         Limit: at most 63 characters.
                 gateway:
                     type: string
-                    description: The gateway of a listener; else empty.
-            description: Target is what a traffic policy is for, in the namespace of the policy.
+                    description: |-
+                        The gateway that the listener belongs to. Must be set for a listener, and omitted otherwise.
+                         Limit: at most 63 characters.
+            description: The target of a traffic policy, in the policy's namespace.
         Telemetry:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 target:
-                    $ref: '#/components/schemas/Target'
+                    allOf:
+                        - $ref: '#/components/schemas/Target'
+                    description: |-
+                        The traffic that the policy applies to: a tenant, namespace, gateway, listener, service or
+                         route.
+                         Required.
                 access_log:
-                    $ref: '#/components/schemas/AccessLog'
+                    allOf:
+                        - $ref: '#/components/schemas/AccessLog'
+                    description: |-
+                        The access log.
+                         Default: no access log.
                 tracing:
-                    $ref: '#/components/schemas/Tracing'
+                    allOf:
+                        - $ref: '#/components/schemas/Tracing'
+                    description: |-
+                        Distributed tracing.
+                         Default: no tracing.
                 locked:
                     type: array
                     items:
                         type: string
-                    description: Fields that no policy of a more special target overrides.
+                    description: |-
+                        The top-level fields of this policy that policies with a more specific target cannot override.
+                         Not valid when the target is a listener.
+                         Limit: at most 16 entries.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
                 rollout:
                     allOf:
                         - $ref: '#/components/schemas/Rollout'
-                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
+                    description: |-
+                        Rolls out a new version of the policy in stages.
+                         Default: all proxies receive it at once.
             description: |-
-                Telemetry says what proxies write of requests and connections, and which requests they trace. Both stand in listeners, so a policy is for the
-                 tenant, the namespace, a gateway or a listener. One for a service or a route has only `tracing.percent`, and an empty `access_log` or
-                 `tracing`, which takes away what the listener does.
+                A telemetry policy configures the access logs and tracing of proxies. At least one of
+                 `access_log` and `tracing` must be set. Both are listener settings, so the full configuration
+                 requires a tenant, namespace, gateway or listener as the target. A policy for a service or a
+                 route can only set `tracing.percent`, or disable logging or tracing for its requests with
+                 `access_log: {}` or `tracing: {}`.
         Tenant:
             type: object
             properties:
                 name:
                     type: string
-                    description: 'The name: a DNS label of at most 63 bytes.'
+                    description: |-
+                        The name of the tenant.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 description:
                     type: string
-                    description: Free text for people.
+                    description: |-
+                        A free-form description.
+                         Limit: at most 1,024 bytes.
                 uid:
                     type: string
-                    description: The 16-byte id that wire, feed and backup carry, in hex. Set by the server.
+                    description: |-
+                        The 16-byte ID, in hexadecimal, that identifies the tenant in federation and in backups.
+                         Output only.
                 id:
                     type: integer
-                    description: The local numeric id, never reused. Set by the server.
+                    description: |-
+                        The numeric ID within this region. IDs are never reused.
+                         Output only.
                     format: uint32
                 meta:
-                    $ref: '#/components/schemas/Meta'
-            description: 'Tenant is the unit of isolation: its names, quotas and policies are its own.'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
+            description: |-
+                A tenant is the unit of isolation, with its own namespaces, quotas and policies. Creating a
+                 tenant also creates its `default` namespace. `supercluster apply` leaves an existing tenant
+                 unchanged.
         Term:
             type: object
             properties:
@@ -7083,45 +8751,65 @@ components:
                     type: string
                 kind:
                     type: string
-                    description: service, instance, check, check-status, route, config, summary, or the number of another kind.
+                    description: |-
+                        One of `service`, `instance`, `check`, `check-status`, `route`, `config` and `summary`, or the
+                         number of another kind.
                 name:
                     type: string
-                    description: A prefix of the name, or with `exact` the whole.
+                    description: A name prefix, or the full name if `exact` is set.
                 exact:
                     type: boolean
-            description: Term names records of a selector; empty fields name all.
+            description: Term is one term of a selector. An empty field matches everything.
         Timeouts:
             type: object
             properties:
                 total:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: From the end of the request to the end of the answer.
+                    description: |-
+                        The maximum time from the end of the request to the end of the response, including retries.
+                         Default: no timeout.
+                         Limit: 0s, or 1ms to 24h.
                 idle:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: Without a byte in either direction.
+                    description: |-
+                        The maximum time without data in either direction.
+                         Default: `1h` on edge proxies, no timeout on sidecars.
+                         Limit: 0s, or 1ms to 24h.
                 try:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: For each attempt, when a request is tried again.
-            description: |-
-                Timeouts bound a request. What is absent has no limit, but for the hour of silence of an edge; 0s takes a limit of a wider
-                 policy away.
+                    description: |-
+                        The timeout for each attempt. It cannot exceed `total`.
+                         Default: no timeout.
+                         Limit: 0s, or 1ms to 24h.
+            description: Request timeouts. `0s` disables a timeout that is inherited from a more general policy.
         Tracing:
             type: object
             properties:
                 service:
                     type: string
-                    description: A service of the namespace that takes spans as OTLP over gRPC.
+                    description: |-
+                        A service in the policy's namespace that accepts spans as OTLP over gRPC.
+                         Default: the service of a more general policy.
+                         Limit: at most 63 characters.
                 port:
                     type: string
-                    description: The named port; empty is the default port.
+                    description: |-
+                        The named port of the service.
+                         Default: the default port.
+                         Limit: at most 63 characters.
                 percent:
                     type: number
-                    description: The share of the other requests, in percent; absent is all.
+                    description: |-
+                        The sampling percentage for requests without a `traceparent` header.
+                         Default: `100`.
+                         Limit: 0 to 100.
                     format: double
-            description: Tracing sends spans of requests to a collector. A request that comes with a `traceparent` goes on in its trace, and is traced if that says so.
+            description: |-
+                Export of request spans to a collector. A request with a `traceparent` header continues that
+                 trace and follows its sampling decision.
         Traffic:
             type: object
             properties:
@@ -7131,85 +8819,94 @@ components:
                     type: string
                 name:
                     type: string
-                    description: That of the service, the route or the proxy.
+                    description: The name of the service, route or proxy.
                 port:
                     type: string
-                    description: 'Of a service: the named port that the requests go to, empty for the default one.'
+                    description: For a service, the named port that receives the requests. Empty for the default port.
                 proxies:
                     type: integer
-                    description: How many proxies reported it.
+                    description: The number of proxies that reported the traffic.
                     format: uint32
                 requests_per_second:
                     type: number
                     format: double
                 error_percent:
                     type: number
-                    description: The share that was answered with a status of 500 to 599, by the service or by the proxy in its place.
+                    description: The percentage of responses with status 500 to 599, from either the service or the proxy.
                     format: double
                 p50:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: Half of the answers came within p50, 99 of 100 within p99; absent without an answer.
+                    description: The median response time. Absent if there were no responses.
                 p99:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
+                    description: The 99th percentile of the response time. Absent if there were no responses.
                 active_requests:
                     type: string
-                    description: Absent for a route, of which Envoy does not count them.
+                    description: |-
+                        The number of requests in flight. Absent for a route, because Envoy does not count them per
+                         route.
                 connections:
                     type: string
                 healthy_backends:
                     type: integer
-                    description: 'Of a service: instances that may get requests, and the most that any proxy leaves out for some seconds because they failed.'
+                    description: For a service, the number of instances that can receive requests.
                     format: uint32
                 ejected_backends:
                     type: integer
+                    description: |-
+                        For a service, the highest number of instances that any one proxy has ejected because of
+                         failures.
                     format: uint32
                 answers:
                     type: array
                     items:
                         type: number
                         format: double
-                    description: Answers a second with a status of 100 to 199, 200 to 299, and so on.
+                    description: 'Responses per second by status class: 1xx, 2xx and so on.'
                 times:
                     type: array
                     items:
                         type: number
                         format: double
                     description: |-
-                        Answers a second by the time they took: within 0.5 ms, above that within 1 ms, then 2, 5, 10, 20, 50, 100, 200 and 500 ms, 1, 2, 5,
-                         10 and 30 s, and above.
-            description: Traffic is what Envoys handle for a service or a route, or one of them for all.
+                        Responses per second by response time. The buckets are not cumulative. Their upper bounds are
+                         0.5, 1, 2, 5, 10, 20, 50, 100, 200 and 500 milliseconds and 1, 2, 5, 10 and 30 seconds,
+                         followed by an unbounded bucket.
+            description: Traffic holds the metrics of one service, route or proxy.
         TrafficChange:
             type: object
             properties:
                 role:
                     type: string
-                    description: '`edge`, `sidecar` or `grpc`.'
+                    description: One of `edge`, `sidecar` and `grpc`.
                 tenant:
                     type: string
-                    description: That of the clients.
+                    description: The tenant of the clients.
                 namespace:
                     type: string
                 gateway:
                     type: string
-                    description: The gateway that they are; empty if they are none.
+                    description: The gateway that the clients act as. Empty if there is none.
                 clients:
                     type: integer
                     format: uint32
                 kind:
                     type: string
-                    description: 'What changes: `routes` (of hosts), `service`, `listener` or `certificate`.'
+                    description: |-
+                        The type of configuration that changes: `routes` (of hosts), `service`, `listener` or
+                         `certificate`.
                 names:
                     type: array
                     items:
                         type: string
-                    description: The names of the first 20.
+                    description: The names of the first 20 changed items.
                 more:
                     type: integer
-                    description: How many there are besides.
+                    description: The number of changed items that `names` omits.
                     format: uint32
-            description: TrafficChange is that something changes for clients of a kind.
+            description: TrafficChange describes a configuration change for a group of clients.
         TrafficRejection:
             type: object
             properties:
@@ -7217,26 +8914,30 @@ components:
                     type: string
                 node:
                     type: string
-                    description: The server that it is connected to.
+                    description: The server that the client is connected to.
                 type:
                     type: string
-                    description: 'The type of the resource: cluster, endpoint, listener, route, host or secret.'
+                    description: 'The xDS resource type: `cluster`, `endpoint`, `listener`, `route`, `host` or `secret`.'
                 resource:
                     type: string
-                    description: The name of the resource in the client.
+                    description: The name of the xDS resource.
                 reason:
                     type: string
-                    description: What the client says.
+                    description: The error message from the client.
                 time:
                     type: string
                     format: date-time
                 held_back:
                     type: boolean
-                    description: 'No client took the newest version of the resource, so it is held back: clients that ask get the last one that a client acknowledged.'
+                    description: |-
+                        True if no client has accepted the latest version of the resource. Clients that request the
+                         resource then receive the last acknowledged version.
                 record:
                     type: string
-                    description: 'Of what is held back, the record that it probably comes from, as `route shop`: of all that shape it the one that was written last.'
-            description: TrafficRejection is that a client rejects something that a record affects.
+                    description: |-
+                        For a resource that is held back, the probable cause, such as `route shop`. This is the most
+                         recently written record that contributes to the resource.
+            description: TrafficRejection describes an xDS resource that a client has rejected.
         TrafficStatus:
             type: object
             properties:
@@ -7255,72 +8956,120 @@ components:
                     type: array
                     items:
                         type: string
-                    description: The other policies of the kind for the same target, which were written in other regions at the same time.
+                    description: Other policies of the same kind for the same target, written concurrently in other regions.
                 clients:
                     type: integer
-                    description: Connected proxies and gRPC clients whose configuration it affects.
+                    description: The number of connected proxies and gRPC clients whose configuration the resource affects.
                     format: uint32
                 applied:
                     type: integer
-                    description: Those that acknowledged the newest version of all that it affects.
+                    description: |-
+                        The number of those clients that have acknowledged the latest version of all affected
+                         configuration.
                     format: uint32
                 rejections:
                     type: array
                     items:
                         $ref: '#/components/schemas/TrafficRejection'
-                    description: At most 20 of each node.
+                    description: The rejections, at most 20 per node.
                 warnings:
                     type: array
                     items:
                         type: string
-                    description: What is probably not meant, and what gRPC clients ignore, as on writing it.
+                    description: |-
+                        Warnings about probable mistakes and settings that gRPC clients ignore, as returned when the
+                         resource is written.
                 rollout:
                     type: string
-                    description: 'Of a policy that is rolling out or was rolled back: the step, or the reason.'
-            description: TrafficStatus is what became of a route, a gateway, a certificate, a traffic policy or the definition of a service.
+                    description: |-
+                        For a policy that is rolling out, the current step. For a policy that was rolled back, the
+                         reason.
+            description: |-
+                TrafficStatus is the delivery status of a route, gateway, certificate, traffic policy or service
+                 definition.
         Transform:
             type: object
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 target:
-                    $ref: '#/components/schemas/Target'
+                    allOf:
+                        - $ref: '#/components/schemas/Target'
+                    description: |-
+                        The traffic that the policy applies to: a tenant, namespace, gateway, service or route.
+                         Required.
                 request:
-                    $ref: '#/components/schemas/MessageChange'
+                    allOf:
+                        - $ref: '#/components/schemas/MessageChange'
+                    description: Changes to requests.
                 response:
-                    $ref: '#/components/schemas/MessageChange'
+                    allOf:
+                        - $ref: '#/components/schemas/MessageChange'
+                    description: Changes to responses.
                 cors:
-                    $ref: '#/components/schemas/Cors'
+                    allOf:
+                        - $ref: '#/components/schemas/Cors'
+                    description: Cross-origin resource sharing (CORS).
                 compress:
-                    $ref: '#/components/schemas/Compress'
+                    allOf:
+                        - $ref: '#/components/schemas/Compress'
+                    description: Response compression.
                 lua:
                     type: string
-                    description: A script with the functions `envoy_on_request(handle)` and `envoy_on_response(handle)`, or one of them; at most 16 KiB.
+                    description: |-
+                        A Lua 5.1 script that defines `envoy_on_request(handle)`, `envoy_on_response(handle)` or both.
+                         Limit: at most 16 KiB.
                 ext_proc:
-                    $ref: '#/components/schemas/ExtProc'
+                    allOf:
+                        - $ref: '#/components/schemas/ExtProc'
+                    description: An external processing service.
                 locked:
                     type: array
                     items:
                         type: string
-                    description: Fields that no policy of a more special target overrides.
+                    description: |-
+                        The top-level fields of this policy that policies with a more specific target cannot override.
+                         Limit: at most 16 entries.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
                 rollout:
                     allOf:
                         - $ref: '#/components/schemas/Rollout'
-                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
+                    description: |-
+                        Rolls out a new version of the policy in stages.
+                         Default: all proxies receive it at once.
             description: |-
-                Transform changes requests and responses. A request passes `request.body`, `lua`, `ext_proc` and `request.headers` in this order, its
-                 response the same steps of `response` backwards, then `cors` and `compress`. An empty part, `{}`, takes away what a policy of a more
-                 general target says there.
+                A transform policy modifies requests and responses. At least one setting must be present. A
+                 request passes through `request.body`, `lua`, `ext_proc` and `request.headers`, in that order.
+                 Its response passes through `response.headers`, `ext_proc`, `lua`, `response.body`, `cors` and
+                 `compress`. An empty object, such as `compress: {}`, removes the setting inherited from a more
+                 general policy. Proxyless gRPC clients ignore transforms.
         TxnOp:
             type: object
             properties:
@@ -7330,7 +9079,7 @@ components:
                     $ref: '#/components/schemas/TxnOp_Get'
                 delete:
                     $ref: '#/components/schemas/TxnOp_Delete'
-            description: TxnOp is one operation of a transaction.
+            description: TxnOp is an operation in a transaction.
         TxnOp_Delete:
             type: object
             properties:
@@ -7367,12 +9116,12 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/TxnOp'
-                    description: Run when every comparison holds.
+                    description: The operations to run if all comparisons are true.
                 else:
                     type: array
                     items:
                         $ref: '#/components/schemas/TxnOp'
-                    description: Run otherwise.
+                    description: The operations to run otherwise.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
         TxnResponse:
@@ -7382,7 +9131,7 @@ components:
                     $ref: '#/components/schemas/WriteHeader'
                 succeeded:
                     type: boolean
-                    description: True when the comparisons held and `then` ran.
+                    description: True if all comparisons were true and the `then` operations ran.
                 results:
                     type: array
                     items:
@@ -7391,34 +9140,45 @@ components:
                     type: array
                     items:
                         type: string
-                    description: As of PutConfigResponse.
+                    description: Human-readable warnings, as in PutConfigResponse.
         TxnResult:
             type: object
             properties:
                 config:
                     allOf:
                         - $ref: '#/components/schemas/Config'
-                    description: 'Put and Get: the entry. Get of a missing entry: not set.'
+                    description: The entry, for a put or get. Absent if a get finds no entry.
                 deleted:
                     type: string
-                    description: 'Delete: how many were removed.'
-            description: TxnResult is the answer of one operation.
+                    description: The number of entries removed by a delete.
+            description: TxnResult is the result of one operation.
         UDPProbe:
             type: object
             properties:
                 send:
                     type: string
-                    description: The content as text. Without content an empty datagram is sent.
+                    description: |-
+                        The payload as a string.
+                         Default: an empty datagram.
+                         Limit: at most 1,024 bytes.
                 send_hex:
                     type: string
-                    description: The content in hex, instead of `send`.
+                    description: |-
+                        The payload in hexadecimal. Cannot be combined with `send`.
+                         Limit: at most 2,048 characters.
                 expect:
                     type: string
-                    description: 'What the answer must begin with; empty: any answer will do.'
+                    description: |-
+                        The prefix that the reply must have.
+                         Default: any reply.
+                         Limit: at most 1,024 bytes.
                 one_way:
                     type: boolean
-                    description: 'For servers that never answer: silence is passing, and only an error is critical, such as a port that nobody listens on.'
-            description: UDPProbe is the datagram of a UDP check, and the answer that it wants.
+                    description: |-
+                        For servers that never reply. The check passes unless an error is reported, such as a closed
+                         port. Cannot be combined with `expect`.
+                         Default: `false`.
+            description: The datagram that a UDP check sends, and the reply that it expects.
         UnfenceRequest:
             type: object
             properties: {}
@@ -7433,7 +9193,7 @@ components:
                 timeout:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long to wait until a channel stands where its source does.
+                    description: How long to wait for a channel to catch up with its source.
         VerifyResponse:
             type: object
             properties:
@@ -7468,111 +9228,199 @@ components:
             properties:
                 tenant:
                     type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 namespace:
                     type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
                 name:
                     type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
                 target:
-                    $ref: '#/components/schemas/Target'
+                    allOf:
+                        - $ref: '#/components/schemas/Target'
+                    description: |-
+                        The traffic that the policy applies to: a tenant, namespace, gateway, service or route.
+                         Required.
                 mode:
                     type: integer
+                    description: |-
+                        Whether attacks are blocked or only recorded.
+                         Default: `block`.
                     format: enum
                 paranoia:
                     type: integer
-                    description: How much is suspect, 1 to 4; 0 is 1. Each level refuses more attacks and more of what is none.
+                    description: |-
+                        The paranoia level of the Core Rule Set. Higher levels detect more attacks and cause more false
+                         positives.
+                         Default: `1`.
+                         Limit: 1 to 4.
                     format: uint32
                 threshold:
                     type: integer
-                    description: The sum of points from which a request is refused; 0 is 5. A match of a critical rule has 5, of an error 4, a warning 3, a notice 2.
+                    description: |-
+                        The anomaly score at which a request is blocked. A matching rule adds 5 points for the severity
+                         critical, 4 for error, 3 for warning and 2 for notice.
+                         Default: `5`.
+                         Limit: 1 to 1,000.
                     format: uint32
                 rules:
                     type: array
                     items:
                         $ref: '#/components/schemas/WafRule'
-                    description: Rules of one's own. Those of more general policies hold too.
+                    description: |-
+                        Custom rules. The rules of more general policies also apply.
+                         Limit: at most 64 entries.
                 exceptions:
                     type: array
                     items:
                         $ref: '#/components/schemas/WafException'
-                    description: What does not count. Those of more general policies hold too.
+                    description: |-
+                        Rule exclusions for false positives. The exceptions of more general policies also apply.
+                         Limit: at most 64 entries.
                 rule_sets:
                     type: array
                     items:
                         type: string
-                    description: Names of the files with directives that the program was started with.
+                    description: |-
+                        The names of SecRule files that were loaded with `supercluster waf --rules NAME=FILE`.
+                         Limit: at most 16 entries of up to 63 characters.
                 service:
                     type: string
-                    description: 'The program as a service of the tenant: `NAME` is in its namespace `default`, `NAME.NAMESPACE` in another one; empty is `waf`.'
+                    description: |-
+                        The service under which `supercluster waf` is registered in the tenant: `NAME` for the
+                         `default` namespace, or `NAME.NAMESPACE`.
+                         Default: `waf`.
+                         Limit: at most 127 characters.
                 timeout:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                    description: How long it may take for a request, 10 ms to 1 min; absent is 1 s.
+                    description: |-
+                        How long the proxy waits for the inspection of a request.
+                         Default: `1s`.
+                         Limit: 10ms to 1m.
                 on_error:
                     type: integer
-                    description: What happens when it does not answer.
+                    description: |-
+                        The action when the firewall fails or times out. `deny` responds with status 503.
+                         Default: `deny`.
                     format: enum
                 locked:
                     type: array
                     items:
                         type: string
-                    description: Fields that no policy of a more special target overrides.
+                    description: |-
+                        The top-level fields of this policy that policies with a more specific target cannot override.
+                         Limit: at most 16 entries.
                 meta:
-                    $ref: '#/components/schemas/Meta'
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
                 source:
                     allOf:
                         - $ref: '#/components/schemas/Source'
-                    description: Where it was written and how old this copy is. Answers only.
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
                 max_body:
                     type: integer
-                    description: The largest body in bytes, up to 1 MiB; 0 is 64 KiB. Larger ones are refused with 413.
+                    description: |-
+                        The maximum size of a request body, in bytes. Larger requests are rejected with status 413.
+                         Default: `65536`.
+                         Limit: at most 1 MiB.
                     format: uint32
                 methods:
                     type: array
                     items:
                         type: string
-                    description: Methods that are allowed; empty is GET, HEAD, POST, PUT, PATCH, DELETE and OPTIONS.
+                    description: |-
+                        The allowed HTTP methods.
+                         Default: `[GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS]`.
+                         Limit: at most 32 entries of up to 32 characters.
                 rollout:
                     allOf:
                         - $ref: '#/components/schemas/Rollout'
-                    description: 'Gives a new version to a share of the proxies first; absent: to all at once.'
-            description: Waf has a firewall look at requests before services get them. `supercluster waf` is the program that does it.
+                    description: |-
+                        Rolls out a new version of the policy in stages.
+                         Default: all proxies receive it at once.
+            description: |-
+                A WAF policy inspects requests with the OWASP Core Rule Set and custom rules before they reach a
+                 service. The inspection runs in a separate process, `supercluster waf`. The policy is sent along
+                 with every inspected request, so its encoded size is limited to 8 KiB.
         WafException:
             type: object
             properties:
                 rule:
                     type: integer
-                    description: The number of a rule, own ones included.
+                    description: |-
+                        The ID of the rule to exclude, which can be a custom rule. `supercluster waf events` shows the
+                         IDs of matching rules.
                     format: uint32
                 tag:
                     type: string
-                    description: A tag of rules, such as `attack-sqli`.
+                    description: |-
+                        Excludes all rules with this tag, such as `attack-sqli`.
+                         Limit: at most 63 characters.
                 path:
                     type: string
-                    description: The path and what is below it; empty is all.
+                    description: |-
+                        Restricts the exclusion to this path and the paths below it.
+                         Default: all paths.
+                         Limit: at most 1,024 characters.
                 arg:
                     type: string
-                    description: 'The argument that is left out; empty: the rules do not look at all.'
-            description: 'WafException takes something away from what counts: a rule or all with a tag, for some paths, for one argument.'
+                    description: |-
+                        Excludes only this argument from inspection. If omitted, the rules are skipped entirely.
+                         Limit: at most 128 characters.
+            description: |-
+                A rule exclusion, optionally restricted to a path or an argument. Exactly one of `rule` and `tag`
+                 must be set.
         WafRule:
             type: object
             properties:
                 id:
                     type: integer
-                    description: Unique in its policy.
+                    description: |-
+                        The rule ID, unique within the policy.
+                         Required.
+                         Limit: 1 to 99,999.
                     format: uint32
                 pattern:
                     type: string
-                    description: An RE2 expression that is searched for.
+                    description: |-
+                        The RE2 regular expression to search for.
+                         Required.
+                         Limit: at most 1,024 characters and 1,000 compiled instructions.
                 in:
                     type: string
-                    description: 'Where: `args` (default), `path`, `headers`, `cookies` or `body`; `arg:NAME`, `header:NAME` or `cookie:NAME` is one of them.'
+                    description: |-
+                        The part of the request to search: `args`, `path`, `headers`, `cookies` or `body`, or a single
+                         value with `arg:NAME`, `header:NAME` or `cookie:NAME`.
+                         Default: `args`.
+                         Limit: at most 128 characters.
                 severity:
                     type: integer
+                    description: |-
+                        The severity, which determines the anomaly score of a match.
+                         Default: `critical`.
                     format: enum
                 action:
                     type: integer
+                    description: |-
+                        The action when the rule matches.
+                         Default: `block`.
                     format: enum
-            description: WafRule is a rule of one's own.
+            description: A custom firewall rule.
         WatchResourcesResponse:
             type: object
             properties:
@@ -7580,24 +9428,28 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Event'
-                    description: All events of one revision come in one message.
+                    description: The events. All events of one revision are sent in the same message.
                 revision:
                     type: string
-                    description: Every event up to this revision has been sent; resume from the next.
+                    description: All events up to this revision have been sent. Resume from the next revision.
                 progress:
                     type: boolean
-                    description: 'True for a progress mark: no events, only where the watch is, here and in other regions.'
+                    description: |-
+                        True for a progress notification, which has no events and reports only the position of the
+                         watch in this and other regions.
                 time:
                     type: string
                     format: date-time
                 incarnation:
                     type: string
-                    description: The incarnation of the region that `revision` is of; goes into `from_incarnation`.
+                    description: |-
+                        The incarnation of the region that `revision` belongs to. Pass it as `from_incarnation` to
+                         resume.
                 sources:
                     type: array
                     items:
                         $ref: '#/components/schemas/SourcePosition'
-            description: WatchResourcesResponse has the fields of WatchResponse.
+            description: WatchResourcesResponse corresponds to WatchResponse.
         WatchResponse:
             type: object
             properties:
@@ -7605,61 +9457,75 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Event'
-                    description: All events of one revision come in one message.
+                    description: The events. All events of one revision are sent in the same message.
                 revision:
                     type: string
-                    description: Every event up to this revision has been sent; resume from the next.
+                    description: All events up to this revision have been sent. Resume from the next revision.
                 progress:
                     type: boolean
-                    description: 'True for a progress mark: no events, only where the watch is, here and in other regions.'
+                    description: |-
+                        True for a progress notification, which has no events and reports only the position of the
+                         watch in this and other regions.
                 time:
                     type: string
                     format: date-time
                 incarnation:
                     type: string
-                    description: The incarnation of the region that `revision` is of; goes into `from_incarnation`. 0 while it exchanges nothing.
+                    description: |-
+                        The incarnation of the region that `revision` belongs to. Pass it as `from_incarnation` to
+                         resume. 0 if the region does not federate.
                 sources:
                     type: array
                     items:
                         $ref: '#/components/schemas/SourcePosition'
                     description: |-
-                        Of a progress mark: the other regions whose records the watch shows, by name, and how far it has come with each. Empty
-                         where there are none, and while the watch has not sent yet what this node knows.
+                        In a progress notification, the position of the watch in each other region whose records it
+                         reports, sorted by name. Empty if there are no such regions, or if the watch has not caught up
+                         with this node yet.
         WriteHeader:
             type: object
             properties:
                 revision:
                     type: string
-                    description: The revision the write got; it can be read from there on.
+                    description: The revision of the write. Reads at this revision or later reflect it.
                 duplicate:
                     type: boolean
-                    description: True when a request id was recognised and nothing ran again.
+                    description: True if the request ID was already applied, so that the write was not repeated.
                 region:
                     type: string
-                    description: 'The region that applied the write: the home of what it is about. `revision` is of that region.'
+                    description: |-
+                        The region that applied the write, which is the home of the record. `revision` refers to this
+                         region.
                 session_token:
                     type: string
-                    description: 'Stands for `revision` of `region`: a read in any region that names it shows the write.'
+                    description: |-
+                        A token for `revision` in `region`. A read that specifies the token reflects the write, in any
+                         region.
                 forwarded:
                     type: boolean
-                    description: True when the region that was asked handed the write to `region`.
+                    description: True if the region that received the request forwarded it to `region`.
                 incarnation:
                     type: string
-                    description: The incarnation of `region` that `revision` is of. 0 while it exchanges nothing with others.
-            description: WriteHeader answers a write.
+                    description: The incarnation of `region` that `revision` belongs to. 0 if the region does not federate.
+            description: WriteHeader describes the result of a write.
         WriteOptions:
             type: object
             properties:
                 request_id:
                     type: string
-                    description: 'Makes retries safe: a write with an id that was applied before answers as it did then. At most 64 bytes.'
+                    description: |-
+                        An idempotency key. Repeating a write with an ID that was already applied returns the original
+                         result.
+                         Limit: at most 64 bytes.
                 seen_revision:
                     type: string
-                    description: The highest revision the client had seen when it first sent this request id.
+                    description: The highest revision that the client had seen when it first sent this request ID.
                 message:
                     type: string
-                    description: Why, for people and the audit; at most 1,024 bytes.
-            description: WriteOptions go with every write.
+                    description: |-
+                        The reason for the change, recorded for auditing.
+                         Limit: at most 1,024 bytes.
+            description: WriteOptions holds the options that are common to all writes.
         ZoneCapacity:
             type: object
             properties:
@@ -7670,43 +9536,55 @@ components:
                     format: uint32
                 serving:
                     type: integer
-                    description: 'Instances that serve: passing or warning, and not draining.'
+                    description: 'The number of instances that can receive traffic: passing or warning, and not draining.'
                     format: uint32
                 weight:
                     type: string
-                    description: The sum of the weights of those that serve.
+                    description: The total weight of the serving instances.
 tags:
     - name: AdoptionService
-      description: AdoptionService gives names to a new home together with their records.
+      description: AdoptionService moves a placement to a new home together with its records.
     - name: BackupService
-      description: BackupService reports on backup schedules. They are written by ResourceService, as kind `backup-schedule`.
+      description: |-
+        BackupService reports the status of backup schedules. Use ResourceService with the kind
+         `backup-schedule` to write them.
     - name: ClusterService
-      description: ClusterService tells how the region is.
+      description: ClusterService reports the status of the region and performs maintenance.
     - name: ConfigService
-      description: ConfigService holds config entries. In every request an empty tenant or namespace means `default`.
+      description: |-
+        ConfigService manages config entries. In every request, an empty tenant or namespace means
+         `default`.
     - name: FederationService
-      description: FederationService shows and changes what this region exchanges with others.
+      description: FederationService inspects and configures replication between this region and its peers.
     - name: FirewallService
-      description: FirewallService has what firewalls found.
+      description: FirewallService collects and lists firewall events.
     - name: MemberService
       description: |-
-        MemberService changes the members of the region. A call returns when the change is recorded; the leader carries it out, and
-         ClusterService.ListMembers shows how far it is. Every call may be repeated.
+        MemberService changes the membership of the region. A call returns once the change is recorded;
+         the leader then carries it out, and ClusterService.ListMembers reports the progress. Every call
+         is safe to repeat.
     - name: ProxyService
-      description: ProxyService shows the xDS clients and makes their bootstraps.
+      description: ProxyService reports on xDS clients and provides their bootstrap settings.
     - name: RegistryService
       description: |-
-        RegistryService holds services, their instances and the routes to them.
-         In every request an empty tenant or namespace means `default`.
+        RegistryService manages services, their instances and routes. In every request, an empty tenant
+         or namespace means `default`.
     - name: ResourceService
       description: |-
-        ResourceService puts, reads, lists and deletes records of any kind that users write, shows their history and brings back
-         what they were. `kind` is `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`, `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace` or `placement`. In every request an empty tenant or
-         namespace means `default`; a tenant is in neither, a namespace only in a tenant. The name of a placement is its prefix, that of a whole
-         namespace `/`. `backup-schedule` is a kind in no tenant. Revisions of tenants, namespaces, placements and backup schedules are those of shard 0 (system).
+        ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
+         of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
+         `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace`,
+         `placement` and `backup-schedule`.
+
+         In every request, an empty tenant or namespace means `default`. Tenants and backup schedules
+         belong to neither, and namespaces belong only to a tenant. The name of a placement is its prefix,
+         or `/` for a whole namespace. The revisions of tenants, namespaces, placements and backup
+         schedules refer to shard 0 (system).
     - name: RolloutService
-      description: RolloutService shows and controls rollouts. One begins when a policy with `rollout` is written, and runs in the home of the policy.
+      description: |-
+        RolloutService lists and controls rollouts. A rollout starts when a policy with `rollout` is
+         written, and runs in the policy's home region.
     - name: TenantService
-      description: TenantService administers tenants and their namespaces.
+      description: TenantService manages tenants and their namespaces.
     - name: WatchService
-      description: WatchService streams changes in the order of their revisions.
+      description: WatchService streams changes in revision order.

@@ -26,16 +26,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// RegionState is what is known of another region. It orders regions; by itself it takes no endpoint away.
+// RegionState is the reachability of another region. It affects the order of regions but never
+// removes endpoints.
 type RegionState int32
 
 const (
 	RegionState_REGION_STATE_UNSPECIFIED RegionState = 0
-	// Nothing speaks against it.
+	// The region is considered reachable.
 	RegionState_REGION_STATE_UP RegionState = 1
-	// Not heard of for a while: it stands where it stood.
+	// There has been no recent contact. The region keeps its position in the order.
 	RegionState_REGION_STATE_SUSPECT RegionState = 2
-	// Given up for now: behind all regions that are not.
+	// The region is considered unreachable and is ordered after all regions that are not away.
 	RegionState_REGION_STATE_AWAY RegionState = 3
 )
 
@@ -189,9 +190,11 @@ func (x *CreateTenantResponse) GetTenant() *Tenant {
 type ListTenantsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Read  *ReadOptions           `protobuf:"bytes,1,opt,name=read,proto3" json:"read,omitempty"`
-	// At most this many; 0 means 500, the limit is 5,000.
+	// The maximum number of items to return.
+	// Default: 500.
+	// Limit: at most 5,000.
 	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// `next_page_token` of the answer before.
+	// The `next_page_token` of the previous response.
 	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -249,10 +252,11 @@ func (x *ListTenantsRequest) GetPageToken() string {
 }
 
 type ListTenantsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Tenants       []*Tenant              `protobuf:"bytes,2,rep,name=tenants,proto3" json:"tenants,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Header  *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Tenants []*Tenant              `protobuf:"bytes,2,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	// The token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -509,11 +513,15 @@ func (x *CreateNamespaceResponse) GetNamespace() *Namespace {
 }
 
 type ListNamespacesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Read          *ReadOptions           `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
-	PageSize      uint32                 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	PageToken     string                 `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Read   *ReadOptions           `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
+	// The maximum number of items to return.
+	// Default: 500.
+	// Limit: at most 5,000.
+	PageSize uint32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous response.
+	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -577,10 +585,11 @@ func (x *ListNamespacesRequest) GetPageToken() string {
 }
 
 type ListNamespacesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Namespaces    []*Namespace           `protobuf:"bytes,2,rep,name=namespaces,proto3" json:"namespaces,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Header     *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Namespaces []*Namespace           `protobuf:"bytes,2,rep,name=namespaces,proto3" json:"namespaces,omitempty"`
+	// The token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -850,7 +859,9 @@ type DeregisterInstanceRequest struct {
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Service   string                 `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
 	Id        string                 `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
-	// How long the instance drains before it is removed, 0 to 1 h. The call returns once it is marked.
+	// How long the instance drains before it is removed. The call returns as soon as the instance is
+	// marked as draining.
+	// Limit: 0s to 1h.
 	Drain         *durationpb.Duration `protobuf:"bytes,5,opt,name=drain,proto3" json:"drain,omitempty"`
 	Options       *WriteOptions        `protobuf:"bytes,6,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -973,16 +984,18 @@ func (x *DeregisterInstanceResponse) GetHeader() *WriteHeader {
 	return nil
 }
 
-// HeartbeatTarget names the TTL check that is alive.
+// HeartbeatTarget identifies the TTL check to renew.
 type HeartbeatTarget struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Service   string                 `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
 	Instance  string                 `protobuf:"bytes,4,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Empty: every TTL check of the instance.
+	// The ID of the check.
+	// Default: every TTL check of the instance.
 	Check string `protobuf:"bytes,5,opt,name=check,proto3" json:"check,omitempty"`
-	// What the client says of itself; unspecified is passing.
+	// The status that the instance reports.
+	// Default: passing.
 	Health        Health `protobuf:"varint,6,opt,name=health,proto3,enum=supercluster.v1.Health" json:"health,omitempty"`
 	Output        string `protobuf:"bytes,7,opt,name=output,proto3" json:"output,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1114,7 +1127,8 @@ func (x *HeartbeatRequest) GetTargets() []*HeartbeatTarget {
 
 type HeartbeatResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Indexes of targets that are not registered or have no such TTL check; the client should register them again, with one.
+	// The indexes of the targets that are not registered or have no such TTL check. The client should
+	// register them again with a TTL check.
 	Unknown       []uint32 `protobuf:"varint,1,rep,packed,name=unknown,proto3" json:"unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1160,7 +1174,7 @@ func (x *HeartbeatResponse) GetUnknown() []uint32 {
 type PutServiceRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Service *Service               `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// Refuse unless the definition is at this revision; 0 does not check.
+	// Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
 	ExpectRevision uint64        `protobuf:"varint,2,opt,name=expect_revision,json=expectRevision,proto3" json:"expect_revision,omitempty"`
 	Options        *WriteOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -1222,7 +1236,8 @@ type PutServiceResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Service *Service               `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// What may not be meant, for people: clients that do not reach the instances as the definition says. It is written all the same.
+	// Human-readable warnings about clients that cannot connect to the instances as defined. The
+	// definition is written regardless.
 	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1285,8 +1300,11 @@ type GetServiceRequest struct {
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Read      *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
-	// With a page size the answer is one page, which also ends at 3 MiB. Without one, an answer of more than 3 MiB is rejected.
-	PageSize      uint32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// If set, the response is one page of at most this many items and 3 MiB. If omitted, the request
+	// fails when the response would exceed 3 MiB.
+	// Limit: at most 5,000.
+	PageSize uint32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous response.
 	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1367,14 +1385,14 @@ func (x *GetServiceRequest) GetPageToken() string {
 type GetServiceResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The definition; with `defined` false it shows the defaults.
+	// The service definition, or the defaults if `defined` is false.
 	Service   *Service    `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	Defined   bool        `protobuf:"varint,3,opt,name=defined,proto3" json:"defined,omitempty"`
 	Instances []*Instance `protobuf:"bytes,4,rep,name=instances,proto3" json:"instances,omitempty"`
-	// What the regions say that they have of the service which send summaries here. A region that sends its instances too has
-	// them above as well.
+	// The capacity summaries from the regions that export them. If a region also exports its
+	// instances, they appear in `instances` as well.
 	Summaries []*RegionSummary `protobuf:"bytes,5,rep,name=summaries,proto3" json:"summaries,omitempty"`
-	// Continues `instances`.
+	// The token for the next page of `instances`. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,6,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1452,12 +1470,12 @@ func (x *GetServiceResponse) GetNextPageToken() string {
 	return ""
 }
 
-// RegionSummary is what another region says that it has of a service, in numbers.
+// RegionSummary holds the instance counts that another region reports for a service.
 type RegionSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The region, its revision at which the numbers changed last, and how old this copy of them is.
+	// The region, the revision at which the counts last changed, and the age of the local copy.
 	Source *Source `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	// By zone; instances without a zone are in one of an empty name.
+	// The counts by zone. Instances without a zone are counted under an empty name.
 	Zones         []*ZoneCapacity `protobuf:"bytes,2,rep,name=zones,proto3" json:"zones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1511,11 +1529,15 @@ type ListServicesRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Only services that have an instance with this tag.
-	Tag           string       `protobuf:"bytes,3,opt,name=tag,proto3" json:"tag,omitempty"`
-	Read          *ReadOptions `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
-	PageSize      uint32       `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	PageToken     string       `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Returns only services that have an instance with this tag.
+	Tag  string       `protobuf:"bytes,3,opt,name=tag,proto3" json:"tag,omitempty"`
+	Read *ReadOptions `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	// The maximum number of items to return.
+	// Default: 500.
+	// Limit: at most 5,000.
+	PageSize uint32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous response.
+	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1592,7 +1614,7 @@ func (x *ListServicesRequest) GetPageToken() string {
 	return ""
 }
 
-// ServiceSummary is one row of a list of services.
+// ServiceSummary is one entry in a list of services.
 type ServiceSummary struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1607,12 +1629,15 @@ type ServiceSummary struct {
 	Zones     []string               `protobuf:"bytes,10,rep,name=zones,proto3" json:"zones,omitempty"`
 	Tenant    string                 `protobuf:"bytes,11,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,12,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// The regions that have an instance, this one first. The numbers above count the instances of all of them.
+	// The regions that have instances, starting with this region. The instance counts cover all of
+	// them.
 	Regions []string `protobuf:"bytes,13,rep,name=regions,proto3" json:"regions,omitempty"`
-	// Of each of `regions`, in that order, then of the region of the definition and of each of `summary_regions` if it is none
-	// of these: the newest revision of it that is shown, and how old the copy is.
+	// The latest visible revision and the age of the local copy for each region: first those in
+	// `regions`, in the same order, then the home of the definition and those in `summary_regions`,
+	// unless already listed.
 	Sources []*Source `protobuf:"bytes,14,rep,name=sources,proto3" json:"sources,omitempty"`
-	// The other regions that send a summary of the service. The numbers above count nothing of it.
+	// The other regions that export a summary of the service. The instance counts do not include
+	// these summaries.
 	SummaryRegions []string `protobuf:"bytes,15,rep,name=summary_regions,json=summaryRegions,proto3" json:"summary_regions,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1754,10 +1779,11 @@ func (x *ServiceSummary) GetSummaryRegions() []string {
 }
 
 type ListServicesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Services      []*ServiceSummary      `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Header   *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Services []*ServiceSummary      `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	// The token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1814,12 +1840,13 @@ func (x *ListServicesResponse) GetNextPageToken() string {
 }
 
 type DeleteServiceRequest struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Tenant         string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Namespace      string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Name           string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	ExpectRevision uint64                 `protobuf:"varint,4,opt,name=expect_revision,json=expectRevision,proto3" json:"expect_revision,omitempty"`
-	Options        *WriteOptions          `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
+	ExpectRevision uint64        `protobuf:"varint,4,opt,name=expect_revision,json=expectRevision,proto3" json:"expect_revision,omitempty"`
+	Options        *WriteOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1892,7 +1919,7 @@ func (x *DeleteServiceRequest) GetOptions() *WriteOptions {
 type DeleteServiceResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Policies that are left without a target.
+	// Warnings about policies whose target was deleted.
 	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1949,12 +1976,16 @@ type ListInstancesRequest struct {
 	Service   string                 `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
 	Tag       string                 `protobuf:"bytes,4,opt,name=tag,proto3" json:"tag,omitempty"`
 	Zone      string                 `protobuf:"bytes,5,opt,name=zone,proto3" json:"zone,omitempty"`
-	// Only instances of this health; unspecified is all.
-	Health    Health       `protobuf:"varint,6,opt,name=health,proto3,enum=supercluster.v1.Health" json:"health,omitempty"`
-	Read      *ReadOptions `protobuf:"bytes,7,opt,name=read,proto3" json:"read,omitempty"`
-	PageSize  uint32       `protobuf:"varint,8,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	PageToken string       `protobuf:"bytes,9,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Only instances of this region: its name, one of its aliases or its id. Empty is all regions.
+	// Returns only instances with this health status.
+	Health Health       `protobuf:"varint,6,opt,name=health,proto3,enum=supercluster.v1.Health" json:"health,omitempty"`
+	Read   *ReadOptions `protobuf:"bytes,7,opt,name=read,proto3" json:"read,omitempty"`
+	// The maximum number of items to return.
+	// Default: 500.
+	// Limit: at most 5,000.
+	PageSize uint32 `protobuf:"varint,8,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous response.
+	PageToken string `protobuf:"bytes,9,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Returns only instances in the region with this name, alias or ID.
 	Region        string `protobuf:"bytes,10,opt,name=region,proto3" json:"region,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2061,10 +2092,11 @@ func (x *ListInstancesRequest) GetRegion() string {
 }
 
 type ListInstancesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Instances     []*Instance            `protobuf:"bytes,2,rep,name=instances,proto3" json:"instances,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Header    *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Instances []*Instance            `protobuf:"bytes,2,rep,name=instances,proto3" json:"instances,omitempty"`
+	// The token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2121,10 +2153,11 @@ func (x *ListInstancesResponse) GetNextPageToken() string {
 }
 
 type PutRouteRequest struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Route          *Route                 `protobuf:"bytes,1,opt,name=route,proto3" json:"route,omitempty"`
-	ExpectRevision uint64                 `protobuf:"varint,2,opt,name=expect_revision,json=expectRevision,proto3" json:"expect_revision,omitempty"`
-	Options        *WriteOptions          `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Route *Route                 `protobuf:"bytes,1,opt,name=route,proto3" json:"route,omitempty"`
+	// Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
+	ExpectRevision uint64        `protobuf:"varint,2,opt,name=expect_revision,json=expectRevision,proto3" json:"expect_revision,omitempty"`
+	Options        *WriteOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2184,8 +2217,8 @@ type PutRouteResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Route  *Route                 `protobuf:"bytes,2,opt,name=route,proto3" json:"route,omitempty"`
-	// What may not be meant, for people: another route that takes requests from this one or loses some to it, a service that does
-	// not exist. The route is written all the same.
+	// Human-readable warnings, for example about overlapping routes or a service that does not exist.
+	// The route is written regardless.
 	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2363,12 +2396,16 @@ func (x *GetRouteResponse) GetRoute() *Route {
 }
 
 type ListRoutesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Namespace     string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Read          *ReadOptions           `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
-	PageSize      uint32                 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	PageToken     string                 `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Read      *ReadOptions           `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
+	// The maximum number of items to return.
+	// Default: 500.
+	// Limit: at most 5,000.
+	PageSize uint32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous response.
+	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2439,10 +2476,11 @@ func (x *ListRoutesRequest) GetPageToken() string {
 }
 
 type ListRoutesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Routes        []*Route               `protobuf:"bytes,2,rep,name=routes,proto3" json:"routes,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Routes []*Route               `protobuf:"bytes,2,rep,name=routes,proto3" json:"routes,omitempty"`
+	// The token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2499,12 +2537,13 @@ func (x *ListRoutesResponse) GetNextPageToken() string {
 }
 
 type DeleteRouteRequest struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Tenant         string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Namespace      string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Name           string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	ExpectRevision uint64                 `protobuf:"varint,4,opt,name=expect_revision,json=expectRevision,proto3" json:"expect_revision,omitempty"`
-	Options        *WriteOptions          `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
+	ExpectRevision uint64        `protobuf:"varint,4,opt,name=expect_revision,json=expectRevision,proto3" json:"expect_revision,omitempty"`
+	Options        *WriteOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2577,7 +2616,7 @@ func (x *DeleteRouteRequest) GetOptions() *WriteOptions {
 type DeleteRouteResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Policies that are left without a target.
+	// Warnings about policies whose target was deleted.
 	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2632,15 +2671,17 @@ type LookupRequest struct {
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Service   string                 `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
-	// The named port; empty is the default port.
+	// The named port of the service.
+	// Default: the default port.
 	Port string `protobuf:"bytes,4,opt,name=port,proto3" json:"port,omitempty"`
 	Tag  string `protobuf:"bytes,5,opt,name=tag,proto3" json:"tag,omitempty"`
-	// The zone of the client; it orders localities.
+	// The zone of the client, which determines the order of localities.
 	Zone string       `protobuf:"bytes,6,opt,name=zone,proto3" json:"zone,omitempty"`
 	Read *ReadOptions `protobuf:"bytes,7,opt,name=read,proto3" json:"read,omitempty"`
-	// Only the endpoints of this region: its name, one of its aliases or its id. Empty is the plan.
+	// Returns only the endpoints in the region with this name, alias or ID. If omitted, the normal
+	// failover order selects the endpoints.
 	Region string `protobuf:"bytes,8,opt,name=region,proto3" json:"region,omitempty"`
-	// The endpoints of all regions, nearest first. Not together with `region`.
+	// Returns the endpoints of all regions, nearest first. Cannot be combined with `region`.
 	AllRegions    bool `protobuf:"varint,9,opt,name=all_regions,json=allRegions,proto3" json:"all_regions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2739,7 +2780,7 @@ func (x *LookupRequest) GetAllRegions() bool {
 	return false
 }
 
-// Endpoint is one address a client gets.
+// Endpoint is an address that discovery returns to a client.
 type Endpoint struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Instance string                 `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
@@ -2750,9 +2791,10 @@ type Endpoint struct {
 	Draining bool                   `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`
 	Region   string                 `protobuf:"bytes,7,opt,name=region,proto3" json:"region,omitempty"`
 	Zone     string                 `protobuf:"bytes,8,opt,name=zone,proto3" json:"zone,omitempty"`
-	// The tier: 0 is used first, a later one when those before it have no healthy endpoint.
+	// The failover tier. Tier 0 is used first; a later tier is used when the earlier ones have no
+	// healthy endpoint.
 	Priority uint32 `protobuf:"varint,9,opt,name=priority,proto3" json:"priority,omitempty"`
-	// Where the instance was written and how old this copy is.
+	// The region in which the instance was registered, and the age of the local copy.
 	Source        *Source `protobuf:"bytes,10,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2861,14 +2903,14 @@ func (x *Endpoint) GetSource() *Source {
 type LookupResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The endpoints in the order of their priority.
+	// The endpoints in priority order.
 	Endpoints []*Endpoint `protobuf:"bytes,2,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
-	// The instances that get no traffic, with the reason.
+	// The instances that receive no traffic, with the reason.
 	Excluded []*ExcludedEndpoint `protobuf:"bytes,3,rep,name=excluded,proto3" json:"excluded,omitempty"`
-	// Which rule of the plan decided, for people.
+	// A human-readable description of the rule that selected the endpoints.
 	Rule     string   `protobuf:"bytes,4,opt,name=rule,proto3" json:"rule,omitempty"`
 	Protocol Protocol `protobuf:"varint,5,opt,name=protocol,proto3,enum=supercluster.v1.Protocol" json:"protocol,omitempty"`
-	// No instance is healthy, in no region: the endpoints are those that were last known.
+	// True if no region has a healthy instance, so that the last known endpoints are returned.
 	LastKnown     bool `protobuf:"varint,6,opt,name=last_known,json=lastKnown,proto3" json:"last_known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2946,7 +2988,7 @@ func (x *LookupResponse) GetLastKnown() bool {
 	return false
 }
 
-// ExcludedEndpoint is an instance that the plan left out.
+// ExcludedEndpoint is an instance that receives no traffic.
 type ExcludedEndpoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Endpoint      *Endpoint              `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
@@ -3004,17 +3046,19 @@ type ExplainRequest struct {
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Service   string                 `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
-	// The named port; empty is the default port.
+	// The named port of the service.
+	// Default: the default port.
 	Port string `protobuf:"bytes,4,opt,name=port,proto3" json:"port,omitempty"`
 	Tag  string `protobuf:"bytes,5,opt,name=tag,proto3" json:"tag,omitempty"`
-	// The zone of the client; it orders localities.
+	// The zone of the client, which determines the order of localities.
 	Zone string       `protobuf:"bytes,6,opt,name=zone,proto3" json:"zone,omitempty"`
 	Read *ReadOptions `protobuf:"bytes,7,opt,name=read,proto3" json:"read,omitempty"`
-	// Only the endpoints of this region: its name, one of its aliases or its id. Empty is the plan.
+	// Returns only the endpoints in the region with this name, alias or ID. If omitted, the normal
+	// failover order selects the endpoints.
 	Region string `protobuf:"bytes,8,opt,name=region,proto3" json:"region,omitempty"`
-	// The endpoints of all regions, nearest first. Not together with `region`.
+	// Returns the endpoints of all regions, nearest first. Cannot be combined with `region`.
 	AllRegions bool `protobuf:"varint,9,opt,name=all_regions,json=allRegions,proto3" json:"all_regions,omitempty"`
-	// Of the endpoints only those of this instance; empty is all. Tiers and regions are those of the whole plan.
+	// Returns only the endpoints of this instance. Tiers and regions are not filtered.
 	Instance      string `protobuf:"bytes,10,opt,name=instance,proto3" json:"instance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3123,23 +3167,24 @@ func (x *ExplainRequest) GetInstance() string {
 type ExplainResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Which rule of the plan decided, for people.
+	// A human-readable description of the rule that selected the endpoints.
 	Rule     string   `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
 	Protocol Protocol `protobuf:"varint,3,opt,name=protocol,proto3,enum=supercluster.v1.Protocol" json:"protocol,omitempty"`
-	// No instance is healthy, in no region: the tiers are those that were last known.
+	// True if no region has a healthy instance, so that the tiers contain the last known endpoints.
 	LastKnown bool `protobuf:"varint,4,opt,name=last_known,json=lastKnown,proto3" json:"last_known,omitempty"`
-	// This region reaches no other: none is demoted.
+	// True if this region cannot reach any other region. No region is demoted in that case.
 	Island bool `protobuf:"varint,5,opt,name=island,proto3" json:"island,omitempty"`
-	// This region and the others that have an instance, in the order in which they are used.
+	// This region and the other regions that have instances, in order of preference.
 	Regions []*ExplainedRegion `protobuf:"bytes,6,rep,name=regions,proto3" json:"regions,omitempty"`
 	Tiers   []*ExplainedTier   `protobuf:"bytes,7,rep,name=tiers,proto3" json:"tiers,omitempty"`
-	// The endpoints in the order of their priority, then those that get no traffic; at most 1,000.
+	// The endpoints in priority order, followed by those that receive no traffic. At most 1,000 are
+	// returned.
 	Endpoints []*ExplainedEndpoint `protobuf:"bytes,8,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
-	// How many endpoints are not shown.
+	// The number of endpoints omitted from `endpoints`.
 	EndpointsLeftOut uint32 `protobuf:"varint,9,opt,name=endpoints_left_out,json=endpointsLeftOut,proto3" json:"endpoints_left_out,omitempty"`
-	// The routes of the namespace that lead to the service.
+	// The routes in the namespace that forward to the service.
 	Routes []*ExplainedRoute `protobuf:"bytes,10,rep,name=routes,proto3" json:"routes,omitempty"`
-	// The definition of the service, if it has one.
+	// The service definition, if there is one.
 	Definition    *ExplainedRecord `protobuf:"bytes,11,opt,name=definition,proto3" json:"definition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3256,15 +3301,18 @@ type ExplainRouteRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// The host of the request, with or without port.
+	// The host of the request, with or without a port.
 	Host string `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
-	// The path with the query; empty is `/`.
+	// The path, including the query string.
+	// Default: `/`.
 	Path string `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
-	// Empty is GET.
+	// The HTTP method.
+	// Default: `GET`.
 	Method  string            `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`
 	Headers map[string]string `protobuf:"bytes,6,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Read    *ReadOptions      `protobuf:"bytes,7,opt,name=read,proto3" json:"read,omitempty"`
-	// The gateway of the namespace that the request comes by. Empty: the policies for gateways do not count, nor which hosts these give to others.
+	// The gateway in the namespace through which the request arrives. If omitted, gateway policies
+	// and the assignment of hosts to other namespaces are ignored.
 	Gateway       string `protobuf:"bytes,8,opt,name=gateway,proto3" json:"gateway,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3359,16 +3407,17 @@ func (x *ExplainRouteRequest) GetGateway() string {
 type ExplainRouteResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The route that counts. Absent: none matches, and the request is answered with 404.
+	// The selected route. Absent if no route matches, in which case proxies respond with status 404.
 	Route *MatchingRoute `protobuf:"bytes,2,opt,name=route,proto3" json:"route,omitempty"`
-	// Others that match, in the order in which they would count; at most 20.
+	// Up to 20 other matching routes, in order of precedence.
 	Others []*MatchingRoute `protobuf:"bytes,3,rep,name=others,proto3" json:"others,omitempty"`
-	// What policies say of the request, each value with the policy that it comes from.
+	// The policy settings that apply to the request, each with the policy that defines it.
 	Settings []*ExplainedSetting `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty"`
-	// What may not be meant with the route, as the answer to a put says it.
+	// Warnings about the route, as returned when it is written.
 	Warnings []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// The namespace whose routes the gateway takes for the host, if that is another one.
-	Tenant    string `protobuf:"bytes,6,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The tenant of `namespace`.
+	Tenant string `protobuf:"bytes,6,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The namespace to which the gateway assigns the host, if it differs from the gateway's own.
 	Namespace string `protobuf:"bytes,7,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// The location of a redirect, or the path and query that the service receives after a rewrite.
 	Result        string `protobuf:"bytes,8,opt,name=result,proto3" json:"result,omitempty"`
@@ -3465,11 +3514,11 @@ func (x *ExplainRouteResponse) GetResult() string {
 // MatchingRoute is a route that matches a request.
 type MatchingRoute struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The host of the route that matches.
+	// The host pattern that matched.
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
-	// Which requests of its hosts it matches, for people.
+	// A human-readable description of the route's match conditions.
 	Matches string `protobuf:"bytes,2,opt,name=matches,proto3" json:"matches,omitempty"`
-	// Where they go, for people.
+	// A human-readable description of the route's destination.
 	GoesTo        string           `protobuf:"bytes,3,opt,name=goes_to,json=goesTo,proto3" json:"goes_to,omitempty"`
 	Record        *ExplainedRecord `protobuf:"bytes,4,opt,name=record,proto3" json:"record,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3540,7 +3589,7 @@ type ExplainedSetting struct {
 	// The field of the policy, such as `timeouts.total`.
 	Field string `protobuf:"bytes,1,opt,name=field,proto3" json:"field,omitempty"`
 	Value string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// What the policy is for, such as `service web`.
+	// The target of the policy, such as `service web`.
 	Target        string           `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
 	Policy        *ExplainedRecord `protobuf:"bytes,4,opt,name=policy,proto3" json:"policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3605,19 +3654,21 @@ func (x *ExplainedSetting) GetPolicy() *ExplainedRecord {
 	return nil
 }
 
-// ExplainedRegion is a region of a plan, and what decided where it stands.
+// ExplainedRegion describes the position of a region in the failover order.
 type ExplainedRegion struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Region string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	State  RegionState            `protobuf:"varint,2,opt,name=state,proto3,enum=supercluster.v1.RegionState" json:"state,omitempty"`
-	// What orders it: the round trip as measured, or as set. Absent where it is not known, and of this region.
+	// The measured round-trip time or the configured cost. Absent if unknown, and for this region.
 	Cost *durationpb.Duration `protobuf:"bytes,3,opt,name=cost,proto3" json:"cost,omitempty"`
-	// Why it stands where it stands, for people.
+	// A human-readable reason for the region's position.
 	Why string `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
-	// How many instances the service has there, and how many of them are in the tiers.
+	// The number of instances of the service in the region.
 	Instances uint32 `protobuf:"varint,5,opt,name=instances,proto3" json:"instances,omitempty"`
-	Serving   uint32 `protobuf:"varint,6,opt,name=serving,proto3" json:"serving,omitempty"`
-	// How old this region's copy of its records is; of this region, the answer. Absent where that is not known.
+	// The number of those instances that are in a tier.
+	Serving uint32 `protobuf:"varint,6,opt,name=serving,proto3" json:"serving,omitempty"`
+	// The age of the local copy of the region's records or, for this region, the age of the response.
+	// Absent if unknown.
 	Age           *durationpb.Duration `protobuf:"bytes,7,opt,name=age,proto3" json:"age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3702,10 +3753,10 @@ func (x *ExplainedRegion) GetAge() *durationpb.Duration {
 	return nil
 }
 
-// ExplainedTier is what is used together.
+// ExplainedTier is a group of endpoints that share traffic at the same priority.
 type ExplainedTier struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 0 is used first, a later one when those before it have no healthy endpoint.
+	// Tier 0 is used first; a later tier is used when the earlier ones have no healthy endpoint.
 	Priority      uint32               `protobuf:"varint,1,opt,name=priority,proto3" json:"priority,omitempty"`
 	Region        string               `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
 	Localities    []*ExplainedLocality `protobuf:"bytes,3,rep,name=localities,proto3" json:"localities,omitempty"`
@@ -3769,7 +3820,7 @@ type ExplainedLocality struct {
 	Zone      string                 `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"`
 	Weight    uint64                 `protobuf:"varint,2,opt,name=weight,proto3" json:"weight,omitempty"`
 	Endpoints uint32                 `protobuf:"varint,3,opt,name=endpoints,proto3" json:"endpoints,omitempty"`
-	// Its part of the requests of the tier, 0 to 1.
+	// The locality's share of the tier's requests, from 0 to 1.
 	Share         float64 `protobuf:"fixed64,4,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3833,13 +3884,13 @@ func (x *ExplainedLocality) GetShare() float64 {
 	return 0
 }
 
-// ExplainedEndpoint is an instance and the records that it is made of.
+// ExplainedEndpoint is an endpoint together with the records that it is derived from.
 type ExplainedEndpoint struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Endpoint *Endpoint              `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
-	// Its part of the requests of its tier, 0 to 1.
+	// The endpoint's share of the tier's requests, from 0 to 1.
 	Share float64 `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"`
-	// Why it gets no traffic; empty when it is in a tier.
+	// The reason why the endpoint receives no traffic. Empty if it is in a tier.
 	Excluded      string             `protobuf:"bytes,3,opt,name=excluded,proto3" json:"excluded,omitempty"`
 	Records       []*ExplainedRecord `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3904,16 +3955,17 @@ func (x *ExplainedEndpoint) GetRecords() []*ExplainedRecord {
 	return nil
 }
 
-// ExplainedRecord is a record that a plan is made of.
+// ExplainedRecord is a record that contributes to the result.
 type ExplainedRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What kind it is: instance, check, check-status, service or route.
+	// The kind of the record, such as `instance`, `check`, `check-status`, `service` or `route`.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	// Its name within the namespace.
+	// The name of the record within the namespace.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// The region that wrote it, the revision of that region at which it last changed, and how old this copy is.
+	// The region that wrote the record, the revision of its last change, and the age of the local
+	// copy.
 	Source *Source `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
-	// What it says, for people.
+	// A human-readable summary of the record.
 	Says          string `protobuf:"bytes,4,opt,name=says,proto3" json:"says,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3977,22 +4029,22 @@ func (x *ExplainedRecord) GetSays() string {
 	return ""
 }
 
-// ExplainedRoute is a route that leads to the service.
+// ExplainedRoute is a route that forwards to the service.
 type ExplainedRoute struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Hosts  []string               `protobuf:"bytes,2,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	Prefix string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// The named port of the service; empty is the default port.
+	// The named port of the service. Empty for the default port.
 	Port string `protobuf:"bytes,4,opt,name=port,proto3" json:"port,omitempty"`
-	// The cluster that proxies know it by.
+	// The name of the cluster in the proxy configuration.
 	Cluster string `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	// The hosts for which another route gets all that this one matches, with that route's name: `HOST: ROUTE`.
+	// The hosts on which another route shadows this route entirely, in the form `HOST: ROUTE`.
 	Hidden []string         `protobuf:"bytes,6,rep,name=hidden,proto3" json:"hidden,omitempty"`
 	Record *ExplainedRecord `protobuf:"bytes,7,opt,name=record,proto3" json:"record,omitempty"`
-	// Which paths it matches, for people.
+	// A human-readable description of the paths that the route matches.
 	Matches string `protobuf:"bytes,8,opt,name=matches,proto3" json:"matches,omitempty"`
-	// What may not be meant, as the answer to a put says it.
+	// Warnings about the route, as returned when it is written.
 	Warnings      []string `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

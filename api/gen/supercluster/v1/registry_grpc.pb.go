@@ -33,15 +33,20 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// TenantService administers tenants and their namespaces.
+// TenantService manages tenants and their namespaces.
 type TenantServiceClient interface {
+	// CreateTenant creates a tenant and its `default` namespace.
 	CreateTenant(ctx context.Context, in *CreateTenantRequest, opts ...grpc.CallOption) (*CreateTenantResponse, error)
+	// ListTenants lists the tenants of the region.
 	ListTenants(ctx context.Context, in *ListTenantsRequest, opts ...grpc.CallOption) (*ListTenantsResponse, error)
-	// DeleteTenant is refused while the tenant has a namespace other than an empty `default`.
+	// DeleteTenant deletes a tenant. It fails if the tenant has any namespace other than an empty
+	// `default`.
 	DeleteTenant(ctx context.Context, in *DeleteTenantRequest, opts ...grpc.CallOption) (*DeleteTenantResponse, error)
+	// CreateNamespace creates a namespace in a tenant.
 	CreateNamespace(ctx context.Context, in *CreateNamespaceRequest, opts ...grpc.CallOption) (*CreateNamespaceResponse, error)
+	// ListNamespaces lists the namespaces of a tenant.
 	ListNamespaces(ctx context.Context, in *ListNamespacesRequest, opts ...grpc.CallOption) (*ListNamespacesResponse, error)
-	// DeleteNamespace is refused while the namespace holds a record.
+	// DeleteNamespace deletes a namespace. It fails if the namespace contains any records.
 	DeleteNamespace(ctx context.Context, in *DeleteNamespaceRequest, opts ...grpc.CallOption) (*DeleteNamespaceResponse, error)
 }
 
@@ -117,15 +122,20 @@ func (c *tenantServiceClient) DeleteNamespace(ctx context.Context, in *DeleteNam
 // All implementations must embed UnimplementedTenantServiceServer
 // for forward compatibility.
 //
-// TenantService administers tenants and their namespaces.
+// TenantService manages tenants and their namespaces.
 type TenantServiceServer interface {
+	// CreateTenant creates a tenant and its `default` namespace.
 	CreateTenant(context.Context, *CreateTenantRequest) (*CreateTenantResponse, error)
+	// ListTenants lists the tenants of the region.
 	ListTenants(context.Context, *ListTenantsRequest) (*ListTenantsResponse, error)
-	// DeleteTenant is refused while the tenant has a namespace other than an empty `default`.
+	// DeleteTenant deletes a tenant. It fails if the tenant has any namespace other than an empty
+	// `default`.
 	DeleteTenant(context.Context, *DeleteTenantRequest) (*DeleteTenantResponse, error)
+	// CreateNamespace creates a namespace in a tenant.
 	CreateNamespace(context.Context, *CreateNamespaceRequest) (*CreateNamespaceResponse, error)
+	// ListNamespaces lists the namespaces of a tenant.
 	ListNamespaces(context.Context, *ListNamespacesRequest) (*ListNamespacesResponse, error)
-	// DeleteNamespace is refused while the namespace holds a record.
+	// DeleteNamespace deletes a namespace. It fails if the namespace contains any records.
 	DeleteNamespace(context.Context, *DeleteNamespaceRequest) (*DeleteNamespaceResponse, error)
 	mustEmbedUnimplementedTenantServiceServer()
 }
@@ -342,34 +352,47 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RegistryService holds services, their instances and the routes to them.
-// In every request an empty tenant or namespace means `default`.
+// RegistryService manages services, their instances and routes. In every request, an empty tenant
+// or namespace means `default`.
 type RegistryServiceClient interface {
-	// RegisterInstance writes an instance and its checks in one transaction. Registering again replaces them.
-	// A check keeps its status as long as it asks the same: at another address or port of the instance, or with another type,
-	// path, port or host, it begins anew and the instance gets no traffic before it passes.
+	// RegisterInstance writes an instance and its checks in one transaction, replacing any earlier
+	// registration. A check keeps its status if it probes the same target. If the address or port of
+	// the instance changes, or the type, path, port, host, TLS settings or datagram of the check, the
+	// status is reset and the instance receives no traffic until the check passes.
 	RegisterInstance(ctx context.Context, in *RegisterInstanceRequest, opts ...grpc.CallOption) (*RegisterInstanceResponse, error)
-	// DeregisterInstance removes an instance and its checks. With `drain` it is first marked as draining and
-	// removed when the time is over.
+	// DeregisterInstance removes an instance and its checks. With `drain`, the instance is first
+	// marked as draining and is removed when the period has elapsed.
 	DeregisterInstance(ctx context.Context, in *DeregisterInstanceRequest, opts ...grpc.CallOption) (*DeregisterInstanceResponse, error)
-	// Heartbeat tells that the TTL checks of instances are alive. It is no Raft entry: only transitions are written.
+	// Heartbeat renews the TTL checks of instances. Only status transitions are written to the Raft
+	// log.
 	Heartbeat(ctx context.Context, in *HeartbeatRequest, opts ...grpc.CallOption) (*HeartbeatResponse, error)
+	// PutService creates or replaces a service definition.
 	PutService(ctx context.Context, in *PutServiceRequest, opts ...grpc.CallOption) (*PutServiceResponse, error)
+	// GetService returns the definition and the instances of a service.
 	GetService(ctx context.Context, in *GetServiceRequest, opts ...grpc.CallOption) (*GetServiceResponse, error)
+	// ListServices lists the services in a namespace.
 	ListServices(ctx context.Context, in *ListServicesRequest, opts ...grpc.CallOption) (*ListServicesResponse, error)
-	// DeleteService removes the definition; instances stay.
+	// DeleteService deletes a service definition. The instances remain registered.
 	DeleteService(ctx context.Context, in *DeleteServiceRequest, opts ...grpc.CallOption) (*DeleteServiceResponse, error)
+	// ListInstances lists the instances of a service.
 	ListInstances(ctx context.Context, in *ListInstancesRequest, opts ...grpc.CallOption) (*ListInstancesResponse, error)
+	// PutRoute creates or replaces a route.
 	PutRoute(ctx context.Context, in *PutRouteRequest, opts ...grpc.CallOption) (*PutRouteResponse, error)
+	// GetRoute returns a route.
 	GetRoute(ctx context.Context, in *GetRouteRequest, opts ...grpc.CallOption) (*GetRouteResponse, error)
+	// ListRoutes lists the routes in a namespace.
 	ListRoutes(ctx context.Context, in *ListRoutesRequest, opts ...grpc.CallOption) (*ListRoutesResponse, error)
+	// DeleteRoute deletes a route.
 	DeleteRoute(ctx context.Context, in *DeleteRouteRequest, opts ...grpc.CallOption) (*DeleteRouteResponse, error)
-	// Lookup answers what a client of this place would get for a service, and why.
+	// Lookup returns the endpoints that a client in this region would receive for a service, and the
+	// reason.
 	Lookup(ctx context.Context, in *LookupRequest, opts ...grpc.CallOption) (*LookupResponse, error)
-	// Explain answers the same as Lookup, with what led to it: the order of the regions, tiers and shares, and for each
-	// endpoint, used or not, the records that it is made of, where they were written, and how old this copy of them is.
+	// Explain returns the result of Lookup together with its derivation: the order of the regions,
+	// the tiers and their traffic shares, and the records behind each used or excluded endpoint, with
+	// their source and age.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
-	// ExplainRoute answers what proxies do with one request, by which route and policies.
+	// ExplainRoute reports how proxies handle a given request, including the matching route and the
+	// policies that apply.
 	ExplainRoute(ctx context.Context, in *ExplainRouteRequest, opts ...grpc.CallOption) (*ExplainRouteResponse, error)
 }
 
@@ -535,34 +558,47 @@ func (c *registryServiceClient) ExplainRoute(ctx context.Context, in *ExplainRou
 // All implementations must embed UnimplementedRegistryServiceServer
 // for forward compatibility.
 //
-// RegistryService holds services, their instances and the routes to them.
-// In every request an empty tenant or namespace means `default`.
+// RegistryService manages services, their instances and routes. In every request, an empty tenant
+// or namespace means `default`.
 type RegistryServiceServer interface {
-	// RegisterInstance writes an instance and its checks in one transaction. Registering again replaces them.
-	// A check keeps its status as long as it asks the same: at another address or port of the instance, or with another type,
-	// path, port or host, it begins anew and the instance gets no traffic before it passes.
+	// RegisterInstance writes an instance and its checks in one transaction, replacing any earlier
+	// registration. A check keeps its status if it probes the same target. If the address or port of
+	// the instance changes, or the type, path, port, host, TLS settings or datagram of the check, the
+	// status is reset and the instance receives no traffic until the check passes.
 	RegisterInstance(context.Context, *RegisterInstanceRequest) (*RegisterInstanceResponse, error)
-	// DeregisterInstance removes an instance and its checks. With `drain` it is first marked as draining and
-	// removed when the time is over.
+	// DeregisterInstance removes an instance and its checks. With `drain`, the instance is first
+	// marked as draining and is removed when the period has elapsed.
 	DeregisterInstance(context.Context, *DeregisterInstanceRequest) (*DeregisterInstanceResponse, error)
-	// Heartbeat tells that the TTL checks of instances are alive. It is no Raft entry: only transitions are written.
+	// Heartbeat renews the TTL checks of instances. Only status transitions are written to the Raft
+	// log.
 	Heartbeat(context.Context, *HeartbeatRequest) (*HeartbeatResponse, error)
+	// PutService creates or replaces a service definition.
 	PutService(context.Context, *PutServiceRequest) (*PutServiceResponse, error)
+	// GetService returns the definition and the instances of a service.
 	GetService(context.Context, *GetServiceRequest) (*GetServiceResponse, error)
+	// ListServices lists the services in a namespace.
 	ListServices(context.Context, *ListServicesRequest) (*ListServicesResponse, error)
-	// DeleteService removes the definition; instances stay.
+	// DeleteService deletes a service definition. The instances remain registered.
 	DeleteService(context.Context, *DeleteServiceRequest) (*DeleteServiceResponse, error)
+	// ListInstances lists the instances of a service.
 	ListInstances(context.Context, *ListInstancesRequest) (*ListInstancesResponse, error)
+	// PutRoute creates or replaces a route.
 	PutRoute(context.Context, *PutRouteRequest) (*PutRouteResponse, error)
+	// GetRoute returns a route.
 	GetRoute(context.Context, *GetRouteRequest) (*GetRouteResponse, error)
+	// ListRoutes lists the routes in a namespace.
 	ListRoutes(context.Context, *ListRoutesRequest) (*ListRoutesResponse, error)
+	// DeleteRoute deletes a route.
 	DeleteRoute(context.Context, *DeleteRouteRequest) (*DeleteRouteResponse, error)
-	// Lookup answers what a client of this place would get for a service, and why.
+	// Lookup returns the endpoints that a client in this region would receive for a service, and the
+	// reason.
 	Lookup(context.Context, *LookupRequest) (*LookupResponse, error)
-	// Explain answers the same as Lookup, with what led to it: the order of the regions, tiers and shares, and for each
-	// endpoint, used or not, the records that it is made of, where they were written, and how old this copy of them is.
+	// Explain returns the result of Lookup together with its derivation: the order of the regions,
+	// the tiers and their traffic shares, and the records behind each used or excluded endpoint, with
+	// their source and age.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)
-	// ExplainRoute answers what proxies do with one request, by which route and policies.
+	// ExplainRoute reports how proxies handle a given request, including the matching route and the
+	// policies that apply.
 	ExplainRoute(context.Context, *ExplainRouteRequest) (*ExplainRouteResponse, error)
 	mustEmbedUnimplementedRegistryServiceServer()
 }

@@ -32,10 +32,14 @@ type RolloutState int32
 const (
 	RolloutState_ROLLOUT_STATE_UNSPECIFIED RolloutState = 0
 	RolloutState_ROLLOUT_STATE_RUNNING     RolloutState = 1
-	RolloutState_ROLLOUT_STATE_WAITING     RolloutState = 2 // running, and the step can neither pass nor fail now; answers only
-	RolloutState_ROLLOUT_STATE_PROMOTED    RolloutState = 3 // the new version is the policy
-	RolloutState_ROLLOUT_STATE_ROLLED_BACK RolloutState = 4 // by the servers
-	RolloutState_ROLLOUT_STATE_STOPPED     RolloutState = 5 // rolled back by a user
+	// Running, but the current step can neither pass nor fail yet. Appears only in responses.
+	RolloutState_ROLLOUT_STATE_WAITING RolloutState = 2
+	// The new version has become the policy.
+	RolloutState_ROLLOUT_STATE_PROMOTED RolloutState = 3
+	// Rolled back automatically.
+	RolloutState_ROLLOUT_STATE_ROLLED_BACK RolloutState = 4
+	// Rolled back by a user.
+	RolloutState_ROLLOUT_STATE_STOPPED RolloutState = 5
 )
 
 // Enum value maps for RolloutState.
@@ -89,10 +93,14 @@ type RolloutAction int32
 
 const (
 	RolloutAction_ROLLOUT_ACTION_UNSPECIFIED RolloutAction = 0
-	RolloutAction_ROLLOUT_ACTION_STOP        RolloutAction = 1 // give all proxies the old version
-	RolloutAction_ROLLOUT_ACTION_PROMOTE     RolloutAction = 2 // give all proxies the new version
-	RolloutAction_ROLLOUT_ACTION_RETRY       RolloutAction = 3 // begin again with a version that was rolled back or stopped
-	RolloutAction_ROLLOUT_ACTION_DISCARD     RolloutAction = 4 // delete the rollout with its new version; the policy stays as it is
+	// Returns all proxies to the old version.
+	RolloutAction_ROLLOUT_ACTION_STOP RolloutAction = 1
+	// Sends the new version to all proxies.
+	RolloutAction_ROLLOUT_ACTION_PROMOTE RolloutAction = 2
+	// Restarts a rollout that was rolled back or stopped.
+	RolloutAction_ROLLOUT_ACTION_RETRY RolloutAction = 3
+	// Deletes the rollout and its new version. The policy is unchanged.
+	RolloutAction_ROLLOUT_ACTION_DISCARD RolloutAction = 4
 )
 
 // Enum value maps for RolloutAction.
@@ -140,14 +148,14 @@ func (RolloutAction) EnumDescriptor() ([]byte, []int) {
 	return file_supercluster_v1_rollout_proto_rawDescGZIP(), []int{1}
 }
 
-// AnswerCounts counts the answers of proxies by their status.
+// AnswerCounts counts the responses of proxies by HTTP status.
 type AnswerCounts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Below 400.
+	// Responses with a status below 400.
 	Succeeded uint64 `protobuf:"varint,1,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
-	// 400 to 499.
+	// Responses with status 400 to 499.
 	Refused uint64 `protobuf:"varint,2,opt,name=refused,proto3" json:"refused,omitempty"`
-	// 500 to 599.
+	// Responses with status 500 to 599.
 	Failed        uint64 `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -204,14 +212,14 @@ func (x *AnswerCounts) GetFailed() uint64 {
 	return 0
 }
 
-// RolloutProgress is what was observed in a step.
+// RolloutProgress holds the observations of one step.
 type RolloutProgress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Connected Envoys that the policy concerns.
+	// The number of connected Envoy proxies that the policy affects.
 	Proxies uint32 `protobuf:"varint,1,opt,name=proxies,proto3" json:"proxies,omitempty"`
-	// Those of them that get the new version.
+	// The number of those proxies that receive the new version.
 	Canaries uint32 `protobuf:"varint,2,opt,name=canaries,proto3" json:"canaries,omitempty"`
-	// The ids of the first 20.
+	// The IDs of the first 20 canaries.
 	CanaryIds     []string      `protobuf:"bytes,3,rep,name=canary_ids,json=canaryIds,proto3" json:"canary_ids,omitempty"`
 	NewVersion    *AnswerCounts `protobuf:"bytes,4,opt,name=new_version,json=newVersion,proto3" json:"new_version,omitempty"`
 	OldVersion    *AnswerCounts `protobuf:"bytes,5,opt,name=old_version,json=oldVersion,proto3" json:"old_version,omitempty"`
@@ -284,24 +292,24 @@ func (x *RolloutProgress) GetOldVersion() *AnswerCounts {
 	return nil
 }
 
-// RolloutStatus is the last rollout of a policy.
+// RolloutStatus describes the latest rollout of a policy.
 type RolloutStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// Differs between the rollouts of a policy.
+	// Distinguishes the rollouts of one policy.
 	Id    uint64       `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"`
 	State RolloutState `protobuf:"varint,4,opt,name=state,proto3,enum=supercluster.v1.RolloutState" json:"state,omitempty"`
-	// Counts from 1; 0: no proxy has got the new version.
+	// The current step, starting at 1. 0 if no proxy has received the new version yet.
 	Step uint32 `protobuf:"varint,5,opt,name=step,proto3" json:"step,omitempty"`
-	// The shares of all steps, in percent.
+	// The percentage of proxies in each step.
 	Steps []uint32 `protobuf:"varint,6,rep,packed,name=steps,proto3" json:"steps,omitempty"`
-	// What it waits for, or why it ended.
+	// The reason why the rollout is waiting or has ended.
 	Reason   string           `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	Progress *RolloutProgress `protobuf:"bytes,8,opt,name=progress,proto3" json:"progress,omitempty"`
-	// When the step began, or the rollout ended.
+	// The time at which the step started or the rollout ended.
 	Since *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=since,proto3" json:"since,omitempty"`
-	// The new version and who wrote it. Only if the request names the policy.
+	// The new version and its author. Set only if the request specifies the policy.
 	Candidate     *Resource `protobuf:"bytes,10,opt,name=candidate,proto3" json:"candidate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -411,14 +419,19 @@ type ListRolloutsRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// A kind of traffic policies; empty: all.
+	// Returns only the rollouts of this kind of traffic policy.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
-	// Of one policy of that kind; empty: all.
+	// Returns only the rollout of the policy with this name and `kind`.
 	Name string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	// The level `home` asks the home of the policies; with any other this region answers, also without a quorum.
-	Read          *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
-	PageSize      uint32       `protobuf:"varint,6,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	PageToken     string       `protobuf:"bytes,7,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// With the consistency level `home`, the request is forwarded to the home region of the policies.
+	// With any other level, this region responds, even without a quorum.
+	Read *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
+	// The maximum number of items to return.
+	// Default: 500.
+	// Limit: at most 5,000.
+	PageSize uint32 `protobuf:"varint,6,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous response.
+	PageToken     string `protobuf:"bytes,7,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -503,10 +516,11 @@ func (x *ListRolloutsRequest) GetPageToken() string {
 }
 
 type ListRolloutsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Rollouts      []*RolloutStatus       `protobuf:"bytes,2,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
-	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Header   *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Rollouts []*RolloutStatus       `protobuf:"bytes,2,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
+	// The token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -690,21 +704,22 @@ func (x *ControlRolloutResponse) GetHeader() *WriteHeader {
 	return nil
 }
 
-// RolloutRecord is the stored value of a rollout. Its key has the kind and the name of the policy.
+// RolloutRecord is the stored value of a rollout. Its key contains the kind and name of the policy.
 type RolloutRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The value that the record of the policy gets on promotion.
+	// The value that is written to the policy's record on promotion.
 	Candidate []byte `protobuf:"bytes,2,opt,name=candidate,proto3" json:"candidate,omitempty"`
-	// The revision of the version that it replaces; 0: there is none.
+	// The revision of the version that the candidate replaces. 0 if there is none.
 	Base    uint64       `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
 	Author  string       `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
 	Message string       `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
 	State   RolloutState `protobuf:"varint,6,opt,name=state,proto3,enum=supercluster.v1.RolloutState" json:"state,omitempty"`
 	Step    uint32       `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`
-	// The keys of the proxies that get the candidate, sorted.
+	// The sorted keys of the proxies that receive the candidate.
 	Canaries []uint64 `protobuf:"fixed64,8,rep,packed,name=canaries,proto3" json:"canaries,omitempty"`
-	// As of the last write. Its `old_version` is the baseline while too few requests get the old version.
+	// The progress at the last write. Its `old_version` serves as the baseline while too few requests
+	// use the old version.
 	Progress      *RolloutProgress       `protobuf:"bytes,9,opt,name=progress,proto3" json:"progress,omitempty"`
 	Reason        string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
 	Since         *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=since,proto3" json:"since,omitempty"`
@@ -819,7 +834,7 @@ func (x *RolloutRecord) GetSince() *timestamppb.Timestamp {
 	return nil
 }
 
-// RolloutQuestion names a rollout between the nodes of a region.
+// RolloutQuestion identifies a rollout in calls between the nodes of a region.
 type RolloutQuestion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -896,8 +911,8 @@ func (x *RolloutQuestion) GetId() uint64 {
 	return 0
 }
 
-// RolloutSample is what one node knows of the proxies that a rollout concerns. A proxy may report to another node than the one that
-// configures it.
+// RolloutSample is one node's view of the proxies that a rollout affects. A proxy may send its
+// reports to a different node than the one that configures it.
 type RolloutSample struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	Proxies       []*RolloutSample_Proxy  `protobuf:"bytes,1,rep,name=proxies,proto3" json:"proxies,omitempty"`
@@ -954,13 +969,13 @@ type RolloutSample_Proxy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   uint64                 `protobuf:"fixed64,1,opt,name=key,proto3" json:"key,omitempty"`
 	Id    string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	// It has acknowledged the candidate.
+	// The proxy has acknowledged the candidate.
 	Applied bool `protobuf:"varint,3,opt,name=applied,proto3" json:"applied,omitempty"`
-	// It gets the candidate of any rollout.
+	// The proxy is a canary in any rollout.
 	OnTrial bool `protobuf:"varint,4,opt,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty"`
-	// Why it rejects a resource that the policy affects.
+	// The reason why the proxy rejects a resource that the policy affects.
 	Rejection string `protobuf:"bytes,5,opt,name=rejection,proto3" json:"rejection,omitempty"`
-	// It had a candidate so recently that its last report may cover that time.
+	// The proxy had a candidate so recently that its latest report may cover that period.
 	Recovering    bool `protobuf:"varint,6,opt,name=recovering,proto3" json:"recovering,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1038,14 +1053,15 @@ func (x *RolloutSample_Proxy) GetRecovering() bool {
 	return false
 }
 
-// Report is the last report of a proxy.
+// Report is the latest report of a proxy.
 type RolloutSample_Report struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   uint64                 `protobuf:"fixed64,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Differs between the reports of a proxy.
+	// Distinguishes the reports of one proxy.
 	Stamp int64 `protobuf:"varint,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// How long ago it came, and the time that it covers.
-	Age           *durationpb.Duration `protobuf:"bytes,3,opt,name=age,proto3" json:"age,omitempty"`
+	// The time since the report arrived.
+	Age *durationpb.Duration `protobuf:"bytes,3,opt,name=age,proto3" json:"age,omitempty"`
+	// The length of the period that the report covers.
 	Period        *durationpb.Duration `protobuf:"bytes,4,opt,name=period,proto3" json:"period,omitempty"`
 	Answers       *AnswerCounts        `protobuf:"bytes,5,opt,name=answers,proto3" json:"answers,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -29,11 +29,13 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RolloutService shows and controls rollouts. One begins when a policy with `rollout` is written, and runs in the home of the policy.
+// RolloutService lists and controls rollouts. A rollout starts when a policy with `rollout` is
+// written, and runs in the policy's home region.
 type RolloutServiceClient interface {
-	// ListRollouts shows the last rollout of each policy of a namespace.
+	// ListRollouts returns the latest rollout of each policy in a namespace.
 	ListRollouts(ctx context.Context, in *ListRolloutsRequest, opts ...grpc.CallOption) (*ListRolloutsResponse, error)
-	// ControlRollout stops, promotes, retries or discards a rollout. The caller must be allowed to write the policy.
+	// ControlRollout stops, promotes, retries or discards a rollout. The caller must be authorized to
+	// write the policy.
 	ControlRollout(ctx context.Context, in *ControlRolloutRequest, opts ...grpc.CallOption) (*ControlRolloutResponse, error)
 }
 
@@ -69,11 +71,13 @@ func (c *rolloutServiceClient) ControlRollout(ctx context.Context, in *ControlRo
 // All implementations must embed UnimplementedRolloutServiceServer
 // for forward compatibility.
 //
-// RolloutService shows and controls rollouts. One begins when a policy with `rollout` is written, and runs in the home of the policy.
+// RolloutService lists and controls rollouts. A rollout starts when a policy with `rollout` is
+// written, and runs in the policy's home region.
 type RolloutServiceServer interface {
-	// ListRollouts shows the last rollout of each policy of a namespace.
+	// ListRollouts returns the latest rollout of each policy in a namespace.
 	ListRollouts(context.Context, *ListRolloutsRequest) (*ListRolloutsResponse, error)
-	// ControlRollout stops, promotes, retries or discards a rollout. The caller must be allowed to write the policy.
+	// ControlRollout stops, promotes, retries or discards a rollout. The caller must be authorized to
+	// write the policy.
 	ControlRollout(context.Context, *ControlRolloutRequest) (*ControlRolloutResponse, error)
 	mustEmbedUnimplementedRolloutServiceServer()
 }
