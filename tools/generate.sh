@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
-# Generates api/gen from api/proto, offline once the modules are downloaded.
-# With a folder as argument the result goes there instead, for `make generate-check`.
+# Generates api/gen, the kind reference (docs/reference/kinds) and the JSON Schema of apply
+# documents from api/proto. It works offline once the Go modules are downloaded.
 #
-# Third-party .proto files come from Go modules, so nothing is vendored. buf accepts only modules inside its
-# workspace, so they are copied with ours into a scratch workspace that git ignores.
+# With a directory as its argument, for `make generate-check`, it changes no committed file: the
+# code goes to that directory, and the script fails if the committed reference is stale.
+#
+# Third-party .proto files come from Go modules, so nothing is vendored. buf only accepts modules
+# inside its workspace, so they are copied with ours into a scratch workspace that git ignores.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 out=${1:-api/gen}
@@ -29,7 +32,7 @@ rm -rf "$out"
 mkdir -p "$out"
 cp -r "$scratch"/out/supercluster/api/gen/. "$out/"
 
-# The description of the HTTP API shows errors as this API sends them, not as the generator assumes.
+# Replace the generator's default error schema with the errors that this API returns.
 awk '
   /^        [A-Za-z]/ { skip = 0 }
   /^        (Status|GoogleProtobufAny):$/ { skip = 1 }
@@ -37,3 +40,21 @@ awk '
   !skip { sub("schemas/Status\047", "schemas/Error\047"); print }
 ' "$scratch/out/openapi.yaml" > "$out/openapi.yaml"
 cp tools/openapi.go.txt "$out/openapi.go"
+
+# The reference is generated last, because its generator imports the code in api/gen.
+reference=$scratch/reference
+buf build "$scratch/own" --as-file-descriptor-set --output "$scratch/descriptors.binpb"
+go run ./internal/dev/kindref -descriptors "$scratch/descriptors.binpb" -examples docs/reference/kinds/examples -out "$reference"
+
+# go:embed cannot read from docs, so the binary embeds a copy of the schema.
+mkdir "$out/applyschema"
+cp "$reference/apply.schema.json" "$out/applyschema/"
+cp tools/applyschema.go.txt "$out/applyschema/applyschema.go"
+
+if [ $# -eq 0 ]; then
+  rm -f docs/reference/kinds/*.md
+  cp -r "$reference/." docs/reference/
+else
+  diff -r --exclude=examples "$reference/kinds" docs/reference/kinds
+  diff "$reference/apply.schema.json" docs/reference/apply.schema.json
+fi

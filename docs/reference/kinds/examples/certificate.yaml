@@ -1,0 +1,11 @@
+# Replace each PEM block with the contents of your certificate or key file.
+kind: certificate
+name: shop
+chain: |
+  -----BEGIN CERTIFICATE-----
+  ...
+  -----END CERTIFICATE-----
+key: |
+  -----BEGIN PRIVATE KEY-----
+  ...
+  -----END PRIVATE KEY-----

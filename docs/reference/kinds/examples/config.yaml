@@ -1,0 +1,7 @@
+kind: config
+name: shop/checkout
+format: yaml
+value: |
+  currency: EUR
+  max_items: 50
+  payment_methods: [card, invoice]

@@ -1,0 +1,4 @@
+kind: namespace
+tenant: default
+name: blog
+description: Services and routes of the company blog

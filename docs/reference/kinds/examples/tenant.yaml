@@ -1,0 +1,3 @@
+kind: tenant
+name: acme
+description: Acme Corporation
