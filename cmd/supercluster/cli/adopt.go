@@ -20,8 +20,8 @@ func adoptFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("adopt", false, "take over the replicated records of a home that is permanently lost")
 }
 
-func (a *App) adopt(ctx context.Context, c *client, p *pb.Placement, force bool) error {
-	r, err := pb.NewAdoptionServiceClient(c.pool).Adopt(ctx, &pb.AdoptRequest{Placement: p, Force: force})
+func (a *App) adopt(ctx context.Context, c *Client, p *pb.Placement, force bool) error {
+	r, err := pb.NewAdoptionServiceClient(c.conn).Adopt(ctx, &pb.AdoptRequest{Placement: p, Force: force})
 	if fault.Is(err, fault.Deadline) || fault.Is(err, fault.OutcomeUnknown) {
 		return fault.New(fault.KindOf(err), "the adoption did not finish within --timeout").WithHint("the adoption may still be running; repeat the command to keep waiting")
 	} else if err != nil {
@@ -46,8 +46,8 @@ func (a *App) supersededCommand() *cobra.Command {
 		if *export && *discard {
 			return fault.Field("--export", "cannot be used with --discard")
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
-			service, prefix := pb.NewAdoptionServiceClient(c.pool), first(args...)
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
+			service, prefix := pb.NewAdoptionServiceClient(c.conn), first(args...)
 			if *discard {
 				r, err := service.DiscardSuperseded(ctx, &pb.DiscardSupersededRequest{Tenant: c.tenant, Namespace: c.namespace, Prefix: prefix})
 				if err != nil {
@@ -69,10 +69,10 @@ func (a *App) supersededCommand() *cobra.Command {
 }
 
 // listSuperseded reads all pages as one answer.
-func (c *client) listSuperseded(ctx context.Context, prefix string) (*pb.ListSupersededResponse, error) {
+func (c *Client) listSuperseded(ctx context.Context, prefix string) (*pb.ListSupersededResponse, error) {
 	var last *pb.ListSupersededResponse
 	all, err := pages(func(token string) (_ []*pb.Superseded, next string, err error) {
-		last, err = pb.NewAdoptionServiceClient(c.pool).ListSuperseded(ctx, &pb.ListSupersededRequest{
+		last, err = pb.NewAdoptionServiceClient(c.conn).ListSuperseded(ctx, &pb.ListSupersededRequest{
 			Tenant: c.tenant, Namespace: c.namespace, Prefix: prefix, PageToken: token,
 		})
 		return last.GetRecords(), last.GetNextPageToken(), err

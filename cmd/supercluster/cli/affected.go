@@ -11,7 +11,7 @@ import (
 
 // showAffected prints for which connected clients documents would change something, such as `12 proxies of gateway edge: routes of
 // shop.example`.
-func (a *App) showAffected(ctx context.Context, c *client, all []applied) {
+func (a *App) showAffected(ctx context.Context, c *Client, all []applied) {
 	req := &pb.PreviewTrafficRequest{}
 	for _, x := range all {
 		if registry.IsResource(x.kind) {

@@ -225,8 +225,8 @@ func countText(least, most int) string {
 }
 
 // call runs fn with a connection under the time limit of one call.
-func (a *App) call(cmd *cobra.Command, fn func(ctx context.Context, c *client) error) error {
-	return a.connect(func(c *client) error {
+func (a *App) call(cmd *cobra.Command, fn func(ctx context.Context, c *Client) error) error {
+	return a.connect(func(c *Client) error {
 		ctx, cancel := context.WithTimeout(cmd.Context(), a.flags.timeout)
 		defer cancel()
 		c.request = idOf(cmd)
@@ -235,7 +235,7 @@ func (a *App) call(cmd *cobra.Command, fn func(ctx context.Context, c *client) e
 }
 
 // connect runs fn with a connection and no time limit.
-func (a *App) connect(fn func(c *client) error) error {
+func (a *App) connect(fn func(c *Client) error) error {
 	if err := checkOutput(a.flags.output); err != nil {
 		return err
 	}
@@ -246,7 +246,7 @@ func (a *App) connect(fn func(c *client) error) error {
 	if err != nil {
 		return err
 	}
-	defer c.pool.close()
+	defer func() { _ = c.conn.Close() }()
 	return fn(c)
 }
 

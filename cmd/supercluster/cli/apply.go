@@ -65,7 +65,7 @@ policies are written before the routes that they protect.`,
 		if err != nil {
 			return err
 		}
-		return a.connect(func(c *client) error {
+		return a.connect(func(c *Client) error {
 			all, err := prepare(c, docs)
 			if err != nil {
 				return err
@@ -106,7 +106,7 @@ func (a *App) readDocuments(files []string) (docs []document, err error) {
 }
 
 // prepare turns documents into messages and checks them; nothing is written when one of them is wrong.
-func prepare(c *client, docs []document) ([]applied, error) {
+func prepare(c *Client, docs []document) ([]applied, error) {
 	var all []applied
 	var problems []string
 	for _, d := range docs {
@@ -126,7 +126,7 @@ func prepare(c *client, docs []document) ([]applied, error) {
 	return all, nil
 }
 
-func prepareOne(c *client, d document) (applied, error) {
+func prepareOne(c *Client, d document) (applied, error) {
 	line := d.node.Line
 	if err := d.scalars("kind"); err != nil {
 		return applied{}, err

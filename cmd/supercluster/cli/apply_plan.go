@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -177,7 +178,8 @@ func (r *applyRun) rejected(p problems) error {
 // unknownMethod reports whether a server is too old for a call.
 func unknownMethod(err error) bool {
 	e, ok := fault.As(err)
-	return ok && e.Kind == fault.Unsupported && !fromServer(e)
+	// The servers add details to their own errors, and the gRPC library does not.
+	return ok && e.Kind == fault.Unsupported && len(grpcstatus.Convert(e.Err).Details()) == 0
 }
 
 var documentField = regexp.MustCompile(`^documents\[([0-9]+)\]\.?`)

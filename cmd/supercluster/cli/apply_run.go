@@ -17,7 +17,7 @@ import (
 // applyRun is one run of `apply`.
 type applyRun struct {
 	a         *App
-	c         *client
+	c         *Client
 	dry, diff bool
 	message   string
 	// all are the documents in write order, and results those that were written.

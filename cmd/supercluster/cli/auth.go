@@ -14,6 +14,7 @@ import (
 	"supercluster/auth"
 	"supercluster/health"
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 	"supercluster/registry"
 )
 
@@ -83,7 +84,7 @@ func (a *App) runAuthenticator(ctx context.Context, f *authenticator) error {
 		}
 		return err
 	}
-	return a.connect(func(c *client) error {
+	return a.connect(func(c *Client) error {
 		follow := func(ctx context.Context, ready func()) { c.followConsumers(ctx, server, ready, t.Log()) }
 		return a.runBeside(ctx, &f.beside, t, besideWork{server.Register, follow, reload})
 	})
@@ -125,20 +126,19 @@ func (a *App) issuerTransport(caFile string) (*http.Transport, error) {
 }
 
 // followConsumers keeps the consumers of the authenticator current until ctx ends, by one server after the other.
-func (c *client) followConsumers(ctx context.Context, server *auth.Server, ready func(), log *slog.Logger) {
+func (c *Client) followConsumers(ctx context.Context, server *auth.Server, ready func(), log *slog.Logger) {
 	req := &pb.FollowConsumersRequest{}
 	var warned time.Time
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		stream, err := pb.NewConsumerServiceClient(c.pool).FollowConsumers(ctx, req)
+	for pause := retry.FirstPause; ; pause = min(2*pause, retry.MaxPause) {
+		stream, err := pb.NewConsumerServiceClient(c.conn).FollowConsumers(ctx, req)
 		for current := false; err == nil; {
 			var m *pb.FollowConsumersResponse
 			if m, err = stream.Recv(); err != nil {
-				err = c.pool.explain(err, false)
-				c.pool.at = (c.pool.at + 1) % len(c.pool.conns)
+				err = c.conn.StreamError(err)
+				c.conn.Next()
 			} else if server.Update(m) && !current {
-				current, req, pause, warned = true, &pb.FollowConsumersRequest{Resume: true}, firstPause, time.Time{}
-				c.pool.answered = true
-				log.Info("auth: consumers are up to date", "server", c.pool.servers[c.pool.at])
+				current, req, pause, warned = true, &pb.FollowConsumersRequest{Resume: true}, retry.FirstPause, time.Time{}
+				log.Info("auth: consumers are up to date", "server", c.conn.Server())
 				ready()
 			}
 		}
@@ -147,7 +147,7 @@ func (c *client) followConsumers(ctx context.Context, server *auth.Server, ready
 			warned = time.Now()
 			log.Warn("auth: cannot get consumers from any server; cached consumers remain valid", "error", err)
 		}
-		if !sleep(ctx, jitter(pause)) {
+		if !retry.Sleep(ctx, retry.Jitter(pause)) {
 			return
 		}
 	}

@@ -60,7 +60,7 @@ copies elsewhere.`,
 			}
 			return save(from)
 		}
-		return a.connect(func(c *client) error {
+		return a.connect(func(c *Client) error {
 			var silence time.Duration
 			if cmd.Flags().Changed("timeout") {
 				silence = a.flags.timeout
@@ -93,7 +93,7 @@ func (a *App) backupIsLocal() (bool, error) {
 }
 
 // serverBackup asks a server. Unless silence is 0, it gives up when nothing arrives for so long.
-func serverBackup(c *client, local bool, silence time.Duration) backupProducer {
+func serverBackup(c *Client, local bool, silence time.Duration) backupProducer {
 	return func(ctx context.Context, read func(io.Reader) error) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
@@ -136,7 +136,7 @@ func (a *App) stoppedNodeBackup(dir string, local bool) (backupProducer, error) 
 
 // warnOfSecrets reports the secrets that the server cannot decrypt: its secrets.key is then not the
 // one to keep with the backup.
-func (a *App) warnOfSecrets(ctx context.Context, c *client) {
+func (a *App) warnOfSecrets(ctx context.Context, c *Client) {
 	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
 	defer cancel()
 	s, _ := c.cluster.GetStatus(ctx, &pb.GetStatusRequest{}) // the backup is made in any case

@@ -22,7 +22,7 @@ func (a *App) backupStatusCommand() *cobra.Command {
 	}
 	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait until every active schedule has backed up the current revision")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.connect(func(c *client) error {
+		return a.connect(func(c *Client) error {
 			r, late, err := a.awaitSchedules(cmd.Context(), c, *wait)
 			if err != nil {
 				return err
@@ -37,13 +37,13 @@ func (a *App) backupStatusCommand() *cobra.Command {
 }
 
 // awaitSchedules returns the status once all schedules have the present revision, or after wait with late set.
-func (a *App) awaitSchedules(ctx context.Context, c *client, wait time.Duration) (r *pb.ListScheduleStatusResponse, late bool, err error) {
+func (a *App) awaitSchedules(ctx context.Context, c *Client, wait time.Duration) (r *pb.ListScheduleStatusResponse, late bool, err error) {
 	end := time.Now().Add(wait)
 	ctx, cancel := context.WithTimeout(ctx, wait+a.flags.timeout)
 	defer cancel()
 	var present *pb.ListScheduleStatusResponse
 	for ; ; time.Sleep(100 * time.Millisecond) {
-		r, err = pb.NewBackupServiceClient(c.pool).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
+		r, err = pb.NewBackupServiceClient(c.conn).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
 		if fault.Is(err, fault.Unavailable) && ctx.Err() == nil && time.Now().Before(end) {
 			continue // a server restarts
 		}

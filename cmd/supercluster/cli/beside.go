@@ -85,7 +85,7 @@ func (a *App) runBeside(ctx context.Context, b *beside, t *telemetry.Telemetry, 
 		return err
 	}
 	defer stopMetrics()
-	return a.connect(func(c *client) error { // not that of work: a client belongs to one goroutine
+	return a.connect(func(c *Client) error { // not that of work: a client belongs to one goroutine
 		in, err := b.instance(c, l)
 		if err != nil {
 			return err

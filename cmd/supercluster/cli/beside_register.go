@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 	"supercluster/registry"
 )
 
@@ -23,7 +24,7 @@ const (
 )
 
 // instance is what is registered of the program.
-func (b *beside) instance(c *client, l net.Listener) (*pb.Instance, error) {
+func (b *beside) instance(c *Client, l net.Listener) (*pb.Instance, error) {
 	at := l.Addr().(*net.TCPAddr)
 	address := cmp.Or(b.advertise, at.IP.String())
 	check := &pb.Check{Id: "grpc", Type: pb.CheckType_CHECK_TYPE_GRPC}
@@ -44,7 +45,7 @@ func (b *beside) instance(c *client, l net.Listener) (*pb.Instance, error) {
 // selfRegistration keeps an instance in the registry of its own region, which needs no other region.
 type selfRegistration struct {
 	name string // begins log lines
-	c    *client
+	c    *Client
 	in   *pb.Instance
 	log  *slog.Logger
 	// region is where it was registered; empty: it was not, or its certificate may not list instances.
@@ -62,7 +63,7 @@ func (r *selfRegistration) keep(ctx context.Context) {
 		if registered && !defined && time.Now().After(defineAt) {
 			defined, defineAt = r.define(ctx), time.Now().Add(defineEvery)
 		}
-		sleep(ctx, pause)
+		retry.Sleep(ctx, pause)
 	}
 	limit := 5 * time.Second
 	if !registered { // the last attempt may have succeeded, but the servers are probably down
@@ -74,7 +75,7 @@ func (r *selfRegistration) keep(ctx context.Context) {
 		Tenant: r.in.GetTenant(), Namespace: r.in.GetNamespace(), Service: r.in.GetService(), Id: r.in.GetId(),
 	})
 	if err == nil {
-		sleep(ending, leaveTime)
+		retry.Sleep(ending, leaveTime)
 	} else if registered && !fault.Is(err, fault.NotFound) {
 		r.log.Warn(r.name+": cannot deregister the instance; its health check will detect that it stopped", "error", err)
 	}

@@ -12,7 +12,7 @@ import (
 
 // showChanges prints how the resources that documents write differ from what the server has. Instances are left out: what is registered
 // changes by itself.
-func (a *App) showChanges(ctx context.Context, c *client, all []applied) error {
+func (a *App) showChanges(ctx context.Context, c *Client, all []applied) error {
 	for i, x := range all {
 		if !registry.IsResource(x.kind) {
 			continue
@@ -24,7 +24,7 @@ func (a *App) showChanges(ctx context.Context, c *client, all []applied) error {
 	return nil
 }
 
-func (a *App) showChange(ctx context.Context, c *client, x *applied) error {
+func (a *App) showChange(ctx context.Context, c *Client, x *applied) error {
 	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
 	defer cancel()
 	kind := x.kind.Name()
@@ -46,7 +46,7 @@ func (a *App) showChange(ctx context.Context, c *client, x *applied) error {
 	if described := registry.ResourceOf(x.kind, after); x.kind.Numbered() && aboutOf(described) == "" {
 		setAbout(described, aboutOf(r.GetResource())) // apply takes none away
 	}
-	(&client{tenant: registry.DefaultTenant, namespace: registry.DefaultNamespace}).place(after)
+	(&Client{tenant: registry.DefaultTenant, namespace: registry.DefaultNamespace}).place(after)
 	text, err := described(kind, after)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (a *App) showChange(ctx context.Context, c *client, x *applied) error {
 }
 
 // stored reads what the server has of the record that a document writes.
-func (c *client) stored(ctx context.Context, x applied) (*pb.GetResourceResponse, error) {
+func (c *Client) stored(ctx context.Context, x applied) (*pb.GetResourceResponse, error) {
 	ref, err := registry.ResourceRef(registry.ResourceOf(x.kind, x.message))
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func setAbout(r *pb.Resource, text string) {
 }
 
 // applyAbout changes the description of a tenant or namespace that exists, if a document brings another one.
-func (c *client) applyAbout(ctx context.Context, x applied, o *pb.WriteOptions) (string, error) {
+func (c *Client) applyAbout(ctx context.Context, x applied, o *pb.WriteOptions) (string, error) {
 	in := registry.ResourceOf(x.kind, x.message)
 	if aboutOf(in) == "" {
 		return "exists", nil

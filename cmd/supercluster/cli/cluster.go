@@ -17,7 +17,7 @@ func (a *App) statusCommand() *cobra.Command {
 	watch := watchFlag(cmd)
 	hash := cmd.Flags().Bool("state-hash", false, "also compute the state and content hashes, which reads the entire state")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			s, err := c.cluster.GetStatus(ctx, &pb.GetStatusRequest{StateHash: *hash})
 			if err != nil {
 				return nil, err
@@ -113,7 +113,7 @@ func (a *App) membersCommand() *cobra.Command {
 	cmd.AddCommand(a.memberAddCommand(), a.memberReplaceCommand(), a.memberPromoteCommand(), a.memberRemoveCommand())
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			r, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 			if err != nil {
 				return nil, err

@@ -47,7 +47,7 @@ It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- bef
 				return err
 			}
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err
@@ -68,7 +68,7 @@ It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- bef
 
 // putConfig writes an entry. Without a format it keeps the one that it has. A change of format is
 // reported unless --format asked for it.
-func (a *App) putConfig(ctx context.Context, c *client, request *pb.PutConfigRequest, explicit bool) (*pb.PutConfigResponse, error) {
+func (a *App) putConfig(ctx context.Context, c *Client, request *pb.PutConfigRequest, explicit bool) (*pb.PutConfigResponse, error) {
 	entry, was := request.GetConfig(), pb.Format_FORMAT_UNSPECIFIED
 	if !explicit {
 		was = c.storedFormat(ctx, entry.GetName())
@@ -93,7 +93,7 @@ func (a *App) putConfig(ctx context.Context, c *client, request *pb.PutConfigReq
 
 // storedFormat returns the format of an entry; unspecified if there is none or it cannot be read.
 // If a put then drops a format, the server warns of it.
-func (c *client) storedFormat(ctx context.Context, name string) pb.Format {
+func (c *Client) storedFormat(ctx context.Context, name string) pb.Format {
 	r, _ := c.configs.ListConfigs(ctx, &pb.ListConfigsRequest{
 		Tenant: c.tenant, Namespace: c.namespace, Prefix: name, KeysOnly: true, PageSize: 1,
 		Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
@@ -155,7 +155,7 @@ func (a *App) configGetCommand() *cobra.Command {
 	}
 	revision, watch := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest"), watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.show(cmd, *watch, pb.Kind_KIND_CONFIG, args[0], func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.show(cmd, *watch, pb.Kind_KIND_CONFIG, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			r, err := c.getConfig(ctx, args[0], *revision)
 			if err != nil {
 				return nil, err
@@ -169,7 +169,7 @@ func (a *App) configGetCommand() *cobra.Command {
 	return cmd
 }
 
-func (c *client) getConfig(ctx context.Context, name string, revision uint64) (*pb.GetConfigResponse, error) {
+func (c *Client) getConfig(ctx context.Context, name string, revision uint64) (*pb.GetConfigResponse, error) {
 	return c.configs.GetConfig(ctx, &pb.GetConfigRequest{Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Name: name, Revision: revision})
 }
 
@@ -179,7 +179,7 @@ func (a *App) configListCommand() *cobra.Command {
 	values, watch := cmd.Flags().Bool("values", false, "include the values"), watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		prefix := strings.Join(args, "")
-		return a.show(cmd, *watch, pb.Kind_KIND_CONFIG, prefix, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.show(cmd, *watch, pb.Kind_KIND_CONFIG, prefix, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			var at *pb.ReadHeader
 			all, err := pages(func(token string) ([]*pb.Config, string, error) {
 				r, err := c.configs.ListConfigs(ctx, &pb.ListConfigsRequest{
@@ -220,7 +220,7 @@ func (a *App) configDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a config entry and keep its history", Example: "  supercluster config delete shop/limits", Args: args(1, 1)}
 	expect, message := revisionFlag(cmd), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err

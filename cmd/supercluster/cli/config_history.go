@@ -45,7 +45,7 @@ func checkPast(h *pb.ReadHeader, home string, revisions [2]uint64) error {
 	return nil
 }
 
-func (c *client) history(ctx context.Context, name string, keysOnly bool, limit uint32) (all []*pb.ConfigVersion, h *pb.ReadHeader, err error) {
+func (c *Client) history(ctx context.Context, name string, keysOnly bool, limit uint32) (all []*pb.ConfigVersion, h *pb.ReadHeader, err error) {
 	all, err = historyPages(limit, func(limit uint32, token string) ([]*pb.ConfigVersion, string, error) {
 		r, err := c.configs.ListConfigHistory(ctx, &pb.ListConfigHistoryRequest{
 			Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Name: name, KeysOnly: keysOnly, Limit: limit,
@@ -61,7 +61,7 @@ func (a *App) configHistoryCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "history NAME", Short: "List the retained versions of an entry, newest first", Example: "  supercluster config history shop/limits", Args: args(1, 1)}
 	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			all, _, err := c.history(ctx, args[0], a.flags.output == outputTable, *limit)
 			if err != nil {
 				return err
@@ -94,7 +94,7 @@ func (a *App) configDiffCommand() *cobra.Command {
 					return err
 				}
 			}
-			return a.call(cmd, func(ctx context.Context, c *client) error {
+			return a.call(cmd, func(ctx context.Context, c *Client) error {
 				versions, h, err := c.history(ctx, args[0], false, diffLimit(revisions))
 				if err == nil && len(versions) > 0 {
 					err = checkPast(h, versions[0].GetConfig().GetSource().GetRegion(), revisions)
@@ -182,7 +182,7 @@ func (a *App) configRollbackCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err

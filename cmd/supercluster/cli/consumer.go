@@ -34,7 +34,7 @@ func (a *App) consumerCommand() *cobra.Command {
 }
 
 // changeConsumer reads a consumer, or with create begins a new one, and writes what change makes of it unless it was written meanwhile.
-func (c *client) changeConsumer(ctx context.Context, name, message string, create bool, change func(*pb.Consumer) error) (*pb.PutResourceResponse, error) {
+func (c *Client) changeConsumer(ctx context.Context, name, message string, create bool, change func(*pb.Consumer) error) (*pb.PutResourceResponse, error) {
 	got, err := c.resources.GetResource(ctx, &pb.GetResourceRequest{
 		Kind: "consumer", Tenant: c.tenant, Namespace: c.namespace, Name: name, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME, Forward: true},
 	})
@@ -56,7 +56,7 @@ func (c *client) changeConsumer(ctx context.Context, name, message string, creat
 
 // editConsumer runs a command that changes one consumer.
 func (a *App) editConsumer(cmd *cobra.Command, name, message string, create bool, change func(*pb.Consumer) error) error {
-	return a.call(cmd, func(ctx context.Context, c *client) error {
+	return a.call(cmd, func(ctx context.Context, c *Client) error {
 		r, err := c.changeConsumer(ctx, name, message, create, change)
 		if err != nil {
 			return err
@@ -112,7 +112,7 @@ func (a *App) keyAddCommand() *cobra.Command {
 func (a *App) addNewKey(cmd *cobra.Command, name, message string, k *pb.ConsumerKey, add func(*pb.Consumer) error) error {
 	key := keyPrefix + rand.Text() + rand.Text()
 	k.Hash = registry.HashKey(key)
-	return a.call(cmd, func(ctx context.Context, c *client) error {
+	return a.call(cmd, func(ctx context.Context, c *Client) error {
 		if _, err := c.changeConsumer(ctx, name, message, true, add); err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ func (a *App) costUnsetCommand() *cobra.Command {
 }
 
 func (a *App) setCost(cmd *cobra.Command, region string, cost *durationpb.Duration) error {
-	return a.call(cmd, func(ctx context.Context, c *client) error {
+	return a.call(cmd, func(ctx context.Context, c *Client) error {
 		r, err := c.federation.SetRegionCost(ctx, &pb.SetRegionCostRequest{Region: region, Cost: cost})
 		if err != nil {
 			return err
@@ -68,7 +68,7 @@ func (a *App) costListCommand() *cobra.Command {
 	}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			s, err := c.federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			if err != nil {
 				return nil, err

@@ -27,7 +27,7 @@ type planned struct {
 type serviceAt struct{ namespace, service string }
 
 // dryRun prints the warnings that writing some documents would give.
-func (a *App) dryRun(ctx context.Context, c *client, all []applied) {
+func (a *App) dryRun(ctx context.Context, c *Client, all []applied) {
 	spaces, order := map[registry.NamespaceKey]*planned{}, []registry.NamespaceKey(nil)
 	for _, x := range all {
 		m, ok := x.message.(interface{ GetTenant() string })
@@ -82,7 +82,7 @@ func withInstances(t ir.Target, all ...*pb.Instance) ir.Target {
 }
 
 // dryRunIn compares the routes of the documents with each other and with those of the server.
-func (a *App) dryRunIn(ctx context.Context, c *client, k registry.NamespaceKey, s *planned) error {
+func (a *App) dryRunIn(ctx context.Context, c *Client, k registry.NamespaceKey, s *planned) error {
 	stored, err := pages(func(token string) ([]*pb.Route, string, error) {
 		ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
 		defer cancel()
@@ -126,7 +126,7 @@ func (a *App) dryRunIn(ctx context.Context, c *client, k registry.NamespaceKey, 
 	return err
 }
 
-func (a *App) hasGateway(ctx context.Context, c *client, k registry.NamespaceKey, name string) (bool, error) {
+func (a *App) hasGateway(ctx context.Context, c *Client, k registry.NamespaceKey, name string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
 	defer cancel()
 	_, err := c.resources.GetResource(ctx, &pb.GetResourceRequest{
@@ -139,7 +139,7 @@ func (a *App) hasGateway(ctx context.Context, c *client, k registry.NamespaceKey
 }
 
 // ask adds what the server knows of a service.
-func (a *App) ask(ctx context.Context, c *client, k registry.NamespaceKey, s *planned, at serviceAt) error {
+func (a *App) ask(ctx context.Context, c *Client, k registry.NamespaceKey, s *planned, at serviceAt) error {
 	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
 	defer cancel()
 	r, err := c.registry.GetService(ctx, &pb.GetServiceRequest{Read: c.read, Tenant: k.Tenant, Namespace: cmp.Or(at.namespace, k.Namespace), Name: at.service})

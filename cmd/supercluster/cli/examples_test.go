@@ -40,7 +40,7 @@ func checkExamples(t *testing.T, page, text string) (found int) {
 		}
 		docs, err := parseDocuments(page, []byte(block[1]))
 		if err == nil {
-			_, err = prepare(&client{}, docs)
+			_, err = prepare(&Client{}, docs)
 		}
 		if err != nil {
 			t.Errorf("%v in\n%s", err, block[1])

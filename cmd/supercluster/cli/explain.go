@@ -78,7 +78,7 @@ func explainFlags(f *pflag.FlagSet, q *pb.ExplainRequest) {
 
 // explain asks for an explanation and shows it as some tables.
 func (a *App) explain(cmd *cobra.Command, q *pb.ExplainRequest, service string, show func(r *pb.ExplainResponse) []table) error {
-	return a.call(cmd, func(ctx context.Context, c *client) error {
+	return a.call(cmd, func(ctx context.Context, c *Client) error {
 		q.Tenant, q.Namespace, q.Service, q.Read = c.tenant, c.namespace, service, c.read
 		r, err := c.registry.Explain(ctx, q)
 		if err == nil {

@@ -49,7 +49,7 @@ func (a *App) explainRequest(cmd *cobra.Command, q *requestQuery) error {
 		}
 		headers[name] = value
 	}
-	return a.call(cmd, func(ctx context.Context, c *client) error {
+	return a.call(cmd, func(ctx context.Context, c *Client) error {
 		r, err := c.registry.ExplainRoute(ctx, &pb.ExplainRouteRequest{
 			Tenant: c.tenant, Namespace: c.namespace, Host: q.host, Path: q.path, Method: q.method, Headers: headers, Gateway: q.gateway, Read: c.read,
 		})

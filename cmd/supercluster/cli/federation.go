@@ -30,7 +30,7 @@ func (a *App) federationStatusCommand() *cobra.Command {
 	}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			s, err := c.federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			if err != nil {
 				return nil, err
@@ -92,7 +92,7 @@ func (a *App) linksCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "links", Short: "List the links to other regions, with the reason for any that is down", Example: "  supercluster federation links --watch", Args: args(0, 0)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			r, err := c.federation.ListLinks(ctx, &pb.ListLinksRequest{})
 			if err != nil {
 				return nil, err
@@ -115,7 +115,7 @@ func (a *App) linksCommand() *cobra.Command {
 
 // channelList shows channels that are wanted, in a form.
 func (a *App) channelList(cmd *cobra.Command, watch bool, wanted func(*pb.ChannelStatus) bool, show func(*table, []*pb.ChannelStatus)) error {
-	return a.poll(cmd, watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+	return a.poll(cmd, watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 		r, err := c.federation.ListChannels(ctx, &pb.ListChannelsRequest{})
 		if err != nil {
 			return nil, err
@@ -204,7 +204,7 @@ The exit code is 0 if every imported channel matches its source, and 5 if a chan
 respond.`,
 		Example: "  supercluster federation verify\n  supercluster federation verify --timeout 2m", Args: args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.call(cmd, func(ctx context.Context, c *client) error {
+			return a.call(cmd, func(ctx context.Context, c *Client) error {
 				// Some of the time is kept for the answer, which says what was late.
 				wait := a.flags.timeout - a.flags.timeout/5
 				r, err := c.federation.Verify(ctx, &pb.VerifyRequest{Timeout: durationpb.New(wait)})
@@ -284,7 +284,7 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 		if channel.Projection == "" && channel.Class == "summaries" {
 			channel.Projection = "summary"
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			if err := findChannel(ctx, c, channel); err != nil {
 				return err
 			}
@@ -305,7 +305,7 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 }
 
 // findChannel gives a channel the id of the one that has its name and class, if there is one.
-func findChannel(ctx context.Context, c *client, channel *pb.Channel) error {
+func findChannel(ctx context.Context, c *Client, channel *pb.Channel) error {
 	r, err := c.federation.ListChannels(ctx, &pb.ListChannelsRequest{})
 	for _, s := range r.GetChannels() {
 		if s.GetOwn() && s.GetChannel().GetName() == channel.GetName() && s.GetChannel().GetClass() == channel.GetClass() {
@@ -328,7 +328,7 @@ of the selection, so a change takes effect without contacting that region. Witho
 		if err != nil {
 			return err
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			r, err := c.federation.PutImport(ctx, &pb.PutImportRequest{Region: args[0], Selector: terms})
 			if err != nil {
 				return err
@@ -348,7 +348,7 @@ func (a *App) quarantineCommand() *cobra.Command {
 	limit := cmd.Flags().Int32("limit", 100, "maximum number of records to list, up to 1000")
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			r, err := c.federation.ListQuarantine(ctx, &pb.ListQuarantineRequest{Limit: *limit})
 			if err != nil {
 				return nil, err

@@ -2,29 +2,22 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"io"
 	"strconv"
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/client"
 	"supercluster/internal/fault"
 )
-
-// cutOffEvery is how often an idle watch that knows several servers checks that its server still
-// has a leader. One without a leader keeps the stream open and has nothing to send.
-const cutOffEvery = 2 * time.Second
 
 // follow calls fn with every message of a watch until ctx ends or events are lost. When the stream
 // breaks it resumes where it stood, on whichever server answers. started is called once, when the
 // watch is first accepted.
-func (a *App) follow(ctx context.Context, c *client, request *pb.WatchRequest, started func(), fn func(*pb.WatchResponse) error) error {
-	o, began, running := outage{app: a, pool: c.pool}, time.Now(), false
+func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, started func(), fn func(*pb.WatchResponse) error) error {
+	o, began, running := outage{app: a, c: c}, time.Now(), false
 	var history string
 	opened := func(header metadata.MD) error {
 		o.over()
@@ -42,14 +35,14 @@ func (a *App) follow(ctx context.Context, c *client, request *pb.WatchRequest, s
 		return a.checkPosition(ctx, c, request.GetFromRevision()-1, resumed)
 	}
 	for tried := 1; ; tried++ {
-		err := followOnce(ctx, c, request, opened, fn)
+		err := c.conn.WatchOnce(ctx, request, opened, fn)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case running && fault.Is(err, fault.NotFound):
-		case !temporary(err):
+		case !client.Temporary(err):
 			return err
-		case !running && tried >= len(c.pool.conns) &&
+		case !running && tried >= c.serverCount &&
 			(request.GetFromRevision() == 0 || fault.Is(err, fault.Unauthenticated) || time.Since(began) > a.flags.timeout):
 			return err
 		}
@@ -74,60 +67,9 @@ func sameHistory(known *string, header metadata.MD) error {
 	return nil
 }
 
-// followOnce reads one stream until it ends, and keeps the position of request up to date. opened
-// is called when the server has accepted the watch.
-func followOnce(
-	ctx context.Context, c *client, request *pb.WatchRequest, opened func(metadata.MD) error, fn func(*pb.WatchResponse) error,
-) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if len(c.pool.conns) > 1 {
-		request.Progress = durationpb.New(cutOffEvery)
-	}
-	stream, err := c.watches.Watch(ctx, request)
-	if err != nil {
-		return c.pool.explain(err, false)
-	}
-	at := c.pool.at
-	if header, _ := stream.Header(); header != nil { // without one, Recv has the error
-		if err := opened(header); err != nil {
-			return err
-		}
-	}
-	for {
-		w, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return fault.New(fault.Unavailable, "the server closed the stream")
-		}
-		if err != nil {
-			c.pool.at = at
-			return c.pool.explain(err, false)
-		}
-		c.pool.answered = true
-		if err := fn(w); err != nil {
-			return err
-		}
-		if w.GetRevision() > 0 {
-			request.FromRevision, request.FromIncarnation = w.GetRevision()+1, w.GetIncarnation()
-		}
-		if w.GetProgress() && len(c.pool.conns) > 1 && c.pool.cutOff(ctx, at) {
-			c.pool.at = at
-			return fault.New(fault.Unavailable, "%s has no leader", c.pool.servers[at])
-		}
-	}
-}
-
-// cutOff reports whether a server says that it has no leader.
-func (p *pool) cutOff(ctx context.Context, at int) bool {
-	ctx, cancel := context.WithTimeout(ctx, connectTime)
-	defer cancel()
-	r, _ := grpc_health_v1.NewHealthClient(p.conns[at]).Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: pb.ConfigService_ServiceDesc.ServiceName})
-	return r.GetStatus() == grpc_health_v1.HealthCheckResponse_NOT_SERVING
-}
-
 // startOf records where a watch "after the newest" began, so that it can resume before its first
 // message. Servers of earlier versions do not say it, and are asked for their revision.
-func (c *client) startOf(ctx context.Context, header metadata.MD, request *pb.WatchRequest) {
+func (c *Client) startOf(ctx context.Context, header metadata.MD, request *pb.WatchRequest) {
 	number := func(key string) (uint64, error) { return strconv.ParseUint(strings.Join(header.Get(key), ""), 10, 64) }
 	if revision, err := number("x-supercluster-revision"); err == nil {
 		request.FromRevision = revision + 1
@@ -138,7 +80,7 @@ func (c *client) startOf(ctx context.Context, header metadata.MD, request *pb.Wa
 }
 
 // position returns the revision of the region; nil if no server says it soon.
-func (c *client) position(ctx context.Context, level pb.Consistency) *pb.ReadHeader {
+func (c *Client) position(ctx context.Context, level pb.Consistency) *pb.ReadHeader {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
 	r, _ := c.tenants.ListTenants(ctx, &pb.ListTenantsRequest{PageSize: 1, Read: &pb.ReadOptions{Consistency: level}})
@@ -147,7 +89,7 @@ func (c *client) position(ctx context.Context, level pb.Consistency) *pb.ReadHea
 
 // checkPosition checks that the region has reached the revision after which a watch goes on. If it
 // has not, the server would skip everything up to there.
-func (a *App) checkPosition(ctx context.Context, c *client, seen uint64, resumed bool) error {
+func (a *App) checkPosition(ctx context.Context, c *Client, seen uint64, resumed bool) error {
 	var h *pb.ReadHeader
 	for _, level := range []pb.Consistency{pb.Consistency_CONSISTENCY_LOCAL, pb.Consistency_CONSISTENCY_LINEARIZABLE} {
 		if h = c.position(ctx, level); h == nil || h.GetRevision() >= seen {

@@ -8,7 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/client"
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 )
 
 func (a *App) heartbeatCommand() *cobra.Command {
@@ -28,19 +30,19 @@ func (a *App) heartbeatCommand() *cobra.Command {
 		}
 		target := &pb.HeartbeatTarget{Service: args[0], Instance: args[1], Check: first(args[2:]...), Health: pb.Health(h), Output: *output}
 		if *every == 0 {
-			return a.call(cmd, func(ctx context.Context, c *client) error { return a.heartbeat(ctx, c, target) })
+			return a.call(cmd, func(ctx context.Context, c *Client) error { return a.heartbeat(ctx, c, target) })
 		}
-		return a.connect(func(c *client) error { return a.heartbeats(cmd.Context(), c, target, *every) })
+		return a.connect(func(c *Client) error { return a.heartbeats(cmd.Context(), c, target, *every) })
 	}
 	return cmd
 }
 
 // heartbeats sends heartbeats until ctx ends. Only a target that was never found, or an error that
 // waiting does not mend, ends it before.
-func (a *App) heartbeats(ctx context.Context, c *client, target *pb.HeartbeatTarget, every time.Duration) error {
-	o, heard := outage{app: a, pool: c.pool}, false
+func (a *App) heartbeats(ctx context.Context, c *Client, target *pb.HeartbeatTarget, every time.Duration) error {
+	o, heard := outage{app: a, c: c}, false
 	limit := a.flags.timeout
-	if len(c.pool.conns) > 1 { // a server that hangs must not use up the TTL
+	if c.serverCount > 1 { // a server that hangs must not use up the TTL
 		limit = min(limit, max(every/2, time.Second))
 	}
 	for {
@@ -50,10 +52,10 @@ func (a *App) heartbeats(ctx context.Context, c *client, target *pb.HeartbeatTar
 		switch {
 		case err == nil:
 			heard = true
-			if o.over(); !sleep(ctx, every) {
+			if o.over(); !retry.Sleep(ctx, every) {
 				return ctx.Err()
 			}
-		case heard && fault.Is(err, fault.NotFound), temporary(err) && (heard || !fault.Is(err, fault.Unauthenticated)):
+		case heard && fault.Is(err, fault.NotFound), client.Temporary(err) && (heard || !fault.Is(err, fault.Unauthenticated)):
 			if err := o.wait(ctx, err); err != nil {
 				return err
 			}
@@ -63,7 +65,7 @@ func (a *App) heartbeats(ctx context.Context, c *client, target *pb.HeartbeatTar
 	}
 }
 
-func (a *App) heartbeat(ctx context.Context, c *client, target *pb.HeartbeatTarget) error {
+func (a *App) heartbeat(ctx context.Context, c *Client, target *pb.HeartbeatTarget) error {
 	target.Tenant, target.Namespace = c.tenant, c.namespace
 	r, err := c.registry.Heartbeat(ctx, &pb.HeartbeatRequest{Targets: []*pb.HeartbeatTarget{target}})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 	"supercluster/region/roster"
 )
 
@@ -79,8 +80,8 @@ func (a *App) inviteMember(cmd *cobra.Command, req *pb.AddMemberRequest, flags i
 		defer file.close()
 	}
 	var resp *pb.AddMemberResponse
-	err = a.call(cmd, func(ctx context.Context, c *client) (err error) {
-		resp, err = pb.NewMemberServiceClient(c.pool).AddMember(ctx, req)
+	err = a.call(cmd, func(ctx context.Context, c *Client) (err error) {
+		resp, err = pb.NewMemberServiceClient(c.conn).AddMember(ctx, req)
 		return err
 	})
 	if err != nil {
@@ -118,8 +119,8 @@ func (a *App) memberPromoteCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "promote NODE", Short: "Promote a standby to a voter", Example: "  supercluster members promote n4", Args: args(1, 1)}
 	wait := cmd.Flags().Duration("wait", time.Minute, "maximum time to wait for the promotion, which continues if the command exits")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		err := a.call(cmd, func(ctx context.Context, c *client) error {
-			resp, err := pb.NewMemberServiceClient(c.pool).PromoteMember(ctx, &pb.PromoteMemberRequest{Name: args[0]})
+		err := a.call(cmd, func(ctx context.Context, c *Client) error {
+			resp, err := pb.NewMemberServiceClient(c.conn).PromoteMember(ctx, &pb.PromoteMemberRequest{Name: args[0]})
 			if err != nil {
 				return err
 			}
@@ -152,7 +153,7 @@ bootstrap.`,
 func (a *App) removeMember(cmd *cobra.Command, name string, wait time.Duration) error {
 	var others []string // the server that is asked may be the one that ends
 	var proxies []*pb.Proxy
-	err := a.call(cmd, func(ctx context.Context, c *client) error {
+	err := a.call(cmd, func(ctx context.Context, c *Client) error {
 		list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 		if err != nil {
 			return err
@@ -168,7 +169,7 @@ func (a *App) removeMember(cmd *cobra.Command, name string, wait time.Duration) 
 				return err
 			}
 		}
-		resp, err := pb.NewMemberServiceClient(c.pool).RemoveMember(ctx, &pb.RemoveMemberRequest{Name: name})
+		resp, err := pb.NewMemberServiceClient(c.conn).RemoveMember(ctx, &pb.RemoveMemberRequest{Name: name})
 		if err != nil {
 			return err
 		}
@@ -206,7 +207,7 @@ func (a *App) awaitMember(cmd *cobra.Command, name string, limit time.Duration, 
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 	defer cancel()
-	return a.atServers(append(s.servers, further...)...).connect(func(c *client) error {
+	return a.atServers(append(s.servers, further...)...).connect(func(c *Client) error {
 		for said := "has not joined"; ; {
 			list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 			m := memberNamed(list.GetMembers(), name)
@@ -220,7 +221,7 @@ func (a *App) awaitMember(cmd *cobra.Command, name string, limit time.Duration, 
 				said = m.GetProgress()
 				a.remark("%s %s", name, said)
 			}
-			if !sleep(ctx, memberPause) {
+			if !retry.Sleep(ctx, memberPause) {
 				return cmp.Or[error](cmd.Context().Err(), fault.New(fault.Deadline, "after %v node %s %s", limit, name, said).
 					WithHint("the change continues in the background; follow it with `supercluster members --watch`"))
 			}

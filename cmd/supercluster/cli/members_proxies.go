@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/retry"
 )
 
 const (
@@ -35,12 +36,12 @@ func (a *App) awaitProxies(ctx context.Context, node string, others []string, be
 	s, _ := a.settings() // the removal has read them already
 	quiet := a.atServers(slices.Concat(others, s.servers)...)
 	quiet.Err = io.Discard
-	_ = quiet.connect(func(c *client) error { // after a failure, left errs on the side of a warning
+	_ = quiet.connect(func(c *Client) error { // after a failure, left errs on the side of a warning
 		for {
 			if now, err := c.listProxies(ctx); err == nil {
 				left = proxiesLeftOn(node, before, now)
 			}
-			if len(left) == 0 || !sleep(ctx, memberPause) {
+			if len(left) == 0 || !retry.Sleep(ctx, memberPause) {
 				return nil
 			}
 		}

@@ -4,39 +4,19 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/grpc/status"
-
+	"supercluster/client"
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 )
 
 // missingEvery is how often a long-running command asks for something that was deleted.
 const missingEvery = 200 * time.Millisecond
 
-// temporary reports whether an error may be that of a server that restarts or a region that elects
-// a leader. A command that has reached a server once tries again after such an error.
-func temporary(err error) bool {
-	e, ok := fault.As(err)
-	switch fault.KindOf(err) {
-	case fault.Unavailable, fault.Busy, fault.SlowConsumer, fault.Deadline, fault.OutcomeUnknown:
-		return true
-	case fault.Unauthenticated: // a connection that is cut during the handshake looks like this
-		return ok && !fromServer(e)
-	case fault.Canceled, fault.Internal: // a stream that is reset
-		if !ok || e.Err == nil {
-			return false
-		}
-		_, overWire := status.FromError(e.Err)
-		return overWire && (e.Kind == fault.Canceled || !fromServer(e))
-	default:
-		return false
-	}
-}
-
 // outage paces the attempts of a long-running command after a failure, and reports on the error
 // output when the trouble begins and ends.
 type outage struct {
-	app  *App
-	pool *pool
+	app *App
+	c   *Client
 	// since is the time of the first failure in a row; zero while all is well.
 	since time.Time
 	pause time.Duration
@@ -61,14 +41,14 @@ func (o *outage) wait(ctx context.Context, err error) error {
 		o.missing = true
 	} else {
 		if o.since.IsZero() {
-			o.since, o.pause = time.Now(), firstPause
+			o.since, o.pause = time.Now(), retry.FirstPause
 		}
-		if !o.reported && time.Since(o.since) > silentTime {
+		if !o.reported && time.Since(o.since) > retry.ReportAfter {
 			o.reported = true
 			o.app.remark("warning: %s; retrying", text)
 		}
-		o.pool.next()
-		pause, o.pause = jitter(o.pause), min(2*o.pause, longestPause/2)
+		o.c.conn.Next()
+		pause, o.pause = retry.Jitter(o.pause), min(2*o.pause, retry.MaxPause/2)
 	}
 	t := time.NewTimer(pause)
 	defer t.Stop()
@@ -81,14 +61,14 @@ func (o *outage) wait(ctx context.Context, err error) error {
 
 // outlasts pauses and reports true if a command that waits until end should try again after err.
 func (o *outage) outlasts(ctx context.Context, err error, end time.Time) bool {
-	return err != nil && temporary(err) && time.Now().Before(end) && o.wait(ctx, err) == nil
+	return err != nil && client.Temporary(err) && time.Now().Before(end) && o.wait(ctx, err) == nil
 }
 
 // over records a success.
 func (o *outage) over() {
 	if o.reported {
-		o.app.remark("connected to %s", o.pool.servers[o.pool.at])
+		o.app.remark("connected to %s", o.c.conn.Server())
 	}
 	o.since, o.reported, o.missing = time.Time{}, false, false
-	o.pool.say = func(string, ...any) {} // from now on --timeout does not end the command
+	o.c.longRunning = true
 }

@@ -180,7 +180,7 @@ func FuzzDocuments(f *testing.F) {
 			return
 		}
 		for _, d := range docs {
-			if _, err := prepareOne(&client{}, d); err != nil && fault.KindOf(err) == fault.Internal {
+			if _, err := prepareOne(&Client{}, d); err != nil && fault.KindOf(err) == fault.Internal {
 				t.Errorf("%q: %v", data, err)
 			}
 			_ = d.message(&pb.TxnRequest{})
@@ -232,7 +232,7 @@ func TestPrepare_Words(t *testing.T) {
 	} {
 		docs, err := parseDocuments("f", []byte(text))
 		if err == nil {
-			_, err = prepareOne(&client{}, docs[0])
+			_, err = prepareOne(&Client{}, docs[0])
 		}
 		if err == nil || err.Error() != want {
 			t.Errorf("%s: %v\nwant %s", text, err, want)

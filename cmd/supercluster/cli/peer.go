@@ -44,7 +44,7 @@ by other users.`,
 			defer file.close()
 			print = func(data []byte) error { return file.write(a.documentText(data)) }
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			r, err := c.federation.CreateInvitation(ctx, &pb.CreateInvitationRequest{Lifetime: optionalDuration(*lifetime)})
 			if err != nil {
 				return err
@@ -102,7 +102,7 @@ The command prints the CA fingerprint of the inviting region, which must match t
 		if err != nil {
 			return err
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			r, err := c.federation.AcceptInvitation(ctx, &pb.AcceptInvitationRequest{Invitation: inv})
 			if err != nil {
 				return err
@@ -128,7 +128,7 @@ func (a *App) peerListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List peer regions", Example: "  supercluster region peer ls", Args: args(0, 0)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			r, err := c.federation.ListPeers(ctx, &pb.ListPeersRequest{})
 			if err != nil {
 				return nil, err
@@ -157,7 +157,7 @@ region in the other region. Peering again requires a new invitation.`,
 		Example: "  supercluster region peer remove dc2", Args: args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			r, err := c.federation.RemovePeer(ctx, &pb.RemovePeerRequest{Region: args[0]})
 			if err != nil {
 				return err
@@ -177,7 +177,7 @@ func (a *App) regionRenameCommand() *cobra.Command {
 		Example: "  supercluster region rename eu-west", Args: args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			r, err := c.federation.RenameRegion(ctx, &pb.RenameRegionRequest{Name: args[0]})
 			if err != nil {
 				return err
@@ -198,7 +198,7 @@ running, they fence each other again. ` + "`supercluster federation status`" + `
 		Example: "  supercluster region unfence", Args: args(0, 0),
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			r, err := c.federation.Unfence(ctx, &pb.UnfenceRequest{})
 			if err != nil {
 				return err

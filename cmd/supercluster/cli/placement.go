@@ -30,7 +30,7 @@ func (a *App) place(cmd *cobra.Command, p *pb.Placement, force, adopt bool) erro
 	if p.Home == "" {
 		return fault.Field("--home", "is required: specify the home region").WithHint("`supercluster region peer ls` lists the regions")
 	}
-	return a.call(cmd, func(ctx context.Context, c *client) error {
+	return a.call(cmd, func(ctx context.Context, c *Client) error {
 		p.Tenant, p.Namespace = first(c.tenant, "default"), first(p.GetNamespace(), c.namespace, "default")
 		if adopt {
 			return a.adopt(ctx, c, p, force)
@@ -97,7 +97,7 @@ func (a *App) placementListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List the placements of all tenants, or of the tenant in --tenant", Example: "  supercluster placement ls\n  supercluster placement ls -t shop", Args: args(0, 0)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			r, err := c.federation.ListPlacements(ctx, &pb.ListPlacementsRequest{Tenant: c.tenant})
 			if err != nil {
 				return nil, err
@@ -125,7 +125,7 @@ func (a *App) placementDeleteCommand() *cobra.Command {
 	}
 	force := forceFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			r, err := c.federation.DeletePlacement(ctx, &pb.DeletePlacementRequest{Tenant: c.tenant, Namespace: c.namespace, Prefix: args[0], Force: *force})
 			if err != nil {
 				return err
@@ -160,7 +160,7 @@ resolves the name, so the link to it must be up. A tenant UID (32 hex digits) al
 		if *remove {
 			request.Remote, said = "", fmt.Sprintf("region %s is no longer linked to tenant %s", *region, *as)
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			r, err := c.federation.LinkTenant(ctx, request)
 			if err != nil {
 				return err

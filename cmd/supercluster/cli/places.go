@@ -27,7 +27,7 @@ func (x *applied) space() (registry.NamespaceKey, bool) {
 }
 
 // checkPlaces refuses documents for tenants and namespaces that neither the documents nor the server have.
-func (a *App) checkPlaces(ctx context.Context, c *client, all []applied, dry bool) error {
+func (a *App) checkPlaces(ctx context.Context, c *Client, all []applied, dry bool) error {
 	missing := map[registry.NamespaceKey]string{} // why, by namespace; empty: it is there
 	for _, x := range all {
 		switch m := x.message.(type) {
@@ -65,7 +65,7 @@ func (a *App) checkPlaces(ctx context.Context, c *client, all []applied, dry boo
 }
 
 // lacks asks the server for a namespace and says why it is not there. Who may not ask is told by the write.
-func (a *App) lacks(ctx context.Context, c *client, k registry.NamespaceKey) (string, error) {
+func (a *App) lacks(ctx context.Context, c *Client, k registry.NamespaceKey) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
 	defer cancel()
 	_, err := c.registry.ListRoutes(ctx, &pb.ListRoutesRequest{

@@ -70,7 +70,7 @@ machine. Without these flags, the bootstrap uses the paths in --cert, --key and 
 		if _, _, err := net.SplitHostPort(b.connect); b.connect != "" && err != nil {
 			return fault.Field("--connect", "%q is not host:port", b.connect)
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			r, err := c.proxies.MakeBootstrap(ctx, &pb.MakeBootstrapRequest{})
 			if err != nil {
 				return err
@@ -86,7 +86,7 @@ machine. Without these flags, the bootstrap uses the paths in --cert, --key and 
 	return cmd
 }
 
-func (a *App) bootstrap(id string, c *client, b *bootstrapFlags, r *pb.MakeBootstrapResponse) ([]byte, error) {
+func (a *App) bootstrap(id string, c *Client, b *bootstrapFlags, r *pb.MakeBootstrapResponse) ([]byte, error) {
 	s, err := a.settings()
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (b *bootstrapFlags) tls(own tlsfiles.Files, r *pb.MakeBootstrapResponse) (f
 	return files, remark, nil
 }
 
-func (c *client) listProxies(ctx context.Context) ([]*pb.Proxy, error) {
+func (c *Client) listProxies(ctx context.Context) ([]*pb.Proxy, error) {
 	return pages(func(token string) ([]*pb.Proxy, string, error) {
 		r, err := c.proxies.ListProxies(ctx, &pb.ListProxiesRequest{PageSize: pageSize, PageToken: token})
 		return r.GetProxies(), r.GetNextPageToken(), err
@@ -147,7 +147,7 @@ func (a *App) proxyListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List the clients connected to any node", Example: "  supercluster proxy ls", Args: args(0, 0)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			all, err := c.listProxies(ctx)
 			if err != nil {
 				return nil, err
@@ -197,7 +197,7 @@ func (a *App) proxyStatusCommand() *cobra.Command {
 	}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			all, err := c.listOrGet(ctx, args)
 			if err != nil {
 				return nil, err
@@ -208,7 +208,7 @@ func (a *App) proxyStatusCommand() *cobra.Command {
 	return cmd
 }
 
-func (c *client) listOrGet(ctx context.Context, args []string) ([]*pb.Proxy, error) {
+func (c *Client) listOrGet(ctx context.Context, args []string) ([]*pb.Proxy, error) {
 	if len(args) == 0 {
 		return c.listProxies(ctx)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // place fills in the tenant and namespace of the flags where a message has none.
-func (c *client) place(m proto.Message) {
+func (c *Client) place(m proto.Message) {
 	fields := m.ProtoReflect().Descriptor().Fields()
 	tenant, namespace := fields.ByName("tenant"), fields.ByName("namespace")
 	fill := func(f protoreflect.FieldDescriptor, text string) {
@@ -30,7 +30,7 @@ func (c *client) place(m proto.Message) {
 }
 
 // put makes the call that writes a message: its request has a field of that type, or a resource that has. It gives the answer.
-func (c *client) put(ctx context.Context, d registry.Document, m proto.Message, o *pb.WriteOptions) (proto.Message, error) {
+func (c *Client) put(ctx context.Context, d registry.Document, m proto.Message, o *pb.WriteOptions) (proto.Message, error) {
 	in, out, err := callOf(d.Method())
 	if err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ func (a *App) finish(cmd *cobra.Command, _ []string) error {
 			continue
 		}
 		name := cmd.Flag(r.flag).Value.String()
-		err := a.call(cmd, func(ctx context.Context, c *client) error {
+		err := a.call(cmd, func(ctx context.Context, c *Client) error {
 			if name == "" {
 				return c.checkPlace(ctx, first(c.tenant, "default"))
 			}
@@ -41,7 +41,7 @@ func (a *App) finish(cmd *cobra.Command, _ []string) error {
 }
 
 // checkPlace fails if a tenant, or the namespace of the flags in it, does not exist.
-func (c *client) checkPlace(ctx context.Context, tenant string) error {
+func (c *Client) checkPlace(ctx context.Context, tenant string) error {
 	if first(tenant, "default") == "default" && first(c.namespace, "default") == "default" {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (c *client) checkPlace(ctx context.Context, tenant string) error {
 }
 
 // findNamespace fails if a namespace is known not to exist; without a tenant, in any tenant.
-func (c *client) findNamespace(ctx context.Context, tenant, namespace string) error {
+func (c *Client) findNamespace(ctx context.Context, tenant, namespace string) error {
 	tenants := []*pb.Tenant{{Name: tenant}}
 	if tenant == "" {
 		r, err := c.tenants.ListTenants(ctx, &pb.ListTenantsRequest{PageSize: pageSize})
@@ -71,7 +71,7 @@ func (c *client) findNamespace(ctx context.Context, tenant, namespace string) er
 }
 
 // warnOfSelector warns of the namespaces of a selector that this region does not have.
-func (a *App) warnOfSelector(ctx context.Context, c *client, terms []*pb.Term) {
+func (a *App) warnOfSelector(ctx context.Context, c *Client, terms []*pb.Term) {
 	seen := map[string]bool{"": true}
 	for _, t := range terms {
 		if name := t.GetNamespace(); !seen[name] && c.findNamespace(ctx, "", name) != nil {

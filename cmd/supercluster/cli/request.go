@@ -45,33 +45,23 @@ func idOf(cmd *cobra.Command) (w writeID) {
 	return w
 }
 
-// prepare completes the id before it is first sent.
-func (c *client) prepare(ctx context.Context) error {
-	w := &c.request
-	if w.seen == 0 {
-		seen, err := c.tenants.ListTenants(ctx, &pb.ListTenantsRequest{PageSize: 1, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL}})
-		if err != nil {
-			return err
-		}
-		w.seen = seen.GetHeader().GetRevision()
-	}
-	if w.id == "" {
-		w.id = rand.Text() + "-" + strconv.FormatUint(w.seen, 10)
-	}
-	return nil
-}
-
 // write makes the options of the one write of a command.
-func (c *client) write(ctx context.Context, message string) (*pb.WriteOptions, error) {
-	if err := c.prepare(ctx); err != nil {
+func (c *Client) write(ctx context.Context, message string) (*pb.WriteOptions, error) {
+	w := &c.request
+	options := &pb.WriteOptions{RequestId: w.id, SeenRevision: w.seen, Message: message}
+	if err := c.conn.PrepareWrite(ctx, options); err != nil {
 		return nil, err
 	}
-	return &pb.WriteOptions{RequestId: c.request.id, SeenRevision: c.request.seen, Message: message}, nil
+	if w.seen = options.GetSeenRevision(); w.id == "" {
+		w.id = rand.Text() + "-" + strconv.FormatUint(w.seen, 10) // see minted
+		options.RequestId = w.id
+	}
+	return options, nil
 }
 
 // writePart makes the options of one of several writes. Its id follows from that of the command and from what is written, so that a retry
 // skips what was applied, also from a file that was changed meanwhile.
-func (c *client) writePart(ctx context.Context, message string, part proto.Message) (*pb.WriteOptions, error) {
+func (c *Client) writePart(ctx context.Context, message string, part proto.Message) (*pb.WriteOptions, error) {
 	o, err := c.write(ctx, message)
 	if err != nil {
 		return nil, err
@@ -89,7 +79,7 @@ func (c *client) writePart(ctx context.Context, message string, part proto.Messa
 }
 
 // retryable says how to send a write again whose outcome is not known.
-func (c *client) retryable(err error) error {
+func (c *Client) retryable(err error) error {
 	e, ok := fault.As(err)
 	if !ok || e.Kind != fault.OutcomeUnknown || c.request.id == "" {
 		return err

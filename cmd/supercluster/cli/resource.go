@@ -73,14 +73,14 @@ func (a *App) resourceGetCommand() *cobra.Command {
 			if err := rejectFlags(cmd, "requires a NAME: lists always show the latest revision", "revision"); err != nil {
 				return err
 			}
-			return a.show(cmd, *watch, watchedKind(args[0]), *prefix, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+			return a.show(cmd, *watch, watchedKind(args[0]), *prefix, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 				return a.listResources(ctx, c, args[0], *prefix)
 			})
 		}
 		if err := rejectFlags(cmd, "filters a list and cannot be used with a NAME", "prefix"); err != nil {
 			return err
 		}
-		return a.show(cmd, *watch, watchedKind(args[0]), args[1], func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.show(cmd, *watch, watchedKind(args[0]), args[1], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			return a.getResource(ctx, c, args[0], args[1], *revision)
 		})
 	}
@@ -93,7 +93,7 @@ func watchedKind(said string) pb.Kind {
 	return registry.KindOf(kind).Watch.Kind
 }
 
-func (a *App) getResource(ctx context.Context, c *client, kind, name string, revision uint64) (*pb.ReadHeader, error) {
+func (a *App) getResource(ctx context.Context, c *Client, kind, name string, revision uint64) (*pb.ReadHeader, error) {
 	r, err := c.resources.GetResource(ctx, &pb.GetResourceRequest{
 		Kind: kind, Tenant: c.tenant, Namespace: c.namespace, Name: name, Revision: revision, Read: c.read,
 	})
@@ -111,7 +111,7 @@ func (a *App) getResource(ctx context.Context, c *client, kind, name string, rev
 	return r.GetHeader(), a.printText(text)
 }
 
-func (a *App) listResources(ctx context.Context, c *client, kind, prefix string) (header *pb.ReadHeader, err error) {
+func (a *App) listResources(ctx context.Context, c *Client, kind, prefix string) (header *pb.ReadHeader, err error) {
 	all, err := pages(func(token string) ([]*pb.Resource, string, error) {
 		r, err := c.resources.ListResources(ctx, &pb.ListResourcesRequest{
 			Kind: kind, Tenant: c.tenant, Namespace: c.namespace, Prefix: prefix, Read: c.read, PageSize: pageSize, PageToken: token,
@@ -153,7 +153,7 @@ also contain the kind and name if they match the arguments. Use ` + "`apply`" + 
 		if err != nil {
 			return err
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			in, err := resourceOf(c, *file, data, args[0], args[1])
 			if err != nil {
 				return err
@@ -184,7 +184,7 @@ also contain the kind and name if they match the arguments. Use ` + "`apply`" + 
 }
 
 // resourceOf reads the fields of one resource.
-func resourceOf(c *client, file string, data []byte, kindName, name string) (*pb.Resource, error) {
+func resourceOf(c *Client, file string, data []byte, kindName, name string) (*pb.Resource, error) {
 	kind, err := registry.ResourceKind(kindName)
 	if err != nil {
 		return nil, err
@@ -219,7 +219,7 @@ func resourceOf(c *client, file string, data []byte, kindName, name string) (*pb
 		}
 	}
 	for _, warning := range docs[0].ignored(value.Interface()) {
-		c.pool.say("warning: %s %s: %s", kind.Name(), name, warning)
+		c.remark("warning: %s %s: %s", kind.Name(), name, warning)
 	}
 	value.Set(field, protoreflect.ValueOfString(name))
 	c.place(value.Interface())
@@ -233,7 +233,7 @@ func (a *App) resourceDeleteCommand() *cobra.Command {
 	}
 	expect, message, force := revisionFlag(cmd), messageFlag(cmd), forceFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err

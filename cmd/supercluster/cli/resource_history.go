@@ -12,7 +12,7 @@ import (
 	"supercluster/registry"
 )
 
-func (c *client) resourceHistory(ctx context.Context, kind, name string, limit uint32) (all []*pb.ResourceVersion, h *pb.ReadHeader, err error) {
+func (c *Client) resourceHistory(ctx context.Context, kind, name string, limit uint32) (all []*pb.ResourceVersion, h *pb.ReadHeader, err error) {
 	all, err = historyPages(limit, func(limit uint32, token string) ([]*pb.ResourceVersion, string, error) {
 		r, err := c.resources.ListResourceHistory(ctx, &pb.ListResourceHistoryRequest{
 			Kind: kind, Tenant: c.tenant, Namespace: c.namespace, Name: name, Limit: limit, Read: c.read, PageSize: historyPage, PageToken: token,
@@ -31,7 +31,7 @@ func (a *App) resourceHistoryCommand() *cobra.Command {
 	}
 	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			all, _, err := c.resourceHistory(ctx, args[0], args[1], *limit)
 			if err != nil {
 				return err
@@ -64,7 +64,7 @@ func (a *App) resourceDiffCommand() *cobra.Command {
 					return err
 				}
 			}
-			return a.call(cmd, func(ctx context.Context, c *client) error {
+			return a.call(cmd, func(ctx context.Context, c *Client) error {
 				versions, h, err := c.resourceHistory(ctx, args[0], args[1], diffLimit(revisions))
 				if err == nil && len(versions) > 0 {
 					if newest := registry.ResourceRecord(versions[0].GetResource()); newest != nil {
@@ -137,7 +137,7 @@ func (a *App) resourceRollbackCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err

@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 )
 
 func (a *App) rolloutCommand() *cobra.Command {
@@ -30,7 +31,7 @@ func (a *App) rolloutControlCommand(verb string, action pb.RolloutAction, short,
 	}
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err
@@ -73,9 +74,9 @@ lists the rollouts of this region.`,
 			req.Read = &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME}
 		}
 		if waits {
-			return a.connect(func(c *client) error { return a.waitPromoted(cmd.Context(), c, req, *wait) })
+			return a.connect(func(c *Client) error { return a.waitPromoted(cmd.Context(), c, req, *wait) })
 		}
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			all, err := c.listRollouts(ctx, req)
 			if err != nil {
 				return nil, err
@@ -86,7 +87,7 @@ lists the rollouts of this region.`,
 	return cmd
 }
 
-func (c *client) listRollouts(ctx context.Context, req *pb.ListRolloutsRequest) ([]*pb.RolloutStatus, error) {
+func (c *Client) listRollouts(ctx context.Context, req *pb.ListRolloutsRequest) ([]*pb.RolloutStatus, error) {
 	req.Tenant, req.Namespace, req.PageSize = c.tenant, c.namespace, pageSize
 	return pages(func(token string) ([]*pb.RolloutStatus, string, error) {
 		req.PageToken = token
@@ -96,9 +97,9 @@ func (c *client) listRollouts(ctx context.Context, req *pb.ListRolloutsRequest) 
 }
 
 // waitPromoted asks until no rollout runs, and prints the last answer. A rollout outlasts the restart of a server, and so does the wait.
-func (a *App) waitPromoted(ctx context.Context, c *client, req *pb.ListRolloutsRequest, limit time.Duration) error {
+func (a *App) waitPromoted(ctx context.Context, c *Client, req *pb.ListRolloutsRequest, limit time.Duration) error {
 	var running map[string]uint64
-	o := outage{app: a, pool: c.pool}
+	o := outage{app: a, c: c}
 	for end := time.Now().Add(limit); ; {
 		one, cancel := context.WithTimeout(ctx, a.flags.timeout)
 		all, err := c.listRollouts(one, req)
@@ -115,7 +116,7 @@ func (a *App) waitPromoted(ctx context.Context, c *client, req *pb.ListRolloutsR
 		} else if running == nil || !o.outlasts(ctx, err, end) {
 			return err
 		}
-		if !sleep(ctx, min(waitEvery, time.Until(end))) {
+		if !retry.Sleep(ctx, min(waitEvery, time.Until(end))) {
 			return ctx.Err()
 		}
 	}

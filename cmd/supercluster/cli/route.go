@@ -30,7 +30,7 @@ func (a *App) routePutCommand() *cobra.Command {
 	f.StringVar(&route.Port, "port-name", "", "named port of the service; empty for the default port")
 	expect, message := revisionFlag(cmd), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err
@@ -55,7 +55,7 @@ func (a *App) routeListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List routes", Example: "  supercluster route ls", Args: args(0, 0)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.show(cmd, *watch, pb.Kind_KIND_ROUTE, "", func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.show(cmd, *watch, pb.Kind_KIND_ROUTE, "", func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			var revision *pb.ReadHeader
 			all, err := pages(func(token string) ([]*pb.Route, string, error) {
 				r, err := c.registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.read, Tenant: c.tenant, Namespace: c.namespace, PageSize: pageSize, PageToken: token})
@@ -88,7 +88,7 @@ func (a *App) routeDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a route", Example: "  supercluster route delete shop", Args: args(1, 1)}
 	expect, message := revisionFlag(cmd), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err

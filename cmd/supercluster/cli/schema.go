@@ -31,7 +31,7 @@ write, without writing it. Entries that existed before a schema are left unchang
 				return err
 			}
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			s, err := c.schema(ctx, args[0], *file, data)
 			if err != nil {
 				return err
@@ -43,7 +43,7 @@ write, without writing it. Entries that existed before a schema are left unchang
 }
 
 // schema gives a schema that a file has, or the server.
-func (c *client) schema(ctx context.Context, name, file string, data []byte) (*pb.Schema, error) {
+func (c *Client) schema(ctx context.Context, name, file string, data []byte) (*pb.Schema, error) {
 	if file == "" {
 		r, err := c.resources.GetResource(ctx, &pb.GetResourceRequest{Kind: "schema", Tenant: c.tenant, Namespace: c.namespace, Name: name, Read: c.read})
 		return r.GetResource().GetSchema(), err
@@ -55,7 +55,7 @@ func (c *client) schema(ctx context.Context, name, file string, data []byte) (*p
 	return r.GetSchema(), registry.CheckWrite(r.GetSchema())
 }
 
-func (a *App) checkSchema(ctx context.Context, c *client, s *pb.Schema) error {
+func (a *App) checkSchema(ctx context.Context, c *Client, s *pb.Schema) error {
 	all, err := pages(func(token string) ([]*pb.Config, string, error) {
 		r, err := c.configs.ListConfigs(ctx, &pb.ListConfigsRequest{
 			Tenant: c.tenant, Namespace: c.namespace, Prefix: s.GetPrefix(), Read: c.read, PageSize: pageSize, PageToken: token,

@@ -88,7 +88,7 @@ func (a *App) register(cmd *cobra.Command, service string, r *registration) erro
 		r.instance.Ports[name] = uint32(port)
 	}
 	a.warnOfLists(r.instance.GetTags(), r.instance.GetMetadata())
-	return a.call(cmd, func(ctx context.Context, c *client) error {
+	return a.call(cmd, func(ctx context.Context, c *Client) error {
 		options, err := c.write(ctx, *r.message)
 		if err != nil {
 			return err
@@ -115,7 +115,7 @@ func (a *App) deregisterCommand() *cobra.Command {
 	drain := cmd.Flags().Duration("drain", 0, "send the instance no new requests for this long before removing it")
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err
@@ -171,7 +171,7 @@ func (a *App) servicePutCommand() *cobra.Command {
 			}
 			s.Ports = append(s.Ports, p)
 		}
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err
@@ -226,7 +226,7 @@ func (a *App) serviceDeleteCommand() *cobra.Command {
 	}
 	expect, message := revisionFlag(cmd), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err
@@ -248,7 +248,7 @@ func (a *App) serviceListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List services with the health of their instances", Example: "  supercluster service ls --tag v1 --watch", Args: args(0, 0)}
 	tag, watch := cmd.Flags().String("tag", "", "list only services that have an instance with this tag"), watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, "", func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, "", func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			var revision *pb.ReadHeader
 			all, err := pages(func(token string) ([]*pb.ServiceSummary, string, error) {
 				r, err := c.registry.ListServices(ctx, &pb.ListServicesRequest{
@@ -279,7 +279,7 @@ func (a *App) serviceGetCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "get SERVICE", Short: "Show a service, its instances and the summaries from other regions", Example: "  supercluster service get web -o yaml --watch", Args: args(1, 1)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			r, err := c.getService(ctx, args[0])
 			if err != nil {
 				return nil, err
@@ -292,7 +292,7 @@ func (a *App) serviceGetCommand() *cobra.Command {
 
 // getService reads a service with all pages of its instances. The header is that of the first page,
 // so that a watch from there misses nothing.
-func (c *client) getService(ctx context.Context, name string) (*pb.GetServiceResponse, error) {
+func (c *Client) getService(ctx context.Context, name string) (*pb.GetServiceResponse, error) {
 	var whole *pb.GetServiceResponse
 	instances, err := pages(func(token string) ([]*pb.Instance, string, error) {
 		r, err := c.registry.GetService(ctx, &pb.GetServiceRequest{

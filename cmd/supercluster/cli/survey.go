@@ -20,15 +20,15 @@ import (
 // connection and a time limit of its own, so that one that hangs does not cost the other answers.
 func (a *App) surveyRegion(cmd *cobra.Command) *doctor.Survey {
 	s := &doctor.Survey{Now: time.Now()}
-	ask := func(server string, fn func(context.Context, *client) error) error {
+	ask := func(server string, fn func(context.Context, *Client) error) error {
 		one := *a
 		one.Err, one.flags.server = io.Discard, first(server, a.flags.server)
 		ctx, cancel := context.WithTimeout(cmd.Context(), a.flags.timeout)
 		defer cancel()
-		return one.connect(func(c *client) error { return fn(ctx, c) })
+		return one.connect(func(c *Client) error { return fn(ctx, c) })
 	}
 	var members *pb.ListMembersResponse
-	if err := ask("", func(ctx context.Context, c *client) (err error) {
+	if err := ask("", func(ctx context.Context, c *Client) (err error) {
 		if s.Status, err = c.cluster.GetStatus(ctx, &pb.GetStatusRequest{}); err == nil {
 			members, err = c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 		}
@@ -39,14 +39,14 @@ func (a *App) surveyRegion(cmd *cobra.Command) *doctor.Survey {
 	}
 	var calls sync.WaitGroup
 	calls.Go(func() {
-		s.FederationErr = ask("", func(ctx context.Context, c *client) (err error) {
+		s.FederationErr = ask("", func(ctx context.Context, c *Client) (err error) {
 			s.Federation, err = c.federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			return err
 		})
 	})
 	calls.Go(func() {
-		s.SchedulesErr = ask("", func(ctx context.Context, c *client) (err error) {
-			s.Schedules, err = pb.NewBackupServiceClient(c.pool).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
+		s.SchedulesErr = ask("", func(ctx context.Context, c *Client) (err error) {
+			s.Schedules, err = pb.NewBackupServiceClient(c.conn).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
 			return err
 		})
 	})
@@ -59,7 +59,7 @@ func (a *App) surveyRegion(cmd *cobra.Command) *doctor.Survey {
 		}
 		if m.GetAlive() {
 			calls.Go(func() {
-				n.Err = ask(m.GetNode().GetGrpcAddress(), func(ctx context.Context, c *client) error { return a.surveyNode(ctx, c, s.Status.GetRegionId(), n) })
+				n.Err = ask(m.GetNode().GetGrpcAddress(), func(ctx context.Context, c *Client) error { return a.surveyNode(ctx, c, s.Status.GetRegionId(), n) })
 			})
 		}
 	}
@@ -67,7 +67,7 @@ func (a *App) surveyRegion(cmd *cobra.Command) *doctor.Survey {
 	return s
 }
 
-func (a *App) surveyNode(ctx context.Context, c *client, regionID string, n *doctor.Node) error {
+func (a *App) surveyNode(ctx context.Context, c *Client, regionID string, n *doctor.Node) error {
 	status, err := c.cluster.GetStatus(ctx, &pb.GetStatusRequest{})
 	if err != nil {
 		return errors.New(errorText(err))

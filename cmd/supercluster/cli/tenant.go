@@ -45,7 +45,7 @@ func (a *App) tenantCreateCommand() *cobra.Command {
 	}
 	description, message := cmd.Flags().String("description", "", "free-form description"), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err
@@ -66,7 +66,7 @@ func (a *App) tenantListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List tenants", Example: "  supercluster tenant ls -o json", Args: args(0, 0)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			all, err := pages(func(token string) ([]*pb.Tenant, string, error) {
 				r, err := c.tenants.ListTenants(ctx, &pb.ListTenantsRequest{Read: c.read, PageSize: pageSize, PageToken: token})
 				return r.GetTenants(), r.GetNextPageToken(), err
@@ -91,7 +91,7 @@ func (a *App) tenantDeleteCommand() *cobra.Command {
 	}
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err
@@ -118,7 +118,7 @@ func (a *App) namespaceCreateCommand() *cobra.Command {
 	}
 	description, message := cmd.Flags().String("description", "", "free-form description"), messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err
@@ -140,7 +140,7 @@ func (a *App) namespaceListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List the namespaces of a tenant", Example: "  supercluster namespace ls -t shop", Args: args(0, 0)}
 	watch := watchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			all, err := pages(func(token string) ([]*pb.Namespace, string, error) {
 				r, err := c.tenants.ListNamespaces(ctx, &pb.ListNamespacesRequest{Read: c.read, Tenant: first(c.tenant, "default"), PageSize: pageSize, PageToken: token})
 				return r.GetNamespaces(), r.GetNextPageToken(), err
@@ -165,7 +165,7 @@ func (a *App) namespaceDeleteCommand() *cobra.Command {
 	}
 	message := messageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			options, err := c.write(ctx, *message)
 			if err != nil {
 				return err

@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 )
 
 // waitEvery is how often --wait asks.
@@ -49,7 +50,7 @@ conflict, or is not applied in time.`,
 		if *wait > 0 {
 			return a.waitApplied(cmd.Context(), req, *wait)
 		}
-		return a.poll(cmd, *watch, func(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			r, err := c.trafficStatus(ctx, req)
 			if err != nil {
 				return nil, err
@@ -61,7 +62,7 @@ conflict, or is not applied in time.`,
 }
 
 // trafficStatus asks for all pages.
-func (c *client) trafficStatus(ctx context.Context, req *pb.ListTrafficStatusRequest) (*pb.ListTrafficStatusResponse, error) {
+func (c *Client) trafficStatus(ctx context.Context, req *pb.ListTrafficStatusRequest) (*pb.ListTrafficStatusResponse, error) {
 	all := &pb.ListTrafficStatusResponse{}
 	req.Tenant, req.Namespace, req.PageSize = c.tenant, c.namespace, pageSize
 	var err error
@@ -76,8 +77,8 @@ func (c *client) trafficStatus(ctx context.Context, req *pb.ListTrafficStatusReq
 
 // waitApplied asks until nothing is pending, and prints the last answer.
 func (a *App) waitApplied(ctx context.Context, req *pb.ListTrafficStatusRequest, limit time.Duration) error {
-	return a.connect(func(c *client) error {
-		o, answered := outage{app: a, pool: c.pool}, false
+	return a.connect(func(c *Client) error {
+		o, answered := outage{app: a, c: c}, false
 		for end := time.Now().Add(limit); ; {
 			one, cancel := context.WithTimeout(ctx, a.flags.timeout)
 			r, err := c.trafficStatus(one, req)
@@ -92,7 +93,7 @@ func (a *App) waitApplied(ctx context.Context, req *pb.ListTrafficStatusRequest,
 			pending, err := waitingFor(r, req.GetName() != "")
 			if err == nil && pending != "" {
 				if time.Now().Before(end) {
-					if !sleep(ctx, min(waitEvery, time.Until(end))) {
+					if !retry.Sleep(ctx, min(waitEvery, time.Until(end))) {
 						return ctx.Err()
 					}
 					continue

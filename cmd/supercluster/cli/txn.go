@@ -57,7 +57,7 @@ func (a *App) txn(cmd *cobra.Command, request *pb.TxnRequest, message string) er
 	if err := cmp.Or(checkFilePlace(cmd, request.GetTenant(), request.GetNamespace()), agrees(cmd, requestFlag, request.GetOptions().GetRequestId())); err != nil {
 		return err
 	}
-	return a.call(cmd, func(ctx context.Context, c *client) error {
+	return a.call(cmd, func(ctx context.Context, c *Client) error {
 		if id := request.GetOptions().GetRequestId(); id != "" && !c.request.given {
 			c.request = writeID{id: id, given: true}
 		}

@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 	"supercluster/region/roster"
 )
 
@@ -28,8 +29,8 @@ func (a *App) upgradeFinishCommand() *cobra.Command {
 	}
 	without := cmd.Flags().StringSlice("without", nil, "dead node whose version is ignored, so that it can be replaced")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
-			resp, err := pb.NewMemberServiceClient(c.pool).FinishUpgrade(ctx, &pb.FinishUpgradeRequest{Without: *without})
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
+			resp, err := pb.NewMemberServiceClient(c.conn).FinishUpgrade(ctx, &pb.FinishUpgradeRequest{Without: *without})
 			if err != nil {
 				return err
 			}
@@ -82,7 +83,7 @@ procedure.`,
 			v, err := a.checkUpgrade(cmd, strings.Join(args, ""), cmp.Or(*to, a.Version))
 			// A server that starts may reset a connection, which looks like a failed handshake.
 			final := v.OK || fault.Is(err, fault.Invalid) || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Denied)
-			if !final && time.Now().Before(until) && sleep(cmd.Context(), memberPause) {
+			if !final && time.Now().Before(until) && retry.Sleep(cmd.Context(), memberPause) {
 				continue
 			}
 			if err != nil {
@@ -117,7 +118,7 @@ func (a *App) printVerdict(v *upgradeVerdict) error {
 
 func (a *App) checkUpgrade(cmd *cobra.Command, node, version string) (v upgradeVerdict, err error) {
 	var members []*pb.Member
-	if err := a.call(cmd, func(ctx context.Context, c *client) error {
+	if err := a.call(cmd, func(ctx context.Context, c *Client) error {
 		list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 		members = list.GetMembers()
 		return err
@@ -132,7 +133,7 @@ func (a *App) checkUpgrade(cmd *cobra.Command, node, version string) (v upgradeV
 	for _, s := range a.statuses(cmd.Context(), members) {
 		newest = max(newest, s.GetAppliedIndex())
 	}
-	sleep(cmd.Context(), memberPause)
+	retry.Sleep(cmd.Context(), memberPause)
 	manual, possible := false, uint32(0)
 	for i, s := range a.statuses(cmd.Context(), members) {
 		m := members[i]
@@ -156,7 +157,7 @@ func (a *App) statuses(ctx context.Context, members []*pb.Member) []*pb.GetStatu
 	for i, m := range members {
 		if n := m.GetNode(); m.GetAlive() && n.GetGrpcAddress() != "" {
 			asked.Go(func() {
-				_ = a.atServers(n.GetGrpcAddress()).connect(func(c *client) error {
+				_ = a.atServers(n.GetGrpcAddress()).connect(func(c *Client) error {
 					s, err := c.cluster.GetStatus(ctx, &pb.GetStatusRequest{})
 					if s.GetNode() == n.GetName() {
 						all[i] = s

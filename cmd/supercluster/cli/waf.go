@@ -72,7 +72,7 @@ func (a *App) runFirewall(cmd *cobra.Command, f *firewall) error {
 	if err != nil {
 		return err
 	}
-	return a.connect(func(c *client) error {
+	return a.connect(func(c *Client) error {
 		reporter := waf.NewReporter(c.reportFindings)
 		server, err := waf.New(waf.Config{
 			Files: files, AtOnce: f.atOnce, Log: t.Log(), Meter: t.Meter("waf"),
@@ -146,7 +146,7 @@ func (a *App) ruleSets(paths map[string]string) (map[string]*rules.Set, error) {
 	return all, nil
 }
 
-func (c *client) reportFindings(ctx context.Context, events []*pb.FirewallEvent) error {
+func (c *Client) reportFindings(ctx context.Context, events []*pb.FirewallEvent) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, err := c.firewall.ReportFirewallEvents(ctx, &pb.ReportFirewallEventsRequest{Events: events})
@@ -175,7 +175,7 @@ func (a *App) wafEventsCommand() *cobra.Command {
 	f.BoolVar(&req.Refused, "refused", false, "show only blocked requests")
 	f.Uint32Var(&req.Limit, "limit", 0, "maximum number of events, up to 1000 (default 100)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			req.Tenant, req.Namespace = c.tenant, c.namespace
 			r, err := c.firewall.ListFirewallEvents(ctx, req)
 			if err != nil {

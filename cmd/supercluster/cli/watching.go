@@ -14,14 +14,16 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/client"
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 )
 
 // pollEvery is how often --watch asks for what has no events.
 const pollEvery = time.Second
 
 // view is what an `ls` or `get` shows. It gives the header of the answer; nil of what has no events.
-type view func(ctx context.Context, c *client) (*pb.ReadHeader, error)
+type view func(ctx context.Context, c *Client) (*pb.ReadHeader, error)
 
 // watchFlag adds --watch to a command.
 func watchFlag(cmd *cobra.Command) *bool {
@@ -31,12 +33,12 @@ func watchFlag(cmd *cobra.Command) *bool {
 // show shows a view once, or with watch again whenever records of its kind change.
 func (a *App) show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, v view) error {
 	if !watch {
-		return a.call(cmd, func(ctx context.Context, c *client) error {
+		return a.call(cmd, func(ctx context.Context, c *Client) error {
 			_, err := v(ctx, c)
 			return err
 		})
 	}
-	return a.connect(func(c *client) error {
+	return a.connect(func(c *Client) error {
 		ctx, r := cmd.Context(), a.redrawAtChanges(v)
 		return r.repeat(ctx, c, func(at *pb.ReadHeader, o *outage) error {
 			request := &pb.WatchRequest{
@@ -46,7 +48,7 @@ func (a *App) show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, 
 			if a.readsAway() {
 				request.FromRevision, request.FromIncarnation = 0, 0 // the answer may have the revision of another region
 			}
-			return followOnce(ctx, c, request, func(metadata.MD) error {
+			return c.conn.WatchOnce(ctx, request, func(metadata.MD) error {
 				if o.over(); request.GetFromRevision() == 0 {
 					return r.catchUp(ctx, c, 0)
 				}
@@ -74,11 +76,11 @@ func (a *App) poll(cmd *cobra.Command, watch bool, v view) error {
 	if !watch {
 		return a.show(cmd, false, 0, "", v)
 	}
-	return a.connect(func(c *client) error {
+	return a.connect(func(c *Client) error {
 		r := &redraw{app: a, view: v}
 		return r.repeat(cmd.Context(), c, func(_ *pb.ReadHeader, o *outage) error {
 			o.over()
-			sleep(cmd.Context(), pollEvery)
+			retry.Sleep(cmd.Context(), pollEvery)
 			return nil
 		})
 	})
@@ -86,8 +88,8 @@ func (a *App) poll(cmd *cobra.Command, watch bool, v view) error {
 
 // repeat draws the view and calls between, again and again until ctx ends. After the first success
 // it outlasts servers that are away, history that is gone and the deletion of what is shown.
-func (r *redraw) repeat(ctx context.Context, c *client, between func(*pb.ReadHeader, *outage) error) error {
-	o := &outage{app: r.app, pool: c.pool}
+func (r *redraw) repeat(ctx context.Context, c *Client, between func(*pb.ReadHeader, *outage) error) error {
+	o := &outage{app: r.app, c: c}
 	for ctx.Err() == nil {
 		at, err := r.draw(ctx, c)
 		if err == nil {
@@ -100,7 +102,7 @@ func (r *redraw) repeat(ctx context.Context, c *client, between func(*pb.ReadHea
 			return err
 		case kind == fault.NotFound:
 			r.gone = true
-		case kind != fault.Compacted && kind != fault.FutureRevision && !temporary(err):
+		case kind != fault.Compacted && kind != fault.FutureRevision && !client.Temporary(err):
 			return err
 		}
 		if err := o.wait(ctx, err); err != nil {
@@ -132,19 +134,19 @@ var agesShown = regexp.MustCompile(`"?age"?: "?[0-9.]+s"?`)
 
 // catchUp draws until the answer shows a revision: an event may arrive before the view that lists are answered
 // from, and another server may be behind.
-func (r *redraw) catchUp(ctx context.Context, c *client, want uint64) error {
+func (r *redraw) catchUp(ctx context.Context, c *Client, want uint64) error {
 	for pause := 5 * time.Millisecond; ; pause = min(2*pause, pollEvery) {
 		got, err := r.draw(ctx, c)
 		if err != nil || got.GetRevision() >= want {
 			return err
 		}
-		if !sleep(ctx, pause) {
+		if !retry.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 	}
 }
 
-func (r *redraw) draw(ctx context.Context, c *client) (*pb.ReadHeader, error) {
+func (r *redraw) draw(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.app.flags.timeout)
 	defer cancel()
 	out, errOut := r.app.Out, r.app.Err
@@ -194,7 +196,7 @@ func (a *App) watchCommand(use, short, example string, kinds []pb.Kind, match fu
 		wanted := func(e *pb.Event) bool {
 			return slices.Contains(kinds, e.GetKind()) && (arg == "" || match(e.GetName(), arg))
 		}
-		return a.connect(func(c *client) error {
+		return a.connect(func(c *Client) error {
 			request := &pb.WatchRequest{Tenant: c.tenant, Namespace: c.namespace, Prefix: arg, FromRevision: *from, FromIncarnation: *incarnation}
 			if len(kinds) == 1 {
 				request.Kind = kinds[0]
@@ -213,7 +215,7 @@ func (a *App) watchCommand(use, short, example string, kinds []pb.Kind, match fu
 }
 
 // warnNoService warns of a watch for a service that does not exist. It may be registered later.
-func (a *App) warnNoService(ctx context.Context, c *client, name string) {
+func (a *App) warnNoService(ctx context.Context, c *Client, name string) {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
 	service, _, _ := strings.Cut(name, "/")

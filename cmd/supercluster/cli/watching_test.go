@@ -51,7 +51,7 @@ func TestRedraw_Ages(t *testing.T) {
 		a := &App{Out: &out}
 		a.flags.output, a.flags.timeout = tt.output, time.Second
 		age, revision, drawn := time.Duration(0), uint64(7), 0
-		r := a.redrawAtChanges(func(context.Context, *client) (*pb.ReadHeader, error) {
+		r := a.redrawAtChanges(func(context.Context, *Client) (*pb.ReadHeader, error) {
 			age += time.Second
 			if tt.output == outputTable {
 				_, err := fmt.Fprintf(a.Out, "age: %v\n", age)

@@ -1,0 +1,151 @@
+package client
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
+
+	"supercluster/internal/fault"
+	"supercluster/internal/retry"
+)
+
+const (
+	// maxResponse is the size limit of a response. Pagination keeps lists far below it, but a
+	// transaction may read 128 values.
+	maxResponse = 160 << 20
+
+	defaultConnectTimeout = 2 * time.Second
+
+	// Keepalive pings detect a server that stops responding during a stream. Servers allow one
+	// ping every 5 s.
+	pingInterval, pingTimeout = 10 * time.Second, 5 * time.Second
+)
+
+// Config configures a [Client]. Only Servers is required.
+type Config struct {
+	// Servers are the gRPC addresses (host:port) of servers of one region, in the order in which
+	// they are tried.
+	Servers []string
+	// TLS enables TLS. If it is nil, connections are not encrypted.
+	TLS *tls.Config
+	// UserAgent identifies the program to the servers.
+	UserAgent string
+	// ConnectTimeout is how long a server has to accept a connection, including the TLS handshake,
+	// before the next server is tried. The default is 2 s.
+	ConnectTimeout time.Duration
+	// NoForward makes servers reject a unary call that they would forward to another region.
+	NoForward bool
+	// OnRetry, if set, is called with the last error from a server when a call has been retried for
+	// more than a second. It runs at most once per call, on the goroutine of that call.
+	OnRetry func(err error)
+	// Hints are added to connection errors.
+	Hints Hints
+}
+
+// Hints tell the user of a program how to fix a connection error, for example which flag to set.
+// Every field is optional.
+type Hints struct {
+	// TLS is for a failed handshake and for a missing client certificate.
+	TLS string
+	// Plaintext is for a server that does not accept gRPC without TLS.
+	Plaintext string
+	// Unreachable is for an address that cannot be dialed.
+	Unreachable string
+	// Unresponsive is for a connection attempt that timed out.
+	Unresponsive string
+	// Timeout is for a call that was sent and exceeded its deadline.
+	Timeout string
+	// Unsupported is for a server that is too old for a method.
+	Unsupported string
+}
+
+// Client holds a connection to each server of a region. All calls go to the current server, and a
+// retryable failure makes the next server current.
+type Client struct {
+	config Config
+	conns  []*grpc.ClientConn
+	// current is the index of the current server.
+	current atomic.Int64
+	// accepted is set after the first successful response. From then on, a closed connection does
+	// not mean that the server requires a client certificate.
+	accepted atomic.Bool
+}
+
+var _ grpc.ClientConnInterface = (*Client)(nil)
+
+// New returns a client. It does not connect before the first call. The caller must call Close.
+func New(config Config) (*Client, error) {
+	if len(config.Servers) == 0 {
+		return nil, fault.Field("Servers", "must contain at least one address")
+	}
+	config.Servers = slices.Clone(config.Servers)
+	c := &Client{config: config}
+	for _, server := range config.Servers {
+		conn, err := newConn(server, &config)
+		if err != nil {
+			_ = c.Close() // nothing is connected yet
+			return nil, err
+		}
+		c.conns = append(c.conns, conn)
+	}
+	return c, nil
+}
+
+func newConn(server string, config *Config) (*grpc.ClientConn, error) {
+	if _, _, err := net.SplitHostPort(server); err != nil {
+		return nil, fault.New(fault.Invalid, "server %q is not host:port", server)
+	}
+	creds := insecure.NewCredentials()
+	if config.TLS != nil {
+		creds = credentials.NewTLS(config.TLS)
+	}
+	conn, err := grpc.NewClient("passthrough:///"+server,
+		grpc.WithTransportCredentials(creds),
+		grpc.WithDisableServiceConfig(),
+		grpc.WithUserAgent(config.UserAgent),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: retry.FirstPause, Multiplier: 1.5, MaxDelay: retry.MaxPause},
+			MinConnectTimeout: cmp.Or(config.ConnectTimeout, defaultConnectTimeout),
+		}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: pingTimeout}))
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, err, "cannot use server %q", server)
+	}
+	return conn, nil
+}
+
+// Close closes all connections, which ends the calls and streams in flight.
+func (c *Client) Close() error {
+	var errs []error
+	for _, conn := range c.conns {
+		errs = append(errs, conn.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// Server returns the address of the current server.
+func (c *Client) Server() string { return c.config.Servers[c.index()] }
+
+// Next makes the next server current. Call it before reopening a stream that failed.
+func (c *Client) Next() { c.advance(c.index()) }
+
+func (c *Client) index() int { return int(c.current.Load()) }
+
+// advance returns the server after one that failed, and makes it current unless a concurrent call
+// has already left the failed server.
+func (c *Client) advance(failed int) int {
+	next := (failed + 1) % len(c.conns)
+	c.current.CompareAndSwap(int64(failed), int64(next))
+	return next
+}

@@ -1,0 +1,129 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+// leaderCheckInterval is how often an idle watch checks that its server has a leader, and
+// leaderCheckTimeout limits one check. A server without a leader keeps the stream open but has
+// nothing to send.
+const leaderCheckInterval, leaderCheckTimeout = 2 * time.Second, 2 * time.Second
+
+// NewStream implements grpc.ClientConnInterface. It tries each server once, starting with the
+// current one. The stream itself returns plain gRPC errors: see [Client.StreamError].
+func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	s, err := c.open(ctx, desc, method, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// StreamError converts an error of a stream on the current server to the form that unary calls
+// return.
+func (c *Client) StreamError(err error) error { return c.convert(c.index(), err, false) }
+
+// stream is a stream on the server with the index at.
+type stream struct {
+	grpc.ClientStream
+	client *Client
+	at     int
+}
+
+func (c *Client) open(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (*stream, error) {
+	for at, failures := c.index(), 1; ; failures++ {
+		s, err := c.conns[at].NewStream(ctx, desc, method, opts...)
+		if err == nil {
+			return &stream{ClientStream: s, client: c, at: at}, nil
+		}
+		err = c.convert(at, err, false)
+		if at = c.advance(at); failures >= len(c.conns) || ctx.Err() != nil {
+			return nil, err
+		}
+	}
+}
+
+// RecvMsg implements grpc.ClientStream.
+func (s *stream) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if err == nil {
+		s.client.accepted.Store(true)
+	}
+	return err
+}
+
+// fail converts an error of the stream and makes its server current, so that Next leaves that
+// server even if unary calls have moved on in the meantime.
+func (s *stream) fail(err error) error {
+	s.client.current.Store(int64(s.at))
+	return s.client.convert(s.at, err, false)
+}
+
+// WatchOnce opens one watch stream and calls handle with each response. It calls opened, if that is
+// not nil, with the response header when the server has accepted the watch. It returns when ctx
+// ends, the stream fails or a callback returns an error, and never returns nil.
+//
+// WatchOnce advances the position in request after each response. If the error is [Temporary],
+// pause, call [Client.Next] and call WatchOnce with the same request to resume. With several
+// servers, it also requests progress responses, and fails if its server has no leader.
+func (c *Client) WatchOnce(
+	ctx context.Context, request *pb.WatchRequest, opened func(header metadata.MD) error, handle func(*pb.WatchResponse) error,
+) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if len(c.conns) > 1 {
+		request.Progress = durationpb.New(leaderCheckInterval)
+	}
+	s, err := c.open(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.WatchService_Watch_FullMethodName)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(s.SendMsg(request), s.CloseSend()); err != nil {
+		return s.fail(err)
+	}
+	if header, _ := s.Header(); header != nil && opened != nil { // without a header, RecvMsg returns the error
+		if err := opened(header); err != nil {
+			return err
+		}
+	}
+	for {
+		w := &pb.WatchResponse{}
+		if err := s.RecvMsg(w); errors.Is(err, io.EOF) {
+			return fault.New(fault.Unavailable, "the server closed the stream")
+		} else if err != nil {
+			return s.fail(err)
+		}
+		if err := handle(w); err != nil {
+			return err
+		}
+		if w.GetRevision() > 0 {
+			request.FromRevision, request.FromIncarnation = w.GetRevision()+1, w.GetIncarnation()
+		}
+		if w.GetProgress() && len(c.conns) > 1 && c.leaderless(ctx, s.at) {
+			c.current.Store(int64(s.at))
+			return fault.New(fault.Unavailable, "%s has no leader", c.config.Servers[s.at])
+		}
+	}
+}
+
+// leaderless reports whether the health check of a server shows that it has no leader.
+func (c *Client) leaderless(ctx context.Context, at int) bool {
+	ctx, cancel := context.WithTimeout(ctx, leaderCheckTimeout)
+	defer cancel()
+	r, _ := grpc_health_v1.NewHealthClient(c.conns[at]).Check(ctx, &grpc_health_v1.HealthCheckRequest{
+		Service: pb.ConfigService_ServiceDesc.ServiceName,
+	})
+	return r.GetStatus() == grpc_health_v1.HealthCheckResponse_NOT_SERVING
+}
