@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/federation/link"
-	"supercluster/federation/local"
 	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // becomePeer is how long a connected region may be missing among the peers. A handshake can succeed just before its certificates lose their trust, after the
@@ -24,7 +24,7 @@ func (f *Federation) accept(ctx context.Context, c *link.Conn) error {
 	f.uplinks.Retry(c.Peer().Region) // the peer is reachable and trusts this region, so the own link need not wait
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		if local.Pause(ctx, becomePeer) && f.peers.Find(c.Peer().Region) == nil {
+		if lifecycle.Sleep(ctx, becomePeer) && f.peers.Find(c.Peer().Region) == nil {
 			return fault.New(fault.Denied, "the region is no longer a peer")
 		}
 		return nil

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/federation/channels"
-	"supercluster/federation/local"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // lead runs term each time this node becomes the leader, until ctx ends.
@@ -75,7 +75,7 @@ func (f *Federation) duties(ctx context.Context) error {
 		case err == nil:
 			said = ""
 		}
-		if !local.Pause(ctx, f.here.Tuning.DutyEvery) {
+		if !lifecycle.Sleep(ctx, f.here.Tuning.DutyEvery) {
 			return nil
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -119,14 +120,7 @@ func (p *partialHosts) pause(ctx context.Context) bool {
 	p.mu.Lock()
 	wait := time.Until(p.next)
 	p.mu.Unlock()
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return lifecycle.Sleep(ctx, wait)
 }
 
 func (p *partialHosts) store(h partialHost) {

@@ -3,6 +3,8 @@ package xds
 import (
 	"context"
 	"time"
+
+	"supercluster/internal/lifecycle"
 )
 
 // The cost of publishing a change grows with the number of instances of its service, since clients get them as one
@@ -27,14 +29,7 @@ func pauseAfter(worked time.Duration) time.Duration {
 
 // pause waits for the pause after a step, or until ctx ends.
 func pause(ctx context.Context, worked time.Duration) {
-	d := pauseAfter(worked)
-	if d == 0 {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
+	if d := pauseAfter(worked); d != 0 {
+		lifecycle.Sleep(ctx, d)
 	}
 }

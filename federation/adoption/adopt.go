@@ -10,6 +10,7 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -90,7 +91,7 @@ func (a *Adopter) Adopt(ctx context.Context, o Order) (done *pb.AdoptResponse, e
 		if done != nil || err != nil && (!fault.Is(err, fault.Conflict) || time.Since(began) > patience) {
 			return done, err
 		}
-		if !local.Pause(ctx, poll) {
+		if !lifecycle.Sleep(ctx, poll) {
 			return nil, fault.New(fault.Deadline, "the adoption has not finished yet").WithHint("repeat the command to keep waiting")
 		}
 	}

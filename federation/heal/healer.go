@@ -19,6 +19,7 @@ import (
 	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -59,7 +60,7 @@ func (f *Healer) Begun(ctx context.Context) bool {
 			return true
 		}
 		f.here.Log.Debug("cannot read the starting revision of this process yet", "error", err)
-		if !local.Pause(ctx, firstWait) {
+		if !lifecycle.Sleep(ctx, firstWait) {
 			return false
 		}
 	}
@@ -164,7 +165,7 @@ func (f *Healer) survey(ctx context.Context) (found map[uint32][]source, silent 
 		}
 		waited := time.Since(began)
 		enough := answered > 0 && waited > f.here.Tuning.HealWithin/3 && f.proven(found)
-		if answered == len(peers) && f.proven(found) || enough || waited > f.here.Tuning.HealWithin || !local.Pause(ctx, wait) {
+		if answered == len(peers) && f.proven(found) || enough || waited > f.here.Tuning.HealWithin || !lifecycle.Sleep(ctx, wait) {
 			for _, all := range found {
 				slices.SortStableFunc(all, func(a, b source) int {
 					if a.at.After(b.at) {
@@ -215,7 +216,7 @@ func (h *healing) bringBack(ctx context.Context, left []record.Channel) error {
 	for wait := firstWait; ; wait = min(2*wait, time.Second) {
 		last := time.Since(began) > h.f.here.Tuning.HealWithin
 		failed, had, err := h.round(ctx, left, last)
-		if err != nil || !had || last || !local.Pause(ctx, wait) {
+		if err != nil || !had || last || !lifecycle.Sleep(ctx, wait) {
 			return errors.Join(err, ctx.Err())
 		}
 		left = failed

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/federation/local"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -76,7 +76,7 @@ func (p *puller) propose(ctx context.Context, op *record.Op, m *feed.Message) er
 			return err
 		}
 		if bulk {
-			local.Pause(ctx, yield(time.Since(began), p.all.here.Store.Busy()))
+			lifecycle.Sleep(ctx, yield(time.Since(began), p.all.here.Store.Busy()))
 		}
 		p.all.metrics.imported(op)
 	}

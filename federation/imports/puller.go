@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/federation/local"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/state"
 )
 
@@ -91,7 +91,7 @@ func (p *puller) run(ctx context.Context) error {
 		if time.Since(began) > lastPullWait {
 			wait = firstPullWait
 		}
-		if !local.Pause(ctx, wait) {
+		if !lifecycle.Sleep(ctx, wait) {
 			break
 		}
 		wait = min(2*wait, lastPullWait)

@@ -7,8 +7,8 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
-	"supercluster/federation/local"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // importStream receives all channels of one class from a peer, over one stream and further substreams.
@@ -96,7 +96,7 @@ func (in *importStream) deliver(raw link.Message) error {
 
 // watch ends the connection when a message was lost together with its substream.
 func (in *importStream) watch(ctx context.Context) error {
-	for local.Pause(ctx, gapWithin/3) {
+	for lifecycle.Sleep(ctx, gapWithin/3) {
 		if in.order.stuck(time.Now()) {
 			return fault.New(fault.Unavailable, "a substream of the %s stream was lost, along with its messages", in.class)
 		}

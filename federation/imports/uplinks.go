@@ -12,6 +12,7 @@ import (
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -134,7 +135,7 @@ const (
 func (l *Uplinks) beEager(ctx context.Context, kept *link.Link) {
 	for {
 		_, changed := l.peers.List()
-		for began := time.Now(); time.Since(began) < eagerFor && local.Pause(ctx, eagerEvery); {
+		for began := time.Now(); time.Since(began) < eagerFor && lifecycle.Sleep(ctx, eagerEvery); {
 			if kept.Status().State == link.Refused {
 				kept.Retry()
 			}

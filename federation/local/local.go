@@ -132,18 +132,6 @@ func (g *Region) Positions() (at record.Positions, err error) {
 // TooLate reports whether an operation was refused because the rows had changed after it was made. Often another node has done the same already.
 func TooLate(err error) bool { return fault.KindOf(err) == fault.Conflict }
 
-// Pause waits for a duration. It returns false if ctx ends before.
-func Pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // Encode encodes a message deterministically, so that equal messages can be recognized by their bytes.
 func Encode(m proto.Message) ([]byte, error) {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/federation/local"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -146,7 +146,7 @@ func (t *Tracker) noteSeen(r state.Reader, here uint64) error {
 
 // keepSeen calls noteSeen periodically until ctx ends.
 func (t *Tracker) keepSeen(ctx context.Context) error {
-	for local.Pause(ctx, seenEvery) {
+	for lifecycle.Sleep(ctx, seenEvery) {
 		_ = t.here.Read(func(r state.Reader) error { // fails while the store is not open; the next round tries again
 			at, err := state.PositionsOf(r)
 			if err != nil {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/federation/local"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -106,7 +106,7 @@ func (r *ageReader) number() uint64 {
 
 // learn fetches ages periodically while another node leads.
 func (t *Tracker) learn(ctx context.Context) error {
-	for local.Pause(ctx, learnEvery) {
+	for lifecycle.Sleep(ctx, learnEvery) {
 		leader := t.here.Store.Leader()
 		if leader == "" || leader == t.here.Node {
 			continue

@@ -12,6 +12,7 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // Periods and timeouts of probes and of calls on the link. A probe takes two round trips, which must fit into probeWithin for the farthest region.
@@ -33,7 +34,7 @@ func (r *Monitor) probe(ctx context.Context, id [16]byte) {
 		if p := r.cfg.Peers.Find(id); p != nil {
 			r.probeOnce(ctx, id, turn(p.Doc.GetProbeAddresses(), n))
 		}
-		if !local.Pause(ctx, jittered(probeEvery)-time.Since(began)) {
+		if !lifecycle.Sleep(ctx, jittered(probeEvery)-time.Since(began)) {
 			return
 		}
 	}
@@ -109,7 +110,7 @@ func (r *Monitor) note(do func()) {
 func (r *Monitor) ask(ctx context.Context, id [16]byte) {
 	for {
 		r.askOnce(ctx, id)
-		if !local.Pause(ctx, jittered(askEvery)) {
+		if !lifecycle.Sleep(ctx, jittered(askEvery)) {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/archive"
 )
 
@@ -106,7 +107,7 @@ func (w *worker) repeat(ctx context.Context, t task, do step, due func(progress,
 			last = time.Now()
 			w.insist(ctx, t, do)
 		}
-		pause(ctx, tick)
+		lifecycle.Sleep(ctx, tick)
 	}
 }
 
@@ -122,7 +123,7 @@ func (w *worker) insist(ctx context.Context, t task, do step) {
 			w.log.Error("scheduled backup failed; retrying", "error", err)
 		}
 		w.update(func(p *progress) { p.problems[t] = err.Error() })
-		pause(ctx, wait)
+		lifecycle.Sleep(ctx, wait)
 	}
 }
 
@@ -151,12 +152,5 @@ func (w *worker) flush(ctx context.Context) {
 	defer cancel()
 	if err := w.try(ctx, w.addChanges); err != nil {
 		w.log.Warn("the latest changes were not backed up; the next leader will back them up", "error", err)
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
