@@ -14,12 +14,13 @@ import (
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
 // MethodForward is the method of the node channel by which a node has the leader forward a call, since only the leader has links.
-const MethodForward uint8 = 4
+const MethodForward = noderpc.Forward
 
 // ForwardedCall is a call of a client in one region (the origin) about a record that has its home in another. It is forwarded once: a region that is not the
 // home refuses it.

@@ -9,13 +9,14 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 )
 
 // Only the leader imports channels and so learns their ages. The other nodes fetch the ages from it.
 
-// MethodAges is the method of the node channel for that.
-const MethodAges uint8 = 6
+// MethodAges is the node channel method that fetches the ages from the leader.
+const MethodAges = noderpc.Ages
 
 // learnEvery is the pause between two such questions.
 const learnEvery = 500 * time.Millisecond

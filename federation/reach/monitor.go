@@ -11,11 +11,12 @@ import (
 	"supercluster/federation/peering"
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
+	"supercluster/region/noderpc"
 	"supercluster/registry/plan"
 )
 
 // MethodReach is the method of the node channel by which the leader sends its state to the other nodes, so that all of them plan endpoints alike.
-const MethodReach uint8 = 8
+const MethodReach = noderpc.Reach
 
 // spreadEvery is how often the leader does so without a change.
 const spreadEvery = 500 * time.Millisecond

@@ -14,13 +14,15 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/archive"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 )
 
-// Methods of the node channel. The composition root gives HandleSees and HandleStatus to Region.Handle under them.
+// Methods of the node channel. The composition root registers HandleSees and HandleStatus
+// for them with Region.Handle.
 const (
-	MethodSees   uint8 = 26
-	MethodStatus uint8 = 27
+	MethodSees   = noderpc.BackupVisible
+	MethodStatus = noderpc.ScheduleStatus
 )
 
 // askLimit bounds a question to another node, probeLimit one to an archive on behalf of a caller.

@@ -8,31 +8,20 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/region/noderpc"
 )
 
-// Methods of the node channel. Their numbers are sent, so they are never reused. All are listed here, also those for which the package that
-// answers them has a constant of its own.
+// Methods of the node channel that this package and package region handle. Package noderpc lists
+// and describes all methods.
 const (
-	MethodLiveness    uint8 = 1
-	MethodHeartbeats  uint8 = 2  // cmd/supercluster: TTL heartbeats to the node that owns a check
-	MethodProxies     uint8 = 3  // api/server: the list of connected proxies
-	MethodForward     uint8 = 4  // federation: a call for another region, to the node that leads
-	MethodHold        uint8 = 5  // region: hold writes for a moment, the leader is about to hand over
-	MethodAges        uint8 = 6  // federation: the age of what is imported from other regions
-	MethodAsk         uint8 = 7  // api/server: a call about other regions, to the node that leads
-	MethodReach       uint8 = 8  // federation: which regions the leader reaches
-	MethodCertificate uint8 = 9  // api/server: when the certificate of the node expires
-	MethodLevel       uint8 = 10 // region: the feature level of the node's version, a uvarint
-	MethodTraffic     uint8 = 11 // api/server: what the node's Envoys handle
-	MethodApplied     uint8 = 12 // api/server: how many of the node's proxies have some records
-	MethodFirewall    uint8 = 13 // api/server: what firewalls told the node
-	MethodPreview     uint8 = 14 // api/server: what records would change for the node's proxies
-	MethodCounters    uint8 = 15 // limits: tokens and connections, to the node that owns their key
-	MethodReport      uint8 = 20 // region: whether the node is up to date, and may vote
-	MethodChange      uint8 = 21 // region: a change of members or of the feature level, to the node that leads
-	MethodJoin        uint8 = 22 // region, of guests: use a join token
-	MethodRoster      uint8 = 23 // region, of guests: the list of members
-	MethodStarted     uint8 = 24 // region: the node has caught up, and tells its history
+	MethodLiveness = noderpc.Liveness
+	MethodHold     = noderpc.Hold
+	MethodLevel    = noderpc.Level
+	MethodReport   = noderpc.Report
+	MethodChange   = noderpc.Change
+	MethodJoin     = noderpc.Join
+	MethodRoster   = noderpc.Roster
+	MethodStarted  = noderpc.Started
 )
 
 const (

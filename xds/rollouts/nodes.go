@@ -9,15 +9,17 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/canary"
 )
 
-// Methods of the node channel. The composition root gives HandleSample and HandleStatus to Region.Handle under them.
+// Methods of the node channel. The composition root registers HandleSample and HandleStatus
+// for them with Region.Handle.
 const (
-	MethodSample uint8 = 16
-	MethodStatus uint8 = 17
+	MethodSample = noderpc.RolloutSample
+	MethodStatus = noderpc.RolloutStatus
 )
 
 // ask asks a node about a rollout.

@@ -1,0 +1,35 @@
+// Package noderpc lists the method numbers of the node channel, the RPC channel between the nodes
+// of a region (region/wire).
+//
+// It contains only constants, so packages that cannot import region/wire can use it. The numbers
+// are sent between nodes of different versions: never change or reuse a number. A test in
+// internal/dev/lint rejects duplicates and numbers that are declared in any other package.
+package noderpc
+
+// Methods of the node channel. Each comment starts with the component that handles the method.
+const (
+	Liveness       uint8 = 1  // wire: check that the node is alive
+	Heartbeats     uint8 = 2  // health: deliver TTL heartbeats to the node that owns their checks
+	Proxies        uint8 = 3  // API: list the node's connected proxies
+	Forward        uint8 = 4  // federation: have the leader forward a call to another region
+	Hold           uint8 = 5  // region: pause writes briefly before a leadership transfer
+	Ages           uint8 = 6  // federation: get the age of imported data from the leader
+	Ask            uint8 = 7  // API: have the leader handle a request about other regions
+	Reach          uint8 = 8  // federation: deliver the leader's view of which regions are reachable
+	Certificate    uint8 = 9  // API: get the expiry time of the node's certificate
+	Level          uint8 = 10 // region: get the feature level of the node's version, as a uvarint
+	Traffic        uint8 = 11 // API: get the traffic metrics of the node's proxies
+	Applied        uint8 = 12 // API: count the node's proxies that have applied some records
+	Firewall       uint8 = 13 // API: get the WAF events that were reported to the node
+	Preview        uint8 = 14 // API: preview the effect of some records on the node's proxies
+	Counters       uint8 = 15 // limits: count tokens and connections on the node that owns their key
+	RolloutSample  uint8 = 16 // rollouts: sample the node's proxies for a rollout
+	RolloutStatus  uint8 = 17 // rollouts: get the status of rollouts from the leader
+	Report         uint8 = 20 // region: check whether the node is up to date and can vote
+	Change         uint8 = 21 // region: have the leader change the members or the feature level
+	Join           uint8 = 22 // region: redeem a join token; open to non-members
+	Roster         uint8 = 23 // region: list the members; open to non-members
+	Started        uint8 = 24 // region: announce that a node has caught up, with its history
+	BackupVisible  uint8 = 26 // schedule: check that the node can read a backup file
+	ScheduleStatus uint8 = 27 // schedule: get the status of backup schedules from the leader
+)
