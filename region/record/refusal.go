@@ -36,7 +36,7 @@ func (r *Result) Fault(op *Op) error {
 		kind = fault.Conflict
 	}
 	if r.Detail != "" {
-		text = r.Detail
+		text = detailReplacer.Replace(r.Detail)
 	}
 	return fault.New(kind, "%s", text).WithRevision(r.Revision)
 }

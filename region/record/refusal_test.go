@@ -38,3 +38,19 @@ func TestResult_EveryStatusHasAKind(t *testing.T) {
 		t.Errorf("an unknown status: %v", err)
 	}
 }
+
+func TestResult_FaultRewordsTheDetail(t *testing.T) {
+	for _, tt := range []struct{ detail, want string }{
+		{`namespace "default" lives as long as its tenant`, `namespace "default" can only be deleted together with its tenant`},
+		{
+			"the region runs on restored data and heals from its peers (why); try again in a while",
+			"the region is running on restored data and is healing from its peers (why); try again later",
+		},
+		{"there is no lease 7", "there is no lease 7"},
+	} {
+		r := record.Result{Status: record.StatusDenied, Detail: tt.detail}
+		if err := r.Fault(&record.Op{}); err == nil || err.Error() != tt.want || r.Detail != tt.detail {
+			t.Errorf("got error %v and detail %q, want %q and an unchanged detail", err, r.Detail, tt.want)
+		}
+	}
+}
