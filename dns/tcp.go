@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"supercluster/internal/lifecycle"
 )
 
 // Limits of TCP connections, in total and for one source.
@@ -41,7 +43,7 @@ func (t *tcpServer) serve(ctx context.Context) error {
 				return nil
 			}
 			t.log.Warn("dns: cannot accept a TCP connection", "error", err)
-			pause(ctx, 10*time.Millisecond)
+			lifecycle.Sleep(ctx, 10*time.Millisecond)
 			continue
 		}
 		from, _ := netip.ParseAddrPort(conn.RemoteAddr().String())

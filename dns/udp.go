@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"supercluster/internal/lifecycle"
 )
 
 // slip is the share of queries over the rate limit that get a truncated response: every second one. A client whose address
@@ -30,7 +32,7 @@ func (s *Server) serveUDP(ctx context.Context, conn *net.UDPConn) error {
 				return nil
 			}
 			s.log.Warn("dns: cannot receive a UDP packet", "error", err)
-			pause(ctx, 10*time.Millisecond)
+			lifecycle.Sleep(ctx, 10*time.Millisecond)
 			continue
 		}
 		var out []byte
@@ -70,11 +72,4 @@ func send(conn *net.UDPConn, out, control []byte, to netip.AddrPort) error {
 	}
 	_, _, err := conn.WriteMsgUDPAddrPort(out, control, to)
 	return err
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -41,20 +42,10 @@ func (r *Runner) Run(ctx context.Context) error {
 		default:
 			return err
 		}
-		pause(ctx, wait)
+		lifecycle.Sleep(ctx, wait)
 		wait = min(2*wait, lastRetry)
 	}
 	return nil
-}
-
-// pause waits for a duration, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
 
 // loadAndFollow builds the view from the store and updates it by events. stable is called after each update, so that
