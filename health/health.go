@@ -15,12 +15,13 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/health/check"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
 
 // HeartbeatMethod is the method of the node channel that HandleHeartbeat serves.
-const HeartbeatMethod uint8 = 2
+const HeartbeatMethod = noderpc.Heartbeats
 
 const (
 	defaultMaxProbes = 1024

@@ -26,12 +26,13 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"supercluster/internal/fault"
+	"supercluster/region/noderpc"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
 
 // Method is the method of the node channel that Service.Handle answers.
-const Method uint8 = 15
+const Method = noderpc.Counters
 
 // Nodes are the other nodes of the region.
 type Nodes interface {
