@@ -78,7 +78,7 @@ func TestCheck_NamesWhatIsTooLarge(t *testing.T) {
 	h.put(t, "a", string(make([]byte, 1<<20)))
 	read := slices.Repeat([]*pb.TxnOp{{Op: &pb.TxnOp_Get_{Get: &pb.TxnOp_Get{Name: "a"}}}}, 5)
 	_, err = h.config.Txn(t.Context(), &pb.TxnRequest{Then: read})
-	if e := wantFault(t, err, fault.TooLarge, ""); e.Message != "the transaction answers more than 4 MiB" {
+	if e := wantFault(t, err, fault.TooLarge, ""); e.Message != "the response to the transaction exceeds 4 MiB" {
 		t.Error(e)
 	}
 	h.region.proposeErr = fault.New(fault.TooLarge, "an operation of 1573355 bytes exceeds the limit of 1572864")
