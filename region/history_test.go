@@ -197,6 +197,11 @@ func TestHistoryID_TwoDisksLost(t *testing.T) {
 	c.up("n1", "n2")
 	c.nodes["n1"].put(t, "k", "after")
 	c.staysOut("n3", "lost its state")
+	// A node can be rejected before it has opened its state.
+	eventually(t, "n3 opens its state", historyPatience, func() bool {
+		_, _, _, err := c.nodes["n3"].Get(t.Context(), key("k"), 0, record.LevelLocal)
+		return err == nil
+	})
 	if got := c.nodes["n3"].get(t, "k", record.LevelLocal); got != "before" {
 		t.Errorf("n3 has %q", got)
 	}
