@@ -166,3 +166,30 @@ func TestEnvoy_ListenerFailsClosed(t *testing.T) {
 	eventually(t, "the listener is back", serves)
 	eventually(t, "the gateway is applied", s.isApplied(t, "gateway edge"))
 }
+
+// A mirror cannot pass policies, so it stops when its service gets one, even in a rejected host.
+func TestEnvoy_MirrorFailsClosed(t *testing.T) {
+	envoyBinary(t)
+	r, copies := newRegistry(t), runBackend(t, "copies")
+	r.register(t, "web", runBackend(t, "web").port)
+	r.register(t, "copies", copies.port)
+	r.routing(t, "a", &pb.Route{Hosts: []string{"a"}, Prefix: "/", Service: "web", Mirror: &pb.Mirror{Service: "copies"}})
+	s := start(t, r)
+	e := runEnvoyWith(t, envoyOptions(t, s.address), choosy...)
+	eventually(t, "a copy arrives", func() bool { e.get("a", "/"); return copies.hits.Load() > 0 })
+
+	r.routing(t, "large", &pb.Route{Hosts: []string{"a"}, Match: largeExpression, Service: "web"})
+	eventually(t, "the rejection of the route", s.isRejected(t, "route large", ""))
+	closed := farOnly()
+	closed.Name, closed.Target = "copies", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "copies"}
+	r.policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: closed}})
+	eventually(t, "50 requests are served without a copy", func() bool {
+		before := copies.hits.Load()
+		for range 50 {
+			if status, _ := e.get("a", "/"); status != 200 {
+				return false
+			}
+		}
+		return copies.hits.Load() == before
+	})
+}

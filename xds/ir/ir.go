@@ -118,8 +118,10 @@ type Route struct {
 	Tiered   bool      // a backend is; see Cluster
 	Backends []Backend // of a route that has several
 	Mirror   Backend   // gets copies; without a target there is none
-	Filters  []Backend // look at requests and responses, as ext_proc of policies
-	Policies Policies
+	// MirrorBlocked is set if the mirror gets no copies because they would not pass its policies.
+	MirrorBlocked bool
+	Filters       []Backend // look at requests and responses, as ext_proc of policies
+	Policies      Policies
 	// Figure is what its figures are called if that is not its name, since it is of another namespace than the proxy.
 	Figure string
 }
@@ -128,7 +130,7 @@ type Route struct {
 func (r Route) Same(o Route) bool {
 	return r.Name == o.Name && r.Prefix == o.Prefix && r.Compare == o.Compare && r.Whole == o.Whole && r.When == o.When &&
 		(r.Rule == o.Rule || proto.Equal(r.Rule, o.Rule)) &&
-		r.Cluster == o.Cluster && r.Target == o.Target && r.Protocol == o.Protocol && r.Tiered == o.Tiered && r.Mirror == o.Mirror && slices.EqualFunc(r.Filters, o.Filters, Backend.same) && slices.EqualFunc(r.Backends, o.Backends, Backend.same) && r.Policies.Same(o.Policies)
+		r.Cluster == o.Cluster && r.Target == o.Target && r.Protocol == o.Protocol && r.Tiered == o.Tiered && r.Mirror == o.Mirror && r.MirrorBlocked == o.MirrorBlocked && slices.EqualFunc(r.Filters, o.Filters, Backend.same) && slices.EqualFunc(r.Backends, o.Backends, Backend.same) && r.Policies.Same(o.Policies)
 }
 
 // GRPC reports whether all backends speak gRPC.

@@ -283,7 +283,7 @@ func (m *Mesh) treat(v *registry.View, in registry.NamespaceKey, route *Route, g
 	if to := r.GetMirror(); to != nil {
 		route.Mirror = m.backend(to.GetService(), to.GetNamespace(), to.GetPort(), "", in.Namespace)
 		if len(m.mirrorBlockers(v, in, r, gateway)) > 0 {
-			route.Mirror.Cluster = ""
+			route.Mirror.Cluster, route.MirrorBlocked = "", true
 		}
 	}
 }

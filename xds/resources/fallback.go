@@ -17,6 +17,8 @@ const (
 	closedBody = "this proxy cannot enforce the policies of the route\n"
 	// rejectsPaths is the status of the entries of pathGuard, which have no name.
 	rejectsPaths = 400
+	// blockedMirrorMetadata marks a route that must stop mirroring to a protected service.
+	blockedMirrorMetadata = "mirror-blocked"
 )
 
 // Fallback is a form of a virtual host for a proxy that rejects the full one. In each, no request
@@ -234,6 +236,9 @@ func encodeHost(vh *routev3.VirtualHost) (*Resource, error) {
 	for _, route := range vh.GetRoutes() {
 		if checks := checksOf(route); len(checks) > 0 || isBarrier(route) {
 			parts = append(parts, protectionOf(route, checks)...)
+		}
+		if route.GetMetadata().GetFilterMetadata()[blockedMirrorMetadata] != nil {
+			parts = append(parts, blockedMirrorMetadata, route.GetName())
 		}
 	}
 	return r.marked(VirtualHost, Marks{Security: digest(parts)}), nil

@@ -166,6 +166,9 @@ func observeRoute(out *routev3.Route, r ir.Route) {
 			"tenant": structpb.NewStringValue(in.Tenant), "namespace": structpb.NewStringValue(in.Namespace),
 		}}
 	}
+	if r.MirrorBlocked {
+		says[blockedMirrorMetadata] = &structpb.Struct{}
+	}
 	if len(says) > 0 {
 		out.Metadata = &corev3.Metadata{FilterMetadata: says}
 	}
