@@ -14,6 +14,16 @@ func (r *Region) Pin() (rows state.Reader, release func(), err error) {
 	return p.store.Pin()
 }
 
+// FillOf reports whether the config records of another region are partly imported.
+func (r *Region) FillOf(home [16]byte) (state.Fill, error) {
+	rows, release, err := r.Pin()
+	if err != nil {
+		return state.Fill{}, err
+	}
+	defer release()
+	return state.FillOf(rows, home)
+}
+
 // Changed is closed when rows are published next.
 func (r *Region) Changed() <-chan struct{} {
 	if p := r.parts.Load(); p != nil {

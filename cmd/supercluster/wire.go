@@ -203,7 +203,7 @@ func (p *process) makeParts() error {
 		return err
 	}
 	p.live = live.New(live.Config{
-		Source: p.region, Region: c.Region,
+		Source: p.region, Region: c.Region, Fill: p.region.FillOf,
 		Log: t.Log().With("part", "live"), Meter: t.Meter("live"), Tracer: t.Tracer("live"),
 	})
 	p.health = health.New(health.Config{

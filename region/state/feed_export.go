@@ -244,15 +244,15 @@ func (m *machine) backfillExport(b *record.Backfill, r *record.Result) error {
 		refuse(r, record.StatusStale, "the backfill does not stand there")
 		return nil
 	}
-	records, next, err := m.backfillRecords(c, b)
+	step, err := m.nextBackfillStep(c, b)
 	if err != nil {
 		return err
 	}
 	rec := record.FeedRecord{Revision: m.head.Positions.Of(shardOfClass(c.doc.Class)), Backfill: true, Sequence: c.state.Position.Sequence + 1}
 	rec.Writer.Time = m.entry.Time
 	var rows []exportRow
-	for i := range records {
-		e, ok, err := m.exportOf(&records[i])
+	for i := range step.records {
+		e, ok, err := m.exportOf(&step.records[i])
 		if err != nil {
 			return err
 		}
@@ -266,24 +266,27 @@ func (m *machine) backfillExport(b *record.Backfill, r *record.Result) error {
 		if op == 0 || op == record.FeedPut && row.was && row.before.Element == record.Element(e.wire, e.entry) {
 			continue
 		}
+		if step.first && admitsRequests(e.key.Kind, op) {
+			continue
+		}
 		rec.Changes = append(rec.Changes, record.FeedChange{Op: op, Key: e.wire, Entry: row.entry})
 		rows = append(rows, row)
 	}
-	c.state.Next, c.state.Backfilling, c.dirty = next, next != nil, true
+	c.state.Next, c.state.Backfilling, c.dirty = step.next, step.next != nil, true
 	if len(rows) == 0 {
 		return nil
 	}
 	return m.appendFeed(c, &rec, rows)
 }
 
-// backfillRecords returns the records of the next step, and where the following one begins; nil at the end.
-func (m *machine) backfillRecords(c *ownChannel, b *record.Backfill) (records []record.Record, next []byte, err error) {
+// backfillRecords returns the records of the wanted kinds at a cursor, and the next cursor; nil at the end.
+func (m *machine) backfillRecords(c *ownChannel, cursor []byte, most uint32, wanted func(record.Kind) bool) (records []record.Record, next []byte, err error) {
 	shard := shardOfClass(c.doc.Class)
 	from, to := shardBounds(shard)
-	if len(b.From) > 0 {
-		from = b.From
+	if len(cursor) > 0 {
+		from = cursor
 	}
-	limit, size, seen := min(max(int(b.Limit), 1), record.MaxBackfill), 0, 0
+	limit, size, seen := min(max(int(most), 1), record.MaxBackfill), 0, 0
 	err = eachLiveRow(m.kv, from, to, 0, func(key, row []byte) ([]byte, bool, error) {
 		if seen++; len(records) >= limit || size >= maxBackfillBytes || seen > 4*record.MaxBackfill {
 			next = bytes.Clone(key[:record.Split(key)]) // a newer version of the record may come before this row
@@ -293,7 +296,7 @@ func (m *machine) backfillRecords(c *ownChannel, b *record.Backfill) (records []
 		if err != nil {
 			return nil, false, err
 		}
-		if class, _ := record.ClassOf(k.Kind, m.head.Level); class != c.doc.Class || k.Scope > record.ScopeRegion {
+		if class, _ := record.ClassOf(k.Kind, m.head.Level); class != c.doc.Class || k.Scope > record.ScopeRegion || !wanted(k.Kind) {
 			return afterKind(k), true, nil
 		}
 		rec, err := ownedRecord(k, revision, row)

@@ -2,7 +2,8 @@
 // new view through an atomic pointer.
 //
 // It never writes and never blocks the store. Commits that arrive while a view is built are applied as one step, and a view
-// never contains a part of a commit.
+// never contains a part of a commit. The exception is a snapshot or remap of another region's records: its routes and policies
+// enter the view together, after the last step.
 //
 // Invariants:
 //

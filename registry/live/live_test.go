@@ -84,7 +84,7 @@ func (r *region) Load(_ context.Context, fn func(record.Record) error, kinds ...
 	return r.at, state.Load(r.kv, kinds, fn)
 }
 
-func (r *region) Follow(ctx context.Context, from record.Positions, _ time.Duration,
+func (r *region) Follow(ctx context.Context, from record.Positions, idle time.Duration,
 	fn func(commits []record.Commit, at record.Positions) error,
 ) error {
 	for {
@@ -114,7 +114,15 @@ func (r *region) Follow(ctx context.Context, from record.Positions, _ time.Durat
 			from = at
 			continue
 		}
+		var tick <-chan time.Time
+		if idle > 0 {
+			tick = time.After(idle)
+		}
 		select {
+		case <-tick:
+			if err := fn(nil, at); err != nil {
+				return err
+			}
 		case <-wake:
 		case <-ctx.Done():
 			return nil

@@ -53,9 +53,14 @@ func (r *Runner) Run(ctx context.Context) error {
 func (r *Runner) loadAndFollow(ctx context.Context, m *meters, stable func()) error {
 	began := time.Now()
 	b := registry.NewBuilder(r.cfg.Region)
+	staged := newStaging(r.cfg.Fill)
+	stages := staged.loader()
 	at, err := r.cfg.Source.Load(ctx, func(rec record.Record) error {
-		b.Add(rec)
-		return nil
+		isStaged, err := stages(rec)
+		if !isStaged {
+			b.Add(rec)
+		}
+		return err
 	}, registry.Kinds()...)
 	if err != nil {
 		return err
@@ -65,22 +70,26 @@ func (r *Runner) loadAndFollow(ctx context.Context, m *meters, stable func()) er
 	m.loaded(ctx)
 	r.cfg.Log.Info("registry view loaded", "revision", at.Data, "instances", v.InstanceCount(),
 		"undecodable", v.Undecodable(), "took", time.Since(began))
-	return r.cfg.Source.Follow(ctx, v.At(), 0, func(commits []record.Commit, _ record.Positions) error {
-		if len(commits) > 0 {
-			r.advance(ctx, m, commits)
+	return r.cfg.Source.Follow(ctx, v.At(), staged.idle(), func(commits []record.Commit, at record.Positions) error {
+		commits = staged.filter(commits)
+		late, err := staged.release(at.Data)
+		if err == nil && len(commits)+len(late) > 0 {
+			r.advance(ctx, m, commits, late)
 			stable()
 		}
-		return nil
+		return err
 	})
 }
 
-// advance publishes the view after some commits.
-func (r *Runner) advance(ctx context.Context, m *meters, commits []record.Commit) {
+// advance publishes the view after some commits and the staged events that are due.
+func (r *Runner) advance(ctx context.Context, m *meters, commits []record.Commit, late []record.Event) {
 	spans := r.spans(ctx, commits)
 	old := r.View()
-	v, c := old.Next(commits)
+	v, c := old.NextWithLate(commits, late)
 	r.publish(v, c)
-	m.moved(ctx, commits[len(commits)-1].Writer.Time)
+	if len(commits) > 0 {
+		m.moved(ctx, commits[len(commits)-1].Writer.Time)
+	}
 	for _, s := range spans {
 		s.End()
 	}
