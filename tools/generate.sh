@@ -4,6 +4,7 @@
 #
 # With a directory as its argument, for `make generate-check`, it changes no committed file: the
 # code goes to that directory, and the script fails if the committed reference is stale.
+# With `--breaking COMMIT` it generates nothing, and fails if the API is incompatible with COMMIT's.
 #
 # Third-party .proto files come from Go modules, so nothing is vendored. buf only accepts modules
 # inside its workspace, so they are copied with ours into a scratch workspace that git ignores.
@@ -26,6 +27,16 @@ cp tools/buf.yaml "$scratch/buf.yaml"
 
 buf() { go tool -modfile=tools/go.mod buf "$@"; }
 (cd "$scratch" && go tool -modfile=../tools/go.mod buf lint own)
+
+if [ "$out" = --breaking ]; then
+  mkdir -p "$scratch/released/own"
+  cp -r "$scratch/third" "$scratch/buf.yaml" "$scratch/released/"
+  git archive "$2:api/proto" | tar -x -C "$scratch/released/own"
+  buf build "$scratch/released/own" --output "$scratch/released.binpb"
+  buf breaking "$scratch/own" --against "$scratch/released.binpb"
+  exit
+fi
+
 buf generate "$scratch/own" --template tools/buf.gen.yaml --output "$scratch/out"
 
 rm -rf "$out"
