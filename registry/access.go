@@ -13,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
+	"supercluster/registry/valid"
 )
 
 const (
@@ -65,10 +66,10 @@ func normalAccess(m *pb.Access) error {
 		}
 	}
 	if realm := m.GetBasic().GetRealm(); !unquoted(strings.ReplaceAll(realm, " ", "")) {
-		return fault.Field("access.basic.realm", "%s contains characters that are not allowed in a header", shown(realm)).WithHint("use ASCII without quotes or backslashes")
+		return fault.Field("access.basic.realm", "%s contains characters that are not allowed in a header", valid.Quote(realm)).WithHint("use ASCII without quotes or backslashes")
 	}
 	for i, r := range m.GetAllow() {
-		if err := cmp.Or(normalAccessRule(indexed("access.allow", i), r), ruleConsumers(indexed("access.allow", i), r)); err != nil {
+		if err := cmp.Or(normalAccessRule(valid.Indexed("access.allow", i), r), ruleConsumers(valid.Indexed("access.allow", i), r)); err != nil {
 			return err
 		}
 	}
@@ -99,7 +100,7 @@ func unquoted(text string) bool {
 // requestTarget checks a path that proxies send or compare as it is. It may be empty.
 func requestTarget(field, path string) error {
 	if path != "" && (path[0] != '/' || !unquoted(path) || strings.Contains(path, "#")) {
-		return fault.Field(field, "%s is not a valid path", shown(path)).WithHint("start with / and percent-encode characters that are not allowed in a URL")
+		return fault.Field(field, "%s is not a valid path", valid.Quote(path)).WithHint("start with / and percent-encode characters that are not allowed in a URL")
 	}
 	return nil
 }
@@ -108,7 +109,7 @@ func requestTarget(field, path string) error {
 func accessHeader(field string, name *string) error {
 	*name = strings.ToLower(*name)
 	if strings.HasPrefix(strings.ReplaceAll(*name, "_", "-"), "verified-") {
-		return fault.Field(field, "%s is reserved for identity headers that proxies set", shown(*name)).WithHint("choose another header")
+		return fault.Field(field, "%s is reserved for identity headers that proxies set", valid.Quote(*name)).WithHint("choose another header")
 	}
 	return changedHeader(field, *name)
 }
@@ -132,7 +133,7 @@ func normalLogin(field string, l *pb.Login) error {
 		return fault.Field(field+".callback", "callback and logout must be different paths without a query string")
 	}
 	return cmp.Or(checkIssuer(field+".issuer", l.GetIssuer()), requestTarget(field+".callback", l.GetCallback()), requestTarget(field+".logout", l.GetLogout()),
-		duration(field+".session", &l.Session, 8*time.Hour, time.Minute, 30*24*time.Hour))
+		valid.Duration(field+".session", &l.Session, 8*time.Hour, time.Minute, 30*24*time.Hour))
 }
 
 func normalExternal(field string, x *pb.ExternalAuthorization) error {
@@ -140,28 +141,28 @@ func normalExternal(field string, x *pb.ExternalAuthorization) error {
 		return nil
 	}
 	for i := range x.GetSend() {
-		if err := accessHeader(indexed(field+".send", i), &x.Send[i]); err != nil {
+		if err := accessHeader(valid.Indexed(field+".send", i), &x.Send[i]); err != nil {
 			return err
 		}
 	}
 	for i := range x.GetTake() {
-		if err := accessHeader(indexed(field+".take", i), &x.Take[i]); err != nil {
+		if err := accessHeader(valid.Indexed(field+".take", i), &x.Take[i]); err != nil {
 			return err
 		}
 		if slices.Contains(x.GetSend(), x.Take[i]) {
-			return fault.Field(indexed(field+".take", i), "cannot also be listed in send, because it is removed before the service is called").WithHint("use two different headers")
+			return fault.Field(valid.Indexed(field+".take", i), "cannot also be listed in send, because it is removed before the service is called").WithHint("use two different headers")
 		}
 	}
 	return cmp.Or(destination(field, x.GetService(), "", x.GetPort()), requestTarget(field+".path", x.GetPath()),
-		duration(field+".timeout", &x.Timeout, time.Second, time.Millisecond, time.Minute))
+		valid.Duration(field+".timeout", &x.Timeout, time.Second, time.Millisecond, time.Minute))
 }
 
 func ruleConsumers(field string, r *pb.AccessRule) (err error) {
 	for i, name := range r.GetConsumers() {
-		err = cmp.Or(err, label(indexed(field+".consumers", i), name))
+		err = cmp.Or(err, valid.Label(valid.Indexed(field+".consumers", i), name))
 	}
 	for i, plan := range r.GetPlans() {
-		err = cmp.Or(err, label(indexed(field+".plans", i), plan))
+		err = cmp.Or(err, valid.Label(valid.Indexed(field+".plans", i), plan))
 	}
 	return err
 }
@@ -170,23 +171,23 @@ func normalAccessRule(field string, r *pb.AccessRule) error {
 	for i, m := range r.GetMethods() {
 		r.Methods[i] = strings.ToUpper(m)
 		if !httpguts.ValidHeaderFieldName(m) {
-			return fault.Field(indexed(field+".methods", i), "%s is not a valid HTTP method", shown(m))
+			return fault.Field(valid.Indexed(field+".methods", i), "%s is not a valid HTTP method", valid.Quote(m))
 		}
 	}
 	for i, p := range r.GetPaths() {
 		if !strings.HasPrefix(p, "/") {
-			return fault.Field(indexed(field+".paths", i), "%s must start with /", shown(p))
+			return fault.Field(valid.Indexed(field+".paths", i), "%s must start with /", valid.Quote(p))
 		}
 		if strings.ContainsAny(p, "*?#") {
-			return fault.Field(indexed(field+".paths", i), "%s must not contain a wildcard or a query string", shown(p)).WithHint("a path such as /items also matches every path below it")
+			return fault.Field(valid.Indexed(field+".paths", i), "%s must not contain a wildcard or a query string", valid.Quote(p)).WithHint("a path such as /items also matches every path below it")
 		}
 	}
 	for _, claim := range sortedKeys(r.GetClaims()) {
 		if claim == "" || strings.HasPrefix(claim, ".") || strings.HasSuffix(claim, ".") || strings.Contains(claim, "..") {
-			return fault.Field(field+".claims", "%s is not a valid claim name", shown(claim))
+			return fault.Field(field+".claims", "%s is not a valid claim name", valid.Quote(claim))
 		}
 		if r.GetClaims()[claim] == "" {
-			return fault.Field(field+".claims", "%s has no value", shown(claim))
+			return fault.Field(field+".claims", "%s has no value", valid.Quote(claim))
 		}
 	}
 	for i, c := range r.GetClients() {
@@ -194,7 +195,7 @@ func normalAccessRule(field string, r *pb.AccessRule) error {
 			continue
 		}
 		if _, err := netip.ParsePrefix(c); err != nil {
-			return fault.Field(indexed(field+".clients", i), "%s is not a valid IP address or CIDR range", shown(c)).WithHint("for example, 10.0.0.0/8")
+			return fault.Field(valid.Indexed(field+".clients", i), "%s is not a valid IP address or CIDR range", valid.Quote(c)).WithHint("for example, 10.0.0.0/8")
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 // Limits of Envoy's JSON parser and of its cryptography library.
@@ -116,9 +117,9 @@ func (k jwk) problem() string {
 	case k.text("kty") == "EC":
 		return k.ecProblem()
 	case k.text("crv") != "Ed25519":
-		return "uses the unsupported curve " + shown(k.text("crv"))
+		return "uses the unsupported curve " + valid.Quote(k.text("crv"))
 	case alg != "" && alg != "EdDSA":
-		return fmt.Sprintf("has alg %s instead of EdDSA", shown(alg))
+		return fmt.Sprintf("has alg %s instead of EdDSA", valid.Quote(alg))
 	case len(k.bytes("x")) != ed25519.PublicKeySize:
 		return fmt.Sprintf("has an x of %d bytes instead of %d", len(k.bytes("x")), ed25519.PublicKeySize)
 	}
@@ -129,7 +130,7 @@ func (k jwk) rsaProblem() string {
 	n, e := new(big.Int).SetBytes(k.bytes("n")), new(big.Int).SetBytes(k.bytes("e"))
 	switch alg := k.text("alg"); {
 	case alg != "" && !strings.HasPrefix(alg, "RS") && !strings.HasPrefix(alg, "PS"):
-		return fmt.Sprintf("has alg %s, which is not an RSA signature algorithm", shown(alg))
+		return fmt.Sprintf("has alg %s, which is not an RSA signature algorithm", valid.Quote(alg))
 	case !e.IsInt64() || e.Int64() != 3 && e.Int64() != 65537:
 		return "has an exponent other than 3 or 65537"
 	case n.BitLen() < minModulusBits || n.BitLen() > maxModulusBits:
@@ -147,10 +148,10 @@ func (k jwk) ecProblem() string {
 		size  int
 	}{"P-256": {ecdh.P256(), "ES256", 32}, "P-384": {ecdh.P384(), "ES384", 48}, "P-521": {ecdh.P521(), "ES512", 66}}[k.text("crv")]
 	if !known {
-		return "uses the unsupported curve " + shown(k.text("crv"))
+		return "uses the unsupported curve " + valid.Quote(k.text("crv"))
 	}
 	if alg := k.text("alg"); alg != "" && alg != c.alg {
-		return fmt.Sprintf("has alg %s instead of %s", shown(alg), c.alg)
+		return fmt.Sprintf("has alg %s instead of %s", valid.Quote(alg), c.alg)
 	}
 	point := []byte{4} // uncompressed
 	for _, name := range []string{"x", "y"} {

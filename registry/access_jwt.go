@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/syntax"
+	"supercluster/registry/valid"
 )
 
 // Defaults of tokens.
@@ -48,7 +49,7 @@ func normalJWT(field string, j *pb.Jwt) error {
 	if err := cmp.Or(
 		checkIssuer(field+".issuer", j.GetIssuer()),
 		oneOf(field, named{"jwks", j.GetJwks() != ""}, named{"keys", j.GetKeys() != nil}),
-		duration(field+".clock_skew", &j.ClockSkew, DefaultClockSkew, time.Second, 10*time.Minute),
+		valid.Duration(field+".clock_skew", &j.ClockSkew, DefaultClockSkew, time.Second, 10*time.Minute),
 	); err != nil {
 		return err
 	}
@@ -65,12 +66,12 @@ func normalJWT(field string, j *pb.Jwt) error {
 }
 
 func normalKeyService(field string, k *pb.KeyService) error {
-	if err := duration(field+".keep", &k.Keep, DefaultKeepKeys, 10*time.Second, 24*time.Hour); err != nil {
+	if err := valid.Duration(field+".keep", &k.Keep, DefaultKeepKeys, 10*time.Second, 24*time.Hour); err != nil {
 		return err
 	}
 	switch {
 	case k.GetUrl() == "" && k.GetHost() != "" && !isAuthority(k.GetHost()):
-		return fault.Field(field+".host", "%s is not a valid host", shown(k.GetHost())).WithHint("for example, id.example")
+		return fault.Field(field+".host", "%s is not a valid host", valid.Quote(k.GetHost())).WithHint("for example, id.example")
 	case k.GetUrl() == "":
 		return cmp.Or(destination(field, k.GetService(), "", k.GetPort()), requestTarget(field+".path", k.GetPath()))
 	case k.GetService()+k.GetPort()+k.GetPath()+k.GetHost() != "":
@@ -101,7 +102,7 @@ func IsHTTPS(text string) bool {
 // tokens name another issuer for each tenant.
 func checkIssuer(field, issuer string) error {
 	if multiTenantIssuer.MatchString(issuer) {
-		return fault.Field(field, "%s is a multi-tenant issuer, but a policy requires exactly one issuer", shown(issuer)).WithHint(OneTenantHint)
+		return fault.Field(field, "%s is a multi-tenant issuer, but a policy requires exactly one issuer", valid.Quote(issuer)).WithHint(OneTenantHint)
 	}
 	return nil
 }

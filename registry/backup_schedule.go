@@ -16,6 +16,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/registry/valid"
 )
 
 // Defaults and limits of backup schedules.
@@ -34,7 +35,7 @@ const (
 var bucketURL = regexp.MustCompile(`^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/?$`)
 
 func backupScheduleKind() Kind {
-	valid := func(m *pb.BackupSchedule) error {
+	validate := func(m *pb.BackupSchedule) error {
 		_, err := normalBackupSchedule(proto.Clone(m))
 		return err
 	}
@@ -48,9 +49,9 @@ func backupScheduleKind() Kind {
 		Words{"backup schedule", "backup schedule", "backup schedules", nil},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
 		Shown{},
-		document[*pb.BackupSchedule]{"ResourceService/PutResource", (*pb.BackupSchedule).GetName, valid, false},
+		document[*pb.BackupSchedule]{"ResourceService/PutResource", (*pb.BackupSchedule).GetName, validate, false},
 		Watch{pb.Kind_KIND_BACKUP_SCHEDULE, record.KindBackupSchedule, event},
-		Resource{label, normalBackupSchedule, putBackupSchedule, nil, &apart{inRegion, at, "", removeBackupSchedule}},
+		Resource{valid.Label, normalBackupSchedule, putBackupSchedule, nil, &apart{inRegion, at, "", removeBackupSchedule}},
 	}
 }
 
@@ -64,7 +65,7 @@ func normalBackupSchedule(m proto.Message) (proto.Message, error) {
 	s.Every = cmp.Or(s.Every, durationpb.New(defaultBackupEvery))
 	s.ChangesEvery = cmp.Or(s.ChangesEvery, durationpb.New(defaultChangesEvery))
 	s.Keep = cmp.Or(s.Keep, defaultBackupsKept)
-	return s, cmp.Or(label("backup_schedule.name", s.GetName()), validBackupTarget(s), validBackupTimes(s), validRecipients(s.GetRecipients()))
+	return s, cmp.Or(valid.Label("backup_schedule.name", s.GetName()), validBackupTarget(s), validBackupTimes(s), validRecipients(s.GetRecipients()))
 }
 
 // validBackupTarget never repeats the target in an error, since it may contain a password.
@@ -76,7 +77,7 @@ func validBackupTarget(s *pb.BackupSchedule) error {
 	case path.IsAbs(s.GetTo()) && s.GetProfile() != "":
 		return fault.Field("backup_schedule.profile", "is only valid for a bucket, but the destination is a directory")
 	}
-	return cmp.Or(text("backup_schedule.to", s.GetTo(), 512), text("backup_schedule.profile", s.GetProfile(), 63))
+	return cmp.Or(valid.Text("backup_schedule.to", s.GetTo(), 512), valid.Text("backup_schedule.profile", s.GetProfile(), 63))
 }
 
 func validBackupTimes(s *pb.BackupSchedule) error {

@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 	"supercluster/secrets/envelope"
 )
 
@@ -95,10 +96,10 @@ func normalCertificate(m *pb.TLSCertificate) error {
 }
 
 func repairCertificate(m *pb.TLSCertificate) (err error) {
-	if m.Chain, err = repairPEM("certificate.chain", m.GetChain()); err != nil {
+	if m.Chain, err = valid.PEM("certificate.chain", m.GetChain()); err != nil {
 		return err
 	}
-	m.Key, err = repairPEM("certificate.key", m.GetKey())
+	m.Key, err = valid.PEM("certificate.key", m.GetKey())
 	return err
 }
 
@@ -119,7 +120,7 @@ func chainOf(text string) (chain []*x509.Certificate, err error) {
 			return nil, fault.Field(field, "cannot parse certificate %d: %v", len(chain)+1, err)
 		}
 		if block.Type != "CERTIFICATE" {
-			return nil, fault.Field(field, "contains a %s block, which is not a certificate", shown(block.Type)).WithHint(hint)
+			return nil, fault.Field(field, "contains a %s block, which is not a certificate", valid.Quote(block.Type)).WithHint(hint)
 		}
 		chain = append(chain, c)
 	}

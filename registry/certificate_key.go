@@ -11,20 +11,10 @@ import (
 	"strings"
 
 	"supercluster/internal/fault"
-	"supercluster/internal/pemtext"
 )
 
 // minRSABits is the smallest RSA key that Envoy loads.
 const minRSABits = 2048
-
-// repairPEM returns the value of a PEM field in a form that Go and Envoy read alike.
-func repairPEM(field, text string) (string, error) {
-	repaired, err := pemtext.Repair(text)
-	if err != nil {
-		return "", fault.Field(field, "is not in PEM format: it %v", err)
-	}
-	return repaired, nil
-}
 
 // servable rejects a server certificate that Envoy does not load.
 func servable(c *x509.Certificate) error {

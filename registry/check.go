@@ -8,10 +8,10 @@ import (
 	"unicode"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 // Defaults and limits of checks.
@@ -27,6 +27,7 @@ const (
 	minTimeout  = time.Millisecond
 	minTTL      = time.Second
 	maxTTL      = 24 * time.Hour
+	maxChecks   = 16 // per instance
 	maxStreak   = 10
 	maxDatagram = 1024 // bytes of a UDP check
 )
@@ -44,12 +45,12 @@ func normalChecks(field string, in []*pb.Check) ([]*pb.Check, error) {
 	out := make([]*pb.Check, 0, len(in))
 	at := make(map[string]int, len(in))
 	for i, c := range in {
-		n, err := normalCheck(indexed(field, i), c)
+		n, err := normalCheck(valid.Indexed(field, i), c)
 		if err != nil {
 			return nil, err
 		}
 		if first, twice := at[n.GetId()]; twice {
-			return nil, fault.Field(indexed(field, i)+".id", "%q is already the id of %s", n.GetId(), indexed(field, first)).
+			return nil, fault.Field(valid.Indexed(field, i)+".id", "%q is already the id of %s", n.GetId(), valid.Indexed(field, first)).
 				WithHint("use a unique id for each check")
 		}
 		at[n.GetId()] = i
@@ -73,7 +74,7 @@ func normalCheck(field string, in *pb.Check) (*pb.Check, error) {
 	if out.Id == "" {
 		out.Id = CheckTypeName(in.GetType())
 	}
-	if err := label(field+".id", out.Id); err != nil {
+	if err := valid.Label(field+".id", out.Id); err != nil {
 		return nil, err
 	}
 	if in.GetType() == pb.CheckType_CHECK_TYPE_TTL {
@@ -105,7 +106,7 @@ func normalTTL(field string, c *pb.Check) error {
 		}
 	}
 	c.Rise, c.Fall = 1, 1
-	return duration(field+".ttl", &c.Ttl, DefaultTTL, minTTL, maxTTL)
+	return valid.Duration(field+".ttl", &c.Ttl, DefaultTTL, minTTL, maxTTL)
 }
 
 // normalProbe checks a check that probes.
@@ -113,11 +114,11 @@ func normalProbe(field string, c *pb.Check) error {
 	if c.GetTtl() != nil {
 		return fault.Field(field+".ttl", "is only valid for ttl checks").WithHint("use `interval`")
 	}
-	if err := duration(field+".interval", &c.Interval, DefaultInterval, minInterval, maxInterval); err != nil {
+	if err := valid.Duration(field+".interval", &c.Interval, DefaultInterval, minInterval, maxInterval); err != nil {
 		return err
 	}
 	interval := c.GetInterval().AsDuration()
-	if err := duration(field+".timeout", &c.Timeout, min(DefaultTimeout, interval), minTimeout, maxInterval); err != nil {
+	if err := valid.Duration(field+".timeout", &c.Timeout, min(DefaultTimeout, interval), minTimeout, maxInterval); err != nil {
 		return err
 	}
 	if timeout := c.GetTimeout().AsDuration(); timeout > interval {
@@ -130,7 +131,7 @@ func normalProbe(field string, c *pb.Check) error {
 		return err
 	}
 	if c.GetPort() != 0 {
-		if err := port(field+".port", c.GetPort()); err != nil {
+		if err := valid.Port(field+".port", c.GetPort()); err != nil {
 			return err
 		}
 	}
@@ -148,20 +149,20 @@ func normalTarget(field string, c *pb.Check) error {
 	}
 	switch {
 	case http && !strings.HasPrefix(c.GetPath(), "/"):
-		return fault.Field(field+".path", "%s must start with `/`", shown(c.GetPath()))
+		return fault.Field(field+".path", "%s must start with `/`", valid.Quote(c.GetPath()))
 	case !http && c.GetType() != pb.CheckType_CHECK_TYPE_GRPC && c.GetPath() != "":
 		return fault.Field(field+".path", "is only valid for http, https and grpc checks")
 	case !http && c.GetHost() != "":
 		return fault.Field(field+".host", "is only valid for http and https checks")
 	}
-	if err := line(field+".path", c.GetPath(), maxPath); err != nil {
+	if err := valid.Line(field+".path", c.GetPath(), valid.MaxPath); err != nil {
 		return err
 	}
 	if strings.ContainsFunc(c.GetPath(), unicode.IsSpace) {
-		return fault.Field(field+".path", "%s contains a space", shown(c.GetPath())).WithHint("encode a space as %%20")
+		return fault.Field(field+".path", "%s contains a space", valid.Quote(c.GetPath())).WithHint("encode a space as %%20")
 	}
-	if h := c.GetHost(); h != "" && !isHostPort(h) {
-		return fault.Field(field+".host", "%s is not a valid host or host:port", shown(h))
+	if h := c.GetHost(); h != "" && !valid.IsHostHeader(h) {
+		return fault.Field(field+".host", "%s is not a valid host or host:port", valid.Quote(h))
 	}
 	return nil
 }
@@ -188,7 +189,7 @@ func normalQuestion(field string, c *pb.Check) error {
 
 // validDatagram checks what a UDP check sends and wants.
 func validDatagram(field string, u *pb.UDPProbe) error {
-	if err := text(field+".expect", u.GetExpect(), maxDatagram); err != nil {
+	if err := valid.Text(field+".expect", u.GetExpect(), maxDatagram); err != nil {
 		return err
 	}
 	if len(u.GetSend()) > maxDatagram {
@@ -197,7 +198,7 @@ func validDatagram(field string, u *pb.UDPProbe) error {
 	raw, err := hex.DecodeString(u.GetSendHex())
 	switch {
 	case err != nil:
-		return fault.Field(field+".send_hex", "%s is not valid hex", shown(u.GetSendHex())).WithHint("use two digits for each byte, such as 00ff")
+		return fault.Field(field+".send_hex", "%s is not valid hex", valid.Quote(u.GetSendHex())).WithHint("use two digits for each byte, such as 00ff")
 	case len(raw) > maxDatagram:
 		return fault.Field(field+".send_hex", "has %d bytes, the limit is %d", len(raw), maxDatagram)
 	case len(raw) > 0 && u.GetSend() != "":
@@ -208,43 +209,12 @@ func validDatagram(field string, u *pb.UDPProbe) error {
 	return nil
 }
 
-// isHostPort reports whether s can stand in a Host header.
-func isHostPort(s string) bool {
-	if len(s) > maxHost {
-		return false
-	}
-	for i := range len(s) {
-		if c := s[i]; !isIDByte(c) && c != '[' && c != ']' || c == '@' {
-			return false
-		}
-	}
-	return true
-}
-
 func streak(field string, n *uint32, fallback uint32) error {
 	if *n == 0 {
 		*n = fallback
 	}
 	if *n > maxStreak {
 		return fault.Field(field, "%d exceeds the maximum of %d", *n, maxStreak)
-	}
-	return nil
-}
-
-// duration checks a time and fills in its default.
-func duration(field string, d **durationpb.Duration, fallback, least, most time.Duration) error {
-	if *d == nil {
-		*d = durationpb.New(fallback)
-		return nil
-	}
-	if err := (*d).CheckValid(); err != nil {
-		return fault.Field(field, "is not a valid duration")
-	}
-	switch got := (*d).AsDuration(); {
-	case got < least:
-		return fault.Field(field, "%v is below the minimum of %v", got, least)
-	case got > most:
-		return fault.Field(field, "%v exceeds the maximum of %v", got, most)
 	}
 	return nil
 }

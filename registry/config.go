@@ -9,7 +9,11 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
+
+// MaxConfigValue is the maximum size of a config value, in bytes.
+const MaxConfigValue = 1 << 20
 
 // Condition is what must hold for a put.
 type Condition struct {
@@ -43,7 +47,7 @@ func PutConfigOp(v *View, in *pb.Config, c Condition, w Write) (record.Op, *pb.C
 	if err != nil {
 		return record.Op{}, nil, err
 	}
-	if err := configName("config.name", in.GetName()); err != nil {
+	if err := valid.ConfigName("config.name", in.GetName()); err != nil {
 		return record.Op{}, nil, err
 	}
 	op, digest, err := putConfig("config", ids.key(record.KindConfig, in.GetName()), in.GetFormat(), in.GetValue())
@@ -66,7 +70,7 @@ func PutConfigOp(v *View, in *pb.Config, c Condition, w Write) (record.Op, *pb.C
 // putConfig checks a value against its format and makes its put.
 func putConfig(field string, k record.Key, format pb.Format, value []byte) (record.TxnOp, string, error) {
 	if len(value) > MaxConfigValue {
-		return record.TxnOp{}, "", fault.Oversized(dotted(field, "value"), "a value", len(value), MaxConfigValue)
+		return record.TxnOp{}, "", fault.Oversized(valid.Nested(field, "value"), "a value", len(value), MaxConfigValue)
 	}
 	digest, err := digestOf(field, format, value)
 	if err != nil {
@@ -115,7 +119,7 @@ func ConfigTxnOp(v *View, req *pb.TxnRequest, w Write) (record.Op, error) {
 	}
 	compare := make([]record.Compare, 0, len(req.GetCompare()))
 	for i, c := range req.GetCompare() {
-		rc, err := configCompare(indexed("compare", i), ids, c)
+		rc, err := configCompare(valid.Indexed("compare", i), ids, c)
 		if err != nil {
 			return record.Op{}, err
 		}
@@ -135,7 +139,7 @@ func ConfigTxnOp(v *View, req *pb.TxnRequest, w Write) (record.Op, error) {
 	}{{"then", req.GetThen()}, {"else", req.GetElse()}} {
 		for i, op := range list.ops {
 			if p := op.GetPut(); p != nil {
-				if err := v.meetsSchemas(indexed(list.field, i)+".put", in, p.GetName(), p.GetFormat(), p.GetValue()); err != nil {
+				if err := v.meetsSchemas(valid.Indexed(list.field, i)+".put", in, p.GetName(), p.GetFormat(), p.GetValue()); err != nil {
 					return record.Op{}, err
 				}
 			}
@@ -163,7 +167,7 @@ var compareOperators = [...]record.CompareOperator{
 }
 
 func configCompare(field string, ids namespaceIDs, c *pb.Compare) (record.Compare, error) {
-	if err := configName(field+".name", c.GetName()); err != nil {
+	if err := valid.ConfigName(field+".name", c.GetName()); err != nil {
 		return record.Compare{}, err
 	}
 	target, operator := int(c.GetTarget()), int(c.GetOperator())
@@ -195,13 +199,13 @@ func configOps(field string, ids namespaceIDs, in []*pb.TxnOp) ([]record.TxnOp, 
 	out := make([]record.TxnOp, 0, len(in))
 	changed := make(map[string]int, len(in))
 	for i, op := range in {
-		ro, err := configOp(indexed(field, i), ids, op)
+		ro, err := configOp(valid.Indexed(field, i), ids, op)
 		if err != nil {
 			return nil, err
 		}
 		if ro.Type != record.TxnGet {
 			if first, twice := changed[ro.Key.Name]; twice {
-				return nil, fault.Field(indexed(field, i), "changes %s, which %s also changes", shown(ro.Key.Name), indexed(field, first)).
+				return nil, fault.Field(valid.Indexed(field, i), "changes %s, which %s also changes", valid.Quote(ro.Key.Name), valid.Indexed(field, first)).
 					WithHint("a transaction can change each entry only once")
 			}
 			changed[ro.Key.Name] = i
@@ -214,18 +218,18 @@ func configOps(field string, ids namespaceIDs, in []*pb.TxnOp) ([]record.TxnOp, 
 func configOp(field string, ids namespaceIDs, op *pb.TxnOp) (record.TxnOp, error) {
 	switch o := op.GetOp().(type) {
 	case *pb.TxnOp_Put_:
-		if err := configName(field+".put.name", o.Put.GetName()); err != nil {
+		if err := valid.ConfigName(field+".put.name", o.Put.GetName()); err != nil {
 			return record.TxnOp{}, err
 		}
 		ro, _, err := putConfig(field+".put", ids.key(record.KindConfig, o.Put.GetName()), o.Put.GetFormat(), o.Put.GetValue())
 		return ro, err
 	case *pb.TxnOp_Get_:
-		if err := configName(field+".get.name", o.Get.GetName()); err != nil {
+		if err := valid.ConfigName(field+".get.name", o.Get.GetName()); err != nil {
 			return record.TxnOp{}, err
 		}
 		return get(ids.key(record.KindConfig, o.Get.GetName())), nil
 	case *pb.TxnOp_Delete_:
-		if err := configName(field+".delete.name", o.Delete.GetName()); err != nil {
+		if err := valid.ConfigName(field+".delete.name", o.Delete.GetName()); err != nil {
 			return record.TxnOp{}, err
 		}
 		return remove(ids.key(record.KindConfig, o.Delete.GetName())), nil

@@ -14,6 +14,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/registry/valid"
 )
 
 // MaxPasswordCost bounds the cost of bcrypt hashes. At 12 each attempt of a stranger takes a core a quarter of a second.
@@ -69,19 +70,19 @@ func consumerKind() Kind {
 // normalConsumer checks a consumer. No error repeats a hash: it may be a secret that was put there by mistake.
 func normalConsumer(m *pb.Consumer) error {
 	if m.GetPlan() != "" {
-		if err := label("consumer.plan", m.GetPlan()); err != nil {
+		if err := valid.Label("consumer.plan", m.GetPlan()); err != nil {
 			return err
 		}
 	}
 	for i, k := range m.GetKeys() {
-		if err := checkConsumerKey(indexed("consumer.keys", i), k, m.GetKeys()[:i]); err != nil {
+		if err := checkConsumerKey(valid.Indexed("consumer.keys", i), k, m.GetKeys()[:i]); err != nil {
 			return err
 		}
 	}
 	if strings.Contains(m.GetUsername(), ":") {
 		return fault.Field("consumer.username", "must not contain a colon, which separates the username from the password in basic authentication").WithHint("choose a username without a colon")
 	}
-	if err := line("consumer.username", m.GetUsername(), 256); err != nil || m.GetPasswordHash() == "" {
+	if err := valid.Line("consumer.username", m.GetUsername(), 256); err != nil || m.GetPasswordHash() == "" {
 		return err
 	}
 	const field, hint = "consumer.password_hash", "create a hash with `supercluster consumer password` or `htpasswd -nB`"
@@ -107,18 +108,18 @@ func checkConsumerKey(field string, k *pb.ConsumerKey, before []*pb.ConsumerKey)
 	case slices.ContainsFunc(before, func(o *pb.ConsumerKey) bool { return o.GetName() == k.GetName() || o.GetHash() == k.GetHash() }):
 		return fault.Field(field, "has the same name or hash as another key").WithHint("use a unique name for each key")
 	}
-	return label(field+".name", k.GetName())
+	return valid.Label(field+".name", k.GetName())
 }
 
 // distinctConsumer refuses credentials that another consumer of the namespace has. Concurrent writes can pass it: `supercluster auth` then
 // takes the credentials for neither.
 func distinctConsumer(v *View, in NamespaceKey, m *pb.Consumer) error {
 	if other := otherHolder(v, in, usernameIndex(Username(m)), m); other != "" {
-		return fault.Field("consumer.username", "%s is already used by consumer %q", shown(Username(m)), other).WithHint("choose another username")
+		return fault.Field("consumer.username", "%s is already used by consumer %q", valid.Quote(Username(m)), other).WithHint("choose another username")
 	}
 	for i, k := range m.GetKeys() {
 		if other := otherHolder(v, in, keyHashIndex(k.GetHash()), m); other != "" {
-			return fault.Field(indexed("consumer.keys", i), "is already a key of consumer %q", other).WithHint("use a separate key for each consumer")
+			return fault.Field(valid.Indexed("consumer.keys", i), "is already a key of consumer %q", other).WithHint("use a separate key for each consumer")
 		}
 	}
 	return nil

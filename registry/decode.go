@@ -9,13 +9,16 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // Decoding is lenient where an older or newer version may have written something else than this one would, and
 // strict where the view could not hold it: names that do not parse, addresses and ports that are none.
 
 // storable reports whether a name can stand in the view's keys and in answers.
-func storable(name string) bool { return name != "" && line("", name, MaxConfigName) == nil }
+func storable(name string) bool {
+	return name != "" && valid.Line("", name, valid.MaxConfigName) == nil
+}
 
 // numericID reads the id that Apply gave a tenant or namespace.
 func numericID(r *record.Record) (uint32, bool) {

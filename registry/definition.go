@@ -6,6 +6,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // PutServiceOp writes the definition of a service. expect 0 does not check the revision.
@@ -33,7 +34,7 @@ func PutServiceOp(v *View, in *pb.Service, expect uint64, w Write) (record.Op, *
 }
 
 func normalService(out *pb.Service) error {
-	if err := unreservedLabel("service.name", out.GetName()); err != nil {
+	if err := valid.UnreservedLabel("service.name", out.GetName()); err != nil {
 		return err
 	}
 	if err := protocol("service.protocol", out.GetProtocol()); err != nil {
@@ -44,23 +45,23 @@ func normalService(out *pb.Service) error {
 	}
 	at := make(map[string]int, len(out.GetPorts()))
 	for i, p := range out.GetPorts() {
-		field := indexed("service.ports", i)
-		if err := label(field+".name", p.GetName()); err != nil {
+		field := valid.Indexed("service.ports", i)
+		if err := valid.Label(field+".name", p.GetName()); err != nil {
 			return err
 		}
 		if first, twice := at[p.GetName()]; twice {
-			return fault.Field(field+".name", "%q is already the name of %s", p.GetName(), indexed("service.ports", first))
+			return fault.Field(field+".name", "%q is already the name of %s", p.GetName(), valid.Indexed("service.ports", first))
 		}
 		at[p.GetName()] = i
 		// 0 leaves the number to each instance.
 		if p.GetPort() > 65535 {
-			return port(field+".port", p.GetPort())
+			return valid.Port(field+".port", p.GetPort())
 		}
 		if err := protocol(field+".protocol", p.GetProtocol()); err != nil {
 			return err
 		}
 	}
-	if err := metadata("service.metadata", out.GetMetadata()); err != nil || out.GetTls() == nil {
+	if err := valid.Metadata("service.metadata", out.GetMetadata()); err != nil || out.GetTls() == nil {
 		return err
 	}
 	err := normalTLS("service.tls", out.GetTls())

@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // Draft is a view plus writes that are not committed. Each write is validated against the view and
@@ -148,7 +149,7 @@ func fitTransaction(items []Item) error {
 	var used txnSize
 	for i, x := range items {
 		if !x.Transactional() {
-			return fault.Field(indexed("documents", i), "a %s cannot be part of a transaction", x.Kind.Name()).
+			return fault.Field(valid.Indexed("documents", i), "a %s cannot be part of a transaction", x.Kind.Name()).
 				WithHint("write it first with PutResource")
 		}
 		if used = used.with(x); !used.fits() {

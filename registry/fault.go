@@ -5,16 +5,17 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 const maxDelay = 5 * time.Minute
 
 func normalFault(m *pb.Fault) error {
-	if err := percentage("fault.percent", m.Percent); err != nil {
+	if err := valid.Percentage("fault.percent", m.Percent); err != nil {
 		return err
 	}
 	if m.GetDelay() != nil {
-		if err := duration("fault.delay", &m.Delay, 0, time.Millisecond, maxDelay); err != nil {
+		if err := valid.Duration("fault.delay", &m.Delay, 0, time.Millisecond, maxDelay); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/syntax"
+	"supercluster/registry/valid"
 )
 
 // Limits of structured config values.
@@ -49,11 +50,11 @@ func Digest(format pb.Format, value []byte) (string, error) {
 func digestOf(message string, format pb.Format, value []byte) (string, error) {
 	at, structured := invalidUTF8(value), orText(format) != pb.Format_FORMAT_TEXT
 	if (at >= 0 || structured) && syntax.IsUTF16(value) && isUTF16Text(value) {
-		return "", fault.Field(dotted(message, "value"), "is UTF-16").WithHint("save it as UTF-8")
+		return "", fault.Field(valid.Nested(message, "value"), "is UTF-16").WithHint("save it as UTF-8")
 	}
 	if at >= 0 {
 		line, column := position(value, at)
-		return "", fault.Field(dotted(message, "value"), "is not valid UTF-8: line %d, column %d", line, column).
+		return "", fault.Field(valid.Nested(message, "value"), "is not valid UTF-8: line %d, column %d", line, column).
 			WithHint("values must be text: save the value as UTF-8, or encode binary data in base64")
 	}
 	var (
@@ -70,11 +71,11 @@ func digestOf(message string, format pb.Format, value []byte) (string, error) {
 	case pb.Format_FORMAT_TOML:
 		canonical, err = canonicalOf(parseTOML, value)
 	default:
-		return "", fault.Field(dotted(message, "format"), "%d is not a valid format", format).
+		return "", fault.Field(valid.Nested(message, "format"), "%d is not a valid format", format).
 			WithHint("use json, yaml, toml or text")
 	}
 	if err != nil {
-		return "", fault.Field(dotted(message, "value"), "is not valid %s: %s", FormatName(format), err)
+		return "", fault.Field(valid.Nested(message, "value"), "is not valid %s: %s", FormatName(format), err)
 	}
 	sum := sha256.Sum256(canonical)
 	return string(hex.AppendEncode(make([]byte, 0, 2*sha256.Size), sum[:])), nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"supercluster/internal/syntax"
+	"supercluster/registry/valid"
 )
 
 // parseJSON reads one JSON text as RFC 8259 has it, without what it leaves open: a name twice in an object and
@@ -99,7 +100,7 @@ func (p *jsonParser) object(depth int) (node, error) {
 		}
 		key := stringText(name)
 		if _, twice := e.seen[key]; twice {
-			return node{}, p.fail("duplicate key %s", shown(name))
+			return node{}, p.fail("duplicate key %s", valid.Quote(name))
 		}
 		value, err := p.value(depth)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"supercluster/internal/syntax"
+	"supercluster/registry/valid"
 )
 
 // parseYAML reads a stream of YAML documents, with aliases and merge keys expanded within bounds.
@@ -121,7 +122,7 @@ func (p *yamlParser) mapping(y *yaml.Node, depth int) (node, error) {
 			return node{}, err
 		}
 		if !e.add(string(key.append(nil)), value) {
-			return node{}, yamlFail(k, "duplicate key %s", shown(k.Value))
+			return node{}, yamlFail(k, "duplicate key %s", valid.Quote(k.Value))
 		}
 	}
 	for _, m := range merged {
@@ -177,7 +178,7 @@ func yamlScalar(y *yaml.Node) (string, error) {
 	}
 	var v any
 	if err := y.Decode(&v); err != nil {
-		return "", yamlFail(y, "%s is not a valid %s", shown(y.Value), strings.TrimPrefix(tag, "!!"))
+		return "", yamlFail(y, "%s is not a valid %s", valid.Quote(y.Value), strings.TrimPrefix(tag, "!!"))
 	}
 	switch v := v.(type) {
 	case bool:
@@ -195,7 +196,7 @@ func yamlScalar(y *yaml.Node) (string, error) {
 	case string:
 		return tag + stringText(v), nil
 	default:
-		return "", yamlFail(y, "%s is not a valid %s", shown(y.Value), strings.TrimPrefix(tag, "!!"))
+		return "", yamlFail(y, "%s is not a valid %s", valid.Quote(y.Value), strings.TrimPrefix(tag, "!!"))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 const (
@@ -62,7 +63,7 @@ func normalGateway(m *pb.Gateway) error {
 		return fault.Field("gateway.proxies", "has %d names, the limit is %d", n, maxProxies)
 	}
 	for i, name := range m.GetProxies() {
-		if err := line(indexed("gateway.proxies", i), name, maxHost); err != nil {
+		if err := valid.Line(valid.Indexed("gateway.proxies", i), name, valid.MaxHost); err != nil {
 			return err
 		}
 	}
@@ -71,12 +72,12 @@ func normalGateway(m *pb.Gateway) error {
 	}
 	names, sockets := map[string]int{}, map[socket]int{}
 	for i, l := range m.GetListeners() {
-		at := indexed(field, i)
+		at := valid.Indexed(field, i)
 		if err := normalListener(at, l); err != nil {
 			return err
 		}
 		if first, twice := names[l.GetName()]; twice {
-			return fault.Field(at+".name", "is already used by %s", indexed(field, first))
+			return fault.Field(at+".name", "is already used by %s", valid.Indexed(field, first))
 		}
 		names[l.GetName()] = i
 		if len(m.GetProxies()) == 0 && slices.ContainsFunc(l.GetCertificates(), func(c *pb.ServedCertificate) bool { return IsCertificateName(c.GetCertificate()) }) {
@@ -85,7 +86,7 @@ func normalGateway(m *pb.Gateway) error {
 		}
 		for _, s := range socketsOf(l) {
 			if first, taken := sockets[s]; taken {
-				return fault.Field(at+".port", "%d is already used by %s", l.GetPort(), indexed(field, first))
+				return fault.Field(at+".port", "%d is already used by %s", l.GetPort(), valid.Indexed(field, first))
 			}
 			sockets[s] = i
 		}
@@ -103,7 +104,7 @@ func socketsOf(l *pb.GatewayListener) []socket {
 }
 
 func normalListener(field string, l *pb.GatewayListener) error {
-	if err := label(field+".name", l.GetName()); err != nil {
+	if err := valid.Label(field+".name", l.GetName()); err != nil {
 		return err
 	}
 	if l.GetPort() == 0 || l.GetPort() > 65535 {
@@ -111,7 +112,7 @@ func normalListener(field string, l *pb.GatewayListener) error {
 	}
 	address, err := netip.ParseAddr(cmp.Or(l.GetAddress(), "0.0.0.0"))
 	if err != nil || address.Zone() != "" {
-		return fault.Field(field+".address", "%s is not a valid IP address", shown(l.GetAddress())).WithHint("use 0.0.0.0 for all IPv4 addresses or :: for all IPv6 addresses")
+		return fault.Field(field+".address", "%s is not a valid IP address", valid.Quote(l.GetAddress())).WithHint("use 0.0.0.0 for all IPv4 addresses or :: for all IPv6 addresses")
 	}
 	l.Address = address.String()
 	if l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UNSPECIFIED {
@@ -167,14 +168,14 @@ func fitsProtocol(field string, l *pb.GatewayListener) error {
 }
 
 // IsCertificateName reports whether a gateway names a certificate of its namespace, and not a file.
-func IsCertificateName(certificate string) bool { return isLabel(certificate) }
+func IsCertificateName(certificate string) bool { return valid.IsLabel(certificate) }
 
 func normalCertificates(field string, l *pb.GatewayListener) error {
 	if n := len(l.GetCertificates()); n > maxServed {
 		return fault.Field(field+".certificates", "has %d entries, the limit is %d", n, maxServed)
 	}
 	for i, c := range l.GetCertificates() {
-		at := indexed(field+".certificates", i)
+		at := valid.Indexed(field+".certificates", i)
 		if c.GetCertificate() == "" {
 			return fault.Field(at+".certificate", "is missing").WithHint(proxyFileHint)
 		}
@@ -205,13 +206,13 @@ func forwardHosts(field string, hosts *[]string, taken map[string]string) error 
 		return fault.Field(field+".hosts", "has %d hosts, the limit is %d", n, maxServedHosts)
 	}
 	for i, h := range *hosts {
-		at := indexed(field+".hosts", i)
-		h = plainHost(h)
-		if err := host(at, h); err != nil {
+		at := valid.Indexed(field+".hosts", i)
+		h = valid.CanonicalHost(h)
+		if err := valid.Host(at, h); err != nil {
 			return err
 		}
-		if h == "*" || isAddress(h) {
-			return fault.Field(at, "%s is not a valid TLS server name (SNI)", shown(h)).WithHint("omit hosts to match all remaining hosts")
+		if h == "*" || valid.IsBracketedIPv6(h) {
+			return fault.Field(at, "%s is not a valid TLS server name (SNI)", valid.Quote(h)).WithHint("omit hosts to match all remaining hosts")
 		}
 		if other, twice := taken[h]; twice {
 			return fault.Field(at, "%q is already listed in %s", h, other)
@@ -234,7 +235,7 @@ func normalForwards(field string, l *pb.GatewayListener) error {
 	}
 	taken := map[string]string{}
 	for i, f := range l.GetForward() {
-		at := indexed(field+".forward", i)
+		at := valid.Indexed(field+".forward", i)
 		if err := forwardHosts(at, &f.Hosts, taken); err != nil {
 			return err
 		}

@@ -12,12 +12,19 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // DefaultWeight is the weight of an instance that names none.
 const DefaultWeight = 100
 
-const maxWeight = 65535
+// MaxOutput is the maximum length of the stored output of a check, in bytes.
+const MaxOutput = 512
+
+const (
+	maxWeight = 65535
+	maxPorts  = 32 // named ports of an instance or a service
+)
 
 // Bounds of how long an instance is critical before it is removed.
 const (
@@ -124,7 +131,7 @@ func normalInstance(in *pb.Instance, k NamespaceKey) (*pb.Instance, error) {
 	// What only answers have.
 	out.Meta, out.Health, out.CheckStatus, out.Region, out.DrainUntil = nil, pb.Health_HEALTH_UNSPECIFIED, nil, "", nil
 	out.Source = nil
-	if err := unreservedLabel("instance.service", in.GetService()); err != nil {
+	if err := valid.UnreservedLabel("instance.service", in.GetService()); err != nil {
 		return nil, err
 	}
 	if err := normalAddress(out); err != nil {
@@ -133,7 +140,7 @@ func normalInstance(in *pb.Instance, k NamespaceKey) (*pb.Instance, error) {
 	if out.Id == "" {
 		out.Id = defaultID(out)
 	}
-	if err := instanceID("instance.id", out.Id); err != nil {
+	if err := valid.InstanceID("instance.id", out.Id); err != nil {
 		return nil, err
 	}
 	if err := normalPlace(out); err != nil {
@@ -148,27 +155,27 @@ func normalInstance(in *pb.Instance, k NamespaceKey) (*pb.Instance, error) {
 	if len(checks) == 0 {
 		return nil, fault.Field(field, "requires a check, because an instance without checks never becomes critical")
 	}
-	return out, duration(field, &out.DeregisterAfter, 0, minDeregisterAfter, maxDeregisterAfter)
+	return out, valid.Duration(field, &out.DeregisterAfter, 0, minDeregisterAfter, maxDeregisterAfter)
 }
 
 // normalAddress checks address and ports.
 func normalAddress(out *pb.Instance) error {
-	addr, err := address("instance.address", out.GetAddress())
+	addr, err := valid.Address("instance.address", out.GetAddress())
 	if err != nil {
 		return err
 	}
 	out.Address = addr.String()
-	if err := port("instance.port", out.GetPort()); err != nil {
+	if err := valid.Port("instance.port", out.GetPort()); err != nil {
 		return err
 	}
 	if n := len(out.GetPorts()); n > maxPorts {
 		return fault.Field("instance.ports", "has %d ports, the limit is %d", n, maxPorts)
 	}
 	for _, name := range sortedKeys(out.GetPorts()) {
-		if err := label("instance.ports", name); err != nil {
+		if err := valid.Label("instance.ports", name); err != nil {
 			return err
 		}
-		if err := port("instance.ports["+name+"]", out.GetPorts()[name]); err != nil {
+		if err := valid.Port("instance.ports["+name+"]", out.GetPorts()[name]); err != nil {
 			return err
 		}
 	}
@@ -177,7 +184,7 @@ func normalAddress(out *pb.Instance) error {
 
 // normalPlace checks zone, weight and labels.
 func normalPlace(out *pb.Instance) error {
-	if err := zone("instance.zone", out.GetZone()); err != nil {
+	if err := valid.Zone("instance.zone", out.GetZone()); err != nil {
 		return err
 	}
 	if out.Weight > maxWeight {
@@ -186,12 +193,12 @@ func normalPlace(out *pb.Instance) error {
 	if out.Weight == 0 {
 		out.Weight = DefaultWeight
 	}
-	sorted, err := tags("instance.tags", out.GetTags())
+	sorted, err := valid.Tags("instance.tags", out.GetTags())
 	if err != nil {
 		return err
 	}
 	out.Tags = sorted
-	return metadata("instance.metadata", out.GetMetadata())
+	return valid.Metadata("instance.metadata", out.GetMetadata())
 }
 
 // defaultID is `<address>-<port>` without the colons of IPv6, which URLs and file names do not like.
@@ -210,10 +217,10 @@ func (v *View) instanceKey(k InstanceKey) (InstanceKey, namespaceIDs, error) {
 	if err != nil {
 		return k, namespaceIDs{}, err
 	}
-	if err := label("service", k.Service.Name); err != nil {
+	if err := valid.Label("service", k.Service.Name); err != nil {
 		return k, namespaceIDs{}, err
 	}
-	if err := instanceID("id", k.ID); err != nil {
+	if err := valid.InstanceID("id", k.ID); err != nil {
 		return k, namespaceIDs{}, err
 	}
 	return in.Service(k.Service.Name).Instance(k.ID), ids, nil

@@ -6,6 +6,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // Item is one document of a file: a resource or an instance, and the record that it names.
@@ -39,11 +40,11 @@ func ItemsOf(documents []*pb.Document) ([]Item, error) {
 		case kind != 0:
 			items[i] = ItemOf(kind, m.Interface())
 		default:
-			return nil, fault.Field(indexed("documents", i), "has neither a resource nor an instance")
+			return nil, fault.Field(valid.Indexed("documents", i), "has neither a resource nor an instance")
 		}
 		if other, twice := first[items[i].Ref]; twice {
-			return nil, fault.Field(indexed("documents", i), "writes %s, which %s also writes",
-				items[i].Ref, indexed("documents", other)).WithHint("remove one of the documents")
+			return nil, fault.Field(valid.Indexed("documents", i), "writes %s, which %s also writes",
+				items[i].Ref, valid.Indexed("documents", other)).WithHint("remove one of the documents")
 		}
 		first[items[i].Ref] = i
 	}
@@ -77,7 +78,7 @@ func InDocument(index int, err error) error {
 		return err
 	}
 	c := *e
-	if c.Field = indexed("documents", index); e.Field != "" {
+	if c.Field = valid.Indexed("documents", index); e.Field != "" {
 		c.Field += "." + e.Field
 	}
 	return &c

@@ -1,6 +1,9 @@
 package registry
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"strings"
 
 	"supercluster/region/record"
@@ -127,4 +130,9 @@ func (s namespaceIDs) rangeOf(kind record.Kind, from, to string) record.Range {
 	return record.Range{
 		Shard: record.ShardData, Tenant: s.tenant, Namespace: s.namespace, Kind: kind, Scope: kind.Row().Scope, From: from, To: to,
 	}
+}
+
+// sortedKeys gives the keys of a map in order, for whatever reaches an output.
+func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
+	return slices.Sorted(maps.Keys(m))
 }

@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/registry/valid"
 )
 
 // Kind is the row of a kind: what its records mean. What Apply needs of it is the table of package record.
@@ -66,7 +67,7 @@ var kinds = [...]Kind{
 		Shown{scopes{record.ScopePlaced, record.ScopePlaced}, (*step).setTenant, (*step).removeTenant},
 		document[*pb.Tenant]{"TenantService/CreateTenant", (*pb.Tenant).GetName, validTenant, false},
 		Watch{pb.Kind_KIND_TENANT, access.KindTenant, tenantEvent},
-		Resource{label, normalTenant, putTenant, showTenant, &apart{inRegion, tenantsAt, "", removeTenant}},
+		Resource{valid.Label, normalTenant, putTenant, showTenant, &apart{inRegion, tenantsAt, "", removeTenant}},
 	},
 	record.KindNamespace: {
 		Words{"namespace", "namespace", "namespaces", nil},
@@ -74,7 +75,7 @@ var kinds = [...]Kind{
 		Shown{scopes{record.ScopePlaced, record.ScopePlaced}, (*step).setNamespace, (*step).removeNamespace},
 		document[*pb.Namespace]{"TenantService/CreateNamespace", namespaceName, validNamespace, false},
 		Watch{pb.Kind_KIND_NAMESPACE, access.KindNamespace, namespaceEvent},
-		Resource{label, normalNamespace, putNamespace, showNamespace, &apart{inTenant, namespacesAt, "", removeNamespace}},
+		Resource{valid.Label, normalNamespace, putNamespace, showNamespace, &apart{inTenant, namespacesAt, "", removeNamespace}},
 	},
 	record.KindNode: {
 		Words{"node", "node", "nodes", nil},
@@ -112,7 +113,7 @@ var kinds = [...]Kind{
 		Shown{scopes{record.ScopePlaced, record.ScopePlaced}, (*step).setDefinition, (*step).removeDefinition},
 		document[*pb.Service]{"RegistryService/PutService", (*pb.Service).GetName, validService, false},
 		Watch{pb.Kind_KIND_SERVICE, access.KindService, serviceEvent},
-		Resource{label, normalServiceResource, putServiceResource, nil, nil},
+		Resource{valid.Label, normalServiceResource, putServiceResource, nil, nil},
 	},
 	record.KindInstance: {
 		Words{"instance", "instance", "instances", noInstanceNamed},
@@ -144,7 +145,7 @@ var kinds = [...]Kind{
 		Shown{scopes{record.ScopePlaced, record.ScopePlaced}, setRoute, (*step).removePolicy},
 		document[*pb.Route]{"RegistryService/PutRoute", (*pb.Route).GetName, validRoute, false},
 		Watch{pb.Kind_KIND_ROUTE, access.KindRoute, routeEvent},
-		Resource{label, normalRouteResource, putRouteResource, showRoute, nil},
+		Resource{valid.Label, normalRouteResource, putRouteResource, showRoute, nil},
 	},
 	record.KindConfig: {
 		Words{"config entry", "config entry", "config entries", nil},
@@ -152,7 +153,7 @@ var kinds = [...]Kind{
 		Shown{}, // the store answers for it: content may be large
 		document[*pb.Config]{"ConfigService/PutConfig", (*pb.Config).GetName, validConfig, false},
 		Watch{pb.Kind_KIND_CONFIG, access.KindConfig, configEvent},
-		Resource{configName, normalConfigResource, putConfigResource, showConfig, nil},
+		Resource{valid.ConfigName, normalConfigResource, putConfigResource, showConfig, nil},
 	},
 	record.KindSchema: placedKind[*pb.Schema]{
 		kind: record.KindSchema, event: pb.Kind_KIND_SCHEMA, words: Words{"schema", "schema", "schemas", nil}, judges: true, normal: normalSchema,

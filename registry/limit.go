@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // The words of the key of a limit. Those with a colon are followed by a name.
@@ -47,11 +48,11 @@ func normalLimit(m *pb.Limit) error {
 	}
 	if global {
 		m.OnError = cmp.Or(m.GetOnError(), pb.OnError_ON_ERROR_ALLOW)
-		if err := duration("limit.timeout", &m.Timeout, 250*time.Millisecond, 10*time.Millisecond, 10*time.Second); err != nil {
+		if err := valid.Duration("limit.timeout", &m.Timeout, 250*time.Millisecond, 10*time.Millisecond, 10*time.Second); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(eachLabel("limit.tenants", m.GetTenants()), normalRates(m, global), normalConnections(m.GetConnections()), normalBandwidth(m.GetBandwidth()))
+	return cmp.Or(valid.Labels("limit.tenants", m.GetTenants()), normalRates(m, global), normalConnections(m.GetConnections()), normalBandwidth(m.GetBandwidth()))
 }
 
 func normalRates(m *pb.Limit, global bool) error {
@@ -60,7 +61,7 @@ func normalRates(m *pb.Limit, global bool) error {
 		return fault.Field(field, "has %d entries, the limit is %d", n, maxRates)
 	}
 	for i, r := range m.GetRates() {
-		at := indexed(field, i)
+		at := valid.Indexed(field, i)
 		if err := normalRate(at, r, global); err != nil {
 			return err
 		}
@@ -68,7 +69,7 @@ func normalRates(m *pb.Limit, global bool) error {
 			return fault.Field("limit.cost", "%d exceeds the burst of %d that %s allows", m.GetCost(), burst, at)
 		}
 		if first := slices.IndexFunc(m.GetRates()[:i], func(o *pb.Rate) bool { return proto.Equal(o, r) }); first >= 0 {
-			return fault.Field(at, "is a duplicate of %s", indexed(field, first))
+			return fault.Field(at, "is a duplicate of %s", valid.Indexed(field, first))
 		}
 	}
 	return nil
@@ -79,7 +80,7 @@ func normalRate(field string, r *pb.Rate, global bool) error {
 		return fault.Field(field+".requests", "is missing").WithHint("to reject all requests, set answer on the route")
 	}
 	if err := cmp.Or(
-		duration(field+".per", &r.Per, time.Second, RateStep, maxPer), eachLabel(field+".plans", r.GetPlans()),
+		valid.Duration(field+".per", &r.Per, time.Second, RateStep, maxPer), valid.Labels(field+".plans", r.GetPlans()),
 		normalKey(field+".key", r.GetKey(), KeyTenant, KeyRoute, KeyClient, KeyHeader, KeyConsumer, KeyClaim),
 	); err != nil {
 		return err
@@ -122,20 +123,11 @@ func normalKey(field string, key []string, words ...string) error {
 			word += ":"
 		}
 		if !slices.Contains(words, word) || hasName && !httpguts.ValidHeaderFieldName(name) || word == KeyClaim && slices.Contains(strings.Split(name, "."), "") {
-			return fault.Field(indexed(field, n), "%s is not a valid limit key", shown(part)).
+			return fault.Field(valid.Indexed(field, n), "%s is not a valid limit key", valid.Quote(part)).
 				WithHint("use %s", strings.ReplaceAll(strings.Join(words, ", "), ":", ":NAME"))
 		}
 		if key[n] = word + name; word != KeyClaim {
 			key[n] = strings.ToLower(key[n])
-		}
-	}
-	return nil
-}
-
-func eachLabel(field string, names []string) error {
-	for n, name := range names {
-		if err := label(indexed(field, n), name); err != nil {
-			return err
 		}
 	}
 	return nil

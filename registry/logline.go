@@ -6,6 +6,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 // LogFields are the fields that a line of an access log may have, beside `header:NAME` and `response:NAME`.
@@ -32,7 +33,7 @@ type LogPart struct{ Text, Field string }
 // ParseLogLine reads a line with fields in braces. `{{` is a brace.
 func ParseLogLine(field, format string) ([]LogPart, error) {
 	const hint = "enclose fields in braces: {client} \"{method} {path}\" {status}"
-	if err := line(field, format, maxLogLine); err != nil {
+	if err := valid.Line(field, format, maxLogLine); err != nil {
 		return nil, err
 	}
 	var parts []LogPart
@@ -62,7 +63,7 @@ func ParseLogLine(field, format string) ([]LogPart, error) {
 		parts, rest = append(parts, LogPart{Field: name}), next
 	}
 	if len(parts) == 0 {
-		return nil, fault.Field(field, "%s contains no field", shown(format)).WithHint(hint)
+		return nil, fault.Field(field, "%s contains no field", valid.Quote(format)).WithHint(hint)
 	}
 	if text.Len() > 0 {
 		parts = append(parts, LogPart{Text: text.String()})
@@ -85,7 +86,7 @@ func logField(field, name string) (string, error) {
 }
 
 // printableName shortens what may be any text.
-func printableName(name string) string { return strings.Trim(shown(name), `"`) }
+func printableName(name string) string { return strings.Trim(valid.Quote(name), `"`) }
 
 // normalLogFormat checks how an access log is written.
 func normalLogFormat(field string, l *pb.AccessLog) error {
@@ -98,7 +99,7 @@ func normalLogFormat(field string, l *pb.AccessLog) error {
 		return fault.Field(field+".fields", "has %d entries, the limit is %d", n, maxChanges)
 	}
 	for _, name := range sortedKeys(l.GetFields()) {
-		if err := line(field+".fields", name, maxHost); err != nil {
+		if err := valid.Line(field+".fields", name, valid.MaxHost); err != nil {
 			return err
 		}
 		if name == "" {

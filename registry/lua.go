@@ -6,6 +6,7 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 // checkLua refuses a script that does not compile. A few things only the proxy finds, such as a `goto` that leads nowhere; it
@@ -17,7 +18,7 @@ func checkLua(field, script string) error {
 	if len(script) > maxScript {
 		return fault.Oversized(field, "a script", len(script), maxScript)
 	}
-	if err := text(field, script, maxScript); err != nil {
+	if err := valid.Text(field, script, maxScript); err != nil {
 		return err
 	}
 	if _, err := parse.Parse(strings.NewReader(script), "lua"); err != nil {

@@ -1,17 +1,18 @@
 package registry
 
 import (
-	"net/netip"
 	"net/url"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
-	"golang.org/x/net/idna"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
+
+// maxHosts is the maximum number of hosts of a route.
+const maxHosts = 32
 
 // normalHosts checks the hosts of a route and writes them as browsers send them.
 func normalHosts(out *pb.Route) error {
@@ -23,13 +24,13 @@ func normalHosts(out *pb.Route) error {
 	}
 	at := make(map[string]int, len(out.GetHosts()))
 	for i, h := range out.GetHosts() {
-		field := indexed("route.hosts", i)
-		h = plainHost(h)
-		if err := host(field, h); err != nil {
+		field := valid.Indexed("route.hosts", i)
+		h = valid.CanonicalHost(h)
+		if err := valid.Host(field, h); err != nil {
 			return err
 		}
 		if first, twice := at[h]; twice {
-			return fault.Field(field, "%q is a duplicate of %s", h, indexed("route.hosts", first))
+			return fault.Field(field, "%q is a duplicate of %s", h, valid.Indexed("route.hosts", first))
 		}
 		at[h] = i
 		out.Hosts[i] = h
@@ -37,81 +38,30 @@ func normalHosts(out *pb.Route) error {
 	return nil
 }
 
-// plainHost writes a host as a browser does: in lower case, without a dot at its end, other letters than ASCII's in punycode, and
-// an IPv6 address in brackets. What is no host stays for the check to refuse.
-func plainHost(s string) string {
-	s = strings.TrimSuffix(strings.ToLower(s), ".")
-	if addr, err := netip.ParseAddr(strings.Trim(s, "[]")); err == nil && addr.Is6() && addr.Zone() == "" {
-		return "[" + addr.String() + "]"
-	}
-	wild, name := "", s
-	if rest, ok := strings.CutPrefix(s, "*."); ok {
-		wild, name = "*.", rest
-	}
-	if strings.ContainsFunc(name, func(r rune) bool { return r >= 0x80 }) && !strings.ContainsFunc(name, isQuote) {
-		if ascii, err := idna.Lookup.ToASCII(name); err == nil {
-			return wild + ascii
-		}
-	}
-	return s
-}
-
-func isQuote(r rune) bool { return unicode.Is(unicode.Quotation_Mark, r) }
-
-// host checks a host of a route: an exact name or address, `*` for all, or `*.` and a name.
-func host(field, s string) error {
-	if s == "" {
-		return fault.Field(field, "is empty").WithHint("specify a host, or `*` for all hosts")
-	}
-	if err := line(field, s, maxHost); err != nil {
-		return err
-	}
-	if s == "*" || isHost(strings.TrimPrefix(s, "*.")) || isAddress(s) {
-		return nil
-	}
-	err := fault.Field(field, "%s is not a valid host name", shown(s))
-	if strings.ContainsFunc(s, isQuote) {
-		return err.WithHint("remove the quotation marks; YAML treats typographic quotes as part of the value")
-	}
-	if _, _, ok := strings.Cut(s, "://"); ok {
-		return err.WithHint("remove the scheme and path; specify the path of a route in prefix")
-	}
-	if at := strings.LastIndexByte(s, ':'); at > 0 && (isHost(strings.TrimPrefix(s[:at], "*.")) || isAddress(s[:at])) {
-		return err.WithHint("remove the port; a route applies to every port of the proxy")
-	}
-	return err.WithHint("use a host name, `*` for all hosts, or a wildcard such as `*.example.org`")
-}
-
-// isAddress reports whether s is an IPv6 address in brackets.
-func isAddress(s string) bool {
-	addr, err := netip.ParseAddr(strings.Trim(s, "[]"))
-	return err == nil && s == "["+addr.String()+"]"
-}
-
 // noPath are the characters that no path holds as they are: proxies escape or replace them before they compare.
 const noPath = "\\\"<>^`{|}"
 
 // CheckPrefix checks a path prefix. What passes matches the paths that clients make of it.
 func CheckPrefix(field, s string) error {
-	if err := line(field, s, maxPath); err != nil {
+	if err := valid.Line(field, s, valid.MaxPath); err != nil {
 		return err
 	}
 	switch {
 	case !strings.HasPrefix(s, "/"):
-		return fault.Field(field, "%s must start with `/`", shown(s))
+		return fault.Field(field, "%s must start with `/`", valid.Quote(s))
 	case strings.ContainsAny(s, "?# "):
-		return fault.Field(field, "%s contains `?`, `#` or a space", shown(s)).WithHint("only the path is matched; encode a space as %%20")
+		return fault.Field(field, "%s contains `?`, `#` or a space", valid.Quote(s)).WithHint("only the path is matched; encode a space as %%20")
 	case strings.Contains(s, "%00"):
-		return fault.Field(field, "%s contains %%00, which proxies reject in a path", shown(s)).WithHint("use the part of the path that precedes it")
+		return fault.Field(field, "%s contains %%00, which proxies reject in a path", valid.Quote(s)).WithHint("use the part of the path that precedes it")
 	}
 	if at := patternAt(s); at >= 0 {
-		return fault.Field(field, "%s contains %q, but a prefix is matched literally and cannot be a pattern", shown(s), s[at:at+1]).
+		return fault.Field(field, "%s contains %q, but a prefix is matched literally and cannot be a pattern", valid.Quote(s), s[at:at+1]).
 			WithHint("use %q to match that path and every path below it; encode the literal character as %%%02X", before(s, at), s[at])
 	}
 	plain := strings.NewReplacer("%2e", ".", "%2E", ".").Replace(s)
 	for segment := range strings.SplitSeq(plain, "/") {
 		if isDots(segment) {
-			return fault.Field(field, "%s contains the segment %q, which proxies resolve before matching", shown(s), segment).
+			return fault.Field(field, "%s contains the segment %q, which proxies resolve before matching", valid.Quote(s), segment).
 				WithHint("use %q", resolved(plain))
 		}
 	}

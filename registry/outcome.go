@@ -7,6 +7,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // Outcome says whether a write did what it was for: a compare that did not hold is Exists or Conflict (with the
@@ -118,7 +119,7 @@ func thing(k record.Key) string {
 	if noun == "" {
 		noun = fmt.Sprintf("record of kind %d", k.Kind)
 	}
-	return noun + " " + shown(k.Name)
+	return noun + " " + valid.Quote(k.Name)
 }
 
 // tenancyFault names the tenant or namespace that an operation was about; nil: it was about neither, or the status says it all.

@@ -7,6 +7,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/registry/valid"
 )
 
 // placedMessage is a message of a namespace whose record is the message itself.
@@ -76,7 +77,7 @@ func (k placedKind[M]) row() Kind {
 			e.ProtoReflect().Set(e.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(k.kind.Name())), protoreflect.ValueOfMessage(m.ProtoReflect()))
 			return m
 		}},
-		Resource{label, k.check, k.put, nil, nil},
+		Resource{valid.Label, k.check, k.put, nil, nil},
 	}
 }
 
@@ -103,7 +104,7 @@ func (k placedKind[M]) check(m proto.Message) (proto.Message, error) {
 	for _, answered := range []protoreflect.Name{"meta", "source"} {
 		in.ProtoReflect().Clear(in.ProtoReflect().Descriptor().Fields().ByName(answered))
 	}
-	if err := label(k.kind.Name()+".name", in.GetName()); err != nil {
+	if err := valid.Label(k.kind.Name()+".name", in.GetName()); err != nil {
 		return nil, err
 	}
 	return in, k.normal(in)

@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // A placement names the region that is the home of some placed records: those of a namespace whose names begin with a prefix.
@@ -55,7 +56,7 @@ func PlacementOp(v *View, in *pb.Placement, removed bool, w Write) (record.Op, e
 		return record.Op{}, err
 	}
 	prefix := strings.TrimPrefix(in.GetPrefix(), everyName)
-	if err := text(dotted(message, "prefix"), prefix, maxPlacementPrefix); err != nil {
+	if err := valid.Text(valid.Nested(message, "prefix"), prefix, maxPlacementPrefix); err != nil {
 		return record.Op{}, err
 	}
 	uid, err := v.tenantUID(k.Tenant)
@@ -105,7 +106,7 @@ func placementPrefix(field, name string) error {
 	if name == "" {
 		return fault.Field(field, "is empty").WithHint("use %s for the placement of a whole namespace", everyName)
 	}
-	return text(field, name, maxPlacementPrefix)
+	return valid.Text(field, name, maxPlacementPrefix)
 }
 
 func placementName(m *pb.Placement) string {
@@ -123,7 +124,7 @@ func normalPlacement(m proto.Message) (proto.Message, error) {
 	if out.GetHome() == "" {
 		return nil, fault.Field("placement.home", "is missing: specify the home region")
 	}
-	return out, text("placement.prefix", out.GetPrefix(), maxPlacementPrefix)
+	return out, valid.Text("placement.prefix", out.GetPrefix(), maxPlacementPrefix)
 }
 
 func putPlacement(v *View, m proto.Message, c Condition, w Write) (record.Op, proto.Message, error) {

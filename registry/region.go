@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 const (
@@ -235,7 +236,7 @@ func (v *View) NotHere(k InstanceKey) error {
 
 // RegionName checks the name of a region: a label that DNS names use for nothing else.
 func RegionName(field, s string) error {
-	if err := label(field, s); err != nil {
+	if err := valid.Label(field, s); err != nil {
 		return err
 	}
 	if slices.Contains(reservedRegions[:], s) {
@@ -270,7 +271,7 @@ func PutRegionOp(in *pb.Region, alias uint32, w Write) (record.Op, error) {
 	}
 	id, ok := regionID(in.GetId())
 	if !ok {
-		return record.Op{}, fault.Field("region.id", "%s must be 32 lowercase hex digits", shown(in.GetId()))
+		return record.Op{}, fault.Field("region.id", "%s must be 32 lowercase hex digits", valid.Quote(in.GetId()))
 	}
 	if alias < record.ScopeRegion {
 		return record.Op{}, fault.Field("region.alias", "%d is not a valid region alias", alias)
@@ -292,7 +293,7 @@ func normalRegion(in *pb.Region) error {
 		return fault.Field("region.aliases", "has %d names, the limit is %d", n, maxRegionAliases)
 	}
 	for i, s := range in.GetAliases() {
-		if err := RegionName(indexed("region.aliases", i), s); err != nil {
+		if err := RegionName(valid.Indexed("region.aliases", i), s); err != nil {
 			return err
 		}
 	}
@@ -300,12 +301,12 @@ func normalRegion(in *pb.Region) error {
 		return fault.Field("region.addresses", "has %d addresses, the limit is %d", n, maxRegionAddresses)
 	}
 	for i, s := range in.GetAddresses() {
-		field := indexed("region.addresses", i)
-		if err := line(field, s, maxHost); err != nil {
+		field := valid.Indexed("region.addresses", i)
+		if err := valid.Line(field, s, valid.MaxHost); err != nil {
 			return err
 		}
 		if !hasPort(s) {
-			return fault.Field(field, "%s must be in the form host:port", shown(s))
+			return fault.Field(field, "%s must be in the form host:port", valid.Quote(s))
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 // longest bounds the times of a resilience policy but for time-outs.
@@ -90,7 +91,7 @@ func normalBalance(b *pb.Balance, route bool) error {
 	if hashes || b.GetHash() != nil || b.GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_RANDOM {
 		return fault.Field(field+".slow_start", "is only valid for round_robin and least_request")
 	}
-	return duration(field+".slow_start", &b.SlowStart, 0, time.Second, longest)
+	return valid.Duration(field+".slow_start", &b.SlowStart, 0, time.Second, longest)
 }
 
 func normalHash(field string, h *pb.Hash) error {
@@ -103,7 +104,7 @@ func normalHash(field string, h *pb.Hash) error {
 		}
 	}
 	if h.GetCookie() != "" && !httpguts.ValidHeaderFieldName(h.GetCookie()) { // both are tokens
-		return fault.Field(field+".cookie", "%s is not a valid cookie name", shown(h.GetCookie())).WithHint("use letters, digits, hyphens and underscores")
+		return fault.Field(field+".cookie", "%s is not a valid cookie name", valid.Quote(h.GetCookie())).WithHint("use letters, digits, hyphens and underscores")
 	}
 	switch {
 	case h.GetTtl() == nil:
@@ -111,7 +112,7 @@ func normalHash(field string, h *pb.Hash) error {
 	case h.GetCookie() == "":
 		return fault.Field(field+".ttl", "is the lifetime of a cookie and requires cookie")
 	default:
-		return duration(field+".ttl", &h.Ttl, 0, 0, 10*365*24*time.Hour)
+		return valid.Duration(field+".ttl", &h.Ttl, 0, 0, 10*365*24*time.Hour)
 	}
 }
 
@@ -130,7 +131,7 @@ func normalRetry(r *pb.Retry, limits *pb.Timeouts) error {
 	case r.GetBackoff() == nil:
 		return nil
 	default:
-		return duration(field+".backoff", &r.Backoff, 0, time.Millisecond, time.Minute)
+		return valid.Duration(field+".backoff", &r.Backoff, 0, time.Millisecond, time.Minute)
 	}
 }
 
@@ -149,5 +150,5 @@ func normalEjection(field string, e ejection) error {
 	if recovery == nil {
 		return nil
 	}
-	return duration(field+".recovery", &recovery, 0, time.Second, longest)
+	return valid.Duration(field+".recovery", &recovery, 0, time.Second, longest)
 }

@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // Resource says how the resource API names, writes and shows a kind; the zero value: not at all. The field of pb.Resource that holds
@@ -52,7 +53,7 @@ func (k ConfigKey) Ref() Ref {
 }
 
 // String names the record for people.
-func (r Ref) String() string { return KindOf(r.Kind).Words.One + " " + shown(r.Name) }
+func (r Ref) String() string { return KindOf(r.Kind).Words.One + " " + valid.Quote(r.Name) }
 
 // Missing says that there is no such record, or that there was none at a revision.
 func (r Ref) Missing(revision uint64) error {
@@ -91,7 +92,7 @@ func ResourceKind(name string) (record.Kind, error) {
 			return record.Kind(k), nil
 		}
 	}
-	return 0, fault.Field("kind", "%s is not a valid resource kind", shown(name)).WithHint("use %s", strings.Join(ResourceKinds(), ", "))
+	return 0, fault.Field("kind", "%s is not a valid resource kind", valid.Quote(name)).WithHint("use %s", strings.Join(ResourceKinds(), ", "))
 }
 
 // IsResource reports whether the resource API has a kind.
@@ -116,19 +117,19 @@ func ResourceRef(in *pb.Resource) (Ref, error) {
 	if kind == 0 {
 		return Ref{}, fault.Field("resource", "does not specify a kind").WithHint("set one of %s", strings.Join(ResourceKinds(), ", "))
 	}
-	text := func(field protoreflect.Name) string {
+	get := func(field protoreflect.Name) string {
 		if f := m.Descriptor().Fields().ByName(field); f != nil && f.Kind() == protoreflect.StringKind {
 			return m.Get(f).String()
 		}
 		return ""
 	}
-	name := text("name")
+	name := get("name")
 	if a := KindOf(kind).Resource.apart; a != nil && a.all != "" {
-		if name = text("prefix"); name == "" {
+		if name = get("prefix"); name == "" {
 			name = a.all
 		}
 	}
-	return RefTo(kind, text("tenant"), text("namespace"), name), nil
+	return RefTo(kind, get("tenant"), get("namespace"), name), nil
 }
 
 // FieldOf names the field of pb.Resource that holds a kind.
@@ -213,7 +214,7 @@ func ResourceRange(v *View, ref Ref) (record.Range, error) {
 	if err != nil {
 		return record.Range{}, err
 	}
-	if err := text("prefix", ref.Name, MaxConfigName); err != nil {
+	if err := valid.Text("prefix", ref.Name, valid.MaxConfigName); err != nil {
 		return record.Range{}, err
 	}
 	from := k.Name + ref.Name

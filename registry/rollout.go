@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // RolloutPlan is the field `rollout` of a policy with its defaults.
@@ -49,7 +50,7 @@ func checkRollout(field string, r *pb.Rollout) error {
 	p, before := PlanOf(r), uint32(0)
 	for n, share := range p.Steps {
 		if share <= before || share > 100 {
-			return fault.Field(indexed(field+".steps", n), "is %d", share).WithHint("steps must be increasing percentages of the proxies, from 1 to 100, such as [5, 50, 100]")
+			return fault.Field(valid.Indexed(field+".steps", n), "is %d", share).WithHint("steps must be increasing percentages of the proxies, from 1 to 100, such as [5, 50, 100]")
 		}
 		before = share
 	}

@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // RouteKey names a route.
@@ -97,7 +98,7 @@ func NormalRoute(in *pb.Route) (*pb.Route, error) {
 }
 
 func normalRoute(out *pb.Route) error {
-	if err := label("route.name", out.GetName()); err != nil {
+	if err := valid.Label("route.name", out.GetName()); err != nil {
 		return err
 	}
 	openRoute(out)

@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 const (
@@ -70,16 +71,16 @@ func normalDestination(out *pb.Route) error {
 
 // destination checks the names of a port of a service.
 func destination(field, service, namespace, port string) error {
-	if err := unreservedLabel(field+".service", service); err != nil {
+	if err := valid.UnreservedLabel(field+".service", service); err != nil {
 		return err
 	}
 	if namespace != "" {
-		if err := unreservedLabel(field+".namespace", namespace); err != nil {
+		if err := valid.UnreservedLabel(field+".namespace", namespace); err != nil {
 			return err
 		}
 	}
 	if port != "" {
-		return label(field+".port", port)
+		return valid.Label(field+".port", port)
 	}
 	return nil
 }
@@ -92,18 +93,18 @@ func normalBackends(out *pb.Route) error {
 	type place struct{ service, namespace, port, region string }
 	at, sum := map[place]int{}, uint32(0)
 	for i, b := range all {
-		field := indexed("route.backends", i)
+		field := valid.Indexed("route.backends", i)
 		if err := destination(field, b.GetService(), b.GetNamespace(), b.GetPort()); err != nil {
 			return err
 		}
 		if b.GetRegion() != "" {
-			if err := label(field+".region", b.GetRegion()); err != nil {
+			if err := valid.Label(field+".region", b.GetRegion()); err != nil {
 				return err
 			}
 		}
 		k := place{b.GetService(), b.GetNamespace(), b.GetPort(), b.GetRegion()}
 		if first, twice := at[k]; twice {
-			return fault.Field(field, "is a duplicate of %s", indexed("route.backends", first)).WithHint("merge the entries and add up their weights")
+			return fault.Field(field, "is a duplicate of %s", valid.Indexed("route.backends", first)).WithHint("merge the entries and add up their weights")
 		}
 		at[k] = i
 		if b.GetWeight() > maxShare {
@@ -133,17 +134,17 @@ func normalRedirect(out *pb.Route) error {
 	case proto.Size(r) == 0 || proto.Equal(r, &pb.Redirect{Status: r.GetStatus()}):
 		return fault.Field(field, "redirects to the same URL").WithHint("specify a scheme, host, port, path or prefix")
 	case !slices.Contains([]string{"", "http", "https"}, r.GetScheme()):
-		return fault.Field(field+".scheme", "%s must be http or https", shown(r.GetScheme()))
+		return fault.Field(field+".scheme", "%s must be http or https", valid.Quote(r.GetScheme()))
 	case r.GetPort() > 65535:
 		return fault.Field(field+".port", "%d is not a valid port", r.GetPort())
 	case !slices.Contains([]uint32{0, 301, 302, 303, 307, 308}, r.GetStatus()):
 		return fault.Field(field+".status", "%d is not a redirect status", r.GetStatus()).WithHint("use 301, 302, 303, 307 or 308")
 	}
 	if r.GetHost() != "" {
-		if r.Host = plainHost(r.GetHost()); strings.HasPrefix(r.GetHost(), "*") {
-			return fault.Field(field+".host", "%s is not a valid redirect host", shown(r.GetHost())).WithHint("omit host to keep the host of the request")
+		if r.Host = valid.CanonicalHost(r.GetHost()); strings.HasPrefix(r.GetHost(), "*") {
+			return fault.Field(field+".host", "%s is not a valid redirect host", valid.Quote(r.GetHost())).WithHint("omit host to keep the host of the request")
 		}
-		if err := host(field+".host", r.GetHost()); err != nil {
+		if err := valid.Host(field+".host", r.GetHost()); err != nil {
 			return err
 		}
 	}
@@ -162,11 +163,11 @@ func newPath(field string, route *pb.Route, prefix, path string) error {
 		if p.text == "" {
 			continue
 		}
-		if err := line(field+"."+p.name, p.text, maxPath); err != nil {
+		if err := valid.Line(field+"."+p.name, p.text, valid.MaxPath); err != nil {
 			return err
 		}
 		if !strings.HasPrefix(p.text, "/") || strings.ContainsAny(p.text, "?# "+noPath) {
-			return fault.Field(field+"."+p.name, "%s is not a valid path", shown(p.text)).WithHint("start with `/` and encode a space as %%20; the query string is preserved")
+			return fault.Field(field+"."+p.name, "%s is not a valid path", valid.Quote(p.text)).WithHint("start with `/` and encode a space as %%20; the query string is preserved")
 		}
 	}
 	return nil
@@ -191,10 +192,10 @@ func normalRewrite(out *pb.Route) error {
 		return err
 	}
 	if r.GetHost() != "" {
-		if r.Host = plainHost(r.GetHost()); strings.HasPrefix(r.GetHost(), "*") {
-			return fault.Field(field+".host", "%s is not a valid host", shown(r.GetHost()))
+		if r.Host = valid.CanonicalHost(r.GetHost()); strings.HasPrefix(r.GetHost(), "*") {
+			return fault.Field(field+".host", "%s is not a valid host", valid.Quote(r.GetHost()))
 		}
-		if err := host(field+".host", r.GetHost()); err != nil {
+		if err := valid.Host(field+".host", r.GetHost()); err != nil {
 			return err
 		}
 	}
@@ -212,15 +213,15 @@ func substitution(field string, r *pb.Rewrite) error {
 		}
 		return nil
 	}
-	if err := expression(field+".regex", r.GetRegex()); err != nil {
+	if err := valid.Regexp(field+".regex", r.GetRegex()); err != nil {
 		return err
 	}
 	s := r.GetSubstitution()
-	if err := line(field+".substitution", s, maxPath); err != nil {
+	if err := valid.Line(field+".substitution", s, valid.MaxPath); err != nil {
 		return err
 	}
 	if strings.ContainsAny(s, " #") {
-		return fault.Field(field+".substitution", "%s contains a space or `#`, which a request target cannot contain", shown(s)).
+		return fault.Field(field+".substitution", "%s contains a space or `#`, which a request target cannot contain", valid.Quote(s)).
 			WithHint("use %%20 or %%23, and omit NGINX flags such as `break`")
 	}
 	groups := regexp.MustCompile(r.GetRegex()).NumSubexp()
@@ -233,10 +234,10 @@ func substitution(field string, r *pb.Rewrite) error {
 			continue
 		}
 		if i == len(s) || s[i] < '0' || s[i] > '9' {
-			return fault.Field(field+".substitution", "%s has a `\\` that is not followed by a group number", shown(s)).WithHint("use `\\1` for the first group and `\\\\` for a literal backslash")
+			return fault.Field(field+".substitution", "%s has a `\\` that is not followed by a group number", valid.Quote(s)).WithHint("use `\\1` for the first group and `\\\\` for a literal backslash")
 		}
 		if group := int(s[i] - '0'); group > groups {
-			return fault.Field(field+".substitution", "%s refers to group %d, but the number of groups is %d", shown(s), group, groups)
+			return fault.Field(field+".substitution", "%s refers to group %d, but the number of groups is %d", valid.Quote(s), group, groups)
 		}
 	}
 	return nil
@@ -266,11 +267,11 @@ func checkAnswer(a *pb.Answer) error {
 	case len(a.GetBody()) > maxAnswer:
 		return fault.Oversized(field+".body", "a response body", len(a.GetBody()), maxAnswer)
 	}
-	if err := text(field+".body", a.GetBody(), maxAnswer); err != nil {
+	if err := valid.Text(field+".body", a.GetBody(), maxAnswer); err != nil {
 		return err
 	}
 	if t := a.GetContentType(); t != "" && (len(t) > 255 || !httpguts.ValidHeaderFieldValue(t) || !strings.Contains(t, "/")) {
-		return fault.Field(field+".content_type", "%s is not a valid content type", shown(t)).WithHint("for example, application/json")
+		return fault.Field(field+".content_type", "%s is not a valid content type", valid.Quote(t)).WithHint("for example, application/json")
 	}
 	return nil
 }
@@ -284,7 +285,7 @@ func normalTimeouts(field string, t *pb.Timeouts) error {
 		if d.time == nil {
 			continue
 		}
-		if err := duration(field+"."+d.name, &d.time, 0, 0, maxRouteLimit); err != nil {
+		if err := valid.Duration(field+"."+d.name, &d.time, 0, 0, maxRouteLimit); err != nil {
 			return err
 		}
 		if got := d.time.AsDuration(); got != 0 && got < time.Millisecond {

@@ -10,10 +10,14 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 // maxMatched bounds the headers, parameters and methods that a route asks for.
 const maxMatched = 16
+
+// maxName is the maximum length of a header or query parameter name, in bytes.
+const maxName = 128
 
 // normalMatch checks the match of a route. An empty one goes, and its prefix moves to that of the route.
 func normalMatch(out *pb.Route) error {
@@ -23,7 +27,7 @@ func normalMatch(out *pb.Route) error {
 	}
 	if p := m.GetPrefix(); p != "" {
 		if out.GetPrefix() != "" && out.GetPrefix() != p {
-			return fault.Field("route.match.prefix", "%s conflicts with the route's prefix %s", shown(p), shown(out.GetPrefix())).WithHint("specify only one of them")
+			return fault.Field("route.match.prefix", "%s conflicts with the route's prefix %s", valid.Quote(p), valid.Quote(out.GetPrefix())).WithHint("specify only one of them")
 		}
 		out.Prefix, m.Prefix = p, ""
 	}
@@ -40,7 +44,7 @@ func normalMatch(out *pb.Route) error {
 			return err
 		}
 	}
-	if err := expression("route.match.regex", m.GetRegex()); err != nil {
+	if err := valid.Regexp("route.match.regex", m.GetRegex()); err != nil {
 		return err
 	}
 	if err := normalMethods(m); err != nil {
@@ -62,7 +66,7 @@ func normalMethods(m *pb.RouteMatch) error {
 	for i, method := range m.GetMethods() {
 		method = strings.ToUpper(method)
 		if len(method) > 32 || !httpguts.ValidHeaderFieldName(method) {
-			return fault.Field(indexed("route.match.methods", i), "%s is not a valid HTTP method", shown(method))
+			return fault.Field(valid.Indexed("route.match.methods", i), "%s is not a valid HTTP method", valid.Quote(method))
 		}
 		m.Methods[i] = method
 	}
@@ -127,24 +131,24 @@ func matchedHeader(field, name string) error {
 
 // headerName checks the name of a header.
 func headerName(field, name string) error {
-	if len(name) > maxMetadataKey || !httpguts.ValidHeaderFieldName(name) {
-		return fault.Field(field, "%s is not a valid header name", shown(name)).WithHint("use letters, digits and hyphens, such as x-beta")
+	if len(name) > maxName || !httpguts.ValidHeaderFieldName(name) {
+		return fault.Field(field, "%s is not a valid header name", valid.Quote(name)).WithHint("use letters, digits and hyphens, such as x-beta")
 	}
 	return nil
 }
 
 func parameter(field, name string) error {
 	if name == "" || strings.ContainsAny(name, "&=#") {
-		return fault.Field(field, "%s is not a valid query parameter name", shown(name)).WithHint("specify the part before the `=`, encoded as the client sends it")
+		return fault.Field(field, "%s is not a valid query parameter name", valid.Quote(name)).WithHint("specify the part before the `=`, encoded as the client sends it")
 	}
-	return line(field, name, maxMetadataKey)
+	return valid.Line(field, name, maxName)
 }
 
-func valueOf(field, value string) error { return line(field, value, maxPath) }
+func valueOf(field, value string) error { return valid.Line(field, value, valid.MaxPath) }
 
 func somePattern(field, value string) error {
 	if value == "" {
 		return fault.Field(field, "is empty").WithHint("use `.*` to match any value")
 	}
-	return expression(field, value)
+	return valid.Regexp(field, value)
 }

@@ -18,6 +18,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/internal/syntax"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // MaxSchema bounds the document of a schema, in bytes.
@@ -32,7 +33,7 @@ const maxChoices = 20_000_000
 
 // normalSchema checks a schema.
 func normalSchema(out *pb.Schema) error {
-	if err := text("schema.prefix", out.GetPrefix(), MaxConfigName); err != nil {
+	if err := valid.Text("schema.prefix", out.GetPrefix(), valid.MaxConfigName); err != nil {
 		return err
 	}
 	if n := len(out.GetDocument()); n > MaxSchema {
@@ -180,7 +181,7 @@ func (v *View) meetsSchemas(field string, in NamespaceKey, name string, format p
 			continue
 		}
 		if err := Breaks(s.Message, format, value); err != nil {
-			return fault.Field(dotted(field, "value"), "%s violates schema %q: %s", shown(name), s.Message.GetName(), err).
+			return fault.Field(valid.Nested(field, "value"), "%s violates schema %q: %s", valid.Quote(name), s.Message.GetName(), err).
 				WithHint("supercluster get schema %s", s.Message.GetName())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 const (
@@ -52,11 +53,11 @@ func normalServes(m *pb.Gateway) error {
 	}
 	own, taken := NamespaceOf(m.GetTenant(), m.GetNamespace()), map[string]string{}
 	for i, s := range m.GetServes() {
-		at := indexed(field, i)
+		at := valid.Indexed(field, i)
 		if s.GetTenant() == "" && s.GetNamespace() == "" {
 			return fault.Field(at, "requires a tenant or a namespace").WithHint("hosts that no entry lists are served by the routes of namespace %q", own.Namespace)
 		}
-		if err := cmp.Or(optionalLabel(at+".tenant", s.GetTenant()), optionalLabel(at+".namespace", s.GetNamespace())); err != nil {
+		if err := cmp.Or(valid.OptionalLabel(at+".tenant", s.GetTenant()), valid.OptionalLabel(at+".namespace", s.GetNamespace())); err != nil {
 			return err
 		}
 		if servedBy(own, s).Tenant != own.Tenant && len(m.GetProxies()) == 0 {
@@ -76,7 +77,7 @@ func servedLogs(field string, own NamespaceKey, all []*pb.ServedHosts) error {
 		if s.GetAccessLog() == nil {
 			continue
 		}
-		at, in := indexed(field, i)+".access_log", servedBy(own, s)
+		at, in := valid.Indexed(field, i)+".access_log", servedBy(own, s)
 		switch {
 		case in == own:
 			return fault.Field(at, "is only valid for namespaces other than the gateway's own").WithHint("create a telemetry policy for the gateway")
@@ -93,22 +94,15 @@ func servedLogs(field string, own NamespaceKey, all []*pb.ServedHosts) error {
 	return nil
 }
 
-func optionalLabel(field, s string) error {
-	if s == "" {
-		return nil
-	}
-	return label(field, s)
-}
-
 // servedHosts checks the hosts of an entry. taken has those of the entries before it.
 func servedHosts(field string, s *pb.ServedHosts, taken map[string]string) error {
 	if len(s.GetHosts()) == 0 {
 		return fault.Field(field, "is empty").WithHint("for example, hosts: [shop.example, \"*.shop.example\"]")
 	}
 	for n, h := range s.GetHosts() {
-		at := indexed(field, n)
-		h = plainHost(h)
-		if err := host(at, h); err != nil {
+		at := valid.Indexed(field, n)
+		h = valid.CanonicalHost(h)
+		if err := valid.Host(at, h); err != nil {
 			return err
 		}
 		if other, twice := taken[h]; twice {
@@ -201,7 +195,7 @@ func (v *View) NotServed(in NamespaceKey, hosts []string) []string {
 		}
 		var others []string
 		for _, h := range hosts {
-			if h = plainHost(h); !g.uses(c.key, in, h) {
+			if h = valid.CanonicalHost(h); !g.uses(c.key, in, h) {
 				others = append(others, h)
 			}
 		}

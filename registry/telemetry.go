@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 const (
@@ -47,7 +48,7 @@ func normalTelemetry(m *pb.Telemetry) error {
 	if t == nil {
 		return nil
 	}
-	if err := percentage("telemetry.tracing.percent", t.Percent); err != nil {
+	if err := valid.Percentage("telemetry.tracing.percent", t.Percent); err != nil {
 		return err
 	}
 	if t.GetService() == "" && t.GetPort() == "" {
@@ -88,30 +89,23 @@ func normalAccessLog(field string, l *pb.AccessLog) error {
 		return fault.Field(field+".only.status", "%d is not a valid HTTP status", s).WithHint("for example, 500 matches status 500 and above")
 	}
 	if only.GetSlower() != nil {
-		if err := duration(field+".only.slower", &only.Slower, 0, time.Millisecond, longest); err != nil {
+		if err := valid.Duration(field+".only.slower", &only.Slower, 0, time.Millisecond, longest); err != nil {
 			return err
 		}
 	}
-	return percentage(field+".only.percent", only.Percent)
+	return valid.Percentage(field+".only.percent", only.Percent)
 }
 
 func logFile(field, file string) error {
 	const hint = "use /dev/stdout, /dev/stderr, or a file under " + logFolder
-	if err := line(field, file, maxPath); err != nil {
+	if err := valid.Line(field, file, valid.MaxPath); err != nil {
 		return err
 	}
 	switch {
 	case file == "" || file == "/dev/stdout" || file == "/dev/stderr":
 		return nil
 	case !strings.HasPrefix(file, logFolder) || path.Clean(file) != file:
-		return fault.Field(field, "%s is not an allowed log destination", shown(file)).WithHint(hint)
-	}
-	return nil
-}
-
-func percentage(field string, p *float64) error {
-	if p != nil && !(*p >= 0 && *p <= 100) { // not a number either
-		return fault.Field(field, "%v must be between 0 and 100", *p)
+		return fault.Field(field, "%s is not an allowed log destination", valid.Quote(file)).WithHint(hint)
 	}
 	return nil
 }

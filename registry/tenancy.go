@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // CreateTenantOp creates a tenant and its namespace `default`. uid is 16 random bytes: the tenant's name for
@@ -21,10 +22,10 @@ func CreateTenantOp(in *pb.Tenant, uid [16]byte, w Write) (record.Op, *pb.Tenant
 	if in == nil {
 		return record.Op{}, nil, fault.Field("tenant", "is missing")
 	}
-	if err := label("tenant.name", in.GetName()); err != nil {
+	if err := valid.Label("tenant.name", in.GetName()); err != nil {
 		return record.Op{}, nil, err
 	}
-	if err := text("tenant.description", in.GetDescription(), MaxDescription); err != nil {
+	if err := valid.Text("tenant.description", in.GetDescription(), MaxDescription); err != nil {
 		return record.Op{}, nil, err
 	}
 	out := &pb.Tenant{Name: in.GetName(), Description: in.GetDescription(), Uid: hex.EncodeToString(uid[:])}
@@ -40,7 +41,7 @@ func DeleteTenantOp(name string, w Write) (record.Op, error) {
 	if err := w.check(); err != nil {
 		return record.Op{}, err
 	}
-	if err := label("name", name); err != nil {
+	if err := valid.Label("name", name); err != nil {
 		return record.Op{}, err
 	}
 	if name == DefaultTenant {
@@ -61,10 +62,10 @@ func CreateNamespaceOp(v *View, in *pb.Namespace, w Write) (record.Op, *pb.Names
 	if err != nil {
 		return record.Op{}, nil, err
 	}
-	if err := unreservedLabel("namespace.name", in.GetName()); err != nil {
+	if err := valid.UnreservedLabel("namespace.name", in.GetName()); err != nil {
 		return record.Op{}, nil, err
 	}
-	if err := text("namespace.description", in.GetDescription(), MaxDescription); err != nil {
+	if err := valid.Text("namespace.description", in.GetDescription(), MaxDescription); err != nil {
 		return record.Op{}, nil, err
 	}
 	out := &pb.Namespace{Tenant: t.GetName(), Name: in.GetName(), Description: in.GetDescription()}
@@ -86,7 +87,7 @@ func DeleteNamespaceOp(v *View, tenant, namespace string, w Write) (record.Op, e
 	if err != nil {
 		return record.Op{}, err
 	}
-	if err := label("name", namespace); err != nil {
+	if err := valid.Label("name", namespace); err != nil {
 		return record.Op{}, err
 	}
 	if namespace == DefaultNamespace {
@@ -101,7 +102,7 @@ func (v *View) tenantOf(field, name string) (*pb.Tenant, error) {
 	if name == "" {
 		name = DefaultTenant
 	}
-	if err := label(field, name); err != nil {
+	if err := valid.Label(field, name); err != nil {
 		return nil, err
 	}
 	t, ok := v.tenants.Get(name)
@@ -116,7 +117,7 @@ func PutNodeOp(in *pb.Node, w Write) (record.Op, error) {
 	if err := w.check(); err != nil {
 		return record.Op{}, err
 	}
-	if err := instanceID("node.name", in.GetName()); err != nil {
+	if err := valid.InstanceID("node.name", in.GetName()); err != nil {
 		return record.Op{}, err
 	}
 	for _, a := range [...]struct{ field, value string }{
@@ -127,11 +128,11 @@ func PutNodeOp(in *pb.Node, w Write) (record.Op, error) {
 		if a.value == "" {
 			continue
 		}
-		if err := line(a.field, a.value, maxHost); err != nil {
+		if err := valid.Line(a.field, a.value, valid.MaxHost); err != nil {
 			return record.Op{}, err
 		}
 		if !hasPort(a.value) {
-			return record.Op{}, fault.Field(a.field, "%s must be in the form host:port", shown(a.value))
+			return record.Op{}, fault.Field(a.field, "%s must be in the form host:port", valid.Quote(a.value))
 		}
 	}
 	value, err := encode(proto.CloneOf(in))

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 // SystemCA stands for the authorities that a client's machine trusts.
@@ -64,7 +65,7 @@ func normalTLS(field string, t *pb.BackendTLS) error {
 		return err
 	}
 	if _, err := netip.ParseAddr(sni); err == nil {
-		return fault.Field(field+".sni", "%s is an IP address, but SNI requires a host name", shown(sni)).WithHint("remove it")
+		return fault.Field(field+".sni", "%s is an IP address, but SNI requires a host name", valid.Quote(sni)).WithHint("remove it")
 	}
 	t.Name, t.Sni = name, sni
 	return proxyFiles(field, t.GetCertificate(), t.GetKey())
@@ -73,7 +74,7 @@ func normalTLS(field string, t *pb.BackendTLS) error {
 // normalCA repairs and checks the certificates of authorities.
 func normalCA(field string, text *string) (err error) {
 	if len(*text) <= maxCA {
-		if *text, err = repairPEM(field, *text); err != nil {
+		if *text, err = valid.PEM(field, *text); err != nil {
 			return err
 		}
 	}
@@ -120,8 +121,8 @@ func tlsName(field, s string) (string, error) {
 		return addr.String(), nil
 	}
 	name := strings.ToLower(strings.TrimSuffix(s, "."))
-	if s != "" && !isHost(name) {
-		return "", fault.Field(field, "%s is neither a host name nor an IP address", shown(s)).WithHint("specify a name from the certificate, without a port or `*`")
+	if s != "" && !valid.IsHostName(name) {
+		return "", fault.Field(field, "%s is neither a host name nor an IP address", valid.Quote(s)).WithHint("specify a name from the certificate, without a port or `*`")
 	}
 	return name, nil
 }
@@ -135,13 +136,13 @@ func proxyFiles(field, certificate, key string) error {
 		if strings.Contains(f.path, "-----BEGIN") { // not shown: it may be the key
 			return fault.Field(field+f.name, "must be a file path, not the contents of the file").WithHint(proxyFileHint)
 		}
-		switch err := line(field+f.name, f.path, maxPath); {
+		switch err := valid.Line(field+f.name, f.path, valid.MaxPath); {
 		case err != nil:
 			return err
 		case f.path == "" && f.other != "":
 			return fault.Field(field+f.name, "is missing").WithHint("`certificate` and `key` must be set together")
 		case f.path != "" && !path.IsAbs(f.path):
-			return fault.Field(field+f.name, "%s is not an absolute file path", shown(f.path)).WithHint(proxyFileHint)
+			return fault.Field(field+f.name, "%s is not an absolute file path", valid.Quote(f.path)).WithHint(proxyFileHint)
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // TrafficPolicy is a message that says how the requests to its target are treated.
@@ -192,7 +193,7 @@ func normalPolicy(message string, m TrafficPolicy, targets []pb.TargetKind) erro
 	fields := m.ProtoReflect().Descriptor().Fields()
 	for n, name := range m.GetLocked() {
 		if f := fields.ByName(protoreflect.Name(name)); f == nil || f.Number() < FirstSetting || name == "locked" || name == "meta" || name == "source" || name == "rollout" {
-			return fault.Field(indexed(message+".locked", n), "%s is not a setting of %s policies", shown(name), message)
+			return fault.Field(valid.Indexed(message+".locked", n), "%s is not a setting of %s policies", valid.Quote(name), message)
 		}
 	}
 	return cmp.Or(policyTarget(message, m.GetTarget(), targets), checkRollout(message+".rollout", m.GetRollout()))
@@ -217,11 +218,11 @@ func policyTarget(message string, t *pb.Target, targets []pb.TargetKind) error {
 		}
 		return nil
 	case t.GetKind() == pb.TargetKind_TARGET_KIND_LISTENER:
-		if err := label(field+".gateway", t.GetGateway()); err != nil {
+		if err := valid.Label(field+".gateway", t.GetGateway()); err != nil {
 			return err
 		}
 	}
-	return label(field+".name", t.GetName())
+	return valid.Label(field+".name", t.GetName())
 }
 
 // FirstSetting is the number of the first field of a traffic policy that says something: before it are name and target.

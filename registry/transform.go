@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 const (
@@ -52,7 +53,7 @@ func checkBodyChange(field string, b *pb.BodyChange) error {
 		return fault.Field(field, "lists %d fields, the limit is %d", n, maxChanges)
 	}
 	for i, path := range b.GetDrop() {
-		if err := bodyField(indexed(field+".drop", i), path); err != nil {
+		if err := bodyField(valid.Indexed(field+".drop", i), path); err != nil {
 			return err
 		}
 	}
@@ -76,17 +77,17 @@ func checkBodyChange(field string, b *pb.BodyChange) error {
 }
 
 func bodyField(field, path string) error {
-	if err := text(field, path, maxPath); err != nil {
+	if err := valid.Text(field, path, valid.MaxPath); err != nil {
 		return err
 	}
 	names, ok := FieldPath(path)
 	switch {
 	case path == "" || slices.Contains(names, ""):
-		return fault.Field(field, "%s contains an empty name", shown(path)).WithHint("specify the path from the root, such as account.name")
+		return fault.Field(field, "%s contains an empty name", valid.Quote(path)).WithHint("specify the path from the root, such as account.name")
 	case !ok:
-		return fault.Field(field, "%s contains an invalid backslash escape", shown(path)).WithHint(`use \\ for a literal backslash and \. for a dot within a name`)
+		return fault.Field(field, "%s contains an invalid backslash escape", valid.Quote(path)).WithHint(`use \\ for a literal backslash and \. for a dot within a name`)
 	case strings.HasPrefix(path, "$."):
-		return fault.Field(field, "%s uses JSONPath syntax, which is not supported", shown(path)).WithHint("specify the path from the root, such as account.name")
+		return fault.Field(field, "%s uses JSONPath syntax, which is not supported", valid.Quote(path)).WithHint("specify the path from the root, such as account.name")
 	}
 	return nil
 }
@@ -95,7 +96,7 @@ func bodyName(field, name string) error {
 	if name == "" {
 		return fault.Field(field, "the new name is empty")
 	}
-	return text(field, name, maxPath)
+	return valid.Text(field, name, valid.MaxPath)
 }
 
 // FieldPath splits the path to a field of a JSON body into names; false: a backslash stands before something else than a
@@ -124,7 +125,7 @@ func normalExtProc(field string, p *pb.ExtProc, begins bool) error {
 		return nil
 	}
 	if p.GetTimeout() != nil {
-		if err := duration(field+".timeout", &p.Timeout, 0, time.Millisecond, maxFilterAt); err != nil {
+		if err := valid.Duration(field+".timeout", &p.Timeout, 0, time.Millisecond, maxFilterAt); err != nil {
 			return err
 		}
 	}

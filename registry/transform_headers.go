@@ -10,7 +10,11 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
+
+// maxHeaderValue is the maximum length of a header value that a transform sets, in bytes.
+const maxHeaderValue = 4096
 
 // kept are headers that belong to a connection or to the length of a message: proxies write them themselves.
 var kept = [...]string{"connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"}
@@ -22,7 +26,7 @@ func normalHeaderChange(field string, h *pb.HeaderChange) error {
 	}
 	for i, name := range h.GetRemove() {
 		h.Remove[i] = strings.ToLower(name)
-		if err := changedHeader(indexed(field+".remove", i), h.Remove[i]); err != nil {
+		if err := changedHeader(valid.Indexed(field+".remove", i), h.Remove[i]); err != nil {
 			return err
 		}
 	}
@@ -43,7 +47,7 @@ func normalHeaderChange(field string, h *pb.HeaderChange) error {
 			if _, twice := plain[low]; twice {
 				return fault.Field(at, "is listed twice with different capitalization")
 			}
-			if err := line(at, value, maxMetadataValue); err != nil {
+			if err := valid.Line(at, value, maxHeaderValue); err != nil {
 				return err
 			}
 			plain[low] = value
@@ -79,7 +83,7 @@ func normalCors(field string, c *pb.Cors, begins bool) error {
 		return fault.Field(field+".origins", "is empty").WithHint("specify the origins that are allowed to read responses, such as https://a.example")
 	}
 	for i, s := range c.GetOrigins() {
-		got, err := webOrigin(indexed(field+".origins", i), s)
+		got, err := webOrigin(valid.Indexed(field+".origins", i), s)
 		if err != nil {
 			return err
 		}
@@ -90,7 +94,7 @@ func normalCors(field string, c *pb.Cors, begins bool) error {
 	}
 	for i, method := range c.GetMethods() {
 		if c.Methods[i] = strings.ToUpper(method); len(method) > 32 || !httpguts.ValidHeaderFieldName(method) {
-			return fault.Field(indexed(field+".methods", i), "%s is not a valid HTTP method", shown(method))
+			return fault.Field(valid.Indexed(field+".methods", i), "%s is not a valid HTTP method", valid.Quote(method))
 		}
 	}
 	for _, part := range []struct {
@@ -99,7 +103,7 @@ func normalCors(field string, c *pb.Cors, begins bool) error {
 	}{{field + ".headers", c.GetHeaders()}, {field + ".expose", c.GetExpose()}} {
 		for i, name := range part.list {
 			part.list[i] = strings.ToLower(name)
-			if err := headerName(indexed(part.name, i), name); err != nil {
+			if err := headerName(valid.Indexed(part.name, i), name); err != nil {
 				return err
 			}
 		}
@@ -107,7 +111,7 @@ func normalCors(field string, c *pb.Cors, begins bool) error {
 	if c.GetMaxAge() == nil {
 		return nil
 	}
-	return duration(field+".max_age", &c.MaxAge, 0, 0, 24*time.Hour)
+	return valid.Duration(field+".max_age", &c.MaxAge, 0, 0, 24*time.Hour)
 }
 
 // webOrigin checks and normalizes an origin as browsers send it: scheme, host, and port unless it is that of the scheme.
@@ -115,11 +119,11 @@ func webOrigin(field, s string) (string, error) {
 	if s == "*" {
 		return s, nil
 	}
-	if err := line(field, s, maxPath); err != nil {
+	if err := valid.Line(field, s, valid.MaxPath); err != nil {
 		return "", err
 	}
 	wrong := func(format string, args ...any) (string, error) {
-		return "", fault.Field(field, "%s is not a valid origin", shown(s)).WithHint(format, args...)
+		return "", fault.Field(field, "%s is not a valid origin", valid.Quote(s)).WithHint(format, args...)
 	}
 	scheme, rest, ok := strings.Cut(strings.ToLower(s), "://")
 	if !ok || !isScheme(scheme) {
@@ -132,14 +136,14 @@ func webOrigin(field, s string) (string, error) {
 	if at := strings.LastIndexByte(rest, ':'); at > strings.LastIndexByte(rest, ']') {
 		name, port = rest[:at], rest[at:]
 		if !isPort(port[1:]) {
-			return wrong("%s is not a valid port", shown(port[1:]))
+			return wrong("%s is not a valid port", valid.Quote(port[1:]))
 		}
 	}
 	if scheme == "https" && port == ":443" || scheme == "http" && port == ":80" {
 		port = ""
 	}
-	name = plainHost(name)
-	if name == "*" || !isHost(strings.TrimPrefix(name, "*.")) && !isAddress(name) {
+	name = valid.CanonicalHost(name)
+	if name == "*" || !valid.IsHostName(strings.TrimPrefix(name, "*.")) && !valid.IsBracketedIPv6(name) {
 		return wrong("use a host, such as https://a.example, or https://*.b.example for all of its subdomains")
 	}
 	return scheme + "://" + name + port, nil
@@ -164,7 +168,7 @@ func normalCompress(field string, c *pb.Compress, begins bool) error {
 	for i, t := range c.GetTypes() {
 		main, sub, _ := strings.Cut(strings.ToLower(t), "/")
 		if !httpguts.ValidHeaderFieldName(main) || !httpguts.ValidHeaderFieldName(sub) {
-			return fault.Field(indexed(field+".types", i), "%s is not a valid content type", shown(t)).WithHint("for example, application/json, or text/* for all text types")
+			return fault.Field(valid.Indexed(field+".types", i), "%s is not a valid content type", valid.Quote(t)).WithHint("for example, application/json, or text/* for all text types")
 		}
 		c.Types[i] = main + "/" + sub
 	}

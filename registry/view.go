@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // View is an immutable picture of the registry at a position. Its maps share what did not change with the view
@@ -189,18 +190,18 @@ func (v *View) Resolve(message, tenant, namespace string) (NamespaceKey, error) 
 	if _, ok := v.contents(k.Tenant, k.Namespace); ok {
 		return k, nil // what exists has a good name
 	}
-	if err := label(dotted(message, "tenant"), k.Tenant); err != nil {
+	if err := valid.Label(valid.Nested(message, "tenant"), k.Tenant); err != nil {
 		return k, err
 	}
-	if err := unreservedLabel(dotted(message, "namespace"), k.Namespace); err != nil {
+	if err := valid.UnreservedLabel(valid.Nested(message, "namespace"), k.Namespace); err != nil {
 		return k, err
 	}
 	if _, ok := v.tenants.Get(k.Tenant); !ok {
-		return k, v.unknownTenant(dotted(message, "tenant"), k.Tenant)
+		return k, v.unknownTenant(valid.Nested(message, "tenant"), k.Tenant)
 	}
 	err := fault.New(fault.NotFound, "tenant %q has no namespace %q", k.Tenant, k.Namespace).
 		WithHint("create it: supercluster namespace create %s --tenant %s", k.Namespace, k.Tenant)
-	err.Field = dotted(message, "namespace")
+	err.Field = valid.Nested(message, "namespace")
 	return k, err
 }
 

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 	"supercluster/waf/rules"
 )
 
@@ -18,36 +19,36 @@ const maxFirewall = 8 << 10
 func normalWAF(m *pb.Waf) error {
 	const field = "waf"
 	if name, namespace, other := strings.Cut(m.GetService(), "."); m.GetService() != "" {
-		if err := label(field+".service", name); err != nil {
+		if err := valid.Label(field+".service", name); err != nil {
 			return err
 		}
 		if other {
-			if err := label(field+".service", namespace); err != nil {
+			if err := valid.Label(field+".service", namespace); err != nil {
 				return err
 			}
 		}
 	}
 	if m.GetTimeout() != nil {
-		if err := duration(field+".timeout", &m.Timeout, 0, 10*time.Millisecond, maxFilterAt); err != nil {
+		if err := valid.Duration(field+".timeout", &m.Timeout, 0, 10*time.Millisecond, maxFilterAt); err != nil {
 			return err
 		}
 	}
 	for i, method := range m.GetMethods() {
 		m.Methods[i] = strings.ToUpper(method)
 		if !httpguts.ValidHeaderFieldName(method) || strings.ContainsAny(method, "'%|") {
-			return fault.Field(indexed(field+".methods", i), "%s is not a valid HTTP method", shown(method))
+			return fault.Field(valid.Indexed(field+".methods", i), "%s is not a valid HTTP method", valid.Quote(method))
 		}
 	}
 	for i, name := range m.GetRuleSets() {
-		if err := label(indexed(field+".rule_sets", i), name); err != nil {
+		if err := valid.Label(valid.Indexed(field+".rule_sets", i), name); err != nil {
 			return err
 		}
 	}
 	ids := map[uint32]int{}
 	for i, r := range m.GetRules() {
-		at := indexed(field+".rules", i)
+		at := valid.Indexed(field+".rules", i)
 		if first, twice := ids[r.GetId()]; twice {
-			return fault.Field(at+".id", "%d is already used by %s", r.GetId(), indexed(field+".rules", first))
+			return fault.Field(at+".id", "%d is already used by %s", r.GetId(), valid.Indexed(field+".rules", first))
 		}
 		ids[r.GetId()] = i
 		if err := normalWAFRule(at, r); err != nil {
@@ -55,7 +56,7 @@ func normalWAF(m *pb.Waf) error {
 		}
 	}
 	for i, e := range m.GetExceptions() {
-		if err := normalWAFException(indexed(field+".exceptions", i), e); err != nil {
+		if err := normalWAFException(valid.Indexed(field+".exceptions", i), e); err != nil {
 			return err
 		}
 	}
@@ -73,11 +74,11 @@ func normalWAFRule(field string, r *pb.WafRule) error {
 	if r.GetPattern() == "" {
 		return fault.Field(field+".pattern", "is missing")
 	}
-	if err := expression(field+".pattern", r.GetPattern()); err != nil {
+	if err := valid.Regexp(field+".pattern", r.GetPattern()); err != nil {
 		return err
 	}
 	if _, ok := rules.Place(r.GetIn()); !ok {
-		return fault.Field(field+".in", "%s is not a valid request location", shown(r.GetIn())).
+		return fault.Field(field+".in", "%s is not a valid request location", valid.Quote(r.GetIn())).
 			WithHint("use args, path, headers, cookies or body, or select a single value with arg:NAME, header:NAME or cookie:NAME")
 	}
 	return nil
@@ -90,13 +91,13 @@ func normalWAFException(field string, e *pb.WafException) error {
 	case e.GetRule() != 0 && e.GetTag() != "":
 		return fault.Field(field+".tag", "cannot be combined with rule").WithHint("use two separate exceptions")
 	case e.GetTag() != "" && !rules.IsTag(e.GetTag()):
-		return fault.Field(field+".tag", "%s is not a valid tag", shown(e.GetTag()))
+		return fault.Field(field+".tag", "%s is not a valid tag", valid.Quote(e.GetTag()))
 	case e.GetArg() != "" && !rules.IsName(e.GetArg()):
-		return fault.Field(field+".arg", "%s is not a valid argument name", shown(e.GetArg())).WithHint("use letters, digits and _ . - [ ]")
+		return fault.Field(field+".arg", "%s is not a valid argument name", valid.Quote(e.GetArg())).WithHint("use letters, digits and _ . - [ ]")
 	case e.GetPath() != "" && !strings.HasPrefix(e.GetPath(), "/"):
-		return fault.Field(field+".path", "%s must start with /", shown(e.GetPath()))
+		return fault.Field(field+".path", "%s must start with /", valid.Quote(e.GetPath()))
 	case e.GetPath() != "":
-		return line(field+".path", e.GetPath(), maxPath)
+		return valid.Line(field+".path", e.GetPath(), valid.MaxPath)
 	}
 	return nil
 }

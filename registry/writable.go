@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 )
 
 // Document is how people write a record of a kind in a file.
@@ -109,13 +110,13 @@ func validTenant(m *pb.Tenant) error {
 }
 
 func validNamespace(m *pb.Namespace) error {
-	if err := label("namespace.tenant", NamespaceOf(m.GetTenant(), "").Tenant); err != nil {
+	if err := valid.Label("namespace.tenant", NamespaceOf(m.GetTenant(), "").Tenant); err != nil {
 		return err
 	}
-	if err := unreservedLabel("namespace.name", m.GetName()); err != nil {
+	if err := valid.UnreservedLabel("namespace.name", m.GetName()); err != nil {
 		return err
 	}
-	return text("namespace.description", m.GetDescription(), MaxDescription)
+	return valid.Text("namespace.description", m.GetDescription(), MaxDescription)
 }
 
 func namespaceName(m *pb.Namespace) string {
@@ -139,7 +140,7 @@ func instanceTitle(m *pb.Instance) string {
 }
 
 func validConfig(m *pb.Config) error {
-	err := configName("config.name", m.GetName())
+	err := valid.ConfigName("config.name", m.GetName())
 	if err == nil {
 		_, _, err = putConfig("config", record.Key{}, m.GetFormat(), m.GetValue())
 	}
@@ -157,8 +158,8 @@ func inPlace(message string, m placed, err error) error {
 		return err
 	}
 	k := NamespaceOf(m.GetTenant(), m.GetNamespace())
-	if err := label(message+".tenant", k.Tenant); err != nil {
+	if err := valid.Label(message+".tenant", k.Tenant); err != nil {
 		return err
 	}
-	return unreservedLabel(message+".namespace", k.Namespace)
+	return valid.UnreservedLabel(message+".namespace", k.Namespace)
 }

@@ -5,6 +5,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/valid"
 	"supercluster/secrets/envelope"
 )
 
@@ -24,6 +25,9 @@ type Write struct {
 	Secrets *envelope.Key
 }
 
+// MaxDescription is the maximum length of a description or of the message of a write, in bytes.
+const MaxDescription = 1024
+
 const maxRequestID = 64
 
 // check refuses what the store would refuse, with the field's name.
@@ -31,7 +35,7 @@ func (w Write) check() error {
 	if len(w.RequestID) > maxRequestID {
 		return fault.Field("options.request_id", "is %d bytes long, the limit is %d", len(w.RequestID), maxRequestID)
 	}
-	return text("options.message", w.Writer.Message, MaxDescription)
+	return valid.Text("options.message", w.Writer.Message, MaxDescription)
 }
 
 // txn makes the operation of a transaction in a namespace.

@@ -1,4 +1,4 @@
-package registry
+package valid
 
 import (
 	"regexp/syntax"
@@ -7,33 +7,36 @@ import (
 	"supercluster/internal/fault"
 )
 
-// maxExpression bounds a regular expression, in instructions of its compiled form. Proxies try it for each request.
+// maxExpression is the maximum size of a regular expression, in compiled instructions. Proxies
+// evaluate the expression for every request.
 const maxExpression = 1_000
 
-// expression checks a regular expression; the empty one is none. Proxies read the syntax of RE2, and so does Go.
-func expression(field, s string) error {
+// Regexp checks a regular expression in RE2 syntax, which both Envoy and Go use. The empty string
+// is valid.
+func Regexp(field, s string) error {
 	if s == "" {
 		return nil
 	}
-	if err := line(field, s, maxPath); err != nil {
+	if err := Line(field, s, MaxPath); err != nil {
 		return err
 	}
 	parsed, err := syntax.Parse(s, syntax.Perl)
 	if err != nil {
-		wrong := fault.Field(field, "%s is not a valid regular expression (RE2): %s", shown(s), strings.TrimPrefix(err.Error(), "error parsing regexp: "))
+		wrong := fault.Field(field, "%s is not a valid regular expression (RE2): %s", Quote(s), strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 		if strings.Contains(s, "(?=") || strings.Contains(s, "(?!") || strings.Contains(s, "(?<") {
 			return wrong.WithHint("RE2 does not support lookahead or lookbehind; use two routes, with the more specific route first")
 		}
 		return wrong
 	}
 	if n := instructions(parsed); n > maxExpression {
-		return fault.Field(field, "%s is too large: %d instructions, the limit is %d", shown(s), n, maxExpression)
+		return fault.Field(field, "%s is too large: %d instructions, the limit is %d", Quote(s), n, maxExpression)
 	}
 	return nil
 }
 
-// ExpressionSize is about how many instructions a proxy makes of a regular expression; 0: it is none.
-func ExpressionSize(s string) int {
+// RegexpSize estimates the number of instructions that a proxy compiles a regular expression to. It
+// returns 0 for an invalid expression.
+func RegexpSize(s string) int {
 	parsed, err := syntax.Parse(s, syntax.Perl)
 	if err != nil {
 		return 0
@@ -41,9 +44,10 @@ func ExpressionSize(s string) int {
 	return instructions(parsed)
 }
 
-// instructions counts those of the compiled form. Proxies compare bytes: what is not ASCII takes more.
+// instructions counts the instructions of the compiled expression. Proxies match bytes, so
+// non-ASCII characters need more instructions.
 func instructions(parsed *syntax.Regexp) int {
-	const anyRune = 12 // the forms of a character in UTF-8
+	const anyRune = 12 // instructions that match any UTF-8 character
 	prog, err := syntax.Compile(parsed.Simplify())
 	if err != nil {
 		return maxExpression + 1

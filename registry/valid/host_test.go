@@ -1,4 +1,4 @@
-package registry
+package valid
 
 import (
 	"strings"
@@ -7,7 +7,7 @@ import (
 
 func TestHost_TypographicQuotesAreNotPunycode(t *testing.T) {
 	for _, quoted := range []string{"“shop.example”", "‘shop.example’", "«shop.example»"} {
-		if err := host("hosts[0]", plainHost(quoted)); err == nil || !strings.Contains(err.Error(), "quotation marks") {
+		if err := Host("hosts[0]", CanonicalHost(quoted)); err == nil || !strings.Contains(err.Error(), "quotation marks") {
 			t.Errorf("%s: %v", quoted, err)
 		}
 	}
