@@ -131,17 +131,3 @@ func BenchmarkRegisterOp(b *testing.B) {
 		}
 	}
 }
-
-func BenchmarkDigest(b *testing.B) {
-	text := []byte(`{"name":"web","replicas":3,"limits":{"cpu":0.5,"memory":"1Gi"},"ports":[80,443],"on":true}`)
-	for _, f := range []pb.Format{textFormat, jsonFormat, yamlFormat} {
-		b.Run(FormatName(f), func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				if _, err := Digest(f, text); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
-}

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -9,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/format"
 	"supercluster/registry/valid"
 )
 
@@ -62,30 +62,23 @@ func PutConfigOp(v *View, in *pb.Config, c Condition, w Write) (record.Op, *pb.C
 		compare, otherwise = []record.Compare{absent(op.Key)}, []record.TxnOp{peek(op.Key)}
 	}
 	out := &pb.Config{
-		Tenant: k.Tenant, Namespace: k.Namespace, Name: in.GetName(), Format: orText(in.GetFormat()), Digest: digest,
+		Tenant: k.Tenant, Namespace: k.Namespace, Name: in.GetName(), Format: format.OrText(in.GetFormat()), Digest: digest,
 	}
 	return w.txn(ids.tenant, record.ShardData, compare, []record.TxnOp{op}, otherwise), out, nil
 }
 
 // putConfig checks a value against its format and makes its put.
-func putConfig(field string, k record.Key, format pb.Format, value []byte) (record.TxnOp, string, error) {
+func putConfig(field string, k record.Key, f pb.Format, value []byte) (record.TxnOp, string, error) {
 	if len(value) > MaxConfigValue {
 		return record.TxnOp{}, "", fault.Oversized(valid.Nested(field, "value"), "a value", len(value), MaxConfigValue)
 	}
-	digest, err := digestOf(field, format, value)
+	digest, err := format.DigestField(field, f, value)
 	if err != nil {
 		return record.TxnOp{}, "", err
 	}
 	op := put(k, value)
-	op.Attributes.Format = uint8(orText(format))
+	op.Attributes.Format = uint8(format.OrText(f))
 	return op, digest, nil
-}
-
-func orText(f pb.Format) pb.Format {
-	if f == pb.Format_FORMAT_UNSPECIFIED {
-		return pb.Format_FORMAT_TEXT
-	}
-	return f
 }
 
 // ConfigAnswer gives a config entry as the API shows it. A record read without its value has no digest, and so
@@ -93,7 +86,7 @@ func orText(f pb.Format) pb.Format {
 func ConfigAnswer(k ConfigKey, region string, r record.Record) *pb.Config {
 	out := &pb.Config{
 		Tenant: k.Tenant, Namespace: k.Namespace, Name: k.Name, Value: r.Value,
-		Format: orText(pb.Format(r.Attributes.Format)),
+		Format: format.OrText(pb.Format(r.Attributes.Format)),
 		Author: r.Attributes.Writer.Actor, Message: r.Attributes.Writer.Message,
 		Meta: metaOf(&r).Answer(region),
 	}
@@ -101,7 +94,7 @@ func ConfigAnswer(k ConfigKey, region string, r record.Record) *pb.Config {
 		out.Time = timestamppb.New(time.Unix(0, t))
 	}
 	if r.Value != nil {
-		if digest, err := Digest(out.GetFormat(), r.Value); err == nil {
+		if digest, err := format.Digest(out.GetFormat(), r.Value); err == nil {
 			out.Digest = digest
 		}
 	}
@@ -263,7 +256,7 @@ func configResult(in NamespaceKey, region string, op *pb.TxnOp, r record.TxnOpRe
 	switch o := op.GetOp().(type) {
 	case *pb.TxnOp_Put_:
 		return &pb.TxnResult{Config: &pb.Config{
-			Tenant: in.Tenant, Namespace: in.Namespace, Name: o.Put.GetName(), Format: orText(o.Put.GetFormat()),
+			Tenant: in.Tenant, Namespace: in.Namespace, Name: o.Put.GetName(), Format: format.OrText(o.Put.GetFormat()),
 			Meta: &pb.Meta{ModifyRevision: revision, Region: region},
 		}}
 	case *pb.TxnOp_Get_:
@@ -274,9 +267,4 @@ func configResult(in NamespaceKey, region string, op *pb.TxnOp, r record.TxnOpRe
 	default:
 		return &pb.TxnResult{Deleted: r.Count}
 	}
-}
-
-// FormatName is the short name of a format.
-func FormatName(f pb.Format) string {
-	return strings.ToLower(strings.TrimPrefix(orText(f).String(), "FORMAT_"))
 }

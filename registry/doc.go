@@ -15,7 +15,7 @@
 //	I3 a record that cannot be decoded is kept out of the View and counted; it never stops a commit
 //	I4 every error about a request names the field as the API spells it
 //	I5 a write of a check's status holds only while that check exists: a late status never resurrects one
-//	I6 two config values with one canonical form have one digest; the form is documented at Digest
+//	I6 two config values with one canonical form have one digest; the form is documented at format.Digest
 //	I7 what another region owns is shown and never written: operations write regional records of this region only
 //
 // Any number of goroutines may read a View and call Next on it. Everything else is a pure function.

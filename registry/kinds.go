@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/registry/format"
 	"supercluster/registry/valid"
 )
 
@@ -156,7 +157,7 @@ var kinds = [...]Kind{
 		Resource{valid.ConfigName, normalConfigResource, putConfigResource, showConfig, nil},
 	},
 	record.KindSchema: placedKind[*pb.Schema]{
-		kind: record.KindSchema, event: pb.Kind_KIND_SCHEMA, words: Words{"schema", "schema", "schemas", nil}, judges: true, normal: normalSchema,
+		kind: record.KindSchema, event: pb.Kind_KIND_SCHEMA, words: Words{"schema", "schema", "schemas", nil}, judges: true, normal: format.CheckSchema,
 	}.row(),
 	record.KindGateway: placedKind[*pb.Gateway]{
 		kind: record.KindGateway, event: pb.Kind_KIND_GATEWAY, words: Words{"gateway", "gateway", "gateways", nil}, normal: normalGateway,

@@ -13,6 +13,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/registry/format"
 )
 
 func tcpCheck(id string) *pb.Check { return &pb.Check{Id: id, Type: pb.CheckType_CHECK_TYPE_TCP} }
@@ -530,7 +531,7 @@ func TestConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := ConfigAnswer(k, testRegion, r)
-	digest, _ := Digest(pb.Format_FORMAT_JSON, []byte(`{ "a": 1.0 }`))
+	digest, _ := format.Digest(pb.Format_FORMAT_JSON, []byte(`{ "a": 1.0 }`))
 	if string(got.GetValue()) != `{"a":1}` || got.GetFormat() != pb.Format_FORMAT_JSON || got.GetDigest() != digest ||
 		got.GetMeta().GetVersion() != 3 || got.GetMeta().GetRegion() != testRegion {
 		t.Errorf("after the rollback: %v", got)

@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/format"
 	"supercluster/registry/valid"
 )
 
@@ -263,7 +264,7 @@ func normalRouteResource(m proto.Message) (proto.Message, error) {
 
 func normalConfigResource(m proto.Message) (proto.Message, error) {
 	c := m.(*pb.Config)
-	c.Format = orText(c.GetFormat())
+	c.Format = format.OrText(c.GetFormat())
 	return c, nil
 }
 

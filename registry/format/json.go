@@ -1,4 +1,4 @@
-package registry
+package format
 
 import (
 	"bytes"
@@ -13,8 +13,8 @@ import (
 	"supercluster/registry/valid"
 )
 
-// parseJSON reads one JSON text as RFC 8259 has it, without what it leaves open: a name twice in an object and
-// half a surrogate pair are refused, since readers differ about them.
+// parseJSON parses one RFC 8259 JSON value. It rejects duplicate keys and unpaired surrogates,
+// because parsers disagree about them.
 func parseJSON(b []byte) (node, error) {
 	var raw json.RawMessage
 	if err := json.Unmarshal(b, &raw); err != nil {
@@ -39,7 +39,7 @@ type jsonParser struct {
 	dec  *json.Decoder
 }
 
-// fail is an error at the end of the last token.
+// fail returns an error at the end of the last token.
 func (p *jsonParser) fail(format string, args ...any) error {
 	line, column := position(p.text, int(p.dec.InputOffset()))
 	return at(line, column, format, args...)
@@ -112,10 +112,10 @@ func (p *jsonParser) object(depth int) (node, error) {
 	return e.node(""), err
 }
 
-// maxExponent bounds the exponents of JSON numbers: no reader could hold what is beyond.
+// maxExponent limits the exponents of JSON numbers. No client could represent a larger one.
 const maxExponent = 1 << 20
 
-// numberText is the canonical form of a JSON number, exact for any number of digits.
+// numberText returns the canonical form of a JSON number. It is exact for any number of digits.
 func numberText(s string) (string, error) {
 	sign := ""
 	if rest, ok := strings.CutPrefix(s, "-"); ok {

@@ -1,14 +1,17 @@
-package registry
+package format
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// The decoder of go-toml looks for each key among all before it: a document of 40,000 keys took seconds. So the document is made here from
-// the expressions that its parser gives, which also know what the decoder refuses: a key or table that stands twice.
+// The go-toml decoder compares each key with all earlier keys, which takes seconds for 40,000 keys.
+// This file builds the document from the parser's expressions instead, and rejects duplicate keys
+// and tables as the decoder does.
 
 // tomlTable is a table of a document, or an array of tables.
 type tomlTable struct {
@@ -19,13 +22,13 @@ type tomlTable struct {
 	elements []*tomlTable
 }
 
-// tomlMaking says how a table came about, and so who may add to it.
+// tomlMaking records how a table was created, which determines how it can be extended.
 type tomlMaking uint8
 
 const (
-	byLongerHeader tomlMaking = iota // [a.b] makes a, and [a] may follow
+	byLongerHeader tomlMaking = iota // [a.b] creates a, and [a] may follow
 	byHeader
-	byDottedKey // a.b = 1 makes a: only other dotted keys and headers below it add to it
+	byDottedKey // a.b = 1 creates a, which only dotted keys and deeper headers can extend
 	byArrayHeader
 )
 
@@ -33,7 +36,8 @@ func newTOMLTable(made tomlMaking) *tomlTable {
 	return &tomlTable{made: made, fields: map[string]any{}}
 }
 
-// open is where fields go: into the last element of an array of tables.
+// open returns the table that receives new fields: the last element of an array of tables, or else
+// t.
 func (t *tomlTable) open() *tomlTable {
 	if t.made == byArrayHeader {
 		return t.elements[len(t.elements)-1]
@@ -41,7 +45,7 @@ func (t *tomlTable) open() *tomlTable {
 	return t
 }
 
-// header finds or makes the table of [a.b] or [[a.b]].
+// header finds or creates the table for [a.b] or [[a.b]].
 func (t *tomlTable) header(e *unstable.Node) (*tomlTable, error) {
 	for key := e.Key(); key.Next(); {
 		name := string(key.Node().Data)
@@ -103,7 +107,7 @@ func (t *tomlTable) set(e *unstable.Node) error {
 	return nil
 }
 
-// node gives the finished table.
+// node returns the finished table.
 func (t *tomlTable) node() node {
 	if t.made == byArrayHeader {
 		n := node{kind: listNode}
@@ -113,7 +117,7 @@ func (t *tomlTable) node() node {
 		return n
 	}
 	var e entries
-	for _, key := range sortedKeys(t.fields) {
+	for _, key := range slices.Sorted(maps.Keys(t.fields)) {
 		if table, ok := t.fields[key].(*tomlTable); ok {
 			e.add(stringText(key), table.node())
 		} else {
@@ -147,7 +151,7 @@ func tomlValue(v *unstable.Node) (node, error) {
 		}
 		return t.node(), nil
 	default:
-		// The parser leaves numbers and times to the decoder: it gets each alone.
+		// The parser does not interpret numbers and times, so decode each one separately.
 		var alone struct{ V any }
 		if err := toml.Unmarshal(append([]byte("v = "), v.Data...), &alone); err != nil {
 			return node{}, fmt.Errorf("%q is not a valid value: %w", v.Data, err)

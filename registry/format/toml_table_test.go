@@ -1,7 +1,9 @@
-package registry
+package format
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +18,7 @@ func decoded(v any) node {
 	switch v := v.(type) {
 	case map[string]any:
 		var e entries
-		for _, key := range sortedKeys(v) {
+		for _, key := range slices.Sorted(maps.Keys(v)) {
 			e.add(stringText(key), decoded(v[key]))
 		}
 		return e.node("")
@@ -70,7 +72,7 @@ func TestProperty_TOMLTables(t *testing.T) {
 func BenchmarkDigest_Keys(b *testing.B) {
 	for format, line := range map[pb.Format]string{jsonFormat: `"k%05d":%d,`, yamlFormat: "k%05d: %d\n", tomlFormat: "k%05d = %d\n"} {
 		for _, keys := range []int{400, 4000, 40_000} {
-			b.Run(fmt.Sprintf("%s/keys=%d", FormatName(format), keys), func(b *testing.B) {
+			b.Run(fmt.Sprintf("%s/keys=%d", Name(format), keys), func(b *testing.B) {
 				var text strings.Builder
 				for i := range keys {
 					fmt.Fprintf(&text, line, i, i)

@@ -1,10 +1,12 @@
-package registry
+package format
 
 import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,7 +29,7 @@ func canonical(t *testing.T, format pb.Format, text string) string {
 	parse := map[pb.Format]func([]byte) (node, error){jsonFormat: parseJSON, yamlFormat: parseYAML, tomlFormat: parseTOML}[format]
 	b, err := canonicalOf(parse, []byte(text))
 	if err != nil {
-		t.Fatalf("%s %q: %v", FormatName(format), text, err)
+		t.Fatalf("%s %q: %v", Name(format), text, err)
 	}
 	return string(b)
 }
@@ -75,7 +77,7 @@ func TestCanonical(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.text, func(t *testing.T) {
 			if got := canonical(t, tt.format, tt.text); got != tt.want {
-				t.Errorf("%s %q\ngot  %s\nwant %s", FormatName(tt.format), tt.text, got, tt.want)
+				t.Errorf("%s %q\ngot  %s\nwant %s", Name(tt.format), tt.text, got, tt.want)
 			}
 		})
 	}
@@ -274,7 +276,7 @@ func spellJSON(t *rapid.T, v any) string {
 		}
 		return "[" + strings.Join(parts, ",") + space() + "]"
 	case map[string]any:
-		names := sortedKeys(v)
+		names := slices.Sorted(maps.Keys(v))
 		if rapid.Bool().Draw(t, "reverse") {
 			names = reversed(names)
 		}
@@ -312,7 +314,7 @@ func spellYAML(t *rapid.T, v any) string {
 		}
 		return anchor + "[" + strings.Join(parts, ", ") + "]"
 	case map[string]any:
-		names := sortedKeys(v)
+		names := slices.Sorted(maps.Keys(v))
 		if rapid.Bool().Draw(t, "reverse") {
 			names = reversed(names)
 		}
@@ -372,4 +374,18 @@ func FuzzDigest(f *testing.F) {
 			t.Fatal("two digests of one value")
 		}
 	})
+}
+
+func BenchmarkDigest(b *testing.B) {
+	text := []byte(`{"name":"web","replicas":3,"limits":{"cpu":0.5,"memory":"1Gi"},"ports":[80,443],"on":true}`)
+	for _, f := range []pb.Format{textFormat, jsonFormat, yamlFormat} {
+		b.Run(Name(f), func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				if _, err := Digest(f, text); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
 }

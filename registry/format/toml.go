@@ -1,4 +1,4 @@
-package registry
+package format
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ import (
 
 // parseTOML reads a TOML document.
 func parseTOML(b []byte) (node, error) {
-	// A line of a text means the same whatever ends it. A carriage return elsewhere is refused, and must stay to be seen.
+	// CRLF is equivalent to LF. Any other carriage return must remain, so that the parser rejects it.
 	if !bytes.Contains(b, []byte("\r\r")) {
 		b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
 	}
@@ -74,8 +74,8 @@ func tomlScalar(v any) (string, error) {
 	}
 }
 
-// tomlDepth bounds brackets within brackets and the parts of dotted keys before the parser, which recurses over
-// both, sees them. It need not be exact about malformed text: the parser is.
+// tomlDepth limits the nesting of brackets and dotted keys before the parser, which recurses over
+// both, sees the input. It need not be exact for malformed input, which the parser rejects.
 func tomlDepth(b []byte) error {
 	depth, parts := 0, 0
 	for i := 0; i < len(b); i++ {
@@ -101,7 +101,7 @@ func tomlDepth(b []byte) error {
 	return nil
 }
 
-// skipTo gives the offset of the next c, or of the end.
+// skipTo returns the offset of the next c, or len(b).
 func skipTo(b []byte, from int, c byte) int {
 	if n := bytes.IndexByte(b[from:], c); n >= 0 {
 		return from + n
@@ -109,7 +109,7 @@ func skipTo(b []byte, from int, c byte) int {
 	return len(b)
 }
 
-// skipString gives the offset behind the string that begins at from.
+// skipString returns the offset after the string that starts at from.
 func skipString(b []byte, from int) int {
 	quote := b[from]
 	long := bytes.HasPrefix(b[from:], []byte{quote, quote, quote})

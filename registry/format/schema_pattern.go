@@ -1,4 +1,4 @@
-package registry
+package format
 
 import (
 	"regexp"
@@ -7,14 +7,15 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// pattern is a regular expression that takes steps. To match a text takes its length times the size of the program, at most.
+// pattern is a regular expression that charges each match to a step budget. A match costs at most
+// the length of the input times the size of the program.
 type pattern struct {
 	*regexp.Regexp
 	size  int
 	steps steps
 }
 
-// perStep is how much of that is one step. Tried, maxSteps of them took up to a second.
+// perStep is the matching cost that counts as one step. maxSteps such steps take up to a second.
 const perStep = 200
 
 func (p pattern) MatchString(text string) bool {
@@ -22,7 +23,7 @@ func (p pattern) MatchString(text string) bool {
 	return p.Regexp.MatchString(text)
 }
 
-// engine makes patterns.
+// engine compiles a pattern that is charged to s.
 func (s steps) engine(text string) (jsonschema.Regexp, error) {
 	compiled, err := regexp.Compile(text)
 	if err != nil {

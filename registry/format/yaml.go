@@ -1,4 +1,4 @@
-package registry
+package format
 
 import (
 	"math"
@@ -18,7 +18,7 @@ func parseYAML(b []byte) (node, error) {
 	if err != nil {
 		return node{}, err
 	}
-	// Without aliases a value takes a byte at least, and a byte becomes six at most, when it is escaped.
+	// Without aliases, a value takes at least one byte, and escaping turns a byte into at most six.
 	p := &yamlParser{nodes: len(b) + extraNodes, bytes: 8*len(b) + extraBytes}
 	documents := node{kind: listNode}
 	for _, doc := range read {
@@ -31,14 +31,14 @@ func parseYAML(b []byte) (node, error) {
 	return documents, nil
 }
 
-// yamlParser counts down what it may still make, aliases included.
+// yamlParser holds the remaining budget of nodes and bytes, including those that aliases expand to.
 type yamlParser struct{ nodes, bytes int }
 
 func yamlFail(y *yaml.Node, format string, args ...any) error {
 	return at(max(y.Line, 1), max(y.Column, 1), format, args...)
 }
 
-// spend pays for one more node with a text.
+// spend charges one node and its text to the budget.
 func (p *yamlParser) spend(y *yaml.Node, text string) error {
 	p.nodes--
 	p.bytes -= len(text) + 1
@@ -75,7 +75,7 @@ func (p *yamlParser) value(y *yaml.Node, depth int) (node, error) {
 	}
 }
 
-// tagOf is the tag of a list or map, empty where it is the usual one.
+// tagOf returns the tag of a list or map, or "" if it has the usual tag.
 func tagOf(y *yaml.Node, usual string) string {
 	if tag := y.ShortTag(); tag != usual {
 		return tag
@@ -98,7 +98,8 @@ func (p *yamlParser) sequence(y *yaml.Node, depth int) (node, error) {
 	return n, nil
 }
 
-// mapping reads a map. What it merges in goes after its own fields, which win; of several maps the first wins.
+// mapping parses a map. Its own fields take precedence over merged fields, and earlier merged maps
+// over later ones.
 func (p *yamlParser) mapping(y *yaml.Node, depth int) (node, error) {
 	if err := p.spend(y, y.Tag); err != nil {
 		return node{}, err
@@ -133,7 +134,7 @@ func (p *yamlParser) mapping(y *yaml.Node, depth int) (node, error) {
 	return e.node(tagOf(y, "!!map")), nil
 }
 
-// merge adds the fields of a map, or of each of a list of maps, that are not there yet.
+// merge adds the missing fields from a map or from each map in a list.
 func (p *yamlParser) merge(e *entries, y *yaml.Node, depth int) error {
 	if depth >= maxDepth {
 		return yamlFail(y, "nested more than %d levels deep, or an alias refers to itself", maxDepth)
@@ -164,7 +165,7 @@ func (p *yamlParser) merge(e *entries, y *yaml.Node, depth int) error {
 	return nil
 }
 
-// yamlScalar is the canonical form of a scalar by its tag, written or resolved.
+// yamlScalar returns the canonical form of a scalar according to its explicit or resolved tag.
 func yamlScalar(y *yaml.Node) (string, error) {
 	tag := y.ShortTag()
 	switch tag {
@@ -200,7 +201,7 @@ func yamlScalar(y *yaml.Node) (string, error) {
 	}
 }
 
-// floatText is the canonical form of a float: -0 is 0.
+// floatText returns the canonical form of a float. -0 is the same as 0.
 func floatText(f float64) string {
 	switch {
 	case math.IsNaN(f):

@@ -1,4 +1,4 @@
-package registry
+package format
 
 import (
 	"bytes"
@@ -19,36 +19,39 @@ import (
 const (
 	// maxDepth bounds nesting, so that no value can exhaust a stack here or in a client.
 	maxDepth = 100
-	// extraNodes and extraBytes are what aliases may add to what a text of its length can hold without them.
+	// extraNodes and extraBytes limit how much YAML aliases can add to a value.
 	extraNodes = 100_000
 	extraBytes = 1 << 20
 )
 
-// Digest checks a value against its format and gives the SHA-256 of its canonical form, in lower-case hex. Two
-// values of one format have the same digest exactly if they mean the same. Digests of different formats are not
-// to be compared.
+// Digest validates a value against its format and returns the SHA-256 of its canonical form, in
+// lowercase hex. Two values of the same format have the same digest if and only if they are
+// equivalent. Digests of different formats are not comparable.
 //
-// The canonical form of text is the text itself, so its digest is what sha256sum prints. That of the other
-// formats is UTF-8 text without white ids:
+// The canonical form of plain text is the text itself, so its digest matches the output of
+// sha256sum. The canonical form of the other formats is UTF-8 without white space:
 //
 //   - null, true, false
-//   - a string in double quotes; `"`, `\` and control characters below U+0020 are escaped as \u00xx, nothing else
-//   - a JSON number as shortest decimal mantissa and exponent: 0 and -0 are 0e0, 1 and 1.0 are 1e0, 1200 is 12e2
-//   - a YAML or TOML integer in decimal, a float as `f` and its shortest float64 form: 1 and 1.0 are different types
-//     there
-//   - a time as the name of its type and a string: timestamp"2001-12-15T02:59:43.1Z" in YAML; time (in UTC),
-//     localdatetime, localdate and localtime in TOML
-//   - any other YAML tag before its value: !circle{"r":3}, !!binary"hi"
-//   - [a,b] for lists and {"a":1,"b":2} for maps, with keys in the byte order of their canonical form
-//   - a byte-order mark before the text is no part of it; CRLF ends a line as LF does
-//   - YAML documents in a list, one or many; aliases and merge keys are expanded
+//   - a string is in double quotes; only `"`, `\` and control characters below U+0020 are escaped,
+//     as \u00xx
+//   - a JSON number is its shortest decimal mantissa and an exponent: 0 and -0 are 0e0, 1 and 1.0
+//     are 1e0, 1200 is 12e2
+//   - a YAML or TOML integer is in decimal, and a float is `f` followed by its shortest float64
+//     form, because 1 and 1.0 have different types in these formats
+//   - a time is the name of its type followed by a string: timestamp"2001-12-15T02:59:43.1Z" in
+//     YAML; time (in UTC), localdatetime, localdate and localtime in TOML
+//   - any other YAML tag precedes its value: !circle{"r":3}, !!binary"hi"
+//   - lists are [a,b] and maps are {"a":1,"b":2}, with keys sorted by their canonical bytes
+//   - a leading byte order mark is ignored, and CRLF is equivalent to LF
+//   - YAML is a list of documents, even if there is only one; aliases and merge keys are expanded
 func Digest(format pb.Format, value []byte) (string, error) {
-	return digestOf("", format, value)
+	return DigestField("", format, value)
 }
 
-// digestOf is Digest with errors about the fields of a message.
-func digestOf(message string, format pb.Format, value []byte) (string, error) {
-	at, structured := invalidUTF8(value), orText(format) != pb.Format_FORMAT_TEXT
+// DigestField is like Digest, but reports errors against the value and format fields of a message.
+// An empty message means the request itself.
+func DigestField(message string, format pb.Format, value []byte) (string, error) {
+	at, structured := invalidUTF8(value), OrText(format) != pb.Format_FORMAT_TEXT
 	if (at >= 0 || structured) && syntax.IsUTF16(value) && isUTF16Text(value) {
 		return "", fault.Field(valid.Nested(message, "value"), "is UTF-16").WithHint("save it as UTF-8")
 	}
@@ -75,14 +78,14 @@ func digestOf(message string, format pb.Format, value []byte) (string, error) {
 			WithHint("use json, yaml, toml or text")
 	}
 	if err != nil {
-		return "", fault.Field(valid.Nested(message, "value"), "is not valid %s: %s", FormatName(format), err)
+		return "", fault.Field(valid.Nested(message, "value"), "is not valid %s: %s", Name(format), err)
 	}
 	sum := sha256.Sum256(canonical)
 	return string(hex.AppendEncode(make([]byte, 0, 2*sha256.Size), sum[:])), nil
 }
 
-// canonicalOf parses a value and gives its canonical form. The parsers of YAML and TOML are not ours: should one
-// panic on some text, that text is refused instead of ending the server.
+// canonicalOf parses a value and returns its canonical form. A panic in a third-party parser
+// becomes an error, so that no input can crash the server.
 func canonicalOf(parse func([]byte) (node, error), value []byte) (out []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -96,8 +99,8 @@ func canonicalOf(parse func([]byte) (node, error), value []byte) (out []byte, er
 	return n.append(make([]byte, 0, len(value)+16)), nil
 }
 
-// isUTF16Text tells text in UTF-16 from binary data that begins like it: it has whole code units
-// and no control characters other than white space.
+// isUTF16Text distinguishes UTF-16 text from binary data that starts like it: text has whole code
+// units and no control characters other than white space.
 func isUTF16Text(b []byte) bool {
 	high := 1
 	if b[0] == 0 || b[0] == 0xfe && b[1] == 0xff {
@@ -125,7 +128,7 @@ func invalidUTF8(b []byte) int {
 	return -1
 }
 
-// position gives line and column, in characters, from 1, of an offset.
+// position returns the 1-based line and column, in characters, of a byte offset.
 func position(b []byte, offset int) (line, column int) {
 	line, column = 1, 1
 	for at := 0; at < min(offset, len(b)); {
@@ -140,12 +143,12 @@ func position(b []byte, offset int) (line, column int) {
 	return line, column
 }
 
-// at is an error with its place.
+// at returns an error that starts with a position.
 func at(line, column int, format string, args ...any) error {
 	return fmt.Errorf("line %d, column %d: %s", line, column, fmt.Sprintf(format, args...))
 }
 
-// explained is at for the error of a parser, with the flaw that caused it where that is known.
+// explained is like at for a parser error, and adds the likely cause if it is known.
 func explained(language syntax.Language, b []byte, line, column int, message string) error {
 	e := syntax.Explain(language, b, line, column, message)
 	if e.Line != line {
@@ -154,13 +157,13 @@ func explained(language syntax.Language, b []byte, line, column int, message str
 	return at(line, column, "%s", e.Advice())
 }
 
-// node is one value of a parsed text. Scalars and keys are kept in their canonical form.
+// node is a parsed value. Scalars and keys are stored in canonical form.
 type node struct {
 	kind nodeKind
-	// text of a scalar; before a list or a map, its tag.
+	// text is the value of a scalar, or the tag of a list or map.
 	text  string
 	items []node
-	keys  []string // of a map, sorted; beside items
+	keys  []string // sorted keys of a map, parallel to items
 }
 
 type nodeKind uint8
@@ -201,7 +204,7 @@ func (n node) append(dst []byte) []byte {
 
 const hexDigits = "0123456789abcdef"
 
-// stringText is the canonical form of a string.
+// stringText returns the canonical form of a string.
 func stringText(s string) string {
 	b := make([]byte, 0, len(s)+2)
 	b = append(b, '"')
@@ -215,7 +218,7 @@ func stringText(s string) string {
 	return string(append(b, '"'))
 }
 
-// entries gather the fields of a map; none may come twice.
+// entries collects the fields of a map and detects duplicate keys.
 type entries struct {
 	list []entry
 	seen map[string]struct{}
@@ -226,7 +229,7 @@ type entry struct {
 	value node
 }
 
-// add adds a field; false: it is there already.
+// add adds a field. It returns false if the key already exists.
 func (e *entries) add(key string, value node) bool {
 	if _, twice := e.seen[key]; twice {
 		return false
@@ -239,7 +242,7 @@ func (e *entries) add(key string, value node) bool {
 	return true
 }
 
-// node gives the map, in the order of its keys.
+// node returns the map, sorted by key.
 func (e *entries) node(tag string) node {
 	slices.SortFunc(e.list, func(a, b entry) int { return strings.Compare(a.key, b.key) })
 	n := node{kind: mapNode, text: tag, items: make([]node, 0, len(e.list)), keys: make([]string, 0, len(e.list))}
@@ -248,4 +251,17 @@ func (e *entries) node(tag string) node {
 		n.items = append(n.items, x.value)
 	}
 	return n
+}
+
+// OrText returns f, or the text format if f is unspecified.
+func OrText(f pb.Format) pb.Format {
+	if f == pb.Format_FORMAT_UNSPECIFIED {
+		return pb.Format_FORMAT_TEXT
+	}
+	return f
+}
+
+// Name returns the short name of a format, such as "yaml".
+func Name(f pb.Format) string {
+	return strings.ToLower(strings.TrimPrefix(OrText(f).String(), "FORMAT_"))
 }
