@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 	"supercluster/secrets/envelope"
 )
@@ -23,7 +24,7 @@ type CertificateView = RecordView[*pb.TLSCertificate]
 
 // Certificate finds a certificate of a namespace.
 func (v *View) Certificate(in NamespaceKey, name string) (*CertificateView, bool) {
-	return policy[*CertificateView](v, record.KindCertificate, in.Tenant, in.Namespace, name)
+	return findPolicy[*CertificateView](v, record.KindCertificate, in.Tenant, in.Namespace, name)
 }
 
 // certificateKind is the kind of records that hold a private key. Only the view and a rollback have it, encrypted.
@@ -218,7 +219,7 @@ func (s *step) certificate(p *contentsStep, name string) {
 func CertificatesOf(g *pb.Gateway) (names []string) {
 	for _, l := range g.GetListeners() {
 		for _, c := range l.GetCertificates() {
-			if IsCertificateName(c.GetCertificate()) && !slices.Contains(names, c.GetCertificate()) {
+			if policy.IsCertificateName(c.GetCertificate()) && !slices.Contains(names, c.GetCertificate()) {
 				names = append(names, c.GetCertificate())
 			}
 		}

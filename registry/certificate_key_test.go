@@ -17,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/registry/policy"
 )
 
 func selfSigned[K crypto.Signer](key K, err error) string {
@@ -80,7 +81,7 @@ func TestPEM_AsEditorsSaveIt(t *testing.T) {
 			t.Errorf("%s: %v, chain %q", name, err, m.GetChain())
 		}
 		backend := &pb.BackendTLS{Ca: save(leaf) + save(issuer)}
-		if err := normalTLS("tls", backend); err != nil || backend.GetCa() != leaf+issuer {
+		if err := policy.NormalizeTLS("tls", backend); err != nil || backend.GetCa() != leaf+issuer {
 			t.Errorf("%s: %v, ca %q", name, err, backend.GetCa())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
 
@@ -182,7 +183,7 @@ func normalQuestion(field string, c *pb.Check) error {
 		return fault.Field(field+".tls.certificate", "checks do not support client certificates").
 			WithHint("a tls check passes even if the server requires a client certificate")
 	case c.GetTls() != nil:
-		return normalTLS(field+".tls", c.GetTls())
+		return policy.NormalizeTLS(field+".tls", c.GetTls())
 	}
 	return validDatagram(field+".udp", c.GetUdp())
 }

@@ -38,8 +38,8 @@ func (v *View) ProxyRecords(in NamespaceKey, kinds []record.Kind) []ProxyRecord 
 		for p := range policies[policyView](v, kind, in.Tenant, in.Namespace) {
 			m := p.message()
 			ref.Name = m.GetName()
-			policy, _ := p.(*PolicyView)
-			all = append(all, ProxyRecord{ref, m, policy})
+			traffic, _ := p.(*PolicyView)
+			all = append(all, ProxyRecord{ref, m, traffic})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b ProxyRecord) int { return strings.Compare(a.Kind.Name(), b.Kind.Name()) })
@@ -54,7 +54,7 @@ func (v *View) WrittenAt(r Ref) uint64 {
 		}
 		return 0
 	}
-	if p, ok := policy[policyView](v, r.Kind, r.Tenant, r.Namespace, r.Name); ok {
+	if p, ok := findPolicy[policyView](v, r.Kind, r.Tenant, r.Namespace, r.Name); ok {
 		return p.writtenAt()
 	}
 	return 0

@@ -41,7 +41,7 @@ func (v *View) Consumers(in NamespaceKey) iter.Seq[*ConsumerView] {
 
 // Consumer finds a consumer.
 func (v *View) Consumer(k ConsumerKey) (*ConsumerView, bool) {
-	return policy[*ConsumerView](v, record.KindConsumer, k.Tenant, k.Namespace, k.Name)
+	return findPolicy[*ConsumerView](v, record.KindConsumer, k.Tenant, k.Namespace, k.Name)
 }
 
 // HashKey returns what is stored of an API key. Keys are random, so they need neither salt nor a slow hash.

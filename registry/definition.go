@@ -1,11 +1,14 @@
 package registry
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
 
@@ -64,7 +67,7 @@ func normalService(out *pb.Service) error {
 	if err := valid.Metadata("service.metadata", out.GetMetadata()); err != nil || out.GetTls() == nil {
 		return err
 	}
-	err := normalTLS("service.tls", out.GetTls())
+	err := policy.NormalizeTLS("service.tls", out.GetTls())
 	defaultTLS(out)
 	return err
 }
@@ -85,4 +88,18 @@ func putPlaced(ids namespaceIDs, kind record.Kind, name string, m proto.Message,
 	key := ids.key(kind, name)
 	compare, otherwise := expecting(key, expect)
 	return w.txn(ids.tenant, record.ShardData, compare, []record.TxnOp{put(key, value)}, otherwise), nil
+}
+
+// defaultTLS fills in the CA and the expected certificate name of a service. The name defaults to
+// the one that clients look up.
+func defaultTLS(s *pb.Service) {
+	t := s.GetTls()
+	if t == nil || t.GetInsecureSkipVerify() {
+		return
+	}
+	name := s.GetName()
+	if s.GetNamespace() != "" && s.GetNamespace() != DefaultNamespace {
+		name += "." + s.GetNamespace()
+	}
+	t.Ca, t.Name = cmp.Or(t.GetCa(), policy.SystemCA), cmp.Or(t.GetName(), name)
 }

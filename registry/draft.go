@@ -58,7 +58,7 @@ func (d *Draft) releases(x Item) bool {
 	if p.GetRollout() != nil && !d.atOnce {
 		return false // the stable version stays
 	}
-	stable, exists := policy[*PolicyView](d.step.next, x.Kind, x.Tenant, x.Namespace, x.Name)
+	stable, exists := findPolicy[*PolicyView](d.step.next, x.Kind, x.Tenant, x.Namespace, x.Name)
 	return exists && stable.Target != x.targetOf(p.GetTarget())
 }
 

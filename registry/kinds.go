@@ -10,6 +10,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/format"
+	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
 
@@ -164,15 +165,15 @@ var kinds = [...]Kind{
 	}.row(),
 	record.KindCertificate: certificateKind(),
 	record.KindConsumer:    consumerKind(),
-	record.KindFault:       trafficKind(record.KindFault, pb.Kind_KIND_FAULT, Words{"fault", "fault", "faults", nil}, serviceTargets, normalFault),
+	record.KindFault:       trafficKind(record.KindFault, pb.Kind_KIND_FAULT, Words{"fault", "fault", "faults", nil}, serviceTargets, policy.NormalizeFault),
 	record.KindResilience: trafficKind(record.KindResilience, pb.Kind_KIND_RESILIENCE,
-		Words{"resilience", "resilience policy", "resilience policies", nil}, serviceTargets, normalResilience),
-	record.KindTransform: trafficKind(record.KindTransform, pb.Kind_KIND_TRANSFORM, Words{"transform", "transform", "transforms", nil}, serviceTargets, normalTransform),
+		Words{"resilience", "resilience policy", "resilience policies", nil}, serviceTargets, policy.NormalizeResilience),
+	record.KindTransform: trafficKind(record.KindTransform, pb.Kind_KIND_TRANSFORM, Words{"transform", "transform", "transforms", nil}, serviceTargets, policy.NormalizeTransform),
 	record.KindTelemetry: trafficKind(record.KindTelemetry, pb.Kind_KIND_TELEMETRY, Words{"telemetry", "telemetry policy", "telemetry policies", nil},
-		allTargets, normalTelemetry),
-	record.KindWAF:    trafficKind(record.KindWAF, pb.Kind_KIND_WAF, Words{"waf", "waf", "wafs", nil}, serviceTargets, normalWAF),
-	record.KindLimit:  trafficKind(record.KindLimit, pb.Kind_KIND_LIMIT, Words{"limit", "limit", "limits", nil}, serviceTargets, normalLimit),
-	record.KindAccess: trafficKind(record.KindAccess, pb.Kind_KIND_ACCESS, Words{"access", "access policy", "access policies", nil}, serviceTargets, normalAccess),
+		allTargets, policy.NormalizeTelemetry),
+	record.KindWAF:    trafficKind(record.KindWAF, pb.Kind_KIND_WAF, Words{"waf", "waf", "wafs", nil}, serviceTargets, policy.NormalizeWAF),
+	record.KindLimit:  trafficKind(record.KindLimit, pb.Kind_KIND_LIMIT, Words{"limit", "limit", "limits", nil}, serviceTargets, policy.NormalizeLimit),
+	record.KindAccess: trafficKind(record.KindAccess, pb.Kind_KIND_ACCESS, Words{"access", "access policy", "access policies", nil}, serviceTargets, policy.NormalizeAccess),
 	record.KindSummary: {
 		Words{"summary", "summary", "summaries", nil},
 		nil,

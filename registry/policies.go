@@ -35,8 +35,8 @@ func policies[V policyView](v *View, kind record.Kind, tenant, namespace string)
 	}
 }
 
-// policy finds one by its name.
-func policy[V policyView](v *View, kind record.Kind, tenant, namespace, name string) (found V, ok bool) {
+// findPolicy finds a policy of a kind by name.
+func findPolicy[V policyView](v *View, kind record.Kind, tenant, namespace, name string) (found V, ok bool) {
 	if s, there := v.contents(tenant, namespace); there {
 		if p, has := s.policies.Get(policyIndex(kind, name)); has {
 			return p.(V), true

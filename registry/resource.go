@@ -240,7 +240,7 @@ func PutResourceOp(v *View, in *pb.Resource, c Condition, w Write) (record.Op, p
 		key := op.Txn.Then[0].Key
 		op.Txn.Compare, op.Txn.Else = []record.Compare{absent(key)}, []record.TxnOp{peek(key)}
 	}
-	if _, policy := m.Interface().(TrafficPolicy); policy && err == nil {
+	if _, traffic := m.Interface().(TrafficPolicy); traffic && err == nil {
 		err = stage(v, op.Txn, c.AtOnce)
 	}
 	return op, out, err

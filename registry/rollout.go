@@ -7,61 +7,13 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
 	"supercluster/region/record"
-	"supercluster/registry/valid"
+	"supercluster/registry/policy"
 )
-
-// RolloutPlan is the field `rollout` of a policy with its defaults.
-type RolloutPlan struct {
-	Steps       []uint32 // in percent of the proxies
-	Wait        time.Duration
-	MaxErrors   float64 // in percentage points
-	MinRequests uint64
-}
-
-// PlanOf fills in the defaults.
-func PlanOf(r *pb.Rollout) RolloutPlan {
-	p := RolloutPlan{Steps: []uint32{5, 50, 100}, Wait: time.Minute, MaxErrors: 1, MinRequests: 20}
-	if r == nil {
-		return p
-	}
-	if len(r.GetSteps()) > 0 {
-		p.Steps = r.GetSteps()
-	}
-	if r.Wait != nil {
-		p.Wait = r.GetWait().AsDuration()
-	}
-	if r.MaxErrors != nil {
-		p.MaxErrors = r.GetMaxErrors()
-	}
-	if r.MinRequests != nil {
-		p.MinRequests = uint64(r.GetMinRequests())
-	}
-	return p
-}
-
-func checkRollout(field string, r *pb.Rollout) error {
-	p, before := PlanOf(r), uint32(0)
-	for n, share := range p.Steps {
-		if share <= before || share > 100 {
-			return fault.Field(valid.Indexed(field+".steps", n), "is %d", share).WithHint("steps must be increasing percentages of the proxies, from 1 to 100, such as [5, 50, 100]")
-		}
-		before = share
-	}
-	if p.Wait < time.Second || p.Wait > 24*time.Hour {
-		return fault.Field(field+".wait", "is %s", p.Wait).WithHint("use 1s to 24h")
-	}
-	if !(p.MaxErrors >= 0 && p.MaxErrors <= 100) { // also NaN
-		return fault.Field(field+".max_errors", "is %g", p.MaxErrors).WithHint("use 0 to 100 percentage points")
-	}
-	return nil
-}
 
 // RolloutView is the last rollout of a traffic policy. The record of the policy has the stable version until the candidate is promoted.
 type RolloutView struct {
@@ -91,7 +43,9 @@ type RolloutKey struct {
 func (r *RolloutView) Key() RolloutKey { return RolloutKey{r.Policy(), r.Record.GetId()} }
 
 // Plan returns the steps and thresholds.
-func (r *RolloutView) Plan() RolloutPlan { return PlanOf(r.Candidate.Policy.GetRollout()) }
+func (r *RolloutView) Plan() policy.RolloutPlan {
+	return policy.PlanOf(r.Candidate.Policy.GetRollout())
+}
 
 // Running reports whether the rollout has not ended.
 func (r *RolloutView) Running() bool {
@@ -127,11 +81,11 @@ func ProxyKey(in NamespaceKey, id string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-func rolloutName(kind record.Kind, policy string) string { return kind.Name() + "/" + policy }
+func rolloutName(kind record.Kind, name string) string { return kind.Name() + "/" + name }
 
 // Rollout finds the last rollout of a policy.
 func (v *View) Rollout(of Ref) (*RolloutView, bool) {
-	return policy[*RolloutView](v, record.KindRollout, of.Tenant, of.Namespace, rolloutName(of.Kind, of.Name))
+	return findPolicy[*RolloutView](v, record.KindRollout, of.Tenant, of.Namespace, rolloutName(of.Kind, of.Name))
 }
 
 // Rollouts lists those of a namespace, by the kind and name of their policies.
@@ -144,7 +98,7 @@ func (v *View) OpenRollouts() iter.Seq[*RolloutView] {
 	return func(yield func(*RolloutView) bool) {
 		v.openRollouts.Scan(func(_ string, k record.Key) bool {
 			in, _ := v.NamespaceNamed(k.Tenant, k.Namespace)
-			r, ok := policy[*RolloutView](v, record.KindRollout, in.Tenant, in.Namespace, k.Name)
+			r, ok := findPolicy[*RolloutView](v, record.KindRollout, in.Tenant, in.Namespace, k.Name)
 			return !ok || yield(r)
 		})
 	}

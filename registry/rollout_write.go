@@ -24,8 +24,8 @@ func RollsOut(op record.Op) bool {
 }
 
 // rolloutKey returns the key of the rollout of a policy.
-func rolloutKey(policy record.Key) record.Key {
-	return namespaceIDs{policy.Tenant, policy.Namespace}.key(record.KindRollout, rolloutName(policy.Kind, policy.Name))
+func rolloutKey(key record.Key) record.Key {
+	return namespaceIDs{key.Tenant, key.Namespace}.key(record.KindRollout, rolloutName(key.Kind, key.Name))
 }
 
 // guard makes a transaction depend on the revision of a record; 0: on its absence.
@@ -47,7 +47,7 @@ func stage(v *View, t *record.Txn, atOnce bool) error {
 	}
 	in, _ := v.NamespaceNamed(key.Tenant, key.Namespace)
 	ref := Ref{in, key.Kind, key.Name}
-	stable, exists := policy[*PolicyView](v, key.Kind, in.Tenant, in.Namespace, key.Name)
+	stable, exists := findPolicy[*PolicyView](v, key.Kind, in.Tenant, in.Namespace, key.Name)
 	if atOnce || p.GetRollout() == nil || exists && sameSettings(stable.Policy, p) {
 		t.Then = append(t.Then, remove(rolloutKey(key)))
 		return nil

@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
 
@@ -44,7 +45,7 @@ func (v *View) Routes(tenant, namespace string) iter.Seq[*RouteView] {
 
 // Route finds a route.
 func (v *View) Route(tenant, namespace, name string) (*RouteView, bool) {
-	return policy[*RouteView](v, record.KindRoute, tenant, namespace, name)
+	return findPolicy[*RouteView](v, record.KindRoute, tenant, namespace, name)
 }
 
 func decodeRoute(r *record.Record, in NamespaceKey) (policyView, bool) {
@@ -102,29 +103,5 @@ func normalRoute(out *pb.Route) error {
 		return err
 	}
 	openRoute(out)
-	if err := normalHosts(out); err != nil {
-		return err
-	}
-	if err := normalMatch(out); err != nil {
-		return err
-	}
-	if out.WholeSegments = false; out.GetMatch().GetPath() == "" && out.GetMatch().GetRegex() == "" {
-		if out.GetPrefix() == "" {
-			out.Prefix = "/"
-		}
-		if err := CheckPrefix("route.prefix", out.GetPrefix()); err != nil {
-			return err
-		}
-		out.WholeSegments = !EndsOpen(out.GetPrefix())
-	}
-	if err := normalDestination(out); err != nil {
-		return err
-	}
-	if err := normalRewrite(out); err != nil {
-		return err
-	}
-	if err := normalMirror(out); err != nil {
-		return err
-	}
-	return normalTimeouts("route.timeouts", out.GetTimeouts())
+	return policy.NormalizeRoute(out)
 }

@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
 
@@ -87,7 +88,7 @@ func servedLogs(field string, own NamespaceKey, all []*pb.ServedHosts) error {
 			return fault.Field(at, "exceeds the limit of %d access logs per gateway", maxServedLogs).WithHint("split the gateway's log by its tenant field in the collector")
 		}
 		logged[in] = true
-		if err := normalAccessLog(at, s.GetAccessLog()); err != nil {
+		if err := policy.NormalizeAccessLog(at, s.GetAccessLog()); err != nil {
 			return err
 		}
 	}

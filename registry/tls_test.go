@@ -9,6 +9,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
+	"supercluster/registry/policy"
 )
 
 func TestPutServiceOp_TLS(t *testing.T) {
@@ -48,7 +49,7 @@ func TestPutServiceOp_TLS(t *testing.T) {
 	}
 	for namespace, want := range map[string]string{"": "web", "default": "web", "prod": "web.prod"} {
 		in := &pb.Service{Namespace: namespace, Name: "web", Tls: &pb.BackendTLS{}}
-		if err := normalService(in); err != nil || in.GetTls().GetName() != want || in.GetTls().GetCa() != SystemCA {
+		if err := normalService(in); err != nil || in.GetTls().GetName() != want || in.GetTls().GetCa() != policy.SystemCA {
 			t.Errorf("in namespace %q: %v, %v", namespace, in.GetTls(), err)
 		}
 	}
@@ -66,7 +67,7 @@ func TestView_TLSWithoutDefaults(t *testing.T) {
 	}
 	s.must(t, op)
 	sv, _ := s.view.Service(ServiceOf("", "", "web"))
-	if got := sv.Definition.GetTls(); got.GetCa() != SystemCA || got.GetName() != "web" {
+	if got := sv.Definition.GetTls(); got.GetCa() != policy.SystemCA || got.GetName() != "web" {
 		t.Errorf("verified by %q for %q", got.GetCa(), got.GetName())
 	}
 }

@@ -7,12 +7,11 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
-	"supercluster/registry/valid"
+	"supercluster/registry/policy"
 )
 
 // TrafficPolicy is a message that says how the requests to its target are treated.
@@ -50,11 +49,7 @@ func (k NamespaceKey) targetOf(t *pb.Target) TargetKey {
 
 // String is the target in words, without its namespace: `service web`.
 func (k TargetKey) String() string {
-	return strings.TrimSpace(targetWord(k.Kind) + " " + k.Name)
-}
-
-func targetWord(kind pb.TargetKind) string {
-	return strings.ToLower(strings.TrimPrefix(kind.String(), "TARGET_KIND_"))
+	return strings.TrimSpace(policy.TargetKindName(k.Kind) + " " + k.Name)
 }
 
 // PolicyView is a traffic policy as the view shows it.
@@ -157,11 +152,17 @@ var serviceTargets = []pb.TargetKind{
 	pb.TargetKind_TARGET_KIND_ROUTE,
 }
 
+// allTargets lists the targets of policies that also configure listeners, from general to specific.
+var allTargets = []pb.TargetKind{
+	pb.TargetKind_TARGET_KIND_TENANT, pb.TargetKind_TARGET_KIND_NAMESPACE, pb.TargetKind_TARGET_KIND_GATEWAY, pb.TargetKind_TARGET_KIND_LISTENER,
+	pb.TargetKind_TARGET_KIND_SERVICE, pb.TargetKind_TARGET_KIND_ROUTE,
+}
+
 // trafficKind is the row of a kind of traffic policies. normal checks a message and fills in defaults.
 func trafficKind[M TrafficPolicy](kind record.Kind, event pb.Kind, words Words, targets []pb.TargetKind, normal func(M) error) Kind {
 	return placedKind[M]{
 		kind: kind, event: event, words: words,
-		normal: func(m M) error { return cmp.Or(normalPolicy(kind.Name(), m, targets), normal(m)) },
+		normal: func(m M) error { return cmp.Or(policy.CheckCommon(kind.Name(), m, targets), normal(m)) },
 		view: func(r *RecordView[M], in NamespaceKey) policyView {
 			return &PolicyView{kind, in.targetOf(r.Message.GetTarget()), r.Message, r.Origin, r.Meta}
 		},
@@ -188,46 +189,6 @@ func onlyOne(v *View, kind record.Kind, in NamespaceKey, m TrafficPolicy) error 
 		WithHint("update that policy, or delete it first: supercluster delete %s %s", kind.Name(), first.Policy.GetName())
 }
 
-// normalPolicy checks what all traffic policies have.
-func normalPolicy(message string, m TrafficPolicy, targets []pb.TargetKind) error {
-	fields := m.ProtoReflect().Descriptor().Fields()
-	for n, name := range m.GetLocked() {
-		if f := fields.ByName(protoreflect.Name(name)); f == nil || f.Number() < FirstSetting || name == "locked" || name == "meta" || name == "source" || name == "rollout" {
-			return fault.Field(valid.Indexed(message+".locked", n), "%s is not a setting of %s policies", valid.Quote(name), message)
-		}
-	}
-	return cmp.Or(policyTarget(message, m.GetTarget(), targets), checkRollout(message+".rollout", m.GetRollout()))
-}
-
-func policyTarget(message string, t *pb.Target, targets []pb.TargetKind) error {
-	field := message + ".target"
-	switch {
-	case t.GetKind() == pb.TargetKind_TARGET_KIND_UNSPECIFIED:
-		return fault.Field(field, "is missing").WithHint("specify a service, route, gateway or namespace, such as target: {kind: service, name: web}")
-	case !slices.Contains(targets, t.GetKind()):
-		words := make([]string, len(targets))
-		for n, kind := range targets {
-			words[n] = targetWord(kind)
-		}
-		return fault.Field(field+".kind", "%s policies cannot target a %s", message, targetWord(t.GetKind())).WithHint("supported targets are %s", strings.Join(words, ", "))
-	case t.GetKind() != pb.TargetKind_TARGET_KIND_LISTENER && t.GetGateway() != "":
-		return fault.Field(field+".gateway", "is only valid when the target is a listener").WithHint("to target a whole gateway, use target: {kind: gateway, name: %s}", t.GetGateway())
-	case t.GetKind() == pb.TargetKind_TARGET_KIND_NAMESPACE || t.GetKind() == pb.TargetKind_TARGET_KIND_TENANT:
-		if t.GetName() != "" {
-			return fault.Field(field+".name", "is not supported for a %s", targetWord(t.GetKind())).WithHint("the policy applies to the tenant or namespace that contains it")
-		}
-		return nil
-	case t.GetKind() == pb.TargetKind_TARGET_KIND_LISTENER:
-		if err := valid.Label(field+".gateway", t.GetGateway()); err != nil {
-			return err
-		}
-	}
-	return valid.Label(field+".name", t.GetName())
-}
-
-// FirstSetting is the number of the first field of a traffic policy that says something: before it are name and target.
-const FirstSetting = 5
-
 // TrafficKinds lists the kinds of traffic policies.
 func TrafficKinds() []record.Kind {
 	return slices.DeleteFunc(record.Kinds(), func(k record.Kind) bool { return !isTraffic(k) })
@@ -240,4 +201,23 @@ func isTraffic(k record.Kind) bool {
 	}
 	_, is := d.New().(TrafficPolicy)
 	return is
+}
+
+// maxLimits is the maximum number of limit policies per target, because each one adds work to every
+// request. Limits for specific tenants of a gateway do not count.
+const maxLimits = 8
+
+// roomForLimit rejects a limit whose target already has maxLimits other limits.
+func roomForLimit(v *View, in NamespaceKey, m TrafficPolicy) error {
+	forAll := func(p TrafficPolicy) bool { return len(p.(*pb.Limit).GetTenants()) == 0 }
+	others := 0
+	for p := range v.TrafficPoliciesFor(record.KindLimit, in.targetOf(m.GetTarget())) {
+		if p.Policy.GetName() != m.GetName() && forAll(p.Policy) {
+			others++
+		}
+	}
+	if others >= maxLimits && forAll(m) {
+		return fault.Field("limit.target", "already has %d limits, which is the maximum", others).WithHint("add rates to an existing limit, or delete one; list them: supercluster get limit")
+	}
+	return nil
 }

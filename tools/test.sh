@@ -12,7 +12,7 @@ export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 raced='^supercluster/(chaos/(check|clients|disk|drive|federation|fleet|full|lan|power|wan)|dns|federation/link(/[a-z]+)?|health|internal/(lifecycle|telemetry|testutil/(bubble|procs)|tlsfiles)|region/wire|registry/live)$'
 
 # These start no goroutines, most by the rules of internal/dev/lint/floors.txt, or only read the source: the race detector finds nothing in them.
-pure='^supercluster/(federation/(feed|liveness)|health/check|internal/(chunks|dev/(lint|testlines)|fault|pemtext|syntax)|region/(record|state)|limits/rule|waf/engine|region/roster|registry(/access|/valid|/format|/plan)?|xds/(ir|resources))$'
+pure='^supercluster/(federation/(feed|liveness)|health/check|internal/(chunks|dev/(lint|testlines)|fault|pemtext|syntax)|region/(record|state)|limits/rule|waf/engine|region/roster|registry(/access|/valid|/format|/policy|/plan)?|xds/(ir|resources))$'
 
 # A package that passes shows nobody why one of its tests did not run; testlines does.
 go build -o .tools/testlines ./internal/dev/testlines

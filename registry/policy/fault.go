@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"time"
@@ -10,7 +10,8 @@ import (
 
 const maxDelay = 5 * time.Minute
 
-func normalFault(m *pb.Fault) error {
+// NormalizeFault validates the settings of a fault injection policy.
+func NormalizeFault(m *pb.Fault) error {
 	if err := valid.Percentage("fault.percent", m.Percent); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"crypto/ecdh"
@@ -82,7 +82,8 @@ func (k jwk) text(name string) string {
 	return value
 }
 
-// bytes decodes a member in base64url with complete padding or none; nil if it is not that.
+// bytes decodes a base64url member that has either full padding or none. It returns nil for any
+// other value.
 func (k jwk) bytes(name string) []byte {
 	encoding := base64.RawURLEncoding
 	if strings.Contains(k.text(name), "=") {
@@ -109,7 +110,7 @@ func (k jwk) complete() bool {
 	return false
 }
 
-// problem returns why Envoy cannot load a key; empty if it can.
+// problem returns the reason why Envoy cannot load a key, or "" if it can.
 func (k jwk) problem() string {
 	switch alg := k.text("alg"); {
 	case k.text("kty") == "RSA":

@@ -1,4 +1,4 @@
-package registry
+package policy_test
 
 import (
 	"strings"
@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry"
 )
 
 // storedTransform gives a policy as it is stored, for a route unless it says otherwise.
@@ -19,7 +20,7 @@ func storedTransform(m *pb.Transform) (*pb.Transform, error) {
 	if m.GetTarget() == nil {
 		m.Target = &pb.Target{Kind: pb.TargetKind_TARGET_KIND_ROUTE, Name: "shop"}
 	}
-	out, err := KindOf(record.KindTransform).Resource.normal(m)
+	out, err := registry.Normal(record.KindTransform, m)
 	return out.(*pb.Transform), err
 }
 

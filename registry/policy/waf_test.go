@@ -1,4 +1,4 @@
-package registry
+package policy_test
 
 import (
 	"strings"
@@ -11,7 +11,6 @@ import (
 )
 
 func TestPutWAF(t *testing.T) {
-	s := newStore(t)
 	rule := func(r *pb.WafRule) *pb.Waf { return &pb.Waf{Rules: []*pb.WafRule{r}} }
 	except := func(e *pb.WafException) *pb.Waf { return &pb.Waf{Exceptions: []*pb.WafException{e}} }
 	many := &pb.Waf{}
@@ -43,7 +42,7 @@ func TestPutWAF(t *testing.T) {
 		{"too much", many, "the limit is 8192"},
 	} {
 		tt.in.Name, tt.in.Target = "shop", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}
-		_, _, err := PutResourceOp(s.view, &pb.Resource{Value: &pb.Resource_Waf{Waf: tt.in}}, Condition{}, Write{})
+		_, err := put(&pb.Resource{Value: &pb.Resource_Waf{Waf: tt.in}})
 		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
 		}

@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"cmp"
@@ -14,13 +14,13 @@ import (
 	"supercluster/registry/valid"
 )
 
-// Defaults of tokens.
+// Defaults for token verification.
 const (
 	DefaultKeepKeys  = 5 * time.Minute
 	DefaultClockSkew = time.Minute
 )
 
-// OneTenantHint is the fix for an issuer that stands for several tenants.
+// OneTenantHint is the hint for an error about a multi-tenant issuer.
 const OneTenantHint = "specify the issuer of a single tenant, such as https://login.microsoftonline.com/TENANT_ID/v2.0"
 
 var (
@@ -28,7 +28,8 @@ var (
 	keysHostName      = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
 )
 
-// ProxyVerifies reports whether proxies verify tokens themselves. Those whose keys are outside the registry go to `supercluster auth`.
+// ProxyVerifies reports whether proxies verify tokens themselves. If the keys are outside the
+// registry, `supercluster auth` verifies the tokens instead.
 func ProxyVerifies(j *pb.Jwt) bool { return j.GetJwks() != "" || j.GetKeys().GetService() != "" }
 
 func normalJWT(field string, j *pb.Jwt) error {
@@ -82,7 +83,7 @@ func normalKeyService(field string, k *pb.KeyService) error {
 	return nil
 }
 
-// isAuthority reports whether Envoy accepts a text as the host and optional port of a URL.
+// isAuthority reports whether Envoy accepts text as the host and optional port of a URL.
 func isAuthority(text string) bool {
 	u, err := url.Parse("http://" + text) // checks an IPv6 address in brackets
 	if err != nil || u.Host != text || strings.HasSuffix(text, ":") {
@@ -92,14 +93,14 @@ func isAuthority(text string) bool {
 	return err == nil && (text[0] == '[' || keysHostName.MatchString(u.Hostname()))
 }
 
-// IsHTTPS reports whether a text is an https URL with a host and without credentials.
+// IsHTTPS reports whether text is an https URL with a host and without credentials or a fragment.
 func IsHTTPS(text string) bool {
 	u, err := url.Parse(text)
 	return err == nil && u.Scheme == "https" && u.Hostname() != "" && u.User == nil && u.Fragment == ""
 }
 
-// checkIssuer rejects the issuers of Microsoft Entra ID that stand for several tenants. Their
-// tokens name another issuer for each tenant.
+// checkIssuer rejects the multi-tenant issuers of Microsoft Entra ID, whose tokens have a different
+// issuer for each tenant.
 func checkIssuer(field, issuer string) error {
 	if multiTenantIssuer.MatchString(issuer) {
 		return fault.Field(field, "%s is a multi-tenant issuer, but a policy requires exactly one issuer", valid.Quote(issuer)).WithHint(OneTenantHint)

@@ -1,7 +1,6 @@
-package registry
+package policy_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -22,7 +21,6 @@ func limitFrom(t *testing.T, name, text string) *pb.Resource {
 
 func TestPutLimit(t *testing.T) {
 	const global = "scope: LIMIT_SCOPE_GLOBAL "
-	s := newStore(t)
 	for text, want := range map[string]string{ // "": it is taken
 		`rates {requests: 100}`: "",
 		`rates {requests: 100 key: ["Client", "header: X-Api-Key"]}`:                "",
@@ -48,23 +46,9 @@ func TestPutLimit(t *testing.T) {
 		`bandwidth {download: 2048 key: "client"}`:        "limit.bandwidth.key[0]",
 		strings.Repeat(`rates {} `, 9):                    "the limit is 8",
 	} {
-		_, _, err := PutResourceOp(s.view, limitFrom(t, "shop", text), Condition{}, Write{})
+		_, err := put(limitFrom(t, "shop", text))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
-	}
-}
-
-func TestPutLimit_SeveralForATarget(t *testing.T) {
-	var all []*pb.Resource
-	for n := range maxLimits {
-		all = append(all, limitFrom(t, fmt.Sprint("l", n), "cost: 1"))
-	}
-	full, _, err := newStore(t).view.With(append(all, all[0]))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := PutResourceOp(full, limitFrom(t, "more", "cost: 1"), Condition{}, Write{}); err == nil || !strings.Contains(err.Error(), "already has 8 limits") {
-		t.Error(err)
 	}
 }

@@ -1,8 +1,7 @@
-package registry
+package policy
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"net/netip"
@@ -14,13 +13,13 @@ import (
 	"supercluster/registry/valid"
 )
 
-// SystemCA stands for the authorities that a client's machine trusts.
+// SystemCA is the value of `ca` that selects the CAs that the client's machine trusts.
 const SystemCA = "system"
 
-// maxCA bounds the certificates of authorities in bytes: about 40.
+// maxCA is the maximum size of a CA bundle in bytes, enough for about 40 certificates.
 const maxCA = 64 << 10
 
-// TLSText describes for people how instances are verified.
+// TLSText returns a human-readable description of how instances are verified.
 func TLSText(t *pb.BackendTLS) string {
 	switch {
 	case t.GetInsecureSkipVerify():
@@ -32,21 +31,9 @@ func TLSText(t *pb.BackendTLS) string {
 	}
 }
 
-// defaultTLS fills in who must have signed the certificates of a service, and for which name: that by which clients look it up.
-func defaultTLS(s *pb.Service) {
-	t := s.GetTls()
-	if t == nil || t.GetInsecureSkipVerify() {
-		return
-	}
-	name := s.GetName()
-	if s.GetNamespace() != "" && s.GetNamespace() != DefaultNamespace {
-		name += "." + s.GetNamespace()
-	}
-	t.Ca, t.Name = cmp.Or(t.GetCa(), SystemCA), cmp.Or(t.GetName(), name)
-}
-
-// normalTLS checks how certificates of instances are verified.
-func normalTLS(field string, t *pb.BackendTLS) error {
+// NormalizeTLS validates the TLS settings for connections to instances, and canonicalizes their
+// names and PEM data. Errors are reported below field.
+func NormalizeTLS(field string, t *pb.BackendTLS) error {
 	if t.GetInsecureSkipVerify() {
 		if t.GetCa() != "" || t.GetName() != "" {
 			return fault.Field(field+".insecure_skip_verify", "accepts any certificate, so it cannot be combined with `ca` or `name`").
@@ -71,7 +58,7 @@ func normalTLS(field string, t *pb.BackendTLS) error {
 	return proxyFiles(field, t.GetCertificate(), t.GetKey())
 }
 
-// normalCA repairs and checks the certificates of authorities.
+// normalCA repairs and checks a CA bundle.
 func normalCA(field string, text *string) (err error) {
 	if len(*text) <= maxCA {
 		if *text, err = valid.PEM(field, *text); err != nil {
@@ -81,7 +68,7 @@ func normalCA(field string, text *string) (err error) {
 	return validCA(field, *text)
 }
 
-// validCA checks the certificates of authorities.
+// validCA checks a CA bundle.
 func validCA(field, text string) error {
 	const hint = "provide the certificates in PEM format, or use `system` for the CAs that the client's machine trusts"
 	if text == "" || text == SystemCA {
@@ -115,7 +102,8 @@ func validCA(field, text string) error {
 	return nil
 }
 
-// tlsName checks a name of a certificate and gives it in lower case: a host name or an address.
+// tlsName checks a host name or IP address to match against a certificate, and returns it in
+// lowercase.
 func tlsName(field, s string) (string, error) {
 	if addr, err := netip.ParseAddr(s); err == nil {
 		return addr.String(), nil
@@ -129,11 +117,11 @@ func tlsName(field, s string) (string, error) {
 
 const proxyFileHint = "specify the absolute path of a PEM file on each proxy's machine"
 
-// proxyFiles checks the paths of a certificate and its key. The files are on the machines of the proxies, so nobody can look here
-// whether they exist.
+// proxyFiles checks the paths of a certificate and its key. The files are on the proxies' machines,
+// so their existence cannot be checked.
 func proxyFiles(field, certificate, key string) error {
 	for _, f := range [...]struct{ name, path, other string }{{".certificate", certificate, key}, {".key", key, certificate}} {
-		if strings.Contains(f.path, "-----BEGIN") { // not shown: it may be the key
+		if strings.Contains(f.path, "-----BEGIN") { // not quoted, because it may be the key
 			return fault.Field(field+f.name, "must be a file path, not the contents of the file").WithHint(proxyFileHint)
 		}
 		switch err := valid.Line(field+f.name, f.path, valid.MaxPath); {

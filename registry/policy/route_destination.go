@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"regexp"
@@ -22,13 +22,13 @@ const (
 	maxRouteLimit = 24 * time.Hour
 )
 
-// named is a part of a message and whether it is there.
+// named is the name of a field and whether the field is set.
 type named struct {
 	name  string
 	there bool
 }
 
-// oneOf refuses a message that has more than one of some parts.
+// oneOf returns an error if more than one of the fields is set.
 func oneOf(message string, parts ...named) error {
 	first := ""
 	for _, p := range parts {
@@ -43,7 +43,7 @@ func oneOf(message string, parts ...named) error {
 	return nil
 }
 
-// normalDestination checks where the requests of a route go.
+// normalDestination checks the destination of a route.
 func normalDestination(out *pb.Route) error {
 	parts := []named{
 		{"service", out.GetService() != ""}, {"backends", len(out.GetBackends()) > 0}, {"redirect", out.GetRedirect() != nil}, {"answer", out.GetAnswer() != nil},
@@ -69,7 +69,7 @@ func normalDestination(out *pb.Route) error {
 	return checkAnswer(out.GetAnswer())
 }
 
-// destination checks the names of a port of a service.
+// destination checks a reference to a port of a service.
 func destination(field, service, namespace, port string) error {
 	if err := valid.UnreservedLabel(field+".service", service); err != nil {
 		return err
@@ -118,7 +118,7 @@ func normalBackends(out *pb.Route) error {
 	return nil
 }
 
-// WeightOf is the weight of a backend; the default is 1.
+// WeightOf returns the weight of a backend. The default is 1.
 func WeightOf(b *pb.Backend) uint32 {
 	if b.Weight == nil {
 		return 1
@@ -151,7 +151,7 @@ func normalRedirect(out *pb.Route) error {
 	return newPath(field, out, r.GetPrefix(), r.GetPath())
 }
 
-// newPath checks what stands for the path of a request, or for the prefix of the route in it.
+// newPath checks the replacement for the path of a request, or for the route's prefix in that path.
 func newPath(field string, route *pb.Route, prefix, path string) error {
 	if err := oneOf(field, named{"path", path != ""}, named{"prefix", prefix != ""}); err != nil {
 		return err
@@ -205,7 +205,8 @@ func normalRewrite(out *pb.Route) error {
 	return nil
 }
 
-// substitution checks what stands for the matches of an expression: \0 to \9 are the match and its groups.
+// substitution checks the replacement of a regex rewrite, in which \0 is the match and \1 to \9 are
+// its groups.
 func substitution(field string, r *pb.Rewrite) error {
 	if r.GetRegex() == "" {
 		if r.GetSubstitution() != "" {
@@ -251,7 +252,7 @@ func normalMirror(out *pb.Route) error {
 	if out.GetRedirect() != nil || out.GetAnswer() != nil {
 		return fault.Field("route.mirror", "is only valid for routes that forward requests to a service").WithHint("remove it")
 	}
-	if m.Percent != nil && !(m.GetPercent() >= 0 && m.GetPercent() <= 100) { // not a number either
+	if m.Percent != nil && !(m.GetPercent() >= 0 && m.GetPercent() <= 100) { // also rejects NaN
 		return fault.Field("route.mirror.percent", "%v must be between 0 and 100", m.GetPercent())
 	}
 	return destination("route.mirror", m.GetService(), m.GetNamespace(), m.GetPort())
@@ -276,7 +277,7 @@ func checkAnswer(a *pb.Answer) error {
 	return nil
 }
 
-// normalTimeouts checks the time limits of requests. 0 is no limit.
+// normalTimeouts checks request timeouts. 0 disables a timeout.
 func normalTimeouts(field string, t *pb.Timeouts) error {
 	for _, d := range []struct {
 		name string

@@ -1,4 +1,4 @@
-package registry
+package policy_test
 
 import (
 	"reflect"
@@ -10,6 +10,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 func TestTelemetry_SaysWhatToDo(t *testing.T) {
@@ -49,7 +51,7 @@ func TestTelemetry_SaysWhatToDo(t *testing.T) {
 		if m.GetTarget() == nil {
 			m.Target = &pb.Target{Kind: pb.TargetKind_TARGET_KIND_GATEWAY, Name: "edge"}
 		}
-		_, err := KindOf(record.KindTelemetry).Resource.normal(m)
+		_, err := registry.Normal(record.KindTelemetry, m)
 		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.telemetry, err, tt.want)
 		}
@@ -58,7 +60,7 @@ func TestTelemetry_SaysWhatToDo(t *testing.T) {
 
 // What is written of parts is read as these, and whatever is read is written as it was.
 func TestParseLogLine_ReadsWhatIsWritten(t *testing.T) {
-	written := func(parts []LogPart) string {
+	written := func(parts []policy.LogPart) string {
 		var b strings.Builder
 		for _, p := range parts {
 			b.WriteString(strings.ReplaceAll(p.Text, "{", "{{"))
@@ -69,19 +71,19 @@ func TestParseLogLine_ReadsWhatIsWritten(t *testing.T) {
 		return b.String()
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		field := rapid.OneOf(rapid.SampledFrom(LogFields[:]), rapid.SampledFrom([]string{"header:x-plan", "response:server"}))
-		var parts []LogPart
+		field := rapid.OneOf(rapid.SampledFrom(policy.LogFields[:]), rapid.SampledFrom([]string{"header:x-plan", "response:server"}))
+		var parts []policy.LogPart
 		for range rapid.IntRange(1, 8).Draw(t, "fields") {
 			if text := rapid.StringMatching(`[ "a{}%$\\|]{0,4}`).Draw(t, "text"); text != "" {
-				parts = append(parts, LogPart{Text: text})
+				parts = append(parts, policy.LogPart{Text: text})
 			}
-			parts = append(parts, LogPart{Field: field.Draw(t, "field")})
+			parts = append(parts, policy.LogPart{Field: field.Draw(t, "field")})
 		}
-		if got, err := ParseLogLine("format", written(parts)); err != nil || !reflect.DeepEqual(got, parts) {
+		if got, err := policy.ParseLogLine("format", written(parts)); err != nil || !reflect.DeepEqual(got, parts) {
 			t.Fatalf("%q is read as %q, %v; want %q", written(parts), got, err, parts)
 		}
 		format := rapid.StringMatching(`([{}" a]|\{time\}|\{header:a\}){0,8}`).Draw(t, "format")
-		if got, err := ParseLogLine("format", format); err == nil && written(got) != format {
+		if got, err := policy.ParseLogLine("format", format); err == nil && written(got) != format {
 			t.Fatalf("%q is read as %q", format, got)
 		}
 	})

@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"cmp"
@@ -11,11 +11,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/region/record"
 	"supercluster/registry/valid"
 )
 
-// The words of the key of a limit. Those with a colon are followed by a name.
+// The parts of a limit key. A part that ends in a colon is followed by a name.
 const (
 	KeyTenant   = "tenant"
 	KeyRoute    = "route"
@@ -25,17 +24,17 @@ const (
 	KeyClaim    = "claim:"
 )
 
-// RateStep divides the time of every rate. Envoy wants one that divides all those of a host.
+// RateStep is the granularity of rate periods. Envoy requires an interval that divides the periods
+// of all rates of a host.
 const RateStep = 100 * time.Millisecond
 
 const (
 	maxRates = 8
-	// maxLimits bounds the policies for a target, since each costs every request. Those for single tenants of a gateway do not count.
-	maxLimits = 8
-	maxPer    = 31 * 24 * time.Hour
+	maxPer   = 31 * 24 * time.Hour
 )
 
-func normalLimit(m *pb.Limit) error {
+// NormalizeLimit validates the settings of a limit policy and fills in their defaults.
+func NormalizeLimit(m *pb.Limit) error {
 	if len(m.GetRates()) == 0 && m.GetConnections() == nil && m.GetBandwidth() == nil && m.GetCost() == 0 {
 		return fault.Field("limit", "does not specify anything to limit").WithHint("set rates: [{requests: 100, per: 1s, key: [client]}], connections, bandwidth or cost")
 	}
@@ -115,7 +114,8 @@ func normalBandwidth(b *pb.Bandwidth) error {
 	return normalKey(field+".key", b.GetKey(), KeyTenant, KeyRoute)
 }
 
-// normalKey checks that a key is made of some words. Only the names of claims have a letter case.
+// normalKey checks that a key consists of the allowed words, and converts it to lowercase. Only
+// claim names are case-sensitive.
 func normalKey(field string, key []string, words ...string) error {
 	for n, part := range key {
 		word, name, hasName := strings.Cut(part, ":")
@@ -129,21 +129,6 @@ func normalKey(field string, key []string, words ...string) error {
 		if key[n] = word + name; word != KeyClaim {
 			key[n] = strings.ToLower(key[n])
 		}
-	}
-	return nil
-}
-
-// roomForLimit refuses a limit for a target that has maxLimits others.
-func roomForLimit(v *View, in NamespaceKey, m TrafficPolicy) error {
-	forAll := func(p TrafficPolicy) bool { return len(p.(*pb.Limit).GetTenants()) == 0 }
-	others := 0
-	for p := range v.TrafficPoliciesFor(record.KindLimit, in.targetOf(m.GetTarget())) {
-		if p.Policy.GetName() != m.GetName() && forAll(p.Policy) {
-			others++
-		}
-	}
-	if others >= maxLimits && forAll(m) {
-		return fault.Field("limit.target", "already has %d limits, which is the maximum", others).WithHint("add rates to an existing limit, or delete one; list them: supercluster get limit")
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"strings"
@@ -13,10 +13,12 @@ import (
 	"supercluster/waf/rules"
 )
 
-// maxFirewall bounds a firewall policy in bytes: each request that is looked at carries it.
+// maxFirewall is the maximum size of a WAF policy in bytes. The policy is sent with every inspected
+// request.
 const maxFirewall = 8 << 10
 
-func normalWAF(m *pb.Waf) error {
+// NormalizeWAF validates the settings of a WAF policy and converts its methods to uppercase.
+func NormalizeWAF(m *pb.Waf) error {
 	const field = "waf"
 	if name, namespace, other := strings.Cut(m.GetService(), "."); m.GetService() != "" {
 		if err := valid.Label(field+".service", name); err != nil {

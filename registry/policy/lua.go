@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"strings"
@@ -9,8 +9,8 @@ import (
 	"supercluster/registry/valid"
 )
 
-// checkLua refuses a script that does not compile. A few things only the proxy finds, such as a `goto` that leads nowhere; it
-// then answers requests with 500 and says why in its log.
+// checkLua rejects a script that does not compile. Only the proxy detects some errors, such as a
+// `goto` without a label; it then responds with 500 and logs the reason.
 func checkLua(field, script string) error {
 	if script == "" {
 		return nil

@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"path"
@@ -14,22 +14,18 @@ import (
 
 const (
 	maxLogLine = 2048 // bytes of a format
-	// logFolder is where files of access logs may be. Proxies append to any file that they may write, keys and programs among them.
-	logFolder = "/var/log/"
+	// logDirectory confines access log files. Proxies would otherwise append to any file that they
+	// can write, including keys and programs.
+	logDirectory = "/var/log/"
 )
 
-// allTargets are the targets of policies that also say what listeners do, the most general first.
-var allTargets = []pb.TargetKind{
-	pb.TargetKind_TARGET_KIND_TENANT, pb.TargetKind_TARGET_KIND_NAMESPACE, pb.TargetKind_TARGET_KIND_GATEWAY, pb.TargetKind_TARGET_KIND_LISTENER,
-	pb.TargetKind_TARGET_KIND_SERVICE, pb.TargetKind_TARGET_KIND_ROUTE,
-}
-
-// forRequests reports whether a policy is for the requests to something, and not for what comes in by listeners.
+// forRequests reports whether a target is a service or route, rather than a set of listeners.
 func forRequests(t *pb.Target) bool {
 	return t.GetKind() == pb.TargetKind_TARGET_KIND_SERVICE || t.GetKind() == pb.TargetKind_TARGET_KIND_ROUTE
 }
 
-func normalTelemetry(m *pb.Telemetry) error {
+// NormalizeTelemetry validates the settings of a telemetry policy.
+func NormalizeTelemetry(m *pb.Telemetry) error {
 	if m.GetAccessLog() == nil && m.GetTracing() == nil {
 		return fault.Field("telemetry", "has no settings").WithHint("set access_log or tracing")
 	}
@@ -41,7 +37,7 @@ func normalTelemetry(m *pb.Telemetry) error {
 			return err
 		}
 	}
-	if err := normalAccessLog("telemetry.access_log", m.GetAccessLog()); err != nil {
+	if err := NormalizeAccessLog("telemetry.access_log", m.GetAccessLog()); err != nil {
 		return err
 	}
 	t := m.GetTracing()
@@ -52,12 +48,12 @@ func normalTelemetry(m *pb.Telemetry) error {
 		return err
 	}
 	if t.GetService() == "" && t.GetPort() == "" {
-		return nil // a more general policy names it
+		return nil // a more general policy specifies the collector
 	}
 	return destination("telemetry.tracing", t.GetService(), "", t.GetPort())
 }
 
-// telemetryOfRequests refuses what a listener does for all of its requests.
+// telemetryOfRequests rejects the settings that a listener applies to all of its requests.
 func telemetryOfRequests(m *pb.Telemetry) error {
 	for _, part := range []named{
 		{"access_log", proto.Size(m.GetAccessLog()) > 0},
@@ -65,14 +61,15 @@ func telemetryOfRequests(m *pb.Telemetry) error {
 		{"tracing.port", m.GetTracing().GetPort() != ""},
 	} {
 		if part.there {
-			return fault.Field("telemetry."+part.name, "is not valid for a %s, because the listener applies this setting before it routes a request", targetWord(m.GetTarget().GetKind())).
+			return fault.Field("telemetry."+part.name, "is not valid for a %s, because the listener applies this setting before it routes a request", TargetKindName(m.GetTarget().GetKind())).
 				WithHint("move it to a policy for the gateway or the namespace; this target supports only `access_log: {}`, which disables logging, and tracing.percent")
 		}
 	}
 	return nil
 }
 
-func normalAccessLog(field string, l *pb.AccessLog) error {
+// NormalizeAccessLog validates the settings of an access log. Errors are reported below field.
+func NormalizeAccessLog(field string, l *pb.AccessLog) error {
 	if err := logFile(field+".to", l.GetTo()); err != nil {
 		return err
 	}
@@ -97,14 +94,14 @@ func normalAccessLog(field string, l *pb.AccessLog) error {
 }
 
 func logFile(field, file string) error {
-	const hint = "use /dev/stdout, /dev/stderr, or a file under " + logFolder
+	const hint = "use /dev/stdout, /dev/stderr, or a file under " + logDirectory
 	if err := valid.Line(field, file, valid.MaxPath); err != nil {
 		return err
 	}
 	switch {
 	case file == "" || file == "/dev/stdout" || file == "/dev/stderr":
 		return nil
-	case !strings.HasPrefix(file, logFolder) || path.Clean(file) != file:
+	case !strings.HasPrefix(file, logDirectory) || path.Clean(file) != file:
 		return fault.Field(field, "%s is not an allowed log destination", valid.Quote(file)).WithHint(hint)
 	}
 	return nil

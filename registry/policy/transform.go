@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"maps"
@@ -12,12 +12,14 @@ import (
 )
 
 const (
-	maxChanges  = 64       // of one kind in a transform
+	maxChanges  = 64       // per type of change in a transform
 	maxScript   = 16 << 10 // bytes of lua
 	maxFilterAt = time.Minute
 )
 
-func normalTransform(m *pb.Transform) error {
+// NormalizeTransform validates the settings of a transform policy and canonicalizes its header
+// names, origins and content types.
+func NormalizeTransform(m *pb.Transform) error {
 	const field = "transform"
 	if m.GetRequest() == nil && m.GetResponse() == nil && m.GetCors() == nil && m.GetCompress() == nil && m.GetLua() == "" && m.GetExtProc() == nil {
 		return fault.Field(field, "does not specify any changes").WithHint("set request, response, cors, compress, lua or ext_proc")
@@ -33,7 +35,7 @@ func normalTransform(m *pb.Transform) error {
 			return err
 		}
 	}
-	// A more special policy may say a part of what a more general one begins.
+	// A more specific policy can set some fields and inherit the rest from a more general one.
 	begins := m.GetTarget().GetName() == ""
 	if err := normalCors(field+".cors", m.GetCors(), begins); err != nil {
 		return err
@@ -47,7 +49,7 @@ func normalTransform(m *pb.Transform) error {
 	return checkLua(field+".lua", m.GetLua())
 }
 
-// checkBodyChange checks the changes of the fields of bodies.
+// checkBodyChange checks the changes to the fields of a JSON body.
 func checkBodyChange(field string, b *pb.BodyChange) error {
 	if n := max(len(b.GetDrop()), len(b.GetRename()), len(b.GetPick())); n > maxChanges {
 		return fault.Field(field, "lists %d fields, the limit is %d", n, maxChanges)
@@ -99,8 +101,8 @@ func bodyName(field, name string) error {
 	return valid.Text(field, name, valid.MaxPath)
 }
 
-// FieldPath splits the path to a field of a JSON body into names; false: a backslash stands before something else than a
-// backslash or a dot.
+// FieldPath splits the path of a JSON body field into names. It returns false if a backslash is
+// followed by anything other than a backslash or a dot.
 func FieldPath(path string) (names []string, ok bool) {
 	var name strings.Builder
 	for i := 0; i < len(path); i++ {

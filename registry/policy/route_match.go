@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"maps"
@@ -13,13 +13,14 @@ import (
 	"supercluster/registry/valid"
 )
 
-// maxMatched bounds the headers, parameters and methods that a route asks for.
+// maxMatched is the maximum number of headers, query parameters or methods that a route matches.
 const maxMatched = 16
 
 // maxName is the maximum length of a header or query parameter name, in bytes.
 const maxName = 128
 
-// normalMatch checks the match of a route. An empty one goes, and its prefix moves to that of the route.
+// normalMatch checks the match of a route. It moves match.prefix to the route's prefix and removes
+// an empty match.
 func normalMatch(out *pb.Route) error {
 	m := out.GetMatch()
 	if m == nil {
@@ -75,7 +76,7 @@ func normalMethods(m *pb.RouteMatch) error {
 	return nil
 }
 
-// normalValues checks the headers and parameters that a route asks for.
+// normalValues checks the headers and query parameters that a route matches.
 func normalValues(m *pb.RouteMatch) error {
 	for _, part := range []struct {
 		name     string

@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"time"
@@ -12,10 +12,11 @@ import (
 	"supercluster/registry/valid"
 )
 
-// longest bounds the times of a resilience policy but for time-outs.
+// longest is the maximum for the durations of a resilience policy, other than timeouts.
 const longest = time.Hour
 
-func normalResilience(m *pb.Resilience) error {
+// NormalizeResilience validates the settings of a resilience policy and replaces synonyms.
+func NormalizeResilience(m *pb.Resilience) error {
 	if m.GetBalance() == nil && m.GetRetry() == nil && m.GetTimeouts() == nil && m.GetBreaker() == nil && m.GetOutliers() == nil && m.GetBounds() == nil {
 		return fault.Field("resilience", "has no settings").WithHint("set balance, retry, timeouts, breaker, outliers or bounds")
 	}
@@ -34,7 +35,7 @@ func normalResilience(m *pb.Resilience) error {
 	if err := normalRetry(m.GetRetry(), m.GetTimeouts()); err != nil {
 		return err
 	}
-	if proto.Size(m.GetBreaker()) > 0 && proto.Size(m.GetOutliers()) > 0 { // an empty one takes that of a more general policy away
+	if proto.Size(m.GetBreaker()) > 0 && proto.Size(m.GetOutliers()) > 0 { // an empty message disables the setting of a more general policy
 		return fault.Field("resilience.outliers", "cannot be combined with breaker, which also ejects individual instances").
 			WithHint("remove breaker, so that some instances stay in service however they respond, or remove outliers")
 	}
@@ -48,7 +49,8 @@ func normalResilience(m *pb.Resilience) error {
 	return normalEjection("resilience.outliers", m.GetOutliers())
 }
 
-// forSingleRequests refuses for a route or a gateway what a proxy keeps for a service, however its requests come.
+// forSingleRequests rejects the settings that a proxy keeps per service, and that therefore cannot
+// apply to a route or gateway.
 func forSingleRequests(m *pb.Resilience) error {
 	b := m.GetBalance()
 	for _, part := range []named{
@@ -61,7 +63,7 @@ func forSingleRequests(m *pb.Resilience) error {
 		{"retry.budget", m.GetRetry().GetBudget() != 0},
 	} {
 		if part.there {
-			return fault.Field("resilience."+part.name, "is not valid for a %s, because all requests to a service share this setting", targetWord(m.GetTarget().GetKind())).
+			return fault.Field("resilience."+part.name, "is not valid for a %s, because all requests to a service share this setting", TargetKindName(m.GetTarget().GetKind())).
 				WithHint("move it to a policy for the service: target: {kind: service, name: ...}")
 		}
 	}
@@ -135,7 +137,7 @@ func normalRetry(r *pb.Retry, limits *pb.Timeouts) error {
 	}
 }
 
-// ejection is what a breaker and outliers have in common.
+// ejection holds the settings that breaker and outliers share.
 type ejection interface {
 	GetRatio() uint32
 	GetMinRequests() uint32

@@ -1,4 +1,4 @@
-package registry
+package policy_test
 
 import (
 	"testing"
@@ -17,7 +17,6 @@ func TestPutResilience(t *testing.T) {
 	second := durationpb.New(time.Second)
 	user := &pb.Hash{Header: "x-user"}
 	unavailable := []pb.RetryOn{pb.RetryOn_RETRY_ON_UNAVAILABLE}
-	s := newStore(t)
 	for _, tt := range []struct {
 		name  string
 		kind  pb.TargetKind
@@ -48,13 +47,13 @@ func TestPutResilience(t *testing.T) {
 		{"a budget of a route", route, &pb.Resilience{Retry: &pb.Retry{Budget: proto.Uint32(5)}}, ".retry.budget", "all requests to a service share this setting"},
 	} {
 		tt.in.Name, tt.in.Target = "web", &pb.Target{Kind: tt.kind, Name: "web"}
-		_, _, err := PutResourceOp(s.view, &pb.Resource{Value: &pb.Resource_Resilience{Resilience: tt.in}}, Condition{}, Write{})
+		_, err := put(&pb.Resource{Value: &pb.Resource_Resilience{Resilience: tt.in}})
 		t.Run(tt.name, func(t *testing.T) { wantFault(t, err, fault.Invalid, field+tt.field, tt.text) })
 	}
 	in := &pb.Resource{Value: &pb.Resource_Resilience{Resilience: &pb.Resilience{
 		Name: "web", Target: &pb.Target{Kind: service, Name: "web"}, Balance: &pb.Balance{Policy: pb.BalancePolicy_BALANCE_POLICY_LEAST_CONNECTIONS},
 	}}}
-	_, out, err := PutResourceOp(s.view, in, Condition{}, Write{})
+	out, err := put(in)
 	if got := out.(*pb.Resilience).GetBalance().GetPolicy(); err != nil || got != pb.BalancePolicy_BALANCE_POLICY_LEAST_REQUEST {
 		t.Errorf("least connections are stored as %v, %v", got, err)
 	}

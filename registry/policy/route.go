@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"net/url"
@@ -14,7 +14,36 @@ import (
 // maxHosts is the maximum number of hosts of a route.
 const maxHosts = 32
 
-// normalHosts checks the hosts of a route and writes them as browsers send them.
+// NormalizeRoute validates a route, except for its name, and fills in its defaults.
+func NormalizeRoute(out *pb.Route) error {
+	if err := normalHosts(out); err != nil {
+		return err
+	}
+	if err := normalMatch(out); err != nil {
+		return err
+	}
+	if out.WholeSegments = false; out.GetMatch().GetPath() == "" && out.GetMatch().GetRegex() == "" {
+		if out.GetPrefix() == "" {
+			out.Prefix = "/"
+		}
+		if err := CheckPrefix("route.prefix", out.GetPrefix()); err != nil {
+			return err
+		}
+		out.WholeSegments = !EndsOpen(out.GetPrefix())
+	}
+	if err := normalDestination(out); err != nil {
+		return err
+	}
+	if err := normalRewrite(out); err != nil {
+		return err
+	}
+	if err := normalMirror(out); err != nil {
+		return err
+	}
+	return normalTimeouts("route.timeouts", out.GetTimeouts())
+}
+
+// normalHosts checks the hosts of a route and converts them to the form that browsers send.
 func normalHosts(out *pb.Route) error {
 	switch n := len(out.GetHosts()); {
 	case n == 0:
@@ -38,10 +67,12 @@ func normalHosts(out *pb.Route) error {
 	return nil
 }
 
-// noPath are the characters that no path holds as they are: proxies escape or replace them before they compare.
+// noPath lists the characters that cannot appear literally in a path, because proxies escape or
+// replace them before matching.
 const noPath = "\\\"<>^`{|}"
 
-// CheckPrefix checks a path prefix. What passes matches the paths that clients make of it.
+// CheckPrefix checks a path prefix. It rejects patterns, and any prefix that no request can match
+// after the proxy has normalized the path.
 func CheckPrefix(field, s string) error {
 	if err := valid.Line(field, s, valid.MaxPath); err != nil {
 		return err
@@ -68,8 +99,8 @@ func CheckPrefix(field, s string) error {
 	return nil
 }
 
-// EndsOpen reports whether a prefix ends within a path segment: `/img-` is meant for /img-1.png. Names of segments end with a letter or
-// a digit.
+// EndsOpen reports whether a prefix ends in the middle of a path segment, as `/img-` does for
+// /img-1.png. A complete segment is assumed to end with a letter or digit.
 func EndsOpen(prefix string) bool {
 	end := prefix[max(0, len(prefix)-3):]
 	if escaped, err := url.PathUnescape(end); err == nil {
@@ -79,7 +110,8 @@ func EndsOpen(prefix string) bool {
 	return last < utf8.RuneSelf && last != '/' && !unicode.IsLetter(rune(last)) && !unicode.IsDigit(rune(last))
 }
 
-// patternAt finds where a text begins to be a pattern instead of a path: a wildcard at its end, a parameter, a regular expression.
+// patternAt returns the offset of the first pattern syntax in a path (a trailing wildcard, a
+// parameter or a regular expression), or -1.
 func patternAt(s string) int {
 	at := strings.IndexAny(s, noPath)
 	earlier := func(i int) {
@@ -99,7 +131,7 @@ func patternAt(s string) int {
 	return at
 }
 
-// before is the prefix that a pattern begins with.
+// before returns the literal prefix that precedes the pattern at offset at.
 func before(s string, at int) string {
 	whole := s[at] == '.' // `/api.*` begins with /api, `/v[12]` with /
 	s = s[:at]
@@ -109,16 +141,16 @@ func before(s string, at int) string {
 	if short := strings.TrimSuffix(s, "/"); short != "" && !strings.HasSuffix(short, "/") {
 		return short
 	}
-	return s // a slash after another one counts
+	return s // a repeated slash is significant
 }
 
-// isDots reports whether a segment is `.` or `..`; parameters do not change that.
+// isDots reports whether a segment is `.` or `..`, ignoring any parameters.
 func isDots(segment string) bool {
 	name, _, _ := strings.Cut(segment, ";")
 	return name == "." || name == ".."
 }
 
-// resolved is a path without dot segments. Slashes that stand twice stay, as they do in proxies.
+// resolved removes the dot segments from a path. Like proxies, it keeps repeated slashes.
 func resolved(s string) string {
 	var kept []string
 	for segment := range strings.SplitSeq(s[1:], "/") {

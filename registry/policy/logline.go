@@ -1,6 +1,7 @@
-package registry
+package policy
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -9,28 +10,30 @@ import (
 	"supercluster/registry/valid"
 )
 
-// LogFields are the fields that a line of an access log may have, beside `header:NAME` and `response:NAME`.
+// LogFields lists the fields of an access log line, in addition to `header:NAME` and
+// `response:NAME`.
 var LogFields = [...]string{
 	"time", "method", "path", "query", "protocol", "host", "status", "grpc_status", "flags", "bytes", "received", "duration", "upstream", "route", "service", "tenant",
 	"request_id", "trace_id", "user_agent", "referer", "client", "server_name",
 }
 
-// The fields of a line that take the name of a header.
+// Prefixes of the log fields that are followed by a header name.
 const (
 	LogRequestHeader  = "header:"
 	LogResponseHeader = "response:"
 )
 
-// Formats of access logs that have a name.
+// Predefined access log formats.
 const (
 	LogJSON     = "json"
 	LogCombined = "combined"
 )
 
-// LogPart is a piece of a line: text as it is, or a field.
+// LogPart is one part of an access log format: either literal text or a field.
 type LogPart struct{ Text, Field string }
 
-// ParseLogLine reads a line with fields in braces. `{{` is a brace.
+// ParseLogLine parses an access log format, in which fields are enclosed in braces and `{{` is a
+// literal brace. Errors are reported against field.
 func ParseLogLine(field, format string) ([]LogPart, error) {
 	const hint = "enclose fields in braces: {client} \"{method} {path}\" {status}"
 	if err := valid.Line(field, format, maxLogLine); err != nil {
@@ -85,10 +88,10 @@ func logField(field, name string) (string, error) {
 	return name, nil
 }
 
-// printableName shortens what may be any text.
+// printableName escapes and truncates user input, without adding quotes.
 func printableName(name string) string { return strings.Trim(valid.Quote(name), `"`) }
 
-// normalLogFormat checks how an access log is written.
+// normalLogFormat checks the format and the fields of an access log.
 func normalLogFormat(field string, l *pb.AccessLog) error {
 	if f := l.GetFormat(); f != "" && f != LogJSON && f != LogCombined {
 		if _, err := ParseLogLine(field+".format", f); err != nil {
@@ -98,7 +101,7 @@ func normalLogFormat(field string, l *pb.AccessLog) error {
 	if n := len(l.GetFields()); n > maxChanges {
 		return fault.Field(field+".fields", "has %d entries, the limit is %d", n, maxChanges)
 	}
-	for _, name := range sortedKeys(l.GetFields()) {
+	for _, name := range slices.Sorted(maps.Keys(l.GetFields())) {
 		if err := valid.Line(field+".fields", name, valid.MaxHost); err != nil {
 			return err
 		}

@@ -1,7 +1,8 @@
-package registry
+package policy
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -19,13 +20,15 @@ import (
 const (
 	// AuthService is the service that `supercluster auth` registers as, in the namespace `default`.
 	AuthService = access.AuthService
-	// AuthCheckMetadata is the gRPC metadata in which proxies send it a pb.AuthCheck, in base64url without padding.
+	// AuthCheckMetadata is the gRPC metadata key under which proxies send a pb.AuthCheck to that
+	// service, in base64url without padding.
 	AuthCheckMetadata = "supercluster-auth-check"
-	// AuthTokenMetadata names the header in which the proxy has looked for a token itself.
+	// AuthTokenMetadata is the metadata key for the name of the header in which the proxy has
+	// already looked for a token.
 	AuthTokenMetadata = "supercluster-auth-token-header"
 )
 
-// The headers that tell a service who sent a request. Proxies remove those of clients.
+// Identity headers tell a service who sent a request. Proxies remove them from client requests.
 const (
 	HeaderConsumer = "verified-consumer" // TENANT/NAMESPACE/NAME
 	HeaderPlan     = "verified-plan"
@@ -33,26 +36,27 @@ const (
 	HeaderClaims   = "verified-claims" // JSON in base64url without padding
 )
 
-// IdentityHeaders lists them.
+// IdentityHeaders returns the names of all identity headers.
 func IdentityHeaders() []string {
 	return []string{HeaderConsumer, HeaderPlan, HeaderSubject, HeaderClaims}
 }
 
-// ScopeClaims lists the claims whose text is a list of words.
+// ScopeClaims returns the claims whose value is a space-separated list.
 func ScopeClaims() []string { return []string{"scope", "scp"} }
 
-// TakesConsumers reports whether a policy checks keys or passwords.
+// TakesConsumers reports whether a policy accepts API keys or passwords.
 func TakesConsumers(m *pb.Access) bool { return m.GetApiKey() != nil || m.GetBasic() != nil }
 
-// TakesClaims reports whether a policy checks tokens or logins.
+// TakesClaims reports whether a policy accepts tokens or logins.
 func TakesClaims(m *pb.Access) bool { return m.GetJwt() != nil || m.GetLogin() != nil }
 
-// NeedsAuthService reports whether proxies ask `supercluster auth` for a policy.
+// NeedsAuthService reports whether proxies must call `supercluster auth` to enforce a policy.
 func NeedsAuthService(m *pb.Access) bool {
 	return TakesConsumers(m) || TakesClaims(m) && !ProxyVerifies(m.GetJwt())
 }
 
-func normalAccess(m *pb.Access) error {
+// NormalizeAccess validates the settings of an access policy and fills in their defaults.
+func NormalizeAccess(m *pb.Access) error {
 	if !TakesClaims(m) && !TakesConsumers(m) && m.GetExternal() == nil && len(m.GetAllow()) == 0 {
 		return fault.Field("access", "must specify at least one authentication or authorization method").WithHint("specify credentials (jwt, api_key: {}, basic: {}, login), rules (allow) or a service (external)")
 	}
@@ -76,8 +80,9 @@ func normalAccess(m *pb.Access) error {
 	return cmp.Or(normalJWT("access.jwt", m.GetJwt()), normalLogin("access.login", m.GetLogin()), normalExternal("access.external", m.GetExternal()), checkAuthSize(m))
 }
 
-// maxAuthCheck bounds what proxies send to `supercluster auth` about a policy's tokens and login,
-// in bytes. It travels in base64 with the policy's other fields, and Envoy allows 16 KiB for that.
+// maxAuthCheck limits the size in bytes of the jwt and login settings that proxies send to
+// `supercluster auth`. They are sent in base64 with the policy's other fields, and Envoy allows 16
+// KiB in total.
 const maxAuthCheck = 9 << 10
 
 func checkAuthSize(m *pb.Access) error {
@@ -92,12 +97,13 @@ func checkAuthSize(m *pb.Access) error {
 	return nil
 }
 
-// unquoted reports whether a text has only visible ASCII characters, and neither quotes nor backslashes.
+// unquoted reports whether text consists of visible ASCII characters other than quotes and
+// backslashes.
 func unquoted(text string) bool {
 	return !strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c > '~' || c == '"' || c == '\\' })
 }
 
-// requestTarget checks a path that proxies send or compare as it is. It may be empty.
+// requestTarget checks a path that proxies send or compare verbatim. The path may be empty.
 func requestTarget(field, path string) error {
 	if path != "" && (path[0] != '/' || !unquoted(path) || strings.Contains(path, "#")) {
 		return fault.Field(field, "%s is not a valid path", valid.Quote(path)).WithHint("start with / and percent-encode characters that are not allowed in a URL")
@@ -105,7 +111,8 @@ func requestTarget(field, path string) error {
 	return nil
 }
 
-// accessHeader checks the name of a header that a policy reads or sets, and writes it in small letters.
+// accessHeader checks the name of a header that a policy reads or sets, and converts it to
+// lowercase.
 func accessHeader(field string, name *string) error {
 	*name = strings.ToLower(*name)
 	if strings.HasPrefix(strings.ReplaceAll(*name, "_", "-"), "verified-") {
@@ -114,7 +121,7 @@ func accessHeader(field string, name *string) error {
 	return changedHeader(field, *name)
 }
 
-// DefaultLogout is the path that ends a session unless a login names another.
+// DefaultLogout is the default path that ends a login session.
 const DefaultLogout = "/oauth2/logout"
 
 func normalLogin(field string, l *pb.Login) error {
@@ -182,7 +189,7 @@ func normalAccessRule(field string, r *pb.AccessRule) error {
 			return fault.Field(valid.Indexed(field+".paths", i), "%s must not contain a wildcard or a query string", valid.Quote(p)).WithHint("a path such as /items also matches every path below it")
 		}
 	}
-	for _, claim := range sortedKeys(r.GetClaims()) {
+	for _, claim := range slices.Sorted(maps.Keys(r.GetClaims())) {
 		if claim == "" || strings.HasPrefix(claim, ".") || strings.HasSuffix(claim, ".") || strings.Contains(claim, "..") {
 			return fault.Field(field+".claims", "%s is not a valid claim name", valid.Quote(claim))
 		}

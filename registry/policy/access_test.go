@@ -1,4 +1,4 @@
-package registry
+package policy_test
 
 import (
 	"slices"
@@ -9,7 +9,6 @@ import (
 )
 
 func TestPutAccess(t *testing.T) {
-	s := newStore(t)
 	const key = `{"kty": "OKP", "crv": "Ed25519", "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}`
 	const keys, ed448 = `{"keys": [` + key + `]}`, `{"kty": "OKP", "crv": "Ed448", "x": "MTEx"}`
 	const entra = "https://login.microsoftonline.com/"
@@ -55,7 +54,7 @@ func TestPutAccess(t *testing.T) {
 		{"no address", rule(&pb.AccessRule{Clients: []string{"10.0.0"}}), "access.allow[0].clients[0]"},
 	} {
 		tt.in.Name, tt.in.Target = "shop", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}
-		_, _, err := PutResourceOp(s.view, &pb.Resource{Value: &pb.Resource_Access{Access: tt.in}}, Condition{}, Write{})
+		_, err := put(&pb.Resource{Value: &pb.Resource_Access{Access: tt.in}})
 		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
 		}

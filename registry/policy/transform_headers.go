@@ -1,4 +1,4 @@
-package registry
+package policy
 
 import (
 	"maps"
@@ -16,10 +16,11 @@ import (
 // maxHeaderValue is the maximum length of a header value that a transform sets, in bytes.
 const maxHeaderValue = 4096
 
-// kept are headers that belong to a connection or to the length of a message: proxies write them themselves.
+// kept lists the headers that describe the connection or the message length. Proxies manage these
+// headers themselves.
 var kept = [...]string{"connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"}
 
-// normalHeaderChange checks changes of headers, and writes their names in small letters.
+// normalHeaderChange checks header changes and converts the header names to lowercase.
 func normalHeaderChange(field string, h *pb.HeaderChange) error {
 	if n := max(len(h.GetRemove()), len(h.GetSet()), len(h.GetAdd())); n > maxChanges {
 		return fault.Field(field, "lists %d headers, the limit is %d", n, maxChanges)
@@ -74,7 +75,8 @@ func changedHeader(field, name string) error {
 	return headerName(field, name)
 }
 
-// normalCors checks who may read responses. begins: there is no more general policy that says the rest.
+// normalCors checks CORS settings. If begins is set, no more general policy can supply missing
+// fields.
 func normalCors(field string, c *pb.Cors, begins bool) error {
 	if c == nil {
 		return nil
@@ -114,7 +116,8 @@ func normalCors(field string, c *pb.Cors, begins bool) error {
 	return valid.Duration(field+".max_age", &c.MaxAge, 0, 0, 24*time.Hour)
 }
 
-// webOrigin checks and normalizes an origin as browsers send it: scheme, host, and port unless it is that of the scheme.
+// webOrigin checks an origin and returns it as browsers send it: scheme, host and any non-default
+// port.
 func webOrigin(field, s string) (string, error) {
 	if s == "*" {
 		return s, nil
@@ -157,7 +160,7 @@ func isPort(s string) bool {
 	return s != "" && len(s) <= 5 && strings.Trim(s, "0123456789") == "" && s[0] != '0' && (len(s) < 5 || s <= "65535")
 }
 
-// normalCompress checks which responses are compressed.
+// normalCompress checks compression settings.
 func normalCompress(field string, c *pb.Compress, begins bool) error {
 	if c == nil {
 		return nil

@@ -1,0 +1,164 @@
+package policy
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/registry/valid"
+)
+
+const (
+	maxServed      = 256 // certificates or forwards of a listener
+	maxServedHosts = 100 // hosts of a forward
+)
+
+// NormalizeListener validates one listener of a gateway and fills in its defaults. Errors are
+// reported below field.
+func NormalizeListener(field string, l *pb.GatewayListener) error {
+	if err := valid.Label(field+".name", l.GetName()); err != nil {
+		return err
+	}
+	if l.GetPort() == 0 || l.GetPort() > 65535 {
+		return fault.Field(field+".port", "%d is not a valid port", l.GetPort()).WithHint("use 1 to 65535")
+	}
+	address, err := netip.ParseAddr(cmp.Or(l.GetAddress(), "0.0.0.0"))
+	if err != nil || address.Zone() != "" {
+		return fault.Field(field+".address", "%s is not a valid IP address", valid.Quote(l.GetAddress())).WithHint("use 0.0.0.0 for all IPv4 addresses or :: for all IPv6 addresses")
+	}
+	l.Address = address.String()
+	if l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UNSPECIFIED {
+		l.Protocol = pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP
+	}
+	if err := fitsProtocol(field, l); err != nil {
+		return err
+	}
+	if err := normalCertificates(field, l); err != nil {
+		return err
+	}
+	return normalForwards(field, l)
+}
+
+// fitsProtocol rejects settings that do not apply to the protocol of a listener.
+func fitsProtocol(field string, l *pb.GatewayListener) error {
+	protocol := l.GetProtocol()
+	name := strings.ToLower(strings.TrimPrefix(protocol.String(), "LISTENER_PROTOCOL_"))
+	is := func(some ...pb.ListenerProtocol) bool { return slices.Contains(some, protocol) }
+	const (
+		http        = pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP
+		https       = pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS
+		tls         = pb.ListenerProtocol_LISTENER_PROTOCOL_TLS
+		passthrough = pb.ListenerProtocol_LISTENER_PROTOCOL_PASSTHROUGH
+	)
+	for _, s := range []struct {
+		name      string
+		set, fits bool
+		hint      string
+	}{
+		{"certificates", len(l.GetCertificates()) > 0, is(https, tls), "certificates require protocol https or tls"},
+		{"clients", l.GetClients() != nil, is(https, tls), "client certificates require protocol https or tls"},
+		{"http3", l.GetHttp3(), is(https), "HTTP/3 requires protocol https"},
+		{"redirect_https", l.GetRedirectHttps(), is(http), "redirect_https requires protocol http"},
+		{"trusted_hops", l.GetTrustedHops() != 0, is(http, https), "trusted_hops requires protocol http or https"},
+		{"forward", len(l.GetForward()) > 0, !is(http, https), "HTTP requests are forwarded by the routes of the namespace"},
+	} {
+		if s.set && !s.fits {
+			return fault.Field(field+"."+s.name, "is not valid for protocol %s", name).WithHint("%s", s.hint)
+		}
+	}
+	switch {
+	case is(https, tls) && len(l.GetCertificates()) == 0:
+		return fault.Field(field+".certificates", "is empty").WithHint("for example, certificates: [{certificate: /etc/envoy/tls.crt, key: /etc/envoy/tls.key}]")
+	case !is(http, https) && len(l.GetForward()) == 0:
+		return fault.Field(field+".forward", "is empty").WithHint("specify the service that receives the connections, such as forward: [{service: web}]")
+	case !is(passthrough, tls) && len(l.GetForward()) > 1:
+		return fault.Field(field+".forward", "has %d services, but protocol %s cannot route by host", len(l.GetForward()), name).WithHint("use a separate listener and port for each service")
+	case l.GetTrustedHops() > 16:
+		return fault.Field(field+".trusted_hops", "%d exceeds the maximum of 16", l.GetTrustedHops())
+	}
+	return nil
+}
+
+// IsCertificateName reports whether a listener refers to a certificate record in its namespace,
+// rather than to a file.
+func IsCertificateName(certificate string) bool { return valid.IsLabel(certificate) }
+
+func normalCertificates(field string, l *pb.GatewayListener) error {
+	if n := len(l.GetCertificates()); n > maxServed {
+		return fault.Field(field+".certificates", "has %d entries, the limit is %d", n, maxServed)
+	}
+	for i, c := range l.GetCertificates() {
+		at := valid.Indexed(field+".certificates", i)
+		if c.GetCertificate() == "" {
+			return fault.Field(at+".certificate", "is missing").WithHint(proxyFileHint)
+		}
+		if IsCertificateName(c.GetCertificate()) {
+			if c.GetKey() != "" {
+				return fault.Field(at+".key", "cannot be combined with the stored certificate %q, which includes its key", c.GetCertificate()).
+					WithHint("remove key, or set certificate to an absolute file path")
+			}
+			continue
+		}
+		if err := proxyFiles(at, c.GetCertificate(), c.GetKey()); err != nil {
+			return err
+		}
+	}
+	switch ca := l.GetClients().GetCa(); {
+	case l.GetClients() == nil:
+		return nil
+	case ca == "" || ca == SystemCA:
+		return fault.Field(field+".clients.ca", "is missing").WithHint("provide the CA certificates that verify clients, in PEM format")
+	default:
+		return normalCA(field+".clients.ca", &l.Clients.Ca)
+	}
+}
+
+// forwardHosts checks the hosts of one forward. taken holds the hosts of the earlier forwards, with
+// "" for the catch-all.
+func forwardHosts(field string, hosts *[]string, taken map[string]string) error {
+	if n := len(*hosts); n > maxServedHosts {
+		return fault.Field(field+".hosts", "has %d hosts, the limit is %d", n, maxServedHosts)
+	}
+	for i, h := range *hosts {
+		at := valid.Indexed(field+".hosts", i)
+		h = valid.CanonicalHost(h)
+		if err := valid.Host(at, h); err != nil {
+			return err
+		}
+		if h == "*" || valid.IsBracketedIPv6(h) {
+			return fault.Field(at, "%s is not a valid TLS server name (SNI)", valid.Quote(h)).WithHint("omit hosts to match all remaining hosts")
+		}
+		if other, twice := taken[h]; twice {
+			return fault.Field(at, "%q is already listed in %s", h, other)
+		}
+		taken[h] = field
+		(*hosts)[i] = h
+	}
+	if len(*hosts) == 0 {
+		if other, twice := taken[""]; twice {
+			return fault.Field(field+".hosts", "is also empty in %s, but only one entry can match all remaining hosts", other)
+		}
+		taken[""] = field
+	}
+	return nil
+}
+
+func normalForwards(field string, l *pb.GatewayListener) error {
+	if n := len(l.GetForward()); n > maxServed {
+		return fault.Field(field+".forward", "has %d entries, the limit is %d", n, maxServed)
+	}
+	taken := map[string]string{}
+	for i, f := range l.GetForward() {
+		at := valid.Indexed(field+".forward", i)
+		if err := forwardHosts(at, &f.Hosts, taken); err != nil {
+			return err
+		}
+		if err := destination(at, f.GetService(), "", f.GetPort()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
