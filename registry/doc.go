@@ -1,22 +1,28 @@
-// Package registry says what records mean: tenants, namespaces, services, instances, checks, routes and config
-// entries. It owns their rules (names, limits, defaults), the transactions that their writes make, and the View:
-// an immutable, indexed picture of everything but config content, built from the one stream of events.
+// Package registry defines what records mean: tenants, namespaces, services, instances, checks,
+// routes, policies and config entries. It owns the table of kinds, the transactions that write each
+// kind, and the View: an immutable, indexed snapshot of everything except config values, built from
+// the stream of commits.
 //
-// A service holds its instances of all regions: an instance is known by the alias of its region and its id. It stays,
-// with the revision of its own region, however long that region is away. Answers call a region by its record's name.
+// kinds.go has the table. A kind_*.go file has the validation and the writes of a kind, and the
+// view_*.go files build and query the View. Validation that needs no view is in the subpackages
+// valid (names and fields), format (config values) and policy (routes and traffic policies).
 //
-// It never does I/O, reads no clock, and never judges who may do something (package access) or which endpoints a
-// client gets (package registry/plan).
+// A service holds its instances from all regions. An instance is identified by the alias of its
+// region and its id, and keeps the revision of its own region however long that region is
+// unreachable. Responses refer to a region by the name in its record.
+//
+// The package does no I/O and reads no clock. It does not decide who may do something (package
+// access) or which endpoints a client receives (package plan).
 //
 // Invariants:
 //
-//	I1 a View built from events equals the View built from the records that those events left behind
-//	I2 a View never changes once it is returned; neither does anything it points to
-//	I3 a record that cannot be decoded is kept out of the View and counted; it never stops a commit
+//	I1 a View built from events equals the View built from the records that those events produced
+//	I2 a View, and everything it points to, never changes once it is returned
+//	I3 a record that cannot be decoded is excluded from the View and counted; it never stops a commit
 //	I4 every error about a request names the field as the API spells it
-//	I5 a write of a check's status holds only while that check exists: a late status never resurrects one
-//	I6 two config values with one canonical form have one digest; the form is documented at format.Digest
-//	I7 what another region owns is shown and never written: operations write regional records of this region only
+//	I5 a check's status is written only while the check exists, so a late status cannot restore it
+//	I6 config values with the same canonical form have the same digest; see format.Digest
+//	I7 records that another region owns are read-only: operations write only this region's records
 //
 // Any number of goroutines may read a View and call Next on it. Everything else is a pure function.
 package registry

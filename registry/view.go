@@ -14,7 +14,7 @@ import (
 )
 
 // View is an immutable picture of the registry at a position. Its maps share what did not change with the view
-// before: a step copies the paths that it writes (see step.go).
+// before: a step copies the paths that it writes (see view_step.go).
 type View struct {
 	region string
 	at     record.Positions

@@ -1,6 +1,10 @@
 package registry
 
 import (
+	"fmt"
+	"strconv"
+	"strings"
+
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/internal/fault"
@@ -105,4 +109,140 @@ func expecting(k record.Key, revision uint64) (compare []record.Compare, otherwi
 		return nil, nil
 	}
 	return []record.Compare{unchanged(k, revision)}, []record.TxnOp{peek(k)}
+}
+
+// Outcome says whether a write did what it was for: a compare that did not hold is Exists or Conflict (with the
+// current revision), a delete of what does not exist NotFound, a status other than OK its kind. Transactions of
+// ConfigTxnOp are not for it: there a compare that does not hold is an answer (ConfigTxnAnswer).
+func Outcome(op record.Op, res record.Result) error {
+	if res.Status != record.StatusOK {
+		if err := tenancyFault(op, res.Status); err != nil {
+			return err
+		}
+		res.Detail = sizes.Replace(res.Detail)
+		return res.Fault(&op)
+	}
+	if op.Txn == nil || res.Txn == nil {
+		return nil
+	}
+	if !res.Txn.Succeeded {
+		return unmet(op.Txn, res)
+	}
+	// A retry that was recognised answers for the first run: what that deleted is gone by now.
+	if first := op.Txn.Then[0]; first.Type == record.TxnDelete && !res.Duplicate && deletedNothing(res.Txn) && !deletedRollout(op.Txn, res.Txn) {
+		return missing(first.Key)
+	}
+	return nil
+}
+
+// sizes says the limits of the store as people say them.
+var sizes = strings.NewReplacer(
+	strconv.Itoa(record.MaxReadBytes)+" bytes", fault.Size(record.MaxReadBytes),
+	strconv.Itoa(record.MaxEntryReadBytes)+" bytes", fault.Size(record.MaxEntryReadBytes),
+)
+
+func deletedNothing(res *record.TxnResult) bool { return len(res.Ops) > 0 && res.Ops[0].Count == 0 }
+
+// deletedRollout reports whether the delete of a policy removed its rollout, which is all there is of a first version.
+func deletedRollout(t *record.Txn, res *record.TxnResult) bool {
+	return len(res.Ops) == 2 && t.Then[1].Key.Kind == record.KindRollout && res.Ops[1].Count > 0
+}
+
+// unmet says which compare of a transaction did not hold. Beside each compare, the transaction read its record.
+func unmet(txn *record.Txn, res record.Result) error {
+	for i, c := range txn.Compare {
+		if i >= len(res.Txn.Ops) {
+			break
+		}
+		var now record.Record
+		if found := res.Txn.Ops[i].Records; len(found) > 0 {
+			now = found[0]
+		}
+		if err := unmetCompare(c, now); err != nil {
+			return err
+		}
+	}
+	return fault.New(fault.Conflict, "the record was modified concurrently").WithHint("read it again, then retry")
+}
+
+// unmetCompare judges one compare that this package makes; nil: it holds.
+func unmetCompare(c record.Compare, now record.Record) error {
+	switch {
+	case c.Target == record.CompareCreateRevision && c.Number == 0:
+		if now.ModifyRevision == 0 {
+			return nil
+		}
+		return fault.New(fault.Exists, "%s already exists", thing(c.Key)).WithRevision(now.ModifyRevision)
+	case now.ModifyRevision == 0:
+		return fault.New(fault.Conflict, "%s does not exist", thing(c.Key)).
+			WithHint("expected revision %d", c.Number)
+	case c.Target == record.CompareCreateRevision && now.CreateRevision != c.Number:
+		return fault.New(fault.Conflict, "%s was recreated at revision %d", thing(c.Key), now.CreateRevision).
+			WithRevision(now.ModifyRevision)
+	case c.Target == record.CompareModifyRevision && now.ModifyRevision != c.Number:
+		return fault.New(fault.Conflict, "%s is at revision %d, expected %d", thing(c.Key), now.ModifyRevision, c.Number).
+			WithHint("read it again, then retry").WithRevision(now.ModifyRevision)
+	default:
+		return nil
+	}
+}
+
+// missing says that a record does not exist.
+func missing(k record.Key) error {
+	if say := KindOf(k.Kind).Words.missing; say != nil {
+		return say(k.Name)
+	}
+	return fault.New(fault.NotFound, "there is no %s", thing(k))
+}
+
+func noDefinition(service string) error {
+	return fault.New(fault.NotFound, "service %q has no definition", service).
+		WithHint("to remove its instances, deregister them individually")
+}
+
+func noInstanceNamed(name string) error {
+	service, id, _ := SplitInstanceName(name)
+	return noInstance(service, id)
+}
+
+func noInstance(service, id string) error {
+	return fault.New(fault.NotFound, "service %q has no instance %q in this region", service, id).
+		WithHint("list them: supercluster service get %s", service)
+}
+
+func noCheck(service, id, check string) error {
+	return fault.New(fault.NotFound, "instance %q of service %q has no check %q", id, service, check)
+}
+
+// thing names a record for people.
+func thing(k record.Key) string {
+	noun := KindOf(k.Kind).Words.Of
+	if noun == "" {
+		noun = fmt.Sprintf("record of kind %d", k.Kind)
+	}
+	return noun + " " + valid.Quote(k.Name)
+}
+
+// tenancyFault names the tenant or namespace that an operation was about; nil: it was about neither, or the status says it all.
+func tenancyFault(op record.Op, status record.Status) error {
+	t := op.Tenancy
+	if t == nil {
+		return nil
+	}
+	what := fmt.Sprintf("tenant %q", t.Tenant)
+	hint := "first delete its namespaces and the contents of `default`"
+	if op.Type == record.OpCreateNamespace || op.Type == record.OpDeleteNamespace {
+		what = fmt.Sprintf("namespace %q of tenant %q", t.Namespace, t.Tenant)
+		hint = "delete its contents first"
+	}
+	switch status {
+	case record.StatusExists:
+		return fault.New(fault.Exists, "%s already exists", what)
+	case record.StatusNotFound:
+		return fault.New(fault.NotFound, "there is no %s", what)
+	case record.StatusNotEmpty:
+		return fault.New(fault.Conflict, "%s is not empty", what).WithHint("%s", hint)
+	default:
+		return nil
+	}
 }

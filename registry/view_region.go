@@ -6,18 +6,11 @@ import (
 	"iter"
 	"slices"
 	"strconv"
-
-	"google.golang.org/protobuf/proto"
+	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
-	"supercluster/registry/valid"
-)
-
-const (
-	maxRegionAliases   = 16
-	maxRegionAddresses = 32
 )
 
 // RegionView is a region that the view knows: this one, or a peer. Nothing of it ever changes.
@@ -234,107 +227,80 @@ func (v *View) NotHere(k InstanceKey) error {
 	return nil
 }
 
-// RegionName checks the name of a region: a label that DNS names use for nothing else.
-func RegionName(field, s string) error {
-	if err := valid.Label(field, s); err != nil {
-		return err
-	}
-	if slices.Contains(reservedRegions[:], s) {
-		return fault.Field(field, "%q is reserved for use in DNS names", s).
-			WithHint("the reserved words are addr, global, ns and service")
-	}
-	return nil
+// A name is given by each region to itself, so two that did not hear of each other may have one. No region decides for the others which
+// of the two is meant: the name stands for neither, everywhere but in the two, until one of them is renamed.
+
+// SeveralRegions is the error that a name in a field stands for no region, since those with some ids have it.
+func SeveralRegions(field, name string, ids []string) *fault.Error {
+	ids = slices.Sorted(slices.Values(ids))
+	return fault.Field(field, "%q is the name of several regions: %s", name, strings.Join(ids, " and ")).
+		WithHint("specify the region by its id, or run `supercluster region rename NAME` in one of the regions to resolve the conflict")
 }
 
-// reservedRegions are the words that no region has as its name.
-var reservedRegions = [...]string{"addr", "global", "ns", "service"}
-
-// RegionRecordKey is the store's key of a region.
-func RegionRecordKey(id [16]byte) record.Key {
-	return record.Key{
-		Shard: record.ShardSystem, Kind: record.KindRegion, Scope: record.ScopeRegion, Name: hex.EncodeToString(id[:]),
-	}
+// nameRanks give what a region may be called by. What an earlier one gives to any region is not taken by a later one: an old name never
+// goes before a present one. The names of this region are its own whatever others are called.
+var nameRanks = [...]func(r *RegionView) []string{
+	func(r *RegionView) []string {
+		if r.Region == nil {
+			return nil
+		}
+		return []string{r.idText()}
+	},
+	func(r *RegionView) []string {
+		if !r.IsLocal() {
+			return nil
+		}
+		return append(validNames(r.Region.GetName()), r.Name)
+	},
+	func(r *RegionView) []string { return []string{r.Name} },
+	func(r *RegionView) []string { return validNames(r.Region.GetAliases()...) },
 }
 
-// RegionValue checks the document of a region and gives the value of its record.
-func RegionValue(in *pb.Region) ([]byte, error) {
-	if err := normalRegion(in); err != nil {
-		return nil, err
-	}
-	return encode(in)
+// validNames leaves out names that no region can have, such as reserved words.
+func validNames(names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(s string) bool { return RegionName("", s) != nil })
 }
 
-// PutRegionOp writes a region under its local alias; that of this region is record.ScopeRegion.
-func PutRegionOp(in *pb.Region, alias uint32, w Write) (record.Op, error) {
-	if err := w.check(); err != nil {
-		return record.Op{}, err
-	}
-	id, ok := regionID(in.GetId())
-	if !ok {
-		return record.Op{}, fault.Field("region.id", "%s must be 32 lowercase hex digits", valid.Quote(in.GetId()))
-	}
-	if alias < record.ScopeRegion {
-		return record.Op{}, fault.Field("region.alias", "%d is not a valid region alias", alias)
-	}
-	value, err := RegionValue(in)
-	if err != nil {
-		return record.Op{}, err
-	}
-	op := put(RegionRecordKey(id), value)
-	op.Attributes.Flags = uint64(alias)
-	return w.txn(0, record.ShardSystem, nil, []record.TxnOp{op}, nil), nil
-}
-
-func normalRegion(in *pb.Region) error {
-	if err := RegionName("region.name", in.GetName()); err != nil {
-		return err
-	}
-	if n := len(in.GetAliases()); n > maxRegionAliases {
-		return fault.Field("region.aliases", "has %d names, the limit is %d", n, maxRegionAliases)
-	}
-	for i, s := range in.GetAliases() {
-		if err := RegionName(valid.Indexed("region.aliases", i), s); err != nil {
-			return err
+// namesOf says which region each name stands for, and which names stand for none since several regions have them.
+func namesOf(all []*RegionView) (named map[string]*RegionView, several map[string][]*RegionView) {
+	named, several = map[string]*RegionView{}, map[string][]*RegionView{}
+	for _, rank := range nameRanks {
+		claims := map[string][]*RegionView{}
+		for _, r := range all {
+			for _, s := range rank(r) {
+				if !slices.Contains(claims[s], r) {
+					claims[s] = append(claims[s], r)
+				}
+			}
+		}
+		for s, who := range claims {
+			switch {
+			case named[s] != nil || several[s] != nil:
+			case len(who) == 1:
+				named[s] = who[0]
+			default:
+				several[s] = who
+			}
 		}
 	}
-	if n := len(in.GetAddresses()); n > maxRegionAddresses {
-		return fault.Field("region.addresses", "has %d addresses, the limit is %d", n, maxRegionAddresses)
-	}
-	for i, s := range in.GetAddresses() {
-		field := valid.Indexed("region.addresses", i)
-		if err := valid.Line(field, s, valid.MaxHost); err != nil {
-			return err
-		}
-		if !hasPort(s) {
-			return fault.Field(field, "%s must be in the form host:port", valid.Quote(s))
-		}
-	}
-	return nil
+	return named, several
 }
 
-// regionID reads the id of a region.
-func regionID(s string) (id [16]byte, ok bool) {
-	raw, err := hex.DecodeString(s)
-	if err != nil || len(raw) != len(id) || hex.EncodeToString(raw) != s {
-		return id, false
+// callByID has each region whose name does not stand for it called by its id.
+func (t *regions) callByID() {
+	for i, r := range t.all {
+		if r.Region == nil || t.named[r.Name] == r {
+			continue
+		}
+		byID := *r
+		byID.Name = r.idText()
+		t.all[i] = &byID
+		for s, named := range t.named {
+			if named == r {
+				t.named[s] = &byID
+			}
+		}
 	}
-	return [16]byte(raw), true
 }
 
-// decodeRegion reads a region. A name that cannot be one, such as a reserved word, gives way to the id.
-func decodeRegion(r *record.Record, local string) (*RegionView, bool) {
-	p := new(pb.Region)
-	id, good := regionID(r.Key.Name)
-	alias, ok := numericID(r)
-	if !ok || !good || proto.Unmarshal(r.Value, p) != nil {
-		return nil, false
-	}
-	p.Id = r.Key.Name
-	v := &RegionView{Alias: alias, ID: id, Name: p.GetName(), Region: p, Meta: metaOf(r)}
-	if alias == record.ScopeRegion {
-		v.Name = local
-	} else if RegionName("", p.GetName()) != nil {
-		v.Name = r.Key.Name
-	}
-	return v, true
-}
+func (r *RegionView) idText() string { return hex.EncodeToString(r.ID[:]) }

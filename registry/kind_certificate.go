@@ -2,8 +2,14 @@ package registry
 
 import (
 	"bytes"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/rsa"
+	"crypto/tls"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/pem"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -239,4 +245,130 @@ func CertificateWarnings(m *pb.TLSCertificate, now time.Time) []string {
 		return []string{"the certificate expires on " + m.GetExpires().AsTime().Format(time.DateTime) + ": renew it"}
 	}
 	return nil
+}
+
+// minRSABits is the smallest RSA key that Envoy loads.
+const minRSABits = 2048
+
+// servable rejects a server certificate that Envoy does not load.
+func servable(c *x509.Certificate) error {
+	const field = "certificate.chain"
+	const keys = "issue a certificate with an RSA key of at least 2048 bits, or an ECDSA key on P-256, P-384 or P-521"
+	switch key := c.PublicKey.(type) {
+	case *rsa.PublicKey:
+		if key.N.BitLen() < minRSABits {
+			return fault.Field(field, "has an RSA key of %d bits, which Envoy cannot load", key.N.BitLen()).WithHint(keys)
+		}
+	case *ecdsa.PublicKey:
+		if curve := key.Params(); curve.BitSize < 256 {
+			return fault.Field(field, "has an ECDSA key on %s, which Envoy cannot load", curve.Name).WithHint(keys)
+		}
+	case ed25519.PublicKey:
+	default:
+		return fault.Field(field, "has a key type that Envoy cannot load").WithHint(keys)
+	}
+	if c.Subject.CommonName == "" && len(c.DNSNames)+len(c.IPAddresses)+len(c.URIs)+len(c.EmailAddresses) == 0 {
+		return fault.Field(field, "has neither a common name nor a subject alternative name, so Envoy cannot load it").
+			WithHint("issue a certificate for the hosts that it serves")
+	}
+	for _, extension := range c.Extensions {
+		if extension.Id.Equal(asn1.ObjectIdentifier{1, 3, 6, 1, 5, 5, 7, 1, 24}) { // TLS Feature, RFC 7633
+			return fault.Field(field, "requires OCSP stapling (Must-Staple), and Envoy cannot load it without an OCSP response").
+				WithHint("issue a certificate without the Must-Staple extension")
+		}
+	}
+	return nil
+}
+
+// fitsKey rejects a key that is not that of the first certificate. No error shows any part of it.
+func fitsKey(chain, key string) error {
+	const field = "certificate.key"
+	found := false
+	for block, rest := pem.Decode([]byte(key)); block != nil; block, rest = pem.Decode(rest) {
+		switch {
+		case block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"):
+			return fault.Field(field, "is encrypted with a passphrase, so proxies cannot use it").
+				WithHint("remove the passphrase with `openssl pkey -in KEY -out PLAIN`; the region encrypts keys before storing them")
+		case block.Type == "OPENSSH PRIVATE KEY":
+			return fault.Field(field, "is an SSH key").WithHint("provide the private key that the certificate was issued for")
+		}
+		found = found || strings.HasSuffix(block.Type, "PRIVATE KEY")
+	}
+	if !found {
+		return fault.Field(field, "contains no private key in PEM format").WithHint("provide the contents of the key file, including its BEGIN and END lines")
+	}
+	n := 1
+	for block, rest := pem.Decode([]byte(chain)); block != nil; block, rest = pem.Decode(rest) {
+		switch _, err := tls.X509KeyPair(pem.EncodeToMemory(block), []byte(key)); {
+		case err == nil && n == 1:
+			return nil
+		case err == nil:
+			return fault.Field("certificate.chain", "is in the wrong order: the key belongs to certificate %d", n).
+				WithHint("put the server's certificate first, followed by its issuers")
+		case n == maxKeyTrials:
+			rest = nil
+		}
+		n++
+	}
+	return fault.Field(field, "does not match the first certificate in `chain`, or is not a valid PEM private key").
+		WithHint("for a matching pair, `openssl pkey -in KEY -pubout` and `openssl x509 -in CHAIN -noout -pubkey` print the same public key")
+}
+
+// maxKeyTrials limits the certificates of a chain that a key is compared with, since each
+// comparison parses the key again.
+const maxKeyTrials = 5
+
+// maxNamedSecrets bounds the certificates that one problem names.
+const maxNamedSecrets = 50
+
+// SecretProblems describes the certificates whose private key cannot be decrypted with key, which
+// may be nil. There is one entry for each cause, and it names the certificates and the fix.
+func SecretProblems(v *View, key *envelope.Key) (problems []string) {
+	var causes []string
+	names := map[string][]string{}
+	for tenant := range v.Tenants() {
+		for namespace := range v.Namespaces(tenant.GetName()) {
+			in := NamespaceKey{Tenant: tenant.GetName(), Namespace: namespace.GetName()}
+			for c := range policies[*CertificateView](v, record.KindCertificate, in.Tenant, in.Namespace) {
+				cause := decryptionFailure(key, in, c.Message)
+				if cause == "" {
+					continue
+				}
+				if names[cause] == nil {
+					causes = append(causes, cause)
+				}
+				names[cause] = append(names[cause], in.Tenant+"/"+in.Namespace+"/"+c.Message.GetName())
+			}
+		}
+	}
+	for _, cause := range causes {
+		problems = append(problems, certificateList(names[cause])+" cannot be decrypted: "+cause)
+	}
+	return problems
+}
+
+// decryptionFailure says why a private key cannot be decrypted; empty if it can.
+func decryptionFailure(key *envelope.Key, in NamespaceKey, m *pb.TLSCertificate) string {
+	needed := m.GetSealed().GetKey()
+	switch {
+	case key == nil:
+		return fmt.Sprintf("secrets.key is not set; set it to the file with key %s", needed)
+	case key.ID() != needed:
+		return fmt.Sprintf("secrets.key contains key %s; set it to the file with key %s, or upload the private key again", key.ID(), needed)
+	}
+	if _, err := OpenKey(key, in, m); err != nil {
+		return "secrets.key is correct, but the stored data is corrupt; upload the private key again"
+	}
+	return ""
+}
+
+func certificateList(names []string) string {
+	switch {
+	case len(names) == 1:
+		return "certificate " + names[0]
+	case len(names) > maxNamedSecrets:
+		return fmt.Sprintf("certificates %s and %d more", strings.Join(names[:maxNamedSecrets], ", "), len(names)-maxNamedSecrets)
+	default:
+		return "certificates " + strings.Join(names, ", ")
+	}
 }

@@ -9,17 +9,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
 	"supercluster/region/record"
-	"supercluster/registry/policy"
 	"supercluster/registry/valid"
-)
-
-const (
-	maxServes      = 1000
-	maxServesHosts = 10_000 // of all entries together
-	// maxServedLogs bounds the entries with a log of their own. Envoy tries the filter of each on every request.
-	maxServedLogs = 100
 )
 
 // WiderHost returns the next wider host: for `shop.example.org` that is `*.example.org`, then `*.org`, then `*`.
@@ -45,76 +36,6 @@ func ServedNamespaces(own NamespaceKey, g *pb.Gateway) []NamespaceKey {
 		}
 	}
 	return slices.SortedFunc(maps.Keys(all), NamespaceKey.Compare)
-}
-
-func normalServes(m *pb.Gateway) error {
-	const field = "gateway.serves"
-	if n := len(m.GetServes()); n > maxServes {
-		return fault.Field(field, "has %d entries, the limit is %d", n, maxServes)
-	}
-	own, taken := NamespaceOf(m.GetTenant(), m.GetNamespace()), map[string]string{}
-	for i, s := range m.GetServes() {
-		at := valid.Indexed(field, i)
-		if s.GetTenant() == "" && s.GetNamespace() == "" {
-			return fault.Field(at, "requires a tenant or a namespace").WithHint("hosts that no entry lists are served by the routes of namespace %q", own.Namespace)
-		}
-		if err := cmp.Or(valid.OptionalLabel(at+".tenant", s.GetTenant()), valid.OptionalLabel(at+".namespace", s.GetNamespace())); err != nil {
-			return err
-		}
-		if servedBy(own, s).Tenant != own.Tenant && len(m.GetProxies()) == 0 {
-			return fault.Field("gateway.proxies", "is required, because a proxy that acts as this gateway receives the instances of tenant %q", s.GetTenant()).
-				WithHint("list the allowed proxies by the names in their certificates, such as proxies: [edge-1]; `*` allows every proxy in the namespace")
-		}
-		if err := servedHosts(at+".hosts", s, taken); err != nil {
-			return err
-		}
-	}
-	return servedLogs(field, own, m.GetServes())
-}
-
-func servedLogs(field string, own NamespaceKey, all []*pb.ServedHosts) error {
-	logged := map[NamespaceKey]bool{}
-	for i, s := range all {
-		if s.GetAccessLog() == nil {
-			continue
-		}
-		at, in := valid.Indexed(field, i)+".access_log", servedBy(own, s)
-		switch {
-		case in == own:
-			return fault.Field(at, "is only valid for namespaces other than the gateway's own").WithHint("create a telemetry policy for the gateway")
-		case logged[in]:
-			return fault.Field(at, "namespace %q of tenant %q already has an access log", in.Namespace, in.Tenant)
-		case len(logged) == maxServedLogs:
-			return fault.Field(at, "exceeds the limit of %d access logs per gateway", maxServedLogs).WithHint("split the gateway's log by its tenant field in the collector")
-		}
-		logged[in] = true
-		if err := policy.NormalizeAccessLog(at, s.GetAccessLog()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// servedHosts checks the hosts of an entry. taken has those of the entries before it.
-func servedHosts(field string, s *pb.ServedHosts, taken map[string]string) error {
-	if len(s.GetHosts()) == 0 {
-		return fault.Field(field, "is empty").WithHint("for example, hosts: [shop.example, \"*.shop.example\"]")
-	}
-	for n, h := range s.GetHosts() {
-		at := valid.Indexed(field, n)
-		h = valid.CanonicalHost(h)
-		if err := valid.Host(at, h); err != nil {
-			return err
-		}
-		if other, twice := taken[h]; twice {
-			return fault.Field(at, "%q is a duplicate of %s: a host can belong to only one entry", h, other)
-		}
-		if taken[h] = at; len(taken) > maxServesHosts {
-			return fault.Field(field, "the entries have more than %d hosts in total", maxServesHosts)
-		}
-		s.Hosts[n] = h
-	}
-	return nil
 }
 
 // HostOwners says to which namespace each host of a gateway belongs.
