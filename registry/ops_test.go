@@ -425,7 +425,7 @@ func TestTenancy(t *testing.T) {
 		t.Errorf("changes %+v", s.changes)
 	}
 	_, err = s.run(t, op)
-	wantFault(t, err, fault.Exists, "", `tenant "acme" exists already`)
+	wantFault(t, err, fault.Exists, "", `tenant "acme" already exists`)
 
 	op, _, err = CreateNamespaceOp(s.view, &pb.Namespace{Tenant: "acme", Name: "shop"}, Write{})
 	if err != nil {
@@ -433,7 +433,7 @@ func TestTenancy(t *testing.T) {
 	}
 	s.must(t, op)
 	_, err = s.run(t, op)
-	wantFault(t, err, fault.Exists, "", `namespace "shop" of tenant "acme" exists already`)
+	wantFault(t, err, fault.Exists, "", `namespace "shop" of tenant "acme" already exists`)
 	names := keys(t, s.view.Namespaces("acme"), (*pb.Namespace).GetName)
 	if !slices.Equal(names, []string{"default", "shop"}) {
 		t.Errorf("namespaces %q", names)
@@ -497,7 +497,7 @@ func TestConfig(t *testing.T) {
 		return err
 	}
 	wantFault(t, put(`{"a":1}`, Condition{CreateOnly: true}), 0, "", "")
-	wantFault(t, put(`{"a":1}`, Condition{CreateOnly: true}), fault.Exists, "", `config entry "app/db" exists already`)
+	wantFault(t, put(`{"a":1}`, Condition{CreateOnly: true}), fault.Exists, "", `config entry "app/db" already exists`)
 	wantFault(t, put(`{"a":2}`, Condition{ExpectRevision: 99}), fault.Conflict, "", "is at revision")
 	wantFault(t, put(`{"a":2}`, Condition{ExpectRevision: s.view.At().Data}), 0, "", "")
 	wantFault(t, put(`{"a":2}`, Condition{ExpectRevision: 1, CreateOnly: true}), fault.Invalid, "expect_revision", "contradicts")
@@ -622,7 +622,7 @@ func TestConfigTxn(t *testing.T) {
 		{"put value", &pb.TxnRequest{Then: []*pb.TxnOp{put("a", "= 1")}}, fault.Invalid, "then[0].put.value", "is not valid toml: line 1"},
 		{"get name", &pb.TxnRequest{Then: []*pb.TxnOp{get("")}}, fault.Invalid, "then[0].get.name", "is empty"},
 		{"delete name", &pb.TxnRequest{Then: []*pb.TxnOp{del("a//b")}}, fault.Invalid, "then[0].delete.name", "empty segment"},
-		{"twice", &pb.TxnRequest{Then: []*pb.TxnOp{put("a", ""), del("a")}}, fault.Invalid, "then[1]", `changes "a", as then[0] does`},
+		{"twice", &pb.TxnRequest{Then: []*pb.TxnOp{put("a", ""), del("a")}}, fault.Invalid, "then[1]", `changes "a", which then[0] also changes`},
 		{"too many", &pb.TxnRequest{Then: make([]*pb.TxnOp, 129)}, fault.Invalid, "then", "129 operations"},
 		{"namespace", &pb.TxnRequest{Namespace: "x"}, fault.NotFound, "namespace", "no namespace"},
 	}

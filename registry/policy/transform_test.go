@@ -69,7 +69,7 @@ func TestTransform_SaysWhatToDo(t *testing.T) {
 			t.Errorf("%s: %v, want %q", tt.transform, err, tt.want)
 		}
 	}
-	if _, err := storedTransform(&pb.Transform{Lua: strings.Repeat("-", 16<<10+1)}); err == nil || !strings.Contains(err.Error(), "at most 16 KiB") {
+	if _, err := storedTransform(&pb.Transform{Lua: strings.Repeat("-", 16<<10+1)}); err == nil || !strings.Contains(err.Error(), "must not exceed 16 KiB") {
 		t.Errorf("a long script: %v", err)
 	}
 }
