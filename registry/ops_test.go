@@ -500,12 +500,12 @@ func TestConfig(t *testing.T) {
 	wantFault(t, put(`{"a":1}`, Condition{CreateOnly: true}), fault.Exists, "", `config entry "app/db" already exists`)
 	wantFault(t, put(`{"a":2}`, Condition{ExpectRevision: 99}), fault.Conflict, "", "is at revision")
 	wantFault(t, put(`{"a":2}`, Condition{ExpectRevision: s.view.At().Data}), 0, "", "")
-	wantFault(t, put(`{"a":2}`, Condition{ExpectRevision: 1, CreateOnly: true}), fault.Invalid, "expect_revision", "contradicts")
+	wantFault(t, put(`{"a":2}`, Condition{ExpectRevision: 1, CreateOnly: true}), fault.Invalid, "expect_revision", "cannot be combined with create_only")
 	for _, in := range []*pb.Resource{
 		{Value: &pb.Resource_Config{Config: &pb.Config{Name: "a"}}}, {Value: &pb.Resource_Service{Service: &pb.Service{Name: "a"}}},
 	} {
 		_, _, err := PutResourceOp(s.view, in, Condition{ExpectRevision: 1, CreateOnly: true}, Write{})
-		wantFault(t, err, fault.Invalid, "expect_revision", "contradicts")
+		wantFault(t, err, fault.Invalid, "expect_revision", "cannot be combined with create_only")
 	}
 	wantFault(t, put("{\"a\":\n2,}", Condition{}), fault.Invalid, "config.value", "is not valid json: line 2, column 3")
 
