@@ -1,0 +1,43 @@
+package readme
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// guides lists the pages in docs/guides whose `sh guide` blocks are run, with the arguments of the
+// server that each requires and the output that it promises.
+var guides = []struct {
+	page, server string
+	wants        []string
+}{
+	{"api-keys-and-jwt", "dev", []string{"no credentials: 401", "API key: 200", "token: 200", "wrong token: 401"}},
+	{"canary-release", "dev", []string{
+		"with the header: hello from web-next\n", "after the promotion: hello from web-next\n", "after the rollback: hello from web\n",
+	}},
+	{"config-schemas", "dev", []string{"shop/old  at '/limit': minimum: got 0, want 1", "rejected with exit code 2"}},
+	{"configuration-store", "dev", []string{"\n{\"limit\": 10}", "then ran", "else ran"}},
+	{"firewall", "dev", []string{"detect: 200", "block: 403", "exception: 200"}},
+	{"https-gateway", "dev", []string{"\nhello from web\n", " https://shop.example:10443/\n"}},
+	{"rate-limiting", "dev", []string{"\n200 200 200 429", "x-ratelimit-limit: 3", "retry-after: "}},
+	{"regional-failover", "dev --regions 3", []string{"\nhello from dc2\n"}},
+	{"service-discovery", "dev", []string{"\n127.0.0.1\n", " 9002 7f000001.addr.sc.internal.", "404 File not found"}},
+}
+
+// The commands of each task guide work as written, in an empty directory.
+func TestGuides(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it takes about a minute: run it without -short")
+	}
+	abs := prepared(t, "curl", "dig", "openssl", "python3")
+	path := filepath.Join(abs, "bin") + ":" + filepath.Join(abs, ".tools", "bin") + ":" + os.Getenv("PATH")
+	for _, g := range guides {
+		t.Run(g.page, func(t *testing.T) {
+			// The trace of commands would be interleaved with their output and repeat the expected texts.
+			script := "set +x\ntrap 'echo \"failed: $BASH_COMMAND\"' ERR\n" + commands(t, "docs/guides/"+g.page+".md", "guide")
+			typed(t, checkout(t, abs), []string{"PATH=" + path, "HOME=" + t.TempDir()}, fmt.Sprintf(harness, g.server, script), g.wants...)
+		})
+	}
+}
