@@ -39,18 +39,13 @@ func backupScheduleKind() Kind {
 		_, err := normalBackupSchedule(proto.Clone(m))
 		return err
 	}
-	event := func(e *pb.Event, _ NamespaceKey, _ *record.Record) proto.Message {
-		m := &pb.BackupSchedule{}
-		e.Value = &pb.Event_BackupSchedule{BackupSchedule: m}
-		return m
-	}
 	at := func(*View, NamespaceKey) (record.Key, error) { return backupScheduleKey(""), nil }
 	return Kind{
 		Words{"backup schedule", "backup schedule", "backup schedules", nil},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
 		Shown{},
 		document[*pb.BackupSchedule]{"ResourceService/PutResource", (*pb.BackupSchedule).GetName, validate, false},
-		Watch{pb.Kind_KIND_BACKUP_SCHEDULE, record.KindBackupSchedule, event},
+		Watch{pb.Kind_KIND_BACKUP_SCHEDULE, record.KindBackupSchedule, nil},
 		Resource{valid.Label, normalBackupSchedule, putBackupSchedule, nil, &apart{inRegion, at, "", removeBackupSchedule}},
 	}
 }

@@ -68,11 +68,10 @@ func certificateKind() Kind {
 		}
 		return withoutKey(m)
 	}
-	row.Watch.value = func(e *pb.Event, _ NamespaceKey, r *record.Record) proto.Message {
+	row.Watch.value = func(_ string, _ NamespaceKey, r *record.Record) proto.Message {
 		m := &pb.TLSCertificate{}
-		_ = proto.Unmarshal(r.Value, m) // what does not decode shows nothing
-		e.Value = &pb.Event_Certificate{Certificate: withoutKey(m)}
-		return nil
+		_ = proto.Unmarshal(r.Value, m) // never fall back to the stored value, which contains the key
+		return withoutKey(m)
 	}
 	return row
 }

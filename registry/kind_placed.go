@@ -72,11 +72,7 @@ func (k placedKind[M]) row() Kind {
 			_, err := k.check(proto.Clone(m))
 			return inPlace(k.kind.Name(), m, err)
 		}, k.judges},
-		Watch{k.event, k.kind, func(e *pb.Event, _ NamespaceKey, _ *record.Record) proto.Message {
-			m := k.empty()
-			e.ProtoReflect().Set(e.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(k.kind.Name())), protoreflect.ValueOfMessage(m.ProtoReflect()))
-			return m
-		}},
+		Watch{k.event, k.kind, nil},
 		Resource{valid.Label, k.check, k.put, nil, nil},
 	}
 }

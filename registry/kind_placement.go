@@ -157,8 +157,3 @@ func showPlacement(v *View, in NamespaceKey, r *record.Record) proto.Message {
 	}
 	return m
 }
-
-func placementEvent(e *pb.Event, in NamespaceKey, r *record.Record) proto.Message {
-	e.Value = &pb.Event_Placement{Placement: showPlacement(nil, in, r).(*pb.Placement)}
-	return nil
-}

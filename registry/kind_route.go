@@ -174,13 +174,11 @@ func showRoute(_ *View, _ NamespaceKey, r *record.Record) proto.Message {
 	return nil
 }
 
-func routeEvent(e *pb.Event, _ NamespaceKey, r *record.Record) proto.Message {
-	m := storedRoute(r)
-	if m == nil {
-		m = new(pb.Route)
-		e.Value = &pb.Event_Route{Route: m}
-		return m // FillEvent tries again, and says what is wrong
+// routeEvent restores the guarded hosts of a route. For a corrupt route it returns nil, so that
+// FillEvent reports the decoding error.
+func routeEvent(_ string, _ NamespaceKey, r *record.Record) proto.Message {
+	if m := storedRoute(r); m != nil {
+		return m
 	}
-	e.Value = &pb.Event_Route{Route: m}
 	return nil
 }

@@ -254,13 +254,3 @@ func showNamespace(_ *View, _ NamespaceKey, r *record.Record) proto.Message {
 	}
 	return &pb.Namespace{Name: r.Key.Name}
 }
-
-func tenantEvent(e *pb.Event, in NamespaceKey, r *record.Record) proto.Message {
-	e.Value = &pb.Event_TenantRecord{TenantRecord: showTenant(nil, in, r).(*pb.Tenant)}
-	return nil
-}
-
-func namespaceEvent(e *pb.Event, in NamespaceKey, r *record.Record) proto.Message {
-	e.Value = &pb.Event_NamespaceRecord{NamespaceRecord: showNamespace(nil, in, r).(*pb.Namespace)}
-	return nil
-}

@@ -57,9 +57,13 @@ type Watch struct {
 	Kind pb.Kind // of its events
 	// Access is what a caller must be allowed to watch.
 	Access access.Thing
-	// value fills an event that has everything else. It gives the message that the stored value is yet to be decoded into, or nil.
-	value func(e *pb.Event, in NamespaceKey, r *record.Record) proto.Message
+	// value is nil for kinds whose events carry the stored message unchanged.
+	value eventValue
 }
+
+// eventValue returns the message that an event carries for a record, given the region that owns the
+// record. If it returns nil, FillEvent decodes the stored value instead.
+type eventValue func(region string, in NamespaceKey, r *record.Record) proto.Message
 
 // kinds has the row of each kind at its number. A row without keys must be whole, or the build fails.
 var kinds = [...]Kind{
@@ -68,7 +72,7 @@ var kinds = [...]Kind{
 		[]access.Verb{access.VerbCreate, access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete, access.VerbAdmin},
 		Shown{scopes{record.ScopePlaced, record.ScopePlaced}, (*step).setTenant, (*step).removeTenant},
 		document[*pb.Tenant]{"TenantService/CreateTenant", (*pb.Tenant).GetName, validTenant, false},
-		Watch{pb.Kind_KIND_TENANT, access.KindTenant, tenantEvent},
+		Watch{pb.Kind_KIND_TENANT, access.KindTenant, shownAs(showTenant)},
 		Resource{valid.Label, normalTenant, putTenant, showTenant, &apart{inRegion, tenantsAt, "", removeTenant}},
 	},
 	record.KindNamespace: {
@@ -76,7 +80,7 @@ var kinds = [...]Kind{
 		[]access.Verb{access.VerbCreate, access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
 		Shown{scopes{record.ScopePlaced, record.ScopePlaced}, (*step).setNamespace, (*step).removeNamespace},
 		document[*pb.Namespace]{"TenantService/CreateNamespace", namespaceName, validNamespace, false},
-		Watch{pb.Kind_KIND_NAMESPACE, access.KindNamespace, namespaceEvent},
+		Watch{pb.Kind_KIND_NAMESPACE, access.KindNamespace, shownAs(showNamespace)},
 		Resource{valid.Label, normalNamespace, putNamespace, showNamespace, &apart{inTenant, namespacesAt, "", removeNamespace}},
 	},
 	record.KindNode: {
@@ -84,7 +88,7 @@ var kinds = [...]Kind{
 		nil,
 		Shown{scopes{record.ScopeRegion, record.ScopeRegion}, (*step).setNode, (*step).removeNode},
 		nil,
-		Watch{pb.Kind_KIND_NODE, access.KindCluster, nodeEvent},
+		Watch{pb.Kind_KIND_NODE, access.KindCluster, nil},
 		Resource{},
 	},
 	record.KindRegion: {
@@ -101,7 +105,7 @@ var kinds = [...]Kind{
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
 		Shown{},
 		document[*pb.Placement]{"ResourceService/PutResource", placementName, validPlacement, false},
-		Watch{pb.Kind_KIND_PLACEMENT, access.KindPlacement, placementEvent},
+		Watch{pb.Kind_KIND_PLACEMENT, access.KindPlacement, shownAs(showPlacement)},
 		Resource{placementPrefix, normalPlacement, putPlacement, showPlacement, &apart{NamespaceOf, placementsAt, everyName, removePlacement}},
 	},
 	record.KindInvitation: {Words{"invitation", "invitation", "invitations", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
@@ -114,7 +118,7 @@ var kinds = [...]Kind{
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete, access.VerbDiscover},
 		Shown{scopes{record.ScopePlaced, record.ScopePlaced}, (*step).setDefinition, (*step).removeDefinition},
 		document[*pb.Service]{"RegistryService/PutService", (*pb.Service).GetName, validService, false},
-		Watch{pb.Kind_KIND_SERVICE, access.KindService, serviceEvent},
+		Watch{pb.Kind_KIND_SERVICE, access.KindService, nil},
 		Resource{valid.Label, normalServiceResource, putServiceResource, nil, nil},
 	},
 	record.KindInstance: {
@@ -122,7 +126,7 @@ var kinds = [...]Kind{
 		[]access.Verb{access.VerbPut, access.VerbList, access.VerbDelete, access.VerbHeartbeat},
 		Shown{scopes{record.ScopeRegion, anyRegion}, (*step).setInstance, (*step).removeInstance},
 		document[*pb.Instance]{"RegistryService/RegisterInstance", instanceTitle, validInstance, false},
-		Watch{pb.Kind_KIND_INSTANCE, access.KindInstance, instanceEvent},
+		Watch{pb.Kind_KIND_INSTANCE, access.KindInstance, nil},
 		Resource{},
 	},
 	record.KindCheck: {
@@ -130,7 +134,7 @@ var kinds = [...]Kind{
 		nil, // it is written with its instance
 		Shown{scopes{record.ScopeRegion, anyRegion}, (*step).setCheck, (*step).removeCheck},
 		nil,
-		Watch{pb.Kind_KIND_CHECK, access.KindInstance, checkEvent},
+		Watch{pb.Kind_KIND_CHECK, access.KindInstance, nil},
 		Resource{},
 	},
 	record.KindCheckStatus: {
@@ -138,7 +142,7 @@ var kinds = [...]Kind{
 		nil,
 		Shown{scopes{record.ScopeRegion, anyRegion}, (*step).setStatus, (*step).removeStatus},
 		nil,
-		Watch{pb.Kind_KIND_CHECK_STATUS, access.KindInstance, checkStatusEvent},
+		Watch{pb.Kind_KIND_CHECK_STATUS, access.KindInstance, nil},
 		Resource{},
 	},
 	record.KindRoute: {
@@ -179,7 +183,7 @@ var kinds = [...]Kind{
 		nil,
 		Shown{scopes{record.ScopeRegion + 1, anyRegion}, (*step).setSummary, (*step).removeSummary}, // what this region has the view counts itself
 		nil,
-		Watch{pb.Kind_KIND_SUMMARY, access.KindService, summaryEvent},
+		Watch{pb.Kind_KIND_SUMMARY, access.KindService, nil},
 		Resource{},
 	},
 	record.KindRollout: {
