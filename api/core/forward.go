@@ -36,14 +36,6 @@ const (
 // WishField is where the APIs take the wish from, and what names it in errors.
 const WishField = "x-forward"
 
-// Call is a call of the native API as forwarding sees it.
-type Call struct {
-	*Caller
-	Method  string // in full, as gRPC writes it
-	Request any
-	Wish    func(ctx context.Context) Wish
-}
-
 // stays reports whether the caller wants no other region to be asked.
 func (c *Call) stays(ctx context.Context) bool { return c.Wish(ctx) == WishNever }
 

@@ -20,7 +20,7 @@ func (r resourceService) ApplyResources(ctx context.Context, req *pb.ApplyResour
 	if err != nil {
 		return nil, err
 	}
-	res, rolling, err := r.s.core.Writes.Items(ctx, &callFrom(ctx).Caller, items, req.GetAtOnce(), req.GetOptions())
+	res, rolling, err := r.s.core.Writes.Items(ctx, core.CallFrom(ctx).Caller, items, req.GetAtOnce(), req.GetOptions())
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func (r resourceService) CheckResources(ctx context.Context, req *pb.CheckResour
 		return nil, err
 	}
 	for i, x := range items { // errors and warnings reveal stored records
-		if err := callFrom(ctx).Decide(core.About(access.VerbGet, x.Ref)); err != nil {
+		if err := core.CallFrom(ctx).Decide(core.About(access.VerbGet, x.Ref)); err != nil {
 			return nil, registry.InDocument(i, err)
 		}
 	}
@@ -56,7 +56,7 @@ func (r resourceService) CheckResources(ctx context.Context, req *pb.CheckResour
 	for i, x := range items {
 		// A denial comes last, so that a reader can validate files.
 		if c.results[i].GetError() == nil {
-			c.results[i].Error = documentError(cmp.Or(core.MayWrite(&callFrom(ctx).Caller, x), c.denied[i]))
+			c.results[i].Error = documentError(cmp.Or(core.MayWrite(core.CallFrom(ctx).Caller, x), c.denied[i]))
 		}
 	}
 	return &pb.CheckResourcesResponse{Results: c.results, Steps: steps}, nil
@@ -127,7 +127,7 @@ func (c *documentCheck) atHomes(ctx context.Context) error {
 		for n, i := range g.indexes {
 			items[n] = c.items[i]
 		}
-		results, err := c.s.core.Forwards.CheckAtHome(ctx, callFrom(ctx).forwardable(), g.home, items, c.atOnce)
+		results, err := c.s.core.Forwards.CheckAtHome(ctx, *core.CallFrom(ctx), g.home, items, c.atOnce)
 		if fault.KindOf(err).Retryable() {
 			return err
 		}
@@ -148,7 +148,7 @@ func (c *documentCheck) atHomes(ctx context.Context) error {
 
 // rehearse runs the steps on a draft of the view, and fills in the results that no home has given.
 func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) error {
-	draft := registry.NewDraft(c.s.cfg.Views.View(), c.atOnce, c.s.core.Writes.Of(ctx, &callFrom(ctx).Caller, nil))
+	draft := registry.NewDraft(c.s.cfg.Views.View(), c.atOnce, c.s.core.Writes.Of(ctx, core.CallFrom(ctx).Caller, nil))
 	var accepted []acceptedItem
 	for _, step := range steps {
 		var together []registry.Item

@@ -29,10 +29,10 @@ var leaderMethods = map[string]bool{
 
 // askLeader has the node that leads answer a call, with the rights of its caller. false: that is this node, or the call
 // came from another one; it is answered here. A call goes one hop.
-func (s *Server) askLeader(ctx context.Context, c *call, req, resp proto.Message) (asked bool, err error) {
+func (s *Server) askLeader(ctx context.Context, c *core.Call, req, resp proto.Message) (asked bool, err error) {
 	leader := s.cfg.Region.Status().Leader
 	switch {
-	case c.asked || leader == s.cfg.Node:
+	case c.Relayed || leader == s.cfg.Node:
 		return false, nil
 	case leader == "":
 		return false, fault.New(fault.Unavailable, "the region has no leader, and only the leader has links to other regions").
@@ -42,7 +42,7 @@ func (s *Server) askLeader(ctx context.Context, c *call, req, resp proto.Message
 	if cancel != nil {
 		defer cancel()
 	}
-	m := &pb.ForwardedCall{Principal: c.Principal.Name, Role: c.Principal.Role.String(), RequestId: c.ID(), Method: c.row.method}
+	m := &pb.ForwardedCall{Principal: c.Principal.Name, Role: c.Principal.Role.String(), RequestId: c.ID(), Method: c.Method}
 	if m.Request, err = proto.Marshal(req); err != nil {
 		return false, fault.Wrap(fault.Internal, err, "cannot forward the call to node %q", leader)
 	}
@@ -61,10 +61,10 @@ func (s *Server) askLeader(ctx context.Context, c *call, req, resp proto.Message
 }
 
 // askLeaderIfThere is askLeader for what this node can answer too, if less well.
-func (s *Server) askLeaderIfThere(ctx context.Context, c *call, req, resp proto.Message) bool {
+func (s *Server) askLeaderIfThere(ctx context.Context, c *core.Call, req, resp proto.Message) bool {
 	asked, err := s.askLeader(ctx, c, req, resp)
 	if err != nil {
-		s.log.Debug("the leader did not respond; serving the call on this node", "method", c.row.method, "error", err)
+		s.log.Debug("the leader did not respond; serving the call on this node", "method", c.Method, "error", err)
 	}
 	return asked && err == nil
 }
@@ -84,12 +84,9 @@ func (s *Server) HandleAsk(ctx context.Context, from string, payload []byte) (an
 		return nil, fault.New(fault.Unsupported, "this node does not accept forwarded calls to %s for role %q", m.GetMethod(), m.GetRole()).
 			WithHint("check whether the nodes run different versions")
 	}
-	c := &call{
-		Caller: core.Caller{
-			Principal: access.Principal{Name: m.GetPrincipal(), Role: role}, RequestID: cleanRequestID(m.GetRequestId()), Began: time.Now(),
-		},
-		row: u.row, asked: true,
-	}
+	c := newCall(u.row, nil)
+	c.Principal, c.RequestID = access.Principal{Name: m.GetPrincipal(), Role: role}, cleanRequestID(m.GetRequestId())
+	c.shared.Relayed = true
 	defer func() {
 		if p := recover(); p != nil {
 			answer, err = nil, s.recovered(c, p)
@@ -99,7 +96,7 @@ func (s *Server) HandleAsk(ctx context.Context, from string, payload []byte) (an
 	if cancel != nil {
 		defer cancel()
 	}
-	resp, err := u.call(u.impl, context.WithValue(ctx, callKey{}, c), func(req any) error {
+	resp, err := u.call(u.impl, core.WithCall(ctx, &c.shared), func(req any) error {
 		c.in = envelope{msg: req, size: len(m.GetRequest()), err: proto.Unmarshal(m.GetRequest(), req.(proto.Message))}
 		return s.check(c.row, &c.in)
 	}, nil)

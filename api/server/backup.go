@@ -23,7 +23,7 @@ const backupChunk = 64 << 10
 // Backup streams a backup. It pins the state while it runs, which costs the disk what is written meanwhile: so one at a time, a
 // client that does not read is left, and so is one that reads for too long.
 func (k clusterService) Backup(req *pb.BackupRequest, stream grpc.ServerStreamingServer[pb.BackupResponse]) error {
-	c := callFrom(stream.Context())
+	c := core.CallFrom(stream.Context())
 	if err := c.Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster, Name: "backup"}); err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (k clusterService) readWhole() (done func(), err error) {
 
 // hashState fills in the hash of the state, with the positions that it is of.
 func (k clusterService) hashState(ctx context.Context, resp *pb.GetStatusResponse) error {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster, Name: "state hash"}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster, Name: "state hash"}); err != nil {
 		return err
 	}
 	done, err := k.readWhole()

@@ -17,7 +17,6 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	"google.golang.org/grpc"
 
-	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
@@ -78,8 +77,7 @@ func newBackupRun(t *testing.T) *backupRun {
 
 // begin takes a backup as somebody; its error comes when it ended. The client goes away with leave.
 func (r *backupRun) begin(role access.Role) (stream *backupStream, ended chan error, leave func()) {
-	c := &call{Caller: core.Caller{Principal: access.Principal{Name: "x", Role: role}}}
-	ctx, cancel := context.WithCancel(context.WithValue(r.t.Context(), callKey{}, c))
+	ctx, cancel := context.WithCancel(calledBy(r.t.Context(), "x", role))
 	stream, ended = &backupStream{ctx: ctx, sent: make(chan []byte)}, make(chan error, 1)
 	go func() { ended <- clusterService{s: r.s}.Backup(nil, stream) }()
 	synctest.Wait()
@@ -155,7 +153,7 @@ func TestBackup_OneAtATime(t *testing.T) {
 		if err := <-second; !fault.Is(err, fault.Busy) || !strings.Contains(err.Error(), "wait for the running backup to finish, or use another node") {
 			t.Errorf("the second one: %v", err)
 		}
-		ctx := context.WithValue(t.Context(), callKey{}, &call{Caller: core.Caller{Principal: access.Principal{Name: "x", Role: access.RoleOperator}}})
+		ctx := calledBy(t.Context(), "x", access.RoleOperator)
 		if err := (clusterService{s: r.s}).hashState(ctx, &pb.GetStatusResponse{}); !fault.Is(err, fault.Busy) {
 			t.Errorf("a hash of the state: %v", err)
 		}
@@ -252,7 +250,7 @@ func TestBackup_Metrics(t *testing.T) {
 func TestStatus_HashOnlyWhenAsked(t *testing.T) {
 	s := &Server{cfg: Config{Region: newFakeRegion(t), Limits: Limits{}.withDefaults()}, stopping: make(chan struct{})}
 	for role, kind := range map[access.Role]fault.Kind{access.RoleOperator: 0, access.RoleReader: fault.Denied} {
-		ctx := context.WithValue(t.Context(), callKey{}, &call{Caller: core.Caller{Principal: access.Principal{Name: "x", Role: role}}})
+		ctx := calledBy(t.Context(), "x", role)
 		resp := &pb.GetStatusResponse{}
 		err := clusterService{s: s}.hashState(ctx, resp)
 		if role == access.RoleReader {

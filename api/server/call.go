@@ -14,21 +14,20 @@ import (
 	"supercluster/registry/access"
 )
 
-// call is what the chain knows of one call. One value in the context carries it all, because each value in a
-// context costs every call an allocation.
+// call is the state of one call in the chain.
 type call struct {
 	core.Caller
-	row *row
-	// http is the HTTP request behind the call, nil for gRPC.
+	// shared is the part that handlers read from the context. It is a field to save an allocation.
+	shared core.Call
+	row    *row
+	// http is the HTTP request behind the call, or nil for gRPC.
 	http *httpCall
-	// asked: another node of the region handed the call to this one, because it leads.
-	asked bool
-	in    envelope
-	// tried is set for a call that deletes a record whose home is another region, and is tried here first.
+	in   envelope
+	// tried is set for a delete of a record whose home is another region, which is tried here first.
 	tried *core.Away
 }
 
-// httpCall is what of an HTTP request matters to the chain.
+// httpCall holds the parts of an HTTP request that the chain uses.
 type httpCall struct {
 	requestID string
 	header    http.Header
@@ -41,28 +40,18 @@ type httpCall struct {
 	listing func() string
 }
 
-type callKey struct{}
-
-// newCall begins a call; h is nil for gRPC.
+// newCall starts a call. h is nil for gRPC.
 func newCall(r *row, h *httpCall) *call {
 	c := &call{row: r, http: h, Caller: core.Caller{Began: time.Now()}}
+	c.shared = core.Call{Caller: &c.Caller, Method: r.method, Wish: wishOf}
 	if h != nil {
 		c.RequestID, c.Admission = h.requestID, h.listing
 	}
 	return c
 }
 
-// callFrom finds the call of a context; the chain put it there before any handler ran.
-func callFrom(ctx context.Context) *call {
-	c, _ := ctx.Value(callKey{}).(*call)
-	if c == nil {
-		return &call{row: &row{}}
-	}
-	return c
-}
-
-// Caller is who makes a call, for services that are registered from outside.
-func Caller(ctx context.Context) access.Principal { return callFrom(ctx).Principal }
+// Caller returns the principal of a call, for services that are registered with RegisterService.
+func Caller(ctx context.Context) access.Principal { return core.CallFrom(ctx).Principal }
 
 // requestIDHeader carries the request id in both directions, over HTTP and as gRPC metadata.
 const requestIDHeader = "x-request-id"
@@ -97,16 +86,11 @@ func (c *call) takeRequestID(ctx context.Context) {
 // wishes of package core; without it, or with another value, the call is forwarded.
 const forwardHeader = core.WishField
 
-// forwardable is the call as the core judges whether another region is to answer it.
-func (c *call) forwardable() core.Call {
-	return core.Call{Caller: &c.Caller, Method: c.row.method, Request: c.in.msg, Wish: wishOf}
-}
-
-// wishOf reads forwardHeader of the call that a context is of.
+// wishOf reads forwardHeader from the request that a context belongs to.
 func wishOf(ctx context.Context) core.Wish {
 	var value string
-	if c := callFrom(ctx); c.http != nil {
-		value = c.http.header.Get(forwardHeader)
+	if h, ok := ctx.Value(httpCallKey{}).(*httpCall); ok {
+		value = h.header.Get(forwardHeader)
 	} else if v := metadata.ValueFromIncomingContext(ctx, forwardHeader); len(v) > 0 {
 		value = v[0]
 	}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
@@ -35,7 +36,7 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 	if err := s.admit(ctx, c); err != nil {
 		return nil, err
 	}
-	ctx = context.WithValue(ctx, callKey{}, c)
+	ctx = core.WithCall(ctx, &c.shared)
 	if c.RequestID != "" && h == nil {
 		// Back comes what the client brought: a header costs a call of some microseconds more at both ends, and an id
 		// that was minted here matters when the call failed, where the error carries it. It fails only outside a gRPC
@@ -43,7 +44,7 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 		_ = grpc.SetHeader(ctx, metadata.MD{requestIDHeader: []string{c.RequestID}})
 	}
 	resp, err = u.call(u.impl, ctx, func(req any) error {
-		c.in.msg = req
+		c.in.msg, c.shared.Request = req, req
 		if err := decode(&c.in); err != nil {
 			return err
 		}
@@ -51,11 +52,11 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 			return err
 		}
 		var err error
-		c.tried, err = s.core.Forwards.Elsewhere(ctx, c.forwardable())
+		c.tried, err = s.core.Forwards.Elsewhere(ctx, c.shared)
 		return err
 	}, nil)
 	if err != nil && s.cfg.Homes != nil {
-		resp, err = s.core.Forwards.Redirect(ctx, c.forwardable(), c.tried, err)
+		resp, err = s.core.Forwards.Redirect(ctx, c.shared, c.tried, err)
 	}
 	if err == nil && c.row.class == classWrite {
 		if answer, ok := resp.(interface{ GetHeader() *pb.WriteHeader }); ok {
@@ -65,43 +66,31 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 	return resp, err
 }
 
-// admit authorizes a call and charges its quota. It runs before the request is decoded: who may not call costs no more than that.
+// admit authenticates and authorizes a call and charges its quota, before the request is decoded.
 func (s *Server) admit(ctx context.Context, c *call) error {
-	if err := s.authorize(ctx, c); err != nil {
+	if err := s.authenticate(ctx, c); err != nil {
 		return err
 	}
-	return s.core.Quotas.Take(c.row.class, c.Principal.Name)
+	return s.core.Admit(&c.Caller, c.row.rule())
 }
 
-// authorize authenticates the caller and asks whether its principal may call the method at all. What it refuses is charged apart, since
-// each refusal is logged: it takes nothing from the quota of what the same principal may do.
-func (s *Server) authorize(ctx context.Context, c *call) error {
-	if c.row.open {
-		return nil
-	}
-	p, err := s.caller(ctx, c)
-	if err != nil {
-		return err
-	}
-	c.Principal = p
-	if err := c.Decide(access.Request{Verb: c.row.verb, Kind: c.row.kind}); err != nil {
-		if busy := s.core.Refusals.Take(c.row.class, p.Name); busy != nil {
-			return busy
+// authenticate sets the principal of a call, unless its method is public.
+func (s *Server) authenticate(ctx context.Context, c *call) error {
+	switch {
+	case c.row.open:
+	case c.Forwarded():
+		c.Principal = *c.http.forwarded
+	default:
+		p, err := s.cfg.Principal(ctx)
+		if err != nil {
+			return err
 		}
-		return err
+		c.Principal = p
 	}
 	return nil
 }
 
-// caller says who calls.
-func (s *Server) caller(ctx context.Context, c *call) (access.Principal, error) {
-	if c.Forwarded() {
-		return *c.http.forwarded, nil
-	}
-	return s.cfg.Principal(ctx)
-}
-
-// check judges a request that came off the wire: its size, its bytes, and the rules of its message.
+// check validates a received request: its size, its encoding, and the rules of its message.
 func (s *Server) check(r *row, in *envelope) error {
 	if in.size > r.maxBytes {
 		return s.oversized(r, in)
@@ -207,7 +196,7 @@ func (s *Server) serveStream(r *row, stream grpc.ServerStream, h *httpCall, hand
 		return err
 	}
 	// Services registered from outside find the principal where package access looks for it.
-	ctx = access.WithPrincipal(context.WithValue(ctx, callKey{}, c), c.Principal)
+	ctx = access.WithPrincipal(core.WithCall(ctx, &c.shared), c.Principal)
 	return handler(&checkedStream{ServerStream: stream, ctx: ctx, s: s, row: r})
 }
 

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region"
@@ -22,7 +23,7 @@ type clusterService struct {
 }
 
 func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.GetStatusResponse, error) {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbGet, Kind: access.KindCluster}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbGet, Kind: access.KindCluster}); err != nil {
 		return nil, err
 	}
 	st := k.s.cfg.Region.Status()
@@ -54,7 +55,7 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 }
 
 func (k clusterService) ListMembers(ctx context.Context, _ *pb.ListMembersRequest) (*pb.ListMembersResponse, error) {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindCluster}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindCluster}); err != nil {
 		return nil, err
 	}
 	// All three ask every node: one that is silent costs the time of one question.
@@ -85,7 +86,7 @@ func (k clusterService) ListMembers(ctx context.Context, _ *pb.ListMembersReques
 }
 
 func (k clusterService) Compact(ctx context.Context, req *pb.CompactRequest) (*pb.CompactResponse, error) {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster, Name: "compact"}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster, Name: "compact"}); err != nil {
 		return nil, err
 	}
 	op := record.Op{Type: record.OpCompact, Compact: &record.Compact{Shard: record.ShardData, Revision: req.GetRevision()}}

@@ -48,7 +48,7 @@ func (s *Server) droppedFormat(ctx context.Context, ref registry.Ref, given pb.F
 func (s configService) put(
 	ctx context.Context, ref registry.Ref, in *pb.Config, cond registry.Condition, o *pb.WriteOptions,
 ) (*pb.WriteHeader, *pb.Config, error) {
-	done, err := s.s.core.Writes.Resource(ctx, &callFrom(ctx).Caller, ref, &pb.Resource{Value: &pb.Resource_Config{Config: in}}, cond, o)
+	done, err := s.s.core.Writes.Resource(ctx, core.CallFrom(ctx).Caller, ref, &pb.Resource{Value: &pb.Resource_Config{Config: in}}, cond, o)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -84,7 +84,7 @@ func (s configService) finishAnswer(ctx context.Context, answer *pb.Config, done
 
 func (s configService) GetConfig(ctx context.Context, req *pb.GetConfigRequest) (*pb.GetConfigResponse, error) {
 	key := registry.NamespaceOf(req.GetTenant(), req.GetNamespace()).Config(req.GetName())
-	v, header, rec, err := s.s.core.Records.Read(ctx, &callFrom(ctx).Caller, key.Ref(), req.GetRevision(), req.GetRead())
+	v, header, rec, err := s.s.core.Records.Read(ctx, core.CallFrom(ctx).Caller, key.Ref(), req.GetRevision(), req.GetRead())
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func (s configService) ListConfigs(ctx context.Context, req *pb.ListConfigsReque
 	} else if req.GetRevision() != 0 && req.GetRevision() != p.revision {
 		return nil, badToken("the token belongs to a list at a different revision")
 	}
-	v, header, res, err := s.s.core.Records.List(ctx, &callFrom(ctx).Caller, l, req.GetRead())
+	v, header, res, err := s.s.core.Records.List(ctx, core.CallFrom(ctx).Caller, l, req.GetRead())
 	if err != nil {
 		return nil, err
 	}

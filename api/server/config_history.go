@@ -45,7 +45,7 @@ func (s configService) RollbackConfig(ctx context.Context, req *pb.RollbackConfi
 }
 
 func (s configService) Txn(ctx context.Context, req *pb.TxnRequest) (*pb.TxnResponse, error) {
-	c := callFrom(ctx)
+	c := core.CallFrom(ctx)
 	for _, r := range core.TxnRequests(req) {
 		if err := c.Decide(r); err != nil {
 			return nil, err
@@ -53,7 +53,7 @@ func (s configService) Txn(ctx context.Context, req *pb.TxnRequest) (*pb.TxnResp
 	}
 	dropped := [2][]string{s.droppedFormats(ctx, req, req.GetThen()), s.droppedFormats(ctx, req, req.GetElse())}
 	op, res, err := s.s.core.Writes.Txn(ctx, func(v *registry.View) (record.Op, error) {
-		return registry.ConfigTxnOp(v, req, s.s.core.Writes.Of(ctx, &c.Caller, req.GetOptions()))
+		return registry.ConfigTxnOp(v, req, s.s.core.Writes.Of(ctx, c.Caller, req.GetOptions()))
 	})
 	if err != nil {
 		return nil, err

@@ -39,7 +39,7 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 		}
 	}
 	running.Go(func() { c.awaitLeaderless(ctx); cancel() })
-	who := callFrom(ctx).Principal
+	who := core.CallFrom(ctx).Principal
 	if err := c.s.cfg.Views.Follow(ctx, func(v *registry.View, changes registry.Changes) error {
 		replace := changes.All
 		list := slices.DeleteFunc(consumersIn(v, changes), func(m *pb.Consumer) bool {

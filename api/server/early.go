@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// refuseEarly has the gateway decode only what comes from who may call the method and is within its quota. The chain asks again, and only
-// there is a call charged: what does not decode costs its sender nothing.
+// refuseEarly checks authorization and quota before the gateway decodes the body. The chain checks
+// again and charges the quota, so a request that cannot be decoded is not charged.
 func (s *Server) refuseEarly() runtime.Middleware {
 	rows := s.rowsByRoute()
 	return func(next runtime.HandlerFunc) runtime.HandlerFunc {
@@ -31,12 +31,12 @@ func (s *Server) refuseEarly() runtime.Middleware {
 	}
 }
 
-// mayCall charges refusals alone.
+// mayCall reports whether a call would be admitted. It charges only denied calls.
 func (s *Server) mayCall(ctx context.Context, r *row, h *httpCall) error {
 	c := newCall(r, h)
-	err := s.authorize(ctx, c)
+	err := s.authenticate(ctx, c)
 	if err == nil {
-		err = s.core.Quotas.Peek(r.class, c.Principal.Name)
+		err = s.core.MayAdmit(&c.Caller, r.rule())
 	}
 	if err == nil {
 		return nil

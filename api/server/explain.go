@@ -24,7 +24,7 @@ const maxExplained = 1000
 
 // Explain shows the plan of Lookup and what led to it.
 func (r registryService) Explain(ctx context.Context, req *pb.ExplainRequest) (*pb.ExplainResponse, error) {
-	c := callFrom(ctx)
+	c := core.CallFrom(ctx)
 	if err := c.Decide(core.On(access.VerbGet, access.KindService, req.GetTenant(), req.GetNamespace(), req.GetService())); err != nil {
 		return nil, err
 	}

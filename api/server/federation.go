@@ -22,8 +22,8 @@ const maxVerify = 10 * time.Minute
 
 // begin authorizes a call about a resource and gives the exchange with other regions. A region without an identity has
 // none.
-func (f federationService) begin(ctx context.Context, r access.Request) (*call, Federation, error) {
-	c := callFrom(ctx)
+func (f federationService) begin(ctx context.Context, r access.Request) (*core.Call, Federation, error) {
+	c := core.CallFrom(ctx)
 	if err := c.Decide(r); err != nil {
 		return c, nil, err
 	}
@@ -125,7 +125,7 @@ func (f federationService) PutChannel(ctx context.Context, req *pb.PutChannelReq
 			return nil, err
 		}
 	}
-	channel, err := fed.SetChannel(ctx, req.GetChannel(), f.s.core.Writes.Of(ctx, &c.Caller, nil).Writer)
+	channel, err := fed.SetChannel(ctx, req.GetChannel(), f.s.core.Writes.Of(ctx, c.Caller, nil).Writer)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (f federationService) PutImport(ctx context.Context, req *pb.PutImportReque
 	if _, err := f.regionNamed(ctx, "region", req.GetRegion()); err != nil {
 		return nil, err
 	}
-	if err := fed.Import(ctx, req.GetRegion(), req.GetSelector(), f.s.core.Writes.Of(ctx, &c.Caller, nil).Writer); err != nil {
+	if err := fed.Import(ctx, req.GetRegion(), req.GetSelector(), f.s.core.Writes.Of(ctx, c.Caller, nil).Writer); err != nil {
 		return nil, err
 	}
 	return &pb.PutImportResponse{Warnings: importWarnings(req.GetRegion(), req.GetSelector())}, nil
@@ -155,7 +155,7 @@ func (f federationService) CreateInvitation(ctx context.Context, req *pb.CreateI
 	if asked, err := f.s.askLeader(ctx, c, req, resp); asked || err != nil {
 		return resp, err
 	}
-	resp.Invitation, err = fed.Invite(ctx, req.GetLifetime().AsDuration(), f.s.core.Writes.Of(ctx, &c.Caller, nil).Writer)
+	resp.Invitation, err = fed.Invite(ctx, req.GetLifetime().AsDuration(), f.s.core.Writes.Of(ctx, c.Caller, nil).Writer)
 	return resp, err
 }
 
@@ -167,7 +167,7 @@ func (f federationService) AcceptInvitation(ctx context.Context, req *pb.AcceptI
 	resp := &pb.AcceptInvitationResponse{}
 	asked, err := f.s.askLeader(ctx, c, req, resp)
 	if err == nil && !asked {
-		resp.Peer, err = fed.Accept(ctx, req.GetInvitation(), f.s.core.Writes.Of(ctx, &c.Caller, nil).Writer)
+		resp.Peer, err = fed.Accept(ctx, req.GetInvitation(), f.s.core.Writes.Of(ctx, c.Caller, nil).Writer)
 	}
 	if err != nil {
 		return nil, err
@@ -192,7 +192,7 @@ func (f federationService) RemovePeer(ctx context.Context, req *pb.RemovePeerReq
 	if err != nil {
 		return nil, err
 	}
-	if err := fed.RemovePeer(ctx, idText(region), f.s.core.Writes.Of(ctx, &c.Caller, nil).Writer); err != nil {
+	if err := fed.RemovePeer(ctx, idText(region), f.s.core.Writes.Of(ctx, c.Caller, nil).Writer); err != nil {
 		return nil, err
 	}
 	f.settleRegion(ctx, idText(region), false)
@@ -204,7 +204,7 @@ func (f federationService) RenameRegion(ctx context.Context, req *pb.RenameRegio
 	if err != nil {
 		return nil, err
 	}
-	r, err := fed.Rename(ctx, req.GetName(), f.s.core.Writes.Of(ctx, &c.Caller, nil).Writer)
+	r, err := fed.Rename(ctx, req.GetName(), f.s.core.Writes.Of(ctx, c.Caller, nil).Writer)
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +221,7 @@ func (f federationService) SetRegionCost(ctx context.Context, req *pb.SetRegionC
 		d := req.GetCost().AsDuration()
 		cost = &d
 	}
-	costs, err := fed.SetCost(ctx, req.GetRegion(), cost, f.s.core.Writes.Of(ctx, &c.Caller, nil).Writer)
+	costs, err := fed.SetCost(ctx, req.GetRegion(), cost, f.s.core.Writes.Of(ctx, c.Caller, nil).Writer)
 	if err != nil {
 		return nil, err
 	}
@@ -233,7 +233,7 @@ func (f federationService) Unfence(ctx context.Context, _ *pb.UnfenceRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	incarnation, err := fed.Unfence(ctx, f.s.core.Writes.Of(ctx, &c.Caller, nil).Writer)
+	incarnation, err := fed.Unfence(ctx, f.s.core.Writes.Of(ctx, c.Caller, nil).Writer)
 	if err != nil {
 		return nil, err
 	}

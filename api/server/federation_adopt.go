@@ -33,7 +33,7 @@ func (a adoptionService) begin(ctx context.Context, verb access.Verb, in registr
 }
 
 func (a adoptionService) writer(ctx context.Context) record.Writer {
-	return a.s.core.Writes.Of(ctx, &callFrom(ctx).Caller, nil).Writer
+	return a.s.core.Writes.Of(ctx, core.CallFrom(ctx).Caller, nil).Writer
 }
 
 func (a adoptionService) Adopt(ctx context.Context, req *pb.AdoptRequest) (*pb.AdoptResponse, error) {
@@ -75,7 +75,7 @@ func (a adoptionService) ListSuperseded(ctx context.Context, req *pb.ListSuperse
 	resp.Header = header
 	show := func(rec *record.Record) (*pb.Resource, error) {
 		ref := registry.RefTo(rec.Key.Kind, in.Tenant, in.Namespace, rec.Key.Name)
-		if err := callFrom(ctx).Decide(core.About(access.VerbGet, ref)); err != nil {
+		if err := core.CallFrom(ctx).Decide(core.About(access.VerbGet, ref)); err != nil {
 			return nil, err
 		}
 		return resourceService{s: a.s}.answer(v, ref, rec)

@@ -52,7 +52,7 @@ func (f federationService) LinkTenant(ctx context.Context, req *pb.LinkTenantReq
 		}
 		tenant.ID = 0
 	}
-	if err := fed.LinkTenant(ctx, region, remote, tenant.ID, f.s.core.Writes.Of(ctx, &c.Caller, nil).Writer); err != nil {
+	if err := fed.LinkTenant(ctx, region, remote, tenant.ID, f.s.core.Writes.Of(ctx, c.Caller, nil).Writer); err != nil {
 		return nil, err
 	}
 	return resp, nil

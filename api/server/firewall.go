@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
@@ -97,7 +98,7 @@ type firewallService struct {
 }
 
 func (f firewallService) ReportFirewallEvents(ctx context.Context, req *pb.ReportFirewallEventsRequest) (*pb.ReportFirewallEventsResponse, error) {
-	c := callFrom(ctx)
+	c := core.CallFrom(ctx)
 	for _, e := range req.GetEvents() {
 		if err := c.Decide(access.Request{Verb: access.VerbDiscover, Kind: access.KindXDS, Tenant: e.GetTenant(), Namespace: e.GetNamespace()}); err != nil {
 			return nil, err
@@ -108,7 +109,7 @@ func (f firewallService) ReportFirewallEvents(ctx context.Context, req *pb.Repor
 }
 
 func (f firewallService) ListFirewallEvents(ctx context.Context, req *pb.ListFirewallEventsRequest) (*pb.ListFirewallEventsResponse, error) {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy, Tenant: req.GetTenant(), Namespace: req.GetNamespace()}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy, Tenant: req.GetTenant(), Namespace: req.GetNamespace()}); err != nil {
 		return nil, err
 	}
 	question, err := proto.Marshal(req)

@@ -20,9 +20,12 @@ func fromGRPC(err error) error { return status.FromGRPC(err) }
 
 // devContext is the context of a handler that is called without the chain.
 func devContext(t testing.TB) context.Context {
-	return context.WithValue(t.Context(), callKey{}, &call{
-		row: &row{}, Caller: core.Caller{Principal: access.Principal{Name: "dev", Role: access.RoleDev}, Began: time.Now()},
-	})
+	return calledBy(t.Context(), "dev", access.RoleDev)
+}
+
+// calledBy returns the context of a handler call by a principal.
+func calledBy(ctx context.Context, name string, role access.Role) context.Context {
+	return core.WithCall(ctx, &core.Call{Caller: &core.Caller{Principal: access.Principal{Name: name, Role: role}, Began: time.Now()}})
 }
 
 // eventually waits until a condition holds.

@@ -11,7 +11,7 @@ import (
 
 // Lookup shows the plan that xDS and DNS follow too.
 func (r registryService) Lookup(ctx context.Context, req *pb.LookupRequest) (*pb.LookupResponse, error) {
-	if err := callFrom(ctx).Decide(core.On(access.VerbDiscover, access.KindService, req.GetTenant(), req.GetNamespace(), req.GetService())); err != nil {
+	if err := core.CallFrom(ctx).Decide(core.On(access.VerbDiscover, access.KindService, req.GetTenant(), req.GetNamespace(), req.GetService())); err != nil {
 		return nil, err
 	}
 	p, err := r.s.core.Reads.Plan(ctx, req)
@@ -19,7 +19,7 @@ func (r registryService) Lookup(ctx context.Context, req *pb.LookupRequest) (*pb
 		return nil, err
 	}
 	checks := core.On(access.VerbGet, access.KindInstance, req.GetTenant(), req.GetNamespace(), req.GetService())
-	if !access.Decide(callFrom(ctx).Principal, checks).Allow {
+	if !access.Decide(core.CallFrom(ctx).Principal, checks).Allow {
 		for i := range p.Plan.Excluded {
 			p.Plan.Excluded[i].Output = ""
 		}

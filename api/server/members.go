@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region"
@@ -28,7 +29,7 @@ type memberService struct {
 
 // admit gives the name of a caller who may change the members.
 func (m memberService) admit(ctx context.Context) (string, error) {
-	c := callFrom(ctx)
+	c := core.CallFrom(ctx)
 	if err := c.Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster, Name: "members"}); err != nil {
 		return "", err
 	}

@@ -30,6 +30,10 @@ type row struct {
 	open bool
 }
 
+func (r *row) rule() *core.Rule {
+	return &core.Rule{Verb: r.verb, Kind: r.kind, Class: r.class, Public: r.open}
+}
+
 // Request sizes. Config takes a value of 1 MiB and what goes with it; a transaction fits one log entry.
 const (
 	small    = 16 << 10

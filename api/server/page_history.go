@@ -38,7 +38,7 @@ func (s *Server) history(ctx context.Context, ref registry.Ref, req historyReque
 	if h.page.revision > 0 {
 		read = 0
 	}
-	h.reading, h.header, h.versions, err = s.core.Records.Versions(ctx, &callFrom(ctx).Caller, ref, read, req.GetRead())
+	h.reading, h.header, h.versions, err = s.core.Records.Versions(ctx, core.CallFrom(ctx).Caller, ref, read, req.GetRead())
 	if h.page.revision > 0 {
 		h.versions = slices.DeleteFunc(h.versions, func(v record.Record) bool { return v.ModifyRevision >= h.page.revision })
 	}

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
@@ -20,7 +21,7 @@ type proxyService struct {
 }
 
 func (p proxyService) ListProxies(ctx context.Context, req *pb.ListProxiesRequest) (*pb.ListProxiesResponse, error) {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
 		return nil, err
 	}
 	page, err := pageOf(req.GetPageSize(), req.GetPageToken(), "proxies")
@@ -33,7 +34,7 @@ func (p proxyService) ListProxies(ctx context.Context, req *pb.ListProxiesReques
 }
 
 func (p proxyService) GetProxy(ctx context.Context, req *pb.GetProxyRequest) (*pb.GetProxyResponse, error) {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbGet, Kind: access.KindProxy, Name: req.GetId()}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbGet, Kind: access.KindProxy, Name: req.GetId()}); err != nil {
 		return nil, err
 	}
 	resp := &pb.GetProxyResponse{}
@@ -52,7 +53,7 @@ func (p proxyService) GetProxy(ctx context.Context, req *pb.GetProxyRequest) (*p
 }
 
 func (p proxyService) MakeBootstrap(ctx context.Context, _ *pb.MakeBootstrapRequest) (*pb.MakeBootstrapResponse, error) {
-	c := callFrom(ctx)
+	c := core.CallFrom(ctx)
 	if err := c.Decide(access.Request{Verb: access.VerbDiscover, Kind: access.KindBootstrap}); err != nil {
 		return nil, err
 	}

@@ -24,13 +24,13 @@ type registryService struct {
 }
 
 func (r registryService) RegisterInstance(ctx context.Context, req *pb.RegisterInstanceRequest) (*pb.RegisterInstanceResponse, error) {
-	c, in := callFrom(ctx), req.GetInstance()
+	c, in := core.CallFrom(ctx), req.GetInstance()
 	if err := c.Decide(core.On(access.VerbPut, access.KindInstance, in.GetTenant(), in.GetNamespace(), in.GetService()+"/"+in.GetId())); err != nil {
 		return nil, err
 	}
 	var answer *pb.Instance
 	res, err := r.s.core.Writes.Rewrite(ctx, func(v *registry.View) (op record.Op, err error) {
-		op, answer, err = registry.RegisterOp(v, in, r.s.core.Writes.Of(ctx, &c.Caller, req.GetOptions()))
+		op, answer, err = registry.RegisterOp(v, in, r.s.core.Writes.Of(ctx, c.Caller, req.GetOptions()))
 		return op, err
 	})
 	if err != nil {
@@ -48,7 +48,7 @@ func (r registryService) RegisterInstance(ctx context.Context, req *pb.RegisterI
 const maxDrain = time.Hour
 
 func (r registryService) DeregisterInstance(ctx context.Context, req *pb.DeregisterInstanceRequest) (*pb.DeregisterInstanceResponse, error) {
-	c := callFrom(ctx)
+	c := core.CallFrom(ctx)
 	if err := c.Decide(core.On(access.VerbDelete, access.KindInstance, req.GetTenant(), req.GetNamespace(), req.GetService()+"/"+req.GetId())); err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (r registryService) DeregisterInstance(ctx context.Context, req *pb.Deregis
 		return nil, fault.Field("drain", "%s is not between 0 and %s", drain, maxDrain)
 	}
 	key := registry.ServiceOf(req.GetTenant(), req.GetNamespace(), req.GetService()).Instance(req.GetId())
-	w := r.s.core.Writes.Of(ctx, &c.Caller, req.GetOptions())
+	w := r.s.core.Writes.Of(ctx, c.Caller, req.GetOptions())
 	until := time.Now().Add(drain)
 	res, err := r.s.core.Writes.Rewrite(ctx, func(v *registry.View) (record.Op, error) {
 		if drain == 0 {
@@ -80,7 +80,7 @@ func (r registryService) DeregisterInstance(ctx context.Context, req *pb.Deregis
 }
 
 func (r registryService) Heartbeat(ctx context.Context, req *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
-	c := callFrom(ctx)
+	c := core.CallFrom(ctx)
 	for _, t := range req.GetTargets() {
 		if err := c.Decide(core.On(access.VerbHeartbeat, access.KindInstance, t.GetTenant(), t.GetNamespace(), t.GetService()+"/"+t.GetInstance())); err != nil {
 			return nil, err
@@ -105,7 +105,7 @@ func (r registryService) PutService(ctx context.Context, req *pb.PutServiceReque
 }
 
 func (r registryService) GetService(ctx context.Context, req *pb.GetServiceRequest) (*pb.GetServiceResponse, error) {
-	if err := callFrom(ctx).Decide(core.On(access.VerbGet, access.KindService, req.GetTenant(), req.GetNamespace(), req.GetName())); err != nil {
+	if err := core.CallFrom(ctx).Decide(core.On(access.VerbGet, access.KindService, req.GetTenant(), req.GetNamespace(), req.GetName())); err != nil {
 		return nil, err
 	}
 	v, header, err := r.s.core.Reads.View(ctx, req.GetRead())
@@ -145,7 +145,7 @@ func (r registryService) GetService(ctx context.Context, req *pb.GetServiceReque
 
 func (r registryService) ListServices(ctx context.Context, req *pb.ListServicesRequest) (*pb.ListServicesResponse, error) {
 	ns := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
-	if err := callFrom(ctx).Decide(core.On(access.VerbList, access.KindService, ns.Tenant, ns.Namespace, "")); err != nil {
+	if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, access.KindService, ns.Tenant, ns.Namespace, "")); err != nil {
 		return nil, err
 	}
 	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "services", ns.Tenant, ns.Namespace, req.GetTag())
@@ -187,7 +187,7 @@ func (r registryService) DeleteService(ctx context.Context, req *pb.DeleteServic
 
 func (r registryService) ListInstances(ctx context.Context, req *pb.ListInstancesRequest) (*pb.ListInstancesResponse, error) {
 	ns := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
-	if err := callFrom(ctx).Decide(core.On(access.VerbList, access.KindInstance, ns.Tenant, ns.Namespace, req.GetService())); err != nil {
+	if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, access.KindInstance, ns.Tenant, ns.Namespace, req.GetService())); err != nil {
 		return nil, err
 	}
 	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "instances", ns.Tenant, ns.Namespace, req.GetService(),

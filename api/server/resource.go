@@ -51,7 +51,7 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 func (r resourceService) put(
 	ctx context.Context, ref registry.Ref, in *pb.Resource, cond registry.Condition, o *pb.WriteOptions, force bool,
 ) (*pb.WriteHeader, *pb.Resource, error) {
-	c := &callFrom(ctx).Caller
+	c := core.CallFrom(ctx).Caller
 	in, err := r.s.placing(ctx, ref, in, force)
 	if err != nil {
 		return nil, nil, err
@@ -87,7 +87,7 @@ func (r resourceService) GetResource(ctx context.Context, req *pb.GetResourceReq
 	if err != nil {
 		return nil, err
 	}
-	v, header, rec, err := r.s.core.Records.Read(ctx, &callFrom(ctx).Caller, ref, req.GetRevision(), req.GetRead())
+	v, header, rec, err := r.s.core.Records.Read(ctx, core.CallFrom(ctx).Caller, ref, req.GetRevision(), req.GetRead())
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (r resourceService) ListResources(ctx context.Context, req *pb.ListResource
 	if err != nil {
 		return nil, err
 	}
-	v, header, res, err := r.s.core.Records.List(ctx, &callFrom(ctx).Caller, p.listing(ref), req.GetRead())
+	v, header, res, err := r.s.core.Records.List(ctx, core.CallFrom(ctx).Caller, p.listing(ref), req.GetRead())
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (r resourceService) DeleteResource(ctx context.Context, req *pb.DeleteResou
 }
 
 func (r resourceService) delete(ctx context.Context, ref registry.Ref, expect uint64, o *pb.WriteOptions, force bool) (*pb.WriteHeader, error) {
-	c := &callFrom(ctx).Caller
+	c := core.CallFrom(ctx).Caller
 	if _, err := r.s.placing(ctx, ref, nil, force); err != nil {
 		return nil, err
 	}
@@ -192,7 +192,7 @@ func (r resourceService) RollbackResource(ctx context.Context, req *pb.RollbackR
 
 // version gives a kept version of a record as it was written, to whoever may write that again.
 func (r resourceService) version(ctx context.Context, ref registry.Ref, revision uint64) (*pb.Resource, error) {
-	if err := callFrom(ctx).Decide(core.About(access.VerbPut, ref)); err != nil {
+	if err := core.CallFrom(ctx).Decide(core.About(access.VerbPut, ref)); err != nil {
 		return nil, err
 	}
 	old, err := r.s.core.Records.Listed(ctx, ref, revision)

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 )
@@ -16,7 +17,7 @@ func (r resourceService) WatchResources(req *pb.WatchResourcesRequest, stream gr
 		return err
 	}
 	ctx := stream.Context()
-	return r.s.core.Watches.Watch(ctx, &callFrom(ctx).Caller, &pb.WatchRequest{
+	return r.s.core.Watches.Watch(ctx, core.CallFrom(ctx).Caller, &pb.WatchRequest{
 		Tenant: req.GetTenant(), Namespace: req.GetNamespace(), Kind: registry.KindOf(kind).Watch.Kind, Prefix: req.GetPrefix(),
 		FromRevision: req.GetFromRevision(), FromIncarnation: req.GetFromIncarnation(), Progress: req.GetProgress(),
 	}, resourceWatcher{stream, r.s})

@@ -88,7 +88,7 @@ func (x rolloutService) ControlRollout(ctx context.Context, req *pb.ControlRollo
 	if err != nil {
 		return nil, err
 	}
-	c, ref := &callFrom(ctx).Caller, registry.RefTo(kinds[0], req.GetTenant(), req.GetNamespace(), req.GetName())
+	c, ref := core.CallFrom(ctx).Caller, registry.RefTo(kinds[0], req.GetTenant(), req.GetNamespace(), req.GetName())
 	if err := c.Decide(core.About(access.VerbPut, ref)); err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func targetsIn(v *registry.View, ns registry.NamespaceKey) ir.Targets {
 
 func (r registryService) GetRoute(ctx context.Context, req *pb.GetRouteRequest) (*pb.GetRouteResponse, error) {
 	ref := registry.RefTo(record.KindRoute, req.GetTenant(), req.GetNamespace(), req.GetName())
-	v, header, rec, err := r.s.core.Records.Read(ctx, &callFrom(ctx).Caller, ref, 0, core.OrLocal(req.GetRead()))
+	v, header, rec, err := r.s.core.Records.Read(ctx, core.CallFrom(ctx).Caller, ref, 0, core.OrLocal(req.GetRead()))
 	if e, ok := fault.As(err); ok && e.Kind == fault.NotFound && e.Hint == "" {
 		err = e.WithHint("list the routes: supercluster route ls")
 	}
@@ -72,7 +72,7 @@ func (r registryService) ListRoutes(ctx context.Context, req *pb.ListRoutesReque
 	if err != nil {
 		return nil, err
 	}
-	v, header, res, err := r.s.core.Records.List(ctx, &callFrom(ctx).Caller, p.listing(ref), core.OrLocal(req.GetRead()))
+	v, header, res, err := r.s.core.Records.List(ctx, core.CallFrom(ctx).Caller, p.listing(ref), core.OrLocal(req.GetRead()))
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -11,7 +12,7 @@ import (
 // secretsStatus reports the secrets that this node cannot decrypt. It names records of all tenants,
 // so it is nil for a caller who may not list them.
 func (k clusterService) secretsStatus(ctx context.Context) *pb.SecretsStatus {
-	if !access.Decide(callFrom(ctx).Principal, access.Request{Verb: access.VerbList, Kind: access.KindCluster}).Allow {
+	if !access.Decide(core.CallFrom(ctx).Principal, access.Request{Verb: access.VerbList, Kind: access.KindCluster}).Allow {
 		return nil
 	}
 	key := k.s.cfg.Secrets

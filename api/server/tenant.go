@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -23,7 +24,7 @@ func (t tenantService) CreateTenant(ctx context.Context, req *pb.CreateTenantReq
 }
 
 func (t tenantService) ListTenants(ctx context.Context, req *pb.ListTenantsRequest) (*pb.ListTenantsResponse, error) {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindTenant}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindTenant}); err != nil {
 		return nil, err
 	}
 	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "tenants")
@@ -54,7 +55,7 @@ func (t tenantService) CreateNamespace(ctx context.Context, req *pb.CreateNamesp
 
 func (t tenantService) ListNamespaces(ctx context.Context, req *pb.ListNamespacesRequest) (*pb.ListNamespacesResponse, error) {
 	tenant := registry.NamespaceOf(req.GetTenant(), "").Tenant
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindNamespace, Tenant: tenant}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindNamespace, Tenant: tenant}); err != nil {
 		return nil, err
 	}
 	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "namespaces", tenant)

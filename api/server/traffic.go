@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
@@ -16,7 +17,7 @@ import (
 const mostTraffic = 1000
 
 func (p proxyService) ListTraffic(ctx context.Context, req *pb.ListTrafficRequest) (*pb.ListTrafficResponse, error) {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
 		return nil, err
 	}
 	if req.GetBy() == pb.TrafficBy_TRAFFIC_BY_UNSPECIFIED {

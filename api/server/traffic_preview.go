@@ -21,7 +21,7 @@ const previewTimeout = 5 * time.Second
 
 // PreviewTraffic says what would change for the clients of all nodes if some records were written.
 func (p proxyService) PreviewTraffic(ctx context.Context, req *pb.PreviewTrafficRequest) (*pb.PreviewTrafficResponse, error) {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
 		return nil, err
 	}
 	v, question := p.s.cfg.Views.View(), &pb.PreviewTrafficRequest{}
@@ -30,7 +30,7 @@ func (p proxyService) PreviewTraffic(ctx context.Context, req *pb.PreviewTraffic
 		if err != nil {
 			return nil, err
 		}
-		if err := callFrom(ctx).Decide(core.On(access.VerbGet, ref.Kind, ref.Tenant, ref.Namespace, ref.Name)); err != nil {
+		if err := core.CallFrom(ctx).Decide(core.On(access.VerbGet, ref.Kind, ref.Tenant, ref.Namespace, ref.Name)); err != nil {
 			return nil, err
 		}
 		if _, there := v.Namespace(ref.Tenant, ref.Namespace); there && slices.Contains(registry.ProxyKinds(), ref.Kind) { // nobody is in a new one

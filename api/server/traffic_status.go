@@ -53,11 +53,11 @@ func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTraffic
 
 // mayListStatus decides whether the caller may see records of some kinds together with the proxies that have them.
 func mayListStatus(ctx context.Context, kinds []record.Kind, tenant, namespace string) error {
-	if err := callFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
 		return err
 	}
 	for _, kind := range kinds {
-		if err := callFrom(ctx).Decide(core.On(access.VerbList, kind, tenant, namespace, "")); err != nil {
+		if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, kind, tenant, namespace, "")); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 )
 
@@ -41,5 +42,5 @@ func (s *Server) startHeader(revision, incarnation uint64) metadata.MD {
 
 func (w watchService) Watch(req *pb.WatchRequest, stream grpc.ServerStreamingServer[pb.WatchResponse]) error {
 	ctx := stream.Context()
-	return w.s.core.Watches.Watch(ctx, &callFrom(ctx).Caller, req, watcher{stream, w.s})
+	return w.s.core.Watches.Watch(ctx, core.CallFrom(ctx).Caller, req, watcher{stream, w.s})
 }

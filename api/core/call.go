@@ -1,0 +1,32 @@
+package core
+
+import "context"
+
+// Call is the state of one API call that handlers and forwarding share.
+type Call struct {
+	*Caller
+	// Method is the full gRPC method name.
+	Method string
+	// Request is the decoded request of a unary call.
+	Request any
+	// Wish returns the caller's forwarding preference.
+	Wish func(ctx context.Context) Wish
+	// Relayed is set if another node of the region passed the call to this node, the leader.
+	Relayed bool
+}
+
+type callKey struct{}
+
+// WithCall returns a context that carries a call. All state of a call is in this one value, because
+// each context value costs an allocation.
+func WithCall(ctx context.Context, c *Call) context.Context {
+	return context.WithValue(ctx, callKey{}, c)
+}
+
+// CallFrom returns the call that a context carries, or an anonymous call if it has none.
+func CallFrom(ctx context.Context) *Call {
+	if c, ok := ctx.Value(callKey{}).(*Call); ok {
+		return c
+	}
+	return &Call{Caller: &Caller{}}
+}
