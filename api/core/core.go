@@ -73,6 +73,8 @@ type Config struct {
 	Sources Sources // nil: nothing is known of the age of other regions' copies
 	// Reach gives how this region reaches the others, for lookups; nil: they stand by name.
 	Reach func() *plan.Reach
+	// Heartbeats is nil if the node does not accept heartbeats.
+	Heartbeats Heartbeats
 
 	// Secrets encrypts private keys; nil: the server has no key for that, and takes none.
 	Secrets *envelope.Key
@@ -105,13 +107,14 @@ type Limits struct {
 
 // Core is the part of a node that all its APIs share.
 type Core struct {
-	Quotas   *Quotas // of calls that their principal may make
-	Refusals *Quotas // of calls that it may not
-	Watches  *Watches
-	Reads    *Reads
-	Records  *Records
-	Writes   *Writes
-	Forwards *Forwards
+	Quotas    *Quotas // of calls that their principal may make
+	Refusals  *Quotas // of calls that it may not
+	Watches   *Watches
+	Reads     *Reads
+	Records   *Records
+	Writes    *Writes
+	Forwards  *Forwards
+	Instances *Instances
 }
 
 // New makes a core.
@@ -126,10 +129,12 @@ func New(cfg Config) (*Core, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
 	}
+	writes := &Writes{cfg: cfg, reads: reads}
 	return &Core{
 		Quotas: NewQuotas(cfg.Limits, ""), Refusals: NewQuotas(cfg.Limits, "denied "),
-		Reads: reads, Records: records, Writes: &Writes{cfg: cfg, reads: reads},
-		Forwards: &Forwards{cfg: cfg, records: records, metrics: metrics},
-		Watches:  watches,
+		Reads: reads, Records: records, Writes: writes,
+		Forwards:  &Forwards{cfg: cfg, records: records, metrics: metrics},
+		Watches:   watches,
+		Instances: &Instances{cfg: cfg, reads: reads, writes: writes, drains: newDrains(cfg, writes)},
 	}, nil
 }

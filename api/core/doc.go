@@ -1,15 +1,18 @@
-// Package core is the way of a call behind every API of a node: who calls and what they may do, quotas, read levels and session tokens,
-// writes that are built from a view, their conditions, forwarding to the home of a record, watches.
+// Package core implements the behavior that all APIs of a node share: admission (authorization and
+// quotas), consistency levels and session tokens, writes and their conditions, instance registration,
+// forwarding to the home of a record, and watches.
 //
-// It owns these rules and no protocol. An API decodes a request, says who calls, calls the core and encodes what comes back; the messages of the
-// native API are the plain data of it. Names, rules and transactions of records are package registry's, permission package registry/access's.
+// It implements no protocol. An API identifies the caller (see package authn), calls Core.Admit,
+// decodes the request, calls the core and encodes the result. The messages of the native API serve as
+// plain data types. Package registry validates records and builds transactions, and package
+// registry/access decides permissions.
 //
 // Invariants:
 //
-//	I1 what Caller.Decide refuses is touched by nobody: an API asks it before anything else about a resource
-//	I2 after Writes.Write returned without an error, reads on this node show the write, unless its view is later than some seconds
-//	I3 a read never shows less than its level and its session tokens ask for; it fails instead
-//	I4 what a bounded read shows of any region is no older than it allows, or the read fails
+//	I1 an API calls Caller.Decide before it touches a resource, and stops if that fails
+//	I2 after Writes.Write succeeds, reads on this node include the write, unless the view lags by more than SettleTimeout
+//	I3 a read fails rather than return older data than its level and session tokens require
+//	I4 a bounded read fails rather than return data of any region that exceeds its maximum age
 //
-// New starts nothing. Everything here may be called concurrently.
+// New starts no goroutines. Everything here is safe for concurrent use.
 package core

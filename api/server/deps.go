@@ -11,7 +11,6 @@ import (
 	"supercluster/region"
 	"supercluster/region/backup"
 	"supercluster/region/record"
-	"supercluster/registry"
 )
 
 // Region is the replicated store, as package region gives it.
@@ -28,7 +27,7 @@ type Region interface {
 // Views is the registry's view, as package registry/live gives it.
 type Views interface {
 	core.Views
-	Follow(ctx context.Context, fn func(v *registry.View, c registry.Changes) error) error
+	core.Follower
 }
 
 // Proxies is the list of connected xDS clients, as package xds gives it.
@@ -41,11 +40,6 @@ type Proxies interface {
 	Applied(ctx context.Context, all []*pb.TrafficStatus) error
 	// Preview says what would change for clients if some records of a tenant were written.
 	Preview(ctx context.Context, tenant string, records []*pb.Resource) ([]*pb.TrafficChange, error)
-}
-
-// Heartbeats takes heartbeats of TTL checks, as package health gives it.
-type Heartbeats interface {
-	Heartbeat(ctx context.Context, targets []*pb.HeartbeatTarget) (unknown []uint32, err error)
 }
 
 // Federation is this node's part of the exchange with other regions, as package federation gives it. The links to other

@@ -4,10 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -24,72 +22,24 @@ type registryService struct {
 }
 
 func (r registryService) RegisterInstance(ctx context.Context, req *pb.RegisterInstanceRequest) (*pb.RegisterInstanceResponse, error) {
-	c, in := core.CallFrom(ctx), req.GetInstance()
-	if err := c.Decide(core.On(access.VerbPut, access.KindInstance, in.GetTenant(), in.GetNamespace(), in.GetService()+"/"+in.GetId())); err != nil {
-		return nil, err
-	}
-	var answer *pb.Instance
-	res, err := r.s.core.Writes.Rewrite(ctx, func(v *registry.View) (op record.Op, err error) {
-		op, answer, err = registry.RegisterOp(v, in, r.s.core.Writes.Of(ctx, c.Caller, req.GetOptions()))
-		return op, err
-	})
+	res, stored, err := r.s.core.Instances.Register(ctx, core.CallFrom(ctx).Caller, req.GetInstance(), req.GetOptions())
 	if err != nil {
 		return nil, err
 	}
-	key := registry.ServiceOf(answer.GetTenant(), answer.GetNamespace(), answer.GetService()).Instance(answer.GetId())
-	v := r.s.core.Reads.Written()
-	if stored, ok := v.Instance(key); ok {
-		answer = instanceAnswer(v, stored)
-	}
-	return &pb.RegisterInstanceResponse{Header: core.WriteHeader(res), Instance: answer}, nil
+	return &pb.RegisterInstanceResponse{Header: core.WriteHeader(res), Instance: stored}, nil
 }
 
-// maxDrain bounds how long an instance may drain.
-const maxDrain = time.Hour
-
 func (r registryService) DeregisterInstance(ctx context.Context, req *pb.DeregisterInstanceRequest) (*pb.DeregisterInstanceResponse, error) {
-	c := core.CallFrom(ctx)
-	if err := c.Decide(core.On(access.VerbDelete, access.KindInstance, req.GetTenant(), req.GetNamespace(), req.GetService()+"/"+req.GetId())); err != nil {
-		return nil, err
-	}
-	drain := req.GetDrain().AsDuration()
-	if drain < 0 || drain > maxDrain {
-		return nil, fault.Field("drain", "%s is not between 0 and %s", drain, maxDrain)
-	}
 	key := registry.ServiceOf(req.GetTenant(), req.GetNamespace(), req.GetService()).Instance(req.GetId())
-	w := r.s.core.Writes.Of(ctx, c.Caller, req.GetOptions())
-	until := time.Now().Add(drain)
-	res, err := r.s.core.Writes.Rewrite(ctx, func(v *registry.View) (record.Op, error) {
-		if drain == 0 {
-			return registry.DeregisterOp(v, key, w)
-		}
-		return registry.DrainOp(v, key, until, w)
-	})
-	if fault.Is(err, fault.NotFound) {
-		if e := r.s.cfg.Views.View().NotHere(key); e != nil {
-			err = e
-		}
-	}
+	res, err := r.s.core.Instances.Deregister(ctx, core.CallFrom(ctx).Caller, key, req.GetDrain().AsDuration(), req.GetOptions())
 	if err != nil {
 		return nil, err
-	}
-	if drain > 0 {
-		r.s.drains.own(key, until)
 	}
 	return &pb.DeregisterInstanceResponse{Header: core.WriteHeader(res)}, nil
 }
 
 func (r registryService) Heartbeat(ctx context.Context, req *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
-	c := core.CallFrom(ctx)
-	for _, t := range req.GetTargets() {
-		if err := c.Decide(core.On(access.VerbHeartbeat, access.KindInstance, t.GetTenant(), t.GetNamespace(), t.GetService()+"/"+t.GetInstance())); err != nil {
-			return nil, err
-		}
-	}
-	if r.s.cfg.Heartbeats == nil {
-		return nil, fault.New(fault.Unsupported, "this node does not accept heartbeats")
-	}
-	unknown, err := r.s.cfg.Heartbeats.Heartbeat(ctx, req.GetTargets())
+	unknown, err := r.s.core.Instances.Heartbeat(ctx, core.CallFrom(ctx).Caller, req.GetTargets())
 	if err != nil {
 		return nil, err
 	}
@@ -128,12 +78,12 @@ func (r registryService) GetService(ctx context.Context, req *pb.GetServiceReque
 			return nil, err
 		}
 		resp.Instances, resp.NextPageToken = collect(p, header.GetRevision(), slices.Values(sv.Instances), instancePlace,
-			func(in *registry.InstanceView) *pb.Instance { return instanceAnswer(v, in) })
+			func(in *registry.InstanceView) *pb.Instance { return v.InstanceMessage(in) })
 		return resp, nil
 	}
 	left := maxAnswer - proto.Size(resp)
 	for _, in := range sv.Instances {
-		answer := instanceAnswer(v, in)
+		answer := v.InstanceMessage(in)
 		if left -= proto.Size(answer); left < 0 {
 			return nil, fault.New(fault.TooLarge, "the combined size of the %d instances of %q exceeds %s", len(sv.Instances), req.GetName(), fault.Size(maxAnswer)).
 				WithHint("use the paginated list: GET /api/v1/services/%s/instances", req.GetName())
@@ -219,7 +169,7 @@ func (r registryService) ListInstances(ctx context.Context, req *pb.ListInstance
 	}
 	instances, next := collect(p, header.GetRevision(), selected,
 		instancePlace,
-		func(in *registry.InstanceView) *pb.Instance { return instanceAnswer(v, in) })
+		func(in *registry.InstanceView) *pb.Instance { return v.InstanceMessage(in) })
 	return &pb.ListInstancesResponse{Header: header, Instances: instances, NextPageToken: next}, nil
 }
 
@@ -242,14 +192,5 @@ func serviceAnswer(v *core.Reading, sv *registry.ServiceView) *pb.Service {
 	answer.Tenant, answer.Namespace, answer.Name = sv.Key.Tenant, sv.Key.Namespace, sv.Key.Name
 	answer.Meta = sv.DefinitionMeta.Answer(v.HomeOf(sv.DefinitionOrigin))
 	answer.Source = v.Placed(sv.DefinitionOrigin, sv.DefinitionMeta.ModifyRevision)
-	return answer
-}
-
-func instanceAnswer(v *core.Reading, in *registry.InstanceView) *pb.Instance {
-	answer := in.Answer()
-	answer.Source = v.Source(in.Key.Scope, answer.GetRegion(), in.SourceRevision, in.SourceIncarnation)
-	if !in.DrainUntil.IsZero() {
-		answer.DrainUntil = timestamppb.New(in.DrainUntil)
-	}
 	return answer
 }

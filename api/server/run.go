@@ -39,7 +39,7 @@ func (s *Server) Run(ctx context.Context, grpcListener, httpListener net.Listene
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() error { return servingEnded(grpcServer.Serve(grpcListener)) })
 	group.Go(func() error { return servingEnded(httpServer.Serve(httpListener)) })
-	group.Go(func() error { return s.drains.run(groupCtx) })
+	group.Go(func() error { return s.core.Instances.RunDrains(groupCtx, s.cfg.Views) })
 	group.Go(func() error {
 		<-groupCtx.Done()
 		return s.stop(ctx, grpcServer, httpServer)

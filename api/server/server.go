@@ -119,7 +119,6 @@ type Server struct {
 	log       *slog.Logger
 	validator protovalidate.Validator
 	core      *core.Core
-	drains    *drains
 	metrics   *callMetrics
 	forwarded metric.Int64Counter // calls that other regions handed to this one
 	backups   *backupMetrics
@@ -154,11 +153,10 @@ func New(cfg Config) (*Server, error) {
 	var err error
 	if s.core, err = core.New(core.Config{
 		Region: cfg.Region, Views: cfg.Views, Homes: cfg.Homes, Sources: cfg.Sources, Reach: cfg.Reach, Secrets: cfg.Secrets, RegionName: cfg.RegionName, Node: cfg.Node,
-		Traced: cfg.Tracer != nil, Stopping: s.stopping, Limits: cfg.Limits.Limits, Log: cfg.Log, Meter: cfg.Meter,
+		Heartbeats: cfg.Heartbeats, Traced: cfg.Tracer != nil, Stopping: s.stopping, Limits: cfg.Limits.Limits, Log: cfg.Log, Meter: cfg.Meter,
 	}); err != nil {
 		return nil, err
 	}
-	s.drains = newDrains(s)
 	if s.validator, err = newValidator(); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot compile the validation rules of the API")
 	}

@@ -265,6 +265,9 @@ func TestDeregister_Drain(t *testing.T) {
 	}
 }
 
+// drainGrace is how long a node waits before it removes an instance that another node marked.
+const drainGrace = 2 * time.Second
+
 // The node that marked the instance is gone: another one removes it, a grace later.
 func TestDrain_AnotherNodeRemoves(t *testing.T) {
 	h, ctx := newHarness(t), t.Context()

@@ -1,4 +1,4 @@
-package server
+package core
 
 import (
 	"context"
@@ -10,11 +10,13 @@ import (
 	"supercluster/registry"
 )
 
-// drains removes draining instances when their time is over. The node that marked an instance removes it on time;
-// should that node die, the others do, a little later. The time is in the record, so nothing is lost with a node,
-// and whoever comes second finds the instance gone or changed: the removal holds only for what the view showed.
+// drains removes draining instances when their deadline passes. The node that marked an instance
+// removes it on time. If that node fails, the other nodes remove it drainGrace later. The deadline is
+// stored in the record, and the removal is conditional on the revision in the view, so a second
+// attempt is harmless.
 type drains struct {
-	s *Server
+	cfg    Config
+	writes *Writes
 
 	mu     sync.Mutex
 	mine   map[registry.InstanceKey]time.Time // marked here
@@ -22,8 +24,8 @@ type drains struct {
 }
 
 const (
-	// drainGrace is how much later than its time an instance that another node marked is removed. It also covers
-	// clocks that differ a little.
+	// drainGrace is how long a node waits past the deadline of an instance that another node marked.
+	// It also covers small clock differences.
 	drainGrace = 2 * time.Second
 	// drainRetry is the pause after a removal that failed, for example because there is no leader.
 	drainRetry = time.Second
@@ -31,15 +33,15 @@ const (
 	drainTimeout = 5 * time.Second
 )
 
-func newDrains(s *Server) *drains {
-	return &drains{s: s, mine: map[registry.InstanceKey]time.Time{}, wakeup: make(chan struct{}, 1)}
+func newDrains(cfg Config, writes *Writes) *drains {
+	return &drains{cfg: cfg, writes: writes, mine: map[registry.InstanceKey]time.Time{}, wakeup: make(chan struct{}, 1)}
 }
 
-// own notes that this node marked an instance.
+// own records that this node marked an instance.
 func (d *drains) own(k registry.InstanceKey, until time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	// What was due long ago was removed by somebody: forget it, so that the map stays as small as the drains.
+	// Another node has removed instances that were due long ago. Drop them to keep the map small.
 	for key, t := range d.mine {
 		if time.Since(t) > maxDrain {
 			delete(d.mine, key)
@@ -56,7 +58,7 @@ func (d *drains) wake() {
 	}
 }
 
-// due says when an instance is to be removed by this node.
+// due returns the time at which this node removes an instance.
 func (d *drains) due(in *registry.InstanceView) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -66,8 +68,8 @@ func (d *drains) due(in *registry.InstanceView) time.Time {
 	return in.DrainUntil.Add(drainGrace)
 }
 
-// run follows the view until ctx ends. It keeps the services that have a draining instance, no more.
-func (d *drains) run(ctx context.Context) error {
+// run follows the view until ctx ends. It tracks only the services that have a draining instance.
+func (d *drains) run(ctx context.Context, views Follower) error {
 	var wait sync.WaitGroup
 	defer wait.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -75,19 +77,19 @@ func (d *drains) run(ctx context.Context) error {
 	var mu sync.Mutex
 	draining := map[registry.ServiceKey]struct{}{}
 	wait.Go(func() { d.remove(ctx, &mu, draining) })
-	return d.s.cfg.Views.Follow(ctx, func(v *registry.View, c registry.Changes) error {
+	return views.Follow(ctx, func(v *registry.View, c registry.Changes) error {
 		mu.Lock()
 		defer mu.Unlock()
 		concerned := c.All
 		if c.All {
 			clear(draining)
 			for sv := range v.AllServices() {
-				note(draining, sv.Key, sv)
+				trackDraining(draining, sv.Key, sv)
 			}
 		}
 		for key := range c.Services {
 			sv, _ := v.Service(key)
-			concerned = note(draining, key, sv) || concerned
+			concerned = trackDraining(draining, key, sv) || concerned
 		}
 		if concerned {
 			d.wake()
@@ -96,8 +98,9 @@ func (d *drains) run(ctx context.Context) error {
 	})
 }
 
-// note keeps a service while it has an instance of this region with a time to go. It reports whether it has, or had.
-func note(draining map[registry.ServiceKey]struct{}, key registry.ServiceKey, sv *registry.ServiceView) bool {
+// trackDraining keeps a service in the set while it has a draining local instance. It reports
+// whether the service is or was in the set.
+func trackDraining(draining map[registry.ServiceKey]struct{}, key registry.ServiceKey, sv *registry.ServiceView) bool {
 	if sv != nil {
 		for _, in := range sv.Local() {
 			if !in.DrainUntil.IsZero() {
@@ -111,14 +114,14 @@ func note(draining map[registry.ServiceKey]struct{}, key registry.ServiceKey, sv
 	return had
 }
 
-// remove removes what is due and sleeps until the next is, or until the set changed.
+// remove deletes the instances that are due, then sleeps until the next deadline or a change of the set.
 func (d *drains) remove(ctx context.Context, mu *sync.Mutex, draining map[registry.ServiceKey]struct{}) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		mu.Lock()
-		v := d.s.cfg.Views.View()
-		var ripe []*registry.InstanceView
+		v := d.cfg.Views.View()
+		var expired []*registry.InstanceView
 		next := time.Now().Add(time.Hour)
 		for key := range draining {
 			sv, ok := v.Service(key)
@@ -130,14 +133,14 @@ func (d *drains) remove(ctx context.Context, mu *sync.Mutex, draining map[regist
 					continue
 				}
 				if at := d.due(in); !at.After(time.Now()) {
-					ripe = append(ripe, in)
+					expired = append(expired, in)
 				} else if at.Before(next) {
 					next = at
 				}
 			}
 		}
 		mu.Unlock()
-		for _, in := range ripe {
+		for _, in := range expired {
 			if err := d.removeOne(ctx, in); err != nil {
 				next = time.Now().Add(drainRetry)
 			}
@@ -152,20 +155,20 @@ func (d *drains) remove(ctx context.Context, mu *sync.Mutex, draining map[regist
 	}
 }
 
-// removeOne removes one instance. Gone or changed meanwhile is as good as removed.
+// removeOne removes one instance. It succeeds if the instance was deleted or changed meanwhile.
 func (d *drains) removeOne(ctx context.Context, in *registry.InstanceView) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	op, err := registry.RemoveDrainedOp(in, registry.Write{Writer: record.Writer{
-		Time: time.Now().UnixNano(), Actor: "node " + d.s.cfg.Node, Message: "drained",
+		Time: time.Now().UnixNano(), Actor: "node " + d.cfg.Node, Message: "drained",
 	}})
 	if err != nil {
 		return err
 	}
-	res, err := d.s.core.Writes.Propose(ctx, op)
+	res, err := d.writes.Propose(ctx, op)
 	if err == nil {
-		// Without the wait the next look at the view would find it ripe again.
-		d.s.core.Writes.Settle(ctx, op, res)
+		// Wait for the view, or the next pass would find the instance again.
+		d.writes.Settle(ctx, op, res)
 	}
 	if err == nil || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Conflict) {
 		d.mu.Lock()
@@ -173,6 +176,6 @@ func (d *drains) removeOne(ctx context.Context, in *registry.InstanceView) error
 		d.mu.Unlock()
 		return nil
 	}
-	d.s.log.Warn("cannot remove a drained instance", "service", in.Key.Service.Name, "instance", in.Key.ID, "error", err)
+	d.cfg.Log.Warn("cannot remove a drained instance", "service", in.Key.Service.Name, "instance", in.Key.ID, "error", err)
 	return err
 }
