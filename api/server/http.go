@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
 	"supercluster/api/gen"
 	"supercluster/api/status"
@@ -51,7 +52,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("X-Request-Id", id)
 	header.Set("X-Content-Type-Options", "nosniff")
-	if stranger(r.TLS) {
+	if authn.Unauthenticated(r.TLS) {
 		header.Set("Connection", "close")
 	}
 	plain := w
@@ -64,7 +65,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.readyz(w, r)
 		return
 	}
-	if refuseStranger(w, r, id) {
+	if rejectUnauthenticated(w, r, id) {
 		return
 	}
 	if err := h.guard.check(r); err != nil {
@@ -92,6 +93,18 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeError(w, r, fault.New(fault.NotFound, "path %s not found", path).
 			WithHint("the API is served under /api/v1 and described at /openapi.yaml"), id)
 	}
+}
+
+// rejectUnauthenticated responds with an error, and returns true, if a TLS client has no certificate.
+// The connection is closed without reading the body.
+func rejectUnauthenticated(w http.ResponseWriter, r *http.Request, id string) bool {
+	if !authn.Unauthenticated(r.TLS) {
+		return false
+	}
+	writeError(w, r, authn.NoCertificateError(), id)
+	// Keep net/http from reading the rest of a small body. This fails only without a connection.
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now())
+	return true
 }
 
 // api passes a request to the gateway. HEAD is GET without the body, which net/http leaves out by itself.

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
+	"supercluster/api/authn"
 	"supercluster/internal/fault"
 )
 
@@ -52,7 +53,7 @@ type service struct {
 
 // newGRPC makes the gRPC server of a run. It is not made before, because a gRPC server starts its workers at once.
 func (s *Server) newGRPC() *grpc.Server {
-	g := grpc.NewServer(serverOptions(s.cfg)...)
+	g := grpc.NewServer(s.serverOptions()...)
 	for _, one := range s.services {
 		g.RegisterService(one.desc, one.impl)
 	}
@@ -105,7 +106,13 @@ const (
 	windowSize       = 1 << 20
 )
 
-func serverOptions(cfg Config) []grpc.ServerOption {
+// public reports whether a method may be called without a certificate.
+func (s *Server) public(fullMethod string) bool {
+	r := s.rows[fullMethod]
+	return r != nil && r.open
+}
+
+func (s *Server) serverOptions() []grpc.ServerOption {
 	opts := []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxMessage),
 		grpc.MaxHeaderListSize(maxHeaderList),
@@ -119,9 +126,9 @@ func serverOptions(cfg Config) []grpc.ServerOption {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
 	}
-	if cfg.TLS != nil {
-		opts = append(opts, strangerOptions(cfg.TLS)...)
+	if s.cfg.TLS != nil {
+		opts = append(opts, authn.ServerOptions(s.cfg.TLS, s.public)...)
 	}
-	opts = append(opts, cfg.ServerOptions...)
-	return append(opts, grpc.ForceServerCodecV2(newCodec(cfg.Codec)))
+	opts = append(opts, s.cfg.ServerOptions...)
+	return append(opts, grpc.ForceServerCodecV2(newCodec(s.cfg.Codec)))
 }

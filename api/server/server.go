@@ -46,10 +46,10 @@ type Config struct {
 	Homes      core.Homes // nil: every record is this region's own
 	Federation Federation // nil: this region has no identity, and so no peers
 
-	// Principal says who calls; see Identify and Dev. An error refuses the call.
+	// Principal identifies the caller; see authn.Identify and authn.Dev. An error rejects the call.
 	Principal func(ctx context.Context) (access.Principal, error)
-	// ForwardedRole gives the role of a caller of another region, who claims one there; see ForwardedAs and ForwardedUpTo.
-	// nil: calls of other regions are refused.
+	// ForwardedRole maps the role of a caller from another region; see authn.ForwardedAs and
+	// authn.ForwardedUpTo. If it is nil, calls from other regions are rejected.
 	ForwardedRole func(f *federation.ForwardedCall, claimed access.Role) access.Role
 	// NotReady lists why this node does not serve yet; empty when it does. nil: always ready.
 	NotReady func() []string

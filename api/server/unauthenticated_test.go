@@ -3,13 +3,13 @@ package server
 import (
 	"crypto/tls"
 	"net"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/credentials"
 
+	"supercluster/api/authn"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
 )
@@ -26,7 +26,7 @@ func (handshakes) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, e
 // TestStrangers_AreBounded: so many stay at once, each for a minute, and one that leaves makes room.
 func TestStrangers_AreBounded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := &openCredentials{TransportCredentials: handshakes{}, open: new(atomic.Int64)}
+		c := authn.LimitUnauthenticated(handshakes{})
 		connect := func() (net.Conn, error) {
 			server, client := net.Pipe()
 			t.Cleanup(func() { client.Close() })
@@ -34,7 +34,7 @@ func TestStrangers_AreBounded(t *testing.T) {
 			return conn, err
 		}
 		var all []net.Conn
-		for range maxStrangers {
+		for range authn.MaxUnauthenticated {
 			conn, err := connect()
 			if err != nil {
 				t.Fatal(err)
@@ -49,13 +49,21 @@ func TestStrangers_AreBounded(t *testing.T) {
 		if _, err := connect(); err != nil {
 			t.Errorf("after one left: %v", err)
 		}
-		time.Sleep(strangerLife)
+		time.Sleep(authn.UnauthenticatedLifetime)
 		synctest.Wait()
-		if n := c.open.Load(); n != 0 {
-			t.Errorf("%d are connected after a minute", n)
-		}
 		if _, err := all[1].Write([]byte("x")); err == nil {
 			t.Error("a connection outlives its minute")
+		}
+		// Exactly the whole limit is available again.
+		for n := range authn.MaxUnauthenticated {
+			conn, err := connect()
+			if err != nil {
+				t.Fatalf("connection %d after a minute: %v", n, err)
+			}
+			t.Cleanup(func() { _ = conn.Close() })
+		}
+		if _, err := connect(); !fault.Is(err, fault.Busy) {
+			t.Errorf("one more after a minute: error = %v, want busy", err)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package authn
 
 import (
 	"context"
@@ -10,28 +10,30 @@ import (
 	"supercluster/registry/access"
 )
 
-// Lists are the names in certificates by what their owners may do, as the configuration has them.
+// Lists holds the certificate names of each role, as written in the configuration.
 type Lists struct{ Operators, Readers, Proxies, Authenticators []string }
 
-// listedName is a name of a certificate, with its kind.
+// listedName is a subject alternative name and its type.
 type listedName struct {
 	kind access.NameKind
 	name string
 }
 
-// grant is what an entry of a list gives.
+// grant is the role and scope of a list entry.
 type grant struct {
 	role              access.Role
 	tenant, namespace string
-	// region is that of a name that may be one of another region.
+	// region is the part after the @ of a name that may refer to a caller from another region.
 	region string
 }
 
-// Identify gives the principal function of a listener with client certificates: the subject alternative names
-// (DNS names, URIs, addresses, mail) of the verified certificate are looked up in the lists. In more than one
-// list the more trusted role counts. A caller in none, or without a certificate, is anonymous.
+// Identify returns the principal function for a listener with client certificates. It looks up the
+// subject alternative names (DNS, URI, IP and email) of the verified certificate in the lists. If
+// several match, the most privileged role wins. A caller that matches none, or has no certificate, is
+// anonymous.
 //
-// isRegion reports whether a name or id is that of a region: NAME@REGION is then a caller of that region, and no mail address.
+// isRegion reports whether a name or ID identifies a region. An entry NAME@REGION then refers to a
+// caller from that region and does not match an email address.
 func Identify(lists Lists, isRegion func(string) bool) func(ctx context.Context) (access.Principal, error) {
 	grants := map[listedName]grant{}
 	for _, list := range []struct {
@@ -62,14 +64,15 @@ func Identify(lists Lists, isRegion func(string) bool) func(ctx context.Context)
 	}
 }
 
-// Dev gives the principal function of `dev`: everybody may do everything. It belongs on loopback alone.
+// Dev returns the principal function of `supercluster dev`, which allows every caller everything.
+// Use it only on loopback listeners.
 func Dev() func(ctx context.Context) (access.Principal, error) {
 	return func(context.Context) (access.Principal, error) {
 		return access.Principal{Name: "dev", Role: access.RoleDev}, nil
 	}
 }
 
-// clientCertificate gives the leaf that the listener verified, never one that was only presented.
+// clientCertificate returns the verified client certificate. It ignores an unverified one.
 func clientCertificate(ctx context.Context) *x509.Certificate {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
@@ -82,8 +85,8 @@ func clientCertificate(ctx context.Context) *x509.Certificate {
 	return info.State.VerifiedChains[0][0]
 }
 
-// principalOf gives a caller the most trusted of what the names of its certificate have; of two proxies' grants the one that is bound to
-// no tenant.
+// principalOf returns the most privileged grant among the names of a certificate. Between grants of
+// the same role, one that is not limited to a tenant wins.
 func principalOf(leaf *x509.Certificate, granted func(kind access.NameKind, name string) grant) access.Principal {
 	var p access.Principal
 	consider := func(kind access.NameKind, name string) {
