@@ -15,18 +15,6 @@ import (
 // askTimeout bounds a question to the node that leads whose caller set no end.
 const askTimeout = 15 * time.Second
 
-// leaderMethods are the methods that a node hands to the one that leads.
-var leaderMethods = map[string]bool{
-	pb.FederationService_GetFederation_FullMethodName:    true,
-	pb.FederationService_ListPeers_FullMethodName:        true,
-	pb.FederationService_ListLinks_FullMethodName:        true,
-	pb.FederationService_ListChannels_FullMethodName:     true,
-	pb.FederationService_Verify_FullMethodName:           true,
-	pb.FederationService_CreateInvitation_FullMethodName: true,
-	pb.FederationService_AcceptInvitation_FullMethodName: true,
-	pb.FederationService_LinkTenant_FullMethodName:       true,
-}
-
 // askLeader has the node that leads answer a call, with the rights of its caller. false: that is this node, or the call
 // came from another one; it is answered here. A call goes one hop.
 func (s *Server) askLeader(ctx context.Context, c *core.Call, req, resp proto.Message) (asked bool, err error) {
@@ -80,7 +68,7 @@ func (s *Server) HandleAsk(ctx context.Context, from string, payload []byte) (an
 	u, ok := s.unaries[m.GetMethod()]
 	role, known := access.RoleNamed(m.GetRole())
 	known = known && (role != access.RoleDev || s.cfg.Dev) // no configuration gives that role
-	if !ok || !known || !leaderMethods[m.GetMethod()] {
+	if !ok || !known || !u.row.Relayed {
 		return nil, fault.New(fault.Unsupported, "this node does not accept forwarded calls to %s for role %q", m.GetMethod(), m.GetRole()).
 			WithHint("check whether the nodes run different versions")
 	}

@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	"google.golang.org/grpc"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
@@ -26,14 +27,15 @@ import (
 
 // TestBackup_OnlyOperators: a backup is everything, so that reading everything does not suffice.
 func TestBackup_OnlyOperators(t *testing.T) {
+	s := withADS(t)
 	for role, allowed := range map[access.Role]bool{
 		access.RoleOperator: true, access.RoleDev: true, access.RoleReader: false, access.RoleProxy: false, access.RoleAnonymous: false,
 	} {
-		r, ok := rowOf(pb.ClusterService_Backup_FullMethodName)
-		if !ok || r.class != classOpen {
+		r, ok := s.rows[pb.ClusterService_Backup_FullMethodName]
+		if !ok || r.Class != core.ClassOpen {
 			t.Fatal("the method has no row, or another class")
 		}
-		if d := access.Decide(access.Principal{Name: "x", Role: role}, access.Request{Verb: r.verb, Kind: r.kind}); d.Allow != allowed {
+		if d := access.Decide(access.Principal{Name: "x", Role: role}, access.Request{Verb: r.Verb, Kind: r.Kind}); d.Allow != allowed {
 			t.Errorf("%s: %+v", role, d)
 		}
 	}

@@ -87,7 +87,7 @@ func BenchmarkCall(b *testing.B) {
 			b.Fatal(err)
 		}
 		u := s.unaries[bb.method]
-		b.Run(u.row.kind.Name()+"/"+string(u.row.verb), func(b *testing.B) {
+		b.Run(u.row.Kind.Name()+"/"+string(u.row.Verb), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				_, err := s.serveUnary(b.Context(), u, func(e *envelope) error {
@@ -117,7 +117,7 @@ func BenchmarkSteps(b *testing.B) {
 	b.Run("quota", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			_ = s.core.Quotas.Take(classRead, "dev")
+			_ = s.core.Quotas.Take(core.ClassRead, "dev")
 		}
 	})
 	for name, msg := range map[string]proto.Message{"put": benchPut, "get": benchGet} {

@@ -43,7 +43,7 @@ type httpCall struct {
 // newCall starts a call. h is nil for gRPC.
 func newCall(r *row, h *httpCall) *call {
 	c := &call{row: r, http: h, Caller: core.Caller{Began: time.Now()}}
-	c.shared = core.Call{Caller: &c.Caller, Method: r.method, Wish: wishOf}
+	c.shared = core.Call{Caller: &c.Caller, Method: r.fullName, Wish: wishOf}
 	if h != nil {
 		c.RequestID, c.Admission = h.requestID, h.listing
 	}
@@ -117,7 +117,7 @@ func (s *Server) startSpan(ctx context.Context, c *call) (context.Context, trace
 		carrier = mdCarrier(md)
 	}
 	ctx = propagation.TraceContext{}.Extract(ctx, carrier)
-	return s.cfg.Tracer.Start(ctx, c.row.method, trace.WithSpanKind(trace.SpanKindServer))
+	return s.cfg.Tracer.Start(ctx, c.row.fullName, trace.WithSpanKind(trace.SpanKindServer))
 }
 
 // mdCarrier lets trace propagation read gRPC metadata.

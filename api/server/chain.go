@@ -58,9 +58,9 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 	if err != nil && s.cfg.Homes != nil {
 		resp, err = s.core.Forwards.Redirect(ctx, c.shared, c.tried, err)
 	}
-	if err == nil && c.row.class == classWrite {
+	if err == nil && c.row.Class == core.ClassWrite {
 		if answer, ok := resp.(interface{ GetHeader() *pb.WriteHeader }); ok {
-			s.core.Writes.Stamp(answer.GetHeader(), c.row.kind)
+			s.core.Writes.Stamp(answer.GetHeader(), c.row.Kind)
 		}
 	}
 	return resp, err
@@ -71,13 +71,13 @@ func (s *Server) admit(ctx context.Context, c *call) error {
 	if err := s.authenticate(ctx, c); err != nil {
 		return err
 	}
-	return s.core.Admit(&c.Caller, c.row.rule())
+	return s.core.Admit(&c.Caller, &c.row.Rule)
 }
 
 // authenticate sets the principal of a call, unless its method is public.
 func (s *Server) authenticate(ctx context.Context, c *call) error {
 	switch {
-	case c.row.open:
+	case c.row.Public:
 	case c.Forwarded():
 		c.Principal = *c.http.forwarded
 	default:
@@ -92,7 +92,7 @@ func (s *Server) authenticate(ctx context.Context, c *call) error {
 
 // check validates a received request: its size, its encoding, and the rules of its message.
 func (s *Server) check(r *row, in *envelope) error {
-	if in.size > r.maxBytes {
+	if in.size > r.MaxBytes {
 		return s.oversized(r, in)
 	}
 	if in.err != nil {
@@ -116,7 +116,7 @@ func (s *Server) oversized(r *row, in *envelope) error {
 	if _, ok := in.msg.(*pb.TxnRequest); ok {
 		what = "a transaction"
 	}
-	return fault.Oversized("", what, in.size, r.maxBytes)
+	return fault.Oversized("", what, in.size, r.MaxBytes)
 }
 
 // finish logs, counts and converts the end of a call.
@@ -124,8 +124,8 @@ func (s *Server) finish(ctx context.Context, c *call, span trace.Span, err error
 	elapsed := time.Since(c.Began)
 	if err == nil {
 		s.metrics.record(ctx, c.row, nil, elapsed)
-		if s.log.Enabled(ctx, c.row.level) {
-			s.logCall(ctx, c, c.row.level, elapsed, nil)
+		if s.log.Enabled(ctx, c.row.Level) {
+			s.logCall(ctx, c, c.row.Level, elapsed, nil)
 		}
 		if span != nil {
 			span.End()
@@ -164,7 +164,7 @@ func levelOf(kind fault.Kind) slog.Level {
 
 func (s *Server) logCall(ctx context.Context, c *call, level slog.Level, elapsed time.Duration, err error) {
 	attrs := []slog.Attr{
-		slog.String("method", c.row.method), slog.String("principal", c.Principal.Name),
+		slog.String("method", c.row.fullName), slog.String("principal", c.Principal.Name),
 		slog.String("request_id", c.ID()), slog.Duration("elapsed", elapsed),
 	}
 	if err != nil {
@@ -176,7 +176,7 @@ func (s *Server) logCall(ctx context.Context, c *call, level slog.Level, elapsed
 
 // recovered turns a panic into an internal error. The stack goes to the log alone.
 func (s *Server) recovered(c *call, p any) error {
-	s.log.Error("a handler panicked", "method", c.row.method, "request_id", c.ID(), "panic", p, "stack", string(debug.Stack()))
+	s.log.Error("a handler panicked", "method", c.row.fullName, "request_id", c.ID(), "panic", p, "stack", string(debug.Stack()))
 	return fault.New(fault.Internal, "internal error").WithHint("search the server log for the request ID to find the cause")
 }
 

@@ -52,12 +52,12 @@ func TestFollowConsumers(t *testing.T) {
 // Beyond what anybody may, an authenticator reaches three methods at most. Two of them then decide by the name of the service.
 func TestAuthorization_Authenticator(t *testing.T) {
 	h := newMatrixHarness(t, access.RoleAuthenticator)
-	for _, r := range methodTable {
-		switch r.method {
+	for _, r := range h.s.declaredRows() {
+		switch r.fullName {
 		case pb.ConsumerService_FollowConsumers_FullMethodName, pb.RegistryService_RegisterInstance_FullMethodName, pb.RegistryService_DeregisterInstance_FullMethodName:
 		default:
-			if got := h.tries(t, r.method); !r.open && got != "deny" {
-				t.Errorf("%s: %s", r.method, got)
+			if got := h.tries(t, r.fullName); !r.Public && got != "deny" {
+				t.Errorf("%s: %s", r.fullName, got)
 			}
 		}
 	}

@@ -11,7 +11,7 @@
 //
 //	I1 no handler runs before its principal was allowed by the method's row, and none touches a resource before
 //	   access.Decide allowed that resource; health alone asks nobody
-//	I2 every registered method, whoever registered it, has a row in methods.go
+//	I2 every registered method, whoever registered it, has a row
 //	I3 after a write was answered, reads on this node show it
 //	I4 a client that does not read its stream costs one blocked send and is ended in bounded time
 //	I5 what leaves the process as an error is the text of a fault, never that of its cause

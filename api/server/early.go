@@ -36,7 +36,7 @@ func (s *Server) mayCall(ctx context.Context, r *row, h *httpCall) error {
 	c := newCall(r, h)
 	err := s.authenticate(ctx, c)
 	if err == nil {
-		err = s.core.MayAdmit(&c.Caller, r.rule())
+		err = s.core.MayAdmit(&c.Caller, &r.Rule)
 	}
 	if err == nil {
 		return nil

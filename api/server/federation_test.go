@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/rpc"
 	"supercluster/federation"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
@@ -178,13 +179,13 @@ func (f *fakeFederation) wantAsked(t testing.TB, want ...string) {
 
 func TestFederation_WithoutIdentity(t *testing.T) {
 	h := newHarness(t)
-	for _, r := range methodTable {
-		if !strings.Contains(r.method, "FederationService/") {
+	for _, r := range h.declaredRows() {
+		if !strings.Contains(r.fullName, "FederationService/") {
 			continue
 		}
-		_, err := h.unaries[r.method].call(h.unaries[r.method].impl, devContext(t), func(any) error { return nil }, nil)
+		_, err := h.unaries[r.fullName].call(h.unaries[r.fullName].impl, devContext(t), func(any) error { return nil }, nil)
 		if e := wantFault(t, err, fault.Unsupported, ""); !strings.Contains(e.Hint, "supercluster region init") || !strings.Contains(e.Hint, "docs/guides/federation.md") {
-			t.Errorf("%s: hint %q", r.method, e.Hint)
+			t.Errorf("%s: hint %q", r.fullName, e.Hint)
 		}
 	}
 }
@@ -437,7 +438,7 @@ func TestHandleAsk_Refuses(t *testing.T) {
 	wantFault(t, ask(&pb.ForwardedCall{Method: "/none", Role: "operator"}), fault.Unsupported, "")
 	wantFault(t, ask(&pb.ForwardedCall{Method: links, Role: "operator", Request: []byte{0xff}}), fault.Invalid, "")
 	wantFault(t, ask(&pb.ForwardedCall{Method: pb.FederationService_Verify_FullMethodName, Role: "proxy"}), fault.Denied, "")
-	wantFault(t, ask(&pb.ForwardedCall{Method: pb.FederationService_AcceptInvitation_FullMethodName, Role: "operator", Request: make([]byte, medium+1)}), fault.TooLarge, "")
+	wantFault(t, ask(&pb.ForwardedCall{Method: pb.FederationService_AcceptInvitation_FullMethodName, Role: "operator", Request: make([]byte, rpc.Medium+1)}), fault.TooLarge, "")
 	h, _ = withFederation(t, func(c *Config) { c.Dev = false })
 	wantFault(t, ask(&pb.ForwardedCall{Method: links, Role: "dev"}), fault.Unsupported, "")
 	if _, err := h.HandleAsk(t.Context(), "n2", []byte{0xff}); !fault.Is(err, fault.Invalid) {

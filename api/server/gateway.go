@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/refusal"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
@@ -47,23 +46,13 @@ func (s *Server) newGateway() (http.Handler, error) {
 		runtime.WithIncomingHeaderMatcher(func(string) (string, bool) { return "", false }),
 		runtime.WithOutgoingHeaderMatcher(func(string) (string, bool) { return "", false }),
 	)
-	conn, ctx := inProcess{s: s}, context.Background()
-	err := errors.Join(
-		pb.RegisterTenantServiceHandlerClient(ctx, mux, pb.NewTenantServiceClient(conn)),
-		pb.RegisterRegistryServiceHandlerClient(ctx, mux, pb.NewRegistryServiceClient(conn)),
-		pb.RegisterConfigServiceHandlerClient(ctx, mux, pb.NewConfigServiceClient(conn)),
-		pb.RegisterAdoptionServiceHandlerClient(ctx, mux, pb.NewAdoptionServiceClient(conn)),
-		pb.RegisterBackupServiceHandlerClient(ctx, mux, pb.NewBackupServiceClient(conn)),
-		pb.RegisterResourceServiceHandlerClient(ctx, mux, pb.NewResourceServiceClient(conn)),
-		pb.RegisterMemberServiceHandlerClient(ctx, mux, pb.NewMemberServiceClient(conn)),
-		pb.RegisterClusterServiceHandlerClient(ctx, mux, pb.NewClusterServiceClient(conn)),
-		pb.RegisterRolloutServiceHandlerClient(ctx, mux, pb.NewRolloutServiceClient(conn)),
-		pb.RegisterProxyServiceHandlerClient(ctx, mux, pb.NewProxyServiceClient(conn)),
-		pb.RegisterFederationServiceHandlerClient(ctx, mux, pb.NewFederationServiceClient(conn)),
-		pb.RegisterFirewallServiceHandlerClient(ctx, mux, pb.NewFirewallServiceClient(conn)),
-	)
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "cannot create the HTTP gateway")
+	for _, svc := range s.services {
+		if svc.http == nil {
+			continue
+		}
+		if err := svc.http(context.Background(), mux, inProcess{s: s}); err != nil {
+			return nil, fault.Wrap(fault.Internal, err, "cannot create the HTTP gateway")
+		}
 	}
 	return mux, nil
 }

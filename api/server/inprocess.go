@@ -6,6 +6,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/core"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
 )
@@ -41,7 +42,7 @@ func (p inProcess) Invoke(ctx context.Context, method string, args, reply any, _
 		return p.s.finish(ctx, newCall(u.row, h), nil, err)
 	}
 	match, err := conditions(in, h.header)
-	if err == nil && u.row.class == classWrite && h.forwarded == nil {
+	if err == nil && u.row.Class == core.ClassWrite && h.forwarded == nil {
 		err = unconditional(in, h.header)
 	}
 	if err != nil {

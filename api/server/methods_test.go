@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +23,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/rpc"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -44,6 +47,34 @@ func withADS(t testing.TB) *Server {
 	return s
 }
 
+// declaredRows lists the rows of the native and the external services, registered or not.
+func (s *Server) declaredRows() (all []row) {
+	add := func(service string, methods []rpc.Method) {
+		for _, m := range methods {
+			all = append(all, row{Method: m, fullName: "/" + service + "/" + m.Name})
+		}
+	}
+	for _, svc := range s.nativeServices() {
+		add(svc.Desc.ServiceName, svc.Methods)
+	}
+	for _, e := range externalServices {
+		add(e.name, e.methods)
+	}
+	return all
+}
+
+// Each method with an HTTP annotation is routed, so no service can omit its gateway.
+func TestTable_EveryHTTPRouteIsServed(t *testing.T) {
+	h := newHarness(t, func(c *Config) { c.Principal = as(access.RoleAnonymous) })
+	variable := regexp.MustCompile(`{.*?}`)
+	for route := range h.rowsByRoute() {
+		method, path, _ := strings.Cut(route, " ")
+		if a := h.do(t, method, variable.ReplaceAllString(path, "route"), ""); a.status != http.StatusUnauthorized {
+			t.Errorf("%s: %d %s", route, a.status, a.text)
+		}
+	}
+}
+
 func TestTable_EveryRegisteredMethodHasARow(t *testing.T) {
 	s := withADS(t)
 	if err := s.checkTable(); err != nil {
@@ -54,23 +85,23 @@ func TestTable_EveryRegisteredMethodHasARow(t *testing.T) {
 		for _, m := range info.Methods {
 			full := "/" + service + "/" + m.Name
 			registered[full] = true
-			if _, ok := rowOf(full); !ok {
-				t.Errorf("%s has no row in methods.go", full)
+			if !slices.ContainsFunc(s.declaredRows(), func(r row) bool { return r.fullName == full }) {
+				t.Errorf("%s has no row", full)
 			}
 		}
 	}
-	for _, r := range methodTable {
-		if !registered[r.method] {
-			t.Errorf("the row of %s is of no registered method", r.method)
+	for _, r := range s.declaredRows() {
+		if !registered[r.fullName] {
+			t.Errorf("the row of %s is of no registered method", r.fullName)
 		}
-		if r.open != strings.HasPrefix(r.method, "/grpc.health.") {
-			t.Errorf("%s: open is %v; health alone asks nobody", r.method, r.open)
+		if r.Public != strings.HasPrefix(r.fullName, "/grpc.health.") {
+			t.Errorf("%s: open is %v; health alone asks nobody", r.fullName, r.Public)
 		}
-		if !r.open && (!slices.Contains(access.Verbs(), r.verb) || !slices.Contains(access.Things(), r.kind)) {
-			t.Errorf("%s: verb %q or kind %q is not known to the decision function", r.method, r.verb, r.kind)
+		if !r.Public && (!slices.Contains(access.Verbs(), r.Verb) || !slices.Contains(access.Things(), r.Kind)) {
+			t.Errorf("%s: verb %q or kind %q is not known to the decision function", r.fullName, r.Verb, r.Kind)
 		}
-		if r.maxBytes <= 0 || r.maxBytes > maxMessage {
-			t.Errorf("%s: %d bytes is no bound below that of the listener", r.method, r.maxBytes)
+		if r.MaxBytes <= 0 || r.MaxBytes > maxMessage {
+			t.Errorf("%s: %d bytes is no bound below that of the listener", r.fullName, r.MaxBytes)
 		}
 	}
 }
@@ -101,8 +132,8 @@ func TestTable_AMissingRowStopsTheStart(t *testing.T) {
 func TestAuthorization_Matrix(t *testing.T) {
 	roles := []access.Role{access.RoleAnonymous, access.RoleProxy, access.RoleReader, access.RoleOperator, access.RoleDev}
 	var methods []string
-	for _, r := range methodTable {
-		methods = append(methods, r.method)
+	for _, r := range withADS(t).declaredRows() {
+		methods = append(methods, r.fullName)
 	}
 	rows := map[string][]string{}
 	for _, role := range roles {
@@ -198,12 +229,13 @@ func (m *matrixHarness) firstAnswer(t *testing.T, method string) error {
 
 // The row of a kind says what calls do with it: those of the table of methods, and no others.
 func TestMethods_UseTheVerbsOfKinds(t *testing.T) {
+	rows := withADS(t).declaredRows()
 	for _, k := range record.Kinds() {
 		verbs := map[access.Verb]bool{}
-		for _, r := range methodTable {
-			forAll := strings.HasPrefix(r.method, v1+"ResourceService/")
-			if r.verb != access.VerbWatch && (!forAll && r.kind == k || forAll && slices.Contains(registry.ResourceKinds(), k.Name())) {
-				verbs[r.verb] = true
+		for _, r := range rows {
+			forAll := strings.HasPrefix(r.fullName, "/supercluster.v1.ResourceService/")
+			if r.Verb != access.VerbWatch && (!forAll && r.Kind == k || forAll && slices.Contains(registry.ResourceKinds(), k.Name())) {
+				verbs[r.Verb] = true
 			}
 		}
 		want := registry.KindOf(k).Verbs

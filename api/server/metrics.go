@@ -27,14 +27,16 @@ func newCallMetrics(meter metric.Meter) (*callMetrics, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range methodTable {
-		m.ok[r.method] = recordOption(r.method, "ok")
-		m.failed[r.method] = map[fault.Kind][]metric.RecordOption{}
-		for _, k := range fault.Kinds() {
-			m.failed[r.method][k] = recordOption(r.method, k.String())
-		}
-	}
 	return m, nil
+}
+
+// add prepares the attributes of a method.
+func (m *callMetrics) add(method string) {
+	m.ok[method] = recordOption(method, "ok")
+	m.failed[method] = map[fault.Kind][]metric.RecordOption{}
+	for _, k := range fault.Kinds() {
+		m.failed[method][k] = recordOption(method, k.String())
+	}
 }
 
 func recordOption(method, outcome string) []metric.RecordOption {
@@ -46,9 +48,9 @@ func (m *callMetrics) record(ctx context.Context, r *row, kind *fault.Kind, elap
 	if !m.seconds.Enabled(ctx) {
 		return
 	}
-	opts := m.ok[r.method]
+	opts := m.ok[r.fullName]
 	if kind != nil {
-		opts = m.failed[r.method][*kind]
+		opts = m.failed[r.fullName][*kind]
 	}
 	m.seconds.Record(ctx, elapsed.Seconds(), opts...)
 }

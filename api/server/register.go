@@ -2,12 +2,14 @@ package server
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
 	"supercluster/api/authn"
+	"supercluster/api/rpc"
 	"supercluster/internal/fault"
 )
 
@@ -18,15 +20,20 @@ type unaryMethod struct {
 	call grpc.MethodHandler
 }
 
-// RegisterService registers a service with every method behind the chain. A method without a row in methods.go
-// makes Run fail.
+// RegisterService registers a service of another package, such as xDS, with its rows from
+// externalServices. A method without a row is denied to every caller and makes Run fail.
 func (s *Server) RegisterService(desc *grpc.ServiceDesc, impl any) {
+	s.register(rpc.Service{Desc: desc, Impl: impl, Methods: externalRows(desc.ServiceName)})
+}
+
+// register puts every method of a service behind the chain.
+func (s *Server) register(svc rpc.Service) {
+	desc, impl := svc.Desc, svc.Impl
 	wrapped := *desc
 	wrapped.Methods = make([]grpc.MethodDesc, len(desc.Methods))
 	for i, m := range desc.Methods {
-		full := "/" + desc.ServiceName + "/" + m.MethodName
-		u := &unaryMethod{row: s.rowFor(full), impl: impl, call: m.Handler}
-		s.unaries[full] = u
+		u := &unaryMethod{row: s.addRow(svc, m.MethodName), impl: impl, call: m.Handler}
+		s.unaries[u.row.fullName] = u
 		wrapped.Methods[i] = grpc.MethodDesc{
 			MethodName: m.MethodName,
 			Handler: func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
@@ -36,19 +43,21 @@ func (s *Server) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	}
 	wrapped.Streams = make([]grpc.StreamDesc, len(desc.Streams))
 	for i, d := range desc.Streams {
-		r, inner := s.rowFor("/"+desc.ServiceName+"/"+d.StreamName), d.Handler
+		r, inner := s.addRow(svc, d.StreamName), d.Handler
+		s.streams[r.fullName] = func(stream grpc.ServerStream) error { return inner(impl, stream) }
 		d.Handler = func(srv any, stream grpc.ServerStream) error {
 			return s.serveStream(r, stream, nil, func(stream grpc.ServerStream) error { return inner(srv, stream) })
 		}
 		wrapped.Streams[i] = d
 	}
-	s.services = append(s.services, service{desc: &wrapped, impl: impl})
+	s.services = append(s.services, service{desc: &wrapped, impl: impl, http: svc.HTTP})
 }
 
 // service is a registered service, its methods behind the chain.
 type service struct {
 	desc *grpc.ServiceDesc
 	impl any
+	http rpc.Routes
 }
 
 // newGRPC makes the gRPC server of a run. It is not made before, because a gRPC server starts its workers at once.
@@ -78,15 +87,18 @@ func (s *Server) GetServiceInfo() map[string]grpc.ServiceInfo {
 	return all
 }
 
-// rowFor gives the row of a method to register. One that has none is remembered and denied to everybody.
-func (s *Server) rowFor(full string) *row {
-	r, ok := rowOf(full)
-	if !ok {
-		s.missing = append(s.missing, full)
-		r = row{method: full, maxBytes: small}
+// addRow records and returns the row of a method. A method without a row gets the zero rule, which
+// denies every caller.
+func (s *Server) addRow(svc rpc.Service, name string) *row {
+	r := &row{fullName: "/" + svc.Desc.ServiceName + "/" + name, Method: rpc.Method{Name: name, MaxBytes: rpc.Small}}
+	if i := slices.IndexFunc(svc.Methods, func(m rpc.Method) bool { return m.Name == name }); i >= 0 {
+		r.Method = svc.Methods[i]
+	} else {
+		s.missing = append(s.missing, r.fullName)
 	}
-	s.rows[full] = &r
-	return &r
+	s.rows[r.fullName] = r
+	s.metrics.add(r.fullName)
+	return r
 }
 
 func (s *Server) checkTable() error {
@@ -109,7 +121,7 @@ const (
 // public reports whether a method may be called without a certificate.
 func (s *Server) public(fullMethod string) bool {
 	r := s.rows[fullMethod]
-	return r != nil && r.open
+	return r != nil && r.Public
 }
 
 func (s *Server) serverOptions() []grpc.ServerOption {

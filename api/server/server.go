@@ -125,9 +125,10 @@ type Server struct {
 	findings  findings
 
 	services []service
-	unaries  map[string]*unaryMethod // full method -> how to call it in this process
-	rows     map[string]*row         // full method -> its row, for everything registered
-	missing  []string                // registered methods without a row
+	unaries  map[string]*unaryMethod                  // full method -> how to call it in this process
+	streams  map[string]func(grpc.ServerStream) error // full method -> its handler, without the chain
+	rows     map[string]*row                          // full method -> its row, for everything registered
+	missing  []string                                 // registered methods without a row
 	http     http.Handler
 	started  time.Time
 	whole    sync.Mutex // held while somebody reads all of the state
@@ -148,7 +149,8 @@ func New(cfg Config) (*Server, error) {
 		cfg.Meter = noop.NewMeterProvider().Meter("")
 	}
 	s := &Server{
-		cfg: cfg, log: cfg.Log, unaries: map[string]*unaryMethod{}, rows: map[string]*row{}, started: time.Now(), stopping: make(chan struct{}),
+		cfg: cfg, log: cfg.Log, unaries: map[string]*unaryMethod{}, rows: map[string]*row{},
+		streams: map[string]func(grpc.ServerStream) error{}, started: time.Now(), stopping: make(chan struct{}),
 	}
 	var err error
 	if s.core, err = core.New(core.Config{
@@ -156,9 +158,6 @@ func New(cfg Config) (*Server, error) {
 		Heartbeats: cfg.Heartbeats, Traced: cfg.Tracer != nil, Stopping: s.stopping, Limits: cfg.Limits.Limits, Log: cfg.Log, Meter: cfg.Meter,
 	}); err != nil {
 		return nil, err
-	}
-	if s.validator, err = newValidator(); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "cannot compile the validation rules of the API")
 	}
 	if s.metrics, err = newCallMetrics(cfg.Meter); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
@@ -173,30 +172,18 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
 	}
-	s.registerServices()
+	for _, svc := range s.nativeServices() {
+		s.register(svc)
+	}
+	grpc_health_v1.RegisterHealthServer(s, healthService{s: s})
+	reflection.Register(s)
+	if s.validator, err = newValidator(s.services); err != nil {
+		return nil, fault.Wrap(fault.Internal, err, "cannot compile the validation rules of the API")
+	}
 	if s.http, err = s.newHTTP(); err != nil {
 		return nil, err
 	}
 	return s, nil
-}
-
-func (s *Server) registerServices() {
-	pb.RegisterTenantServiceServer(s, tenantService{s: s})
-	pb.RegisterRegistryServiceServer(s, registryService{s: s})
-	pb.RegisterConfigServiceServer(s, configService{s: s})
-	pb.RegisterAdoptionServiceServer(s, adoptionService{s: s})
-	pb.RegisterBackupServiceServer(s, backupService{s: s})
-	pb.RegisterResourceServiceServer(s, resourceService{s: s})
-	pb.RegisterWatchServiceServer(s, watchService{s: s})
-	pb.RegisterMemberServiceServer(s, memberService{s: s})
-	pb.RegisterClusterServiceServer(s, clusterService{s: s})
-	pb.RegisterRolloutServiceServer(s, rolloutService{s: s})
-	pb.RegisterProxyServiceServer(s, proxyService{s: s})
-	pb.RegisterFederationServiceServer(s, federationService{s: s})
-	pb.RegisterConsumerServiceServer(s, consumerService{s: s})
-	pb.RegisterFirewallServiceServer(s, firewallService{s: s})
-	grpc_health_v1.RegisterHealthServer(s, healthService{s: s})
-	reflection.Register(s)
 }
 
 // HTTP is the handler of the HTTP listener.

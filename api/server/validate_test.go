@@ -51,10 +51,7 @@ func genMessage() *rapid.Generator[proto.Message] {
 
 // The checks by hand say exactly what the rules of the proto file say.
 func TestSound_EqualsTheRules(t *testing.T) {
-	v, err := newValidator()
-	if err != nil {
-		t.Fatal(err)
-	}
+	v := withADS(t).validator
 	rapid.Check(t, func(t *rapid.T) {
 		msg := genMessage().Draw(t, "message")
 		if rules, byHand := v.Validate(msg) == nil, sound(msg); rules != byHand {

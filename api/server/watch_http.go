@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/utilities"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -43,13 +42,8 @@ func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 		w: w, control: http.NewResponseController(w), ctx: ctx, req: req, timeout: s.cfg.Limits.SendTimeout,
 		region: s.cfg.RegionName, node: s.cfg.Node,
 	}
-	err = s.serveStream(s.rows[pb.WatchService_Watch_FullMethodName], out, h, func(stream grpc.ServerStream) error {
-		var in pb.WatchRequest
-		if err := stream.RecvMsg(&in); err != nil {
-			return err
-		}
-		return watchService{s: s}.Watch(&in, &grpc.GenericServerStream[pb.WatchRequest, pb.WatchResponse]{ServerStream: stream})
-	})
+	const method = pb.WatchService_Watch_FullMethodName
+	err = s.serveStream(s.rows[method], out, h, s.streams[method])
 	// A send that the handler gave up on may still hold the writer; its own deadline ends it.
 	out.mu.Lock()
 	defer out.mu.Unlock()

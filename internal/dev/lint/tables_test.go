@@ -5,10 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 )
+
 
 // rpcs lists every method of api/proto as Service/Method.
 func rpcs(t *testing.T) []string {
@@ -38,47 +38,58 @@ func rpcs(t *testing.T) []string {
 	return all
 }
 
-// Every RPC has an authorization row that names verb, kind and quota class.
+
+
+// servicesFile lists the services of the native API with their authorization rows.
+const servicesFile = "api/server/services.go"
+
+// Every RPC has exactly one authorization row, and every row belongs to an RPC. The test reads the
+// proto files, so it also finds a service that is not registered at all.
 func TestTables_EveryRPCHasARow(t *testing.T) {
 	tr, _ := loadAll(t)
-	rows := authorizationRows(tr)
+	rows := authorizationRows(t, tr)
 	for _, rpc := range rpcs(t) {
 		fields, ok := rows[rpc]
 		switch {
 		case !ok:
-			t.Errorf("%s has no row in methodTable of api/server/methods.go", rpc)
-		case !strings.HasPrefix(fields[0], "Verb") || !strings.HasPrefix(fields[1], "Kind") || !strings.HasPrefix(fields[2], "class"):
-			t.Errorf("the row of %s names %v, want a verb, a kind and a quota class", rpc, fields)
+			t.Errorf("%s has no row in %s", rpc, servicesFile)
+		case !strings.HasPrefix(fields[0], "Verb") || !strings.HasPrefix(fields[1], "Kind") || !strings.HasPrefix(fields[2], "Class"):
+			t.Errorf("the row of %s has %v, want a verb, a kind and a quota class", rpc, fields)
 		}
+		delete(rows, rpc)
+	}
+	for rpc := range rows {
+		t.Errorf("%s has a row in %s, but no proto file declares it", rpc, servicesFile)
 	}
 }
 
-// authorizationRows reads methodTable: what each row names after the method.
-func authorizationRows(tr *tree) map[string][]string {
-	rows := map[string][]string{}
+// authorizationRows maps Service/Method to the remaining arguments of its rpc.Row call. A row belongs
+// to the service whose descriptor precedes it in the file.
+func authorizationRows(t *testing.T, tr *tree) map[string][]string {
+	t.Helper()
+	rows, service := map[string][]string{}, ""
 	for _, f := range tr.files {
-		if f.path != "api/server/methods.go" {
+		if f.path != servicesFile {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
-			lit, ok := n.(*ast.CompositeLit)
-			if !ok || len(lit.Elts) < 4 {
+			if sel, ok := n.(*ast.SelectorExpr); ok && strings.HasSuffix(sel.Sel.Name, "_ServiceDesc") {
+				service = strings.TrimSuffix(sel.Sel.Name, "_ServiceDesc")
+			}
+			call, ok := n.(*ast.CallExpr)
+			if !ok || lastName(call.Fun) != "Row" || len(call.Args) < 4 {
 				return true
 			}
-			sum, ok := lit.Elts[0].(*ast.BinaryExpr)
+			name, ok := call.Args[0].(*ast.BasicLit)
 			if !ok {
-				return true
+				t.Fatalf("a row of %s has a method name that is not a string literal", service)
 			}
-			name, ok := sum.Y.(*ast.BasicLit)
-			if !ok {
-				return true
+			rpc := service + "/" + strings.Trim(name.Value, `"`)
+			if rows[rpc] != nil {
+				t.Errorf("%s has more than one row", rpc)
 			}
-			method, err := strconv.Unquote(name.Value)
-			if err != nil {
-				return true
-			}
-			for _, e := range lit.Elts[1:] {
-				rows[method] = append(rows[method], lastName(e))
+			for _, e := range call.Args[1:] {
+				rows[rpc] = append(rows[rpc], lastName(e))
 			}
 			return true
 		})
