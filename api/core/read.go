@@ -156,3 +156,8 @@ func (r *Reads) Incarnation() uint64 {
 	_, n := r.cfg.Homes.Self()
 	return n
 }
+
+// Later reports whether one position in the history of a region is after another.
+func Later(incarnation, revision, thanIncarnation, thanRevision uint64) bool {
+	return incarnation > thanIncarnation || incarnation == thanIncarnation && revision > thanRevision
+}

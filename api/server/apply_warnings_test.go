@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
+	"supercluster/region"
 )
 
 // Allocations stand for CPU time. Each login gets a warning, since its callback matches no route.
@@ -36,11 +36,32 @@ func TestCheckResources_CostOfLoginsIsLinear(t *testing.T) {
 	}
 }
 
+// cancelingRegion cancels a context when its status is read.
+type cancelingRegion struct {
+	*fakeRegion
+	cancel context.CancelFunc
+}
+
+func (r cancelingRegion) Status() region.Status {
+	r.cancel()
+	return r.fakeRegion.Status()
+}
+
+// The feature level check of the last document reads the status. Only the warnings remain after that.
 func TestWarnOfItems_StopsWithItsContext(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	item := acceptedItem{Item: registry.Item{Message: &pb.Route{Name: "a", Service: "web"}}, result: &pb.DocumentCheck{}}
-	if err := newHarness(t).warnOfItems(ctx, registry.Empty("dc1"), []acceptedItem{item}); !errors.Is(err, context.Canceled) || item.result.GetWarnings() != nil {
-		t.Errorf("%v, and the warnings %q", err, item.result.GetWarnings())
+	ctx, cancel := context.WithCancel(devContext(t))
+	defer cancel()
+	r := newFakeRegion(t)
+	s, err := New(Config{Region: cancelingRegion{r, cancel}, Views: &fakeViews{r: r}, Principal: Dev()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	policy := &pb.Access{
+		Name: "a", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "web"},
+		Login: &pb.Login{Issuer: "https://id.example", ClientId: "a"},
+	}
+	req := &pb.CheckResourcesRequest{Documents: []*pb.Document{documentOf(&pb.Resource{Value: &pb.Resource_Access{Access: policy}})}}
+	if resp, err := handlers[pb.ResourceServiceServer](s).CheckResources(ctx, req); !errors.Is(err, context.Canceled) {
+		t.Errorf("response %v, error %v, want canceled", resp, err)
 	}
 }

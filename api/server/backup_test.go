@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -68,20 +67,27 @@ type backupRun struct {
 
 func newBackupRun(t *testing.T) *backupRun {
 	r := &backupRun{t: t, reader: metric.NewManualReader()}
-	limits := Limits{BackupTimeout: 5 * time.Minute}.withDefaults()
-	r.s = &Server{cfg: Config{Region: newFakeRegion(t), Limits: limits}, stopping: make(chan struct{}), log: slog.New(slog.DiscardHandler)}
+	region := newFakeRegion(t)
 	var err error
-	if r.s.backups, err = newBackupMetrics(metric.NewMeterProvider(metric.WithReader(r.reader)).Meter("test")); err != nil {
+	if r.s, err = New(Config{
+		Region: region, Views: &fakeViews{r: region}, Principal: Dev(), Limits: Limits{BackupTimeout: 5 * time.Minute},
+		Meter: metric.NewMeterProvider(metric.WithReader(r.reader)).Meter("test"),
+	}); err != nil {
 		t.Fatal(err)
 	}
 	return r
+}
+
+// status calls GetStatus with a role, optionally with the state hash.
+func (r *backupRun) status(role access.Role, hash bool) (*pb.GetStatusResponse, error) {
+	return handlers[pb.ClusterServiceServer](r.s).GetStatus(calledBy(r.t.Context(), "x", role), &pb.GetStatusRequest{StateHash: hash})
 }
 
 // begin takes a backup as somebody; its error comes when it ended. The client goes away with leave.
 func (r *backupRun) begin(role access.Role) (stream *backupStream, ended chan error, leave func()) {
 	ctx, cancel := context.WithCancel(calledBy(r.t.Context(), "x", role))
 	stream, ended = &backupStream{ctx: ctx, sent: make(chan []byte)}, make(chan error, 1)
-	go func() { ended <- clusterService{s: r.s}.Backup(nil, stream) }()
+	go func() { ended <- handlers[pb.ClusterServiceServer](r.s).Backup(nil, stream) }()
 	synctest.Wait()
 	return stream, ended, cancel
 }
@@ -127,7 +133,10 @@ func (r *backupRun) metrics() []string {
 	var got []string
 	for _, scope := range all.ScopeMetrics {
 		for _, m := range scope.Metrics {
-			name := strings.TrimPrefix(m.Name, "supercluster.backup.")
+			name, ok := strings.CutPrefix(m.Name, "supercluster.backup.")
+			if !ok {
+				continue
+			}
 			switch data := m.Data.(type) {
 			case metricdata.Gauge[int64]:
 				got = append(got, fmt.Sprint(name, " over 16 MiB: ", data.DataPoints[0].Value > 16<<20))
@@ -155,8 +164,7 @@ func TestBackup_OneAtATime(t *testing.T) {
 		if err := <-second; !fault.Is(err, fault.Busy) || !strings.Contains(err.Error(), "wait for the running backup to finish, or use another node") {
 			t.Errorf("the second one: %v", err)
 		}
-		ctx := calledBy(t.Context(), "x", access.RoleOperator)
-		if err := (clusterService{s: r.s}).hashState(ctx, &pb.GetStatusResponse{}); !fault.Is(err, fault.Busy) {
+		if _, err := r.status(access.RoleOperator, true); !fault.Is(err, fault.Busy) {
 			t.Errorf("a hash of the state: %v", err)
 		}
 		_, third, done := r.begin(access.RoleReader)
@@ -241,7 +249,11 @@ func TestBackup_Metrics(t *testing.T) {
 		if got := slices.DeleteFunc(r.metrics(), zero); !slices.Equal(got, want) {
 			t.Errorf("metrics\n%q, want\n%q", got, want)
 		}
-		s := r.s.backups.status()
+		resp, err := r.status(access.RoleOperator, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := resp.GetBackup()
 		if !s.GetLast().AsTime().Equal(began) || s.GetSize() < 16<<20 || s.GetFailures() != 2 || !s.GetFailed().AsTime().After(began) ||
 			!strings.Contains(s.GetFailure(), "before the backup finished") && !strings.Contains(s.GetFailure(), "did not read the backup") && !strings.Contains(s.GetFailure(), "did not download") {
 			t.Errorf("the status says %v", s)
@@ -250,11 +262,9 @@ func TestBackup_Metrics(t *testing.T) {
 }
 
 func TestStatus_HashOnlyWhenAsked(t *testing.T) {
-	s := &Server{cfg: Config{Region: newFakeRegion(t), Limits: Limits{}.withDefaults()}, stopping: make(chan struct{})}
+	r := newBackupRun(t)
 	for role, kind := range map[access.Role]fault.Kind{access.RoleOperator: 0, access.RoleReader: fault.Denied} {
-		ctx := calledBy(t.Context(), "x", role)
-		resp := &pb.GetStatusResponse{}
-		err := clusterService{s: s}.hashState(ctx, resp)
+		resp, err := r.status(role, true)
 		if role == access.RoleReader {
 			if !fault.Is(err, kind) || resp.StateHash != "" {
 				t.Errorf("a reader: %q, %v", resp.StateHash, err)

@@ -1,21 +1,18 @@
-// Package server is the API of a node: the native gRPC services, their HTTP/JSON form, health, reflection, and the
-// listeners that other gRPC services (xDS) are registered on.
+// Package server serves the APIs of a node: the gRPC and HTTP listeners, the HTTP/JSON gateway, health
+// and reflection. Other packages, such as xds, register their gRPC services with it.
 //
-// It owns the way of a call from the wire to the region and back: one fixed chain (recover, request id, log,
-// metrics, authenticate, authorize, quota, decode and validate, deadline), one table of methods, and one thin file
-// for each service that converts, calls and converts. HTTP calls take the same chain in the same process. It owns no
-// truth: how records are read, written, forwarded and watched is package core's, names, rules and transactions are package registry's,
-// permission package registry/access's, endpoints package registry/plan's, errors package api/status's.
+// Every call passes through one fixed chain: panic recovery, request ID, logging, metrics,
+// authentication (package authn), authorization and quota (package core), decoding and validation.
+// HTTP requests take the same chain in process. The package implements no service of the native API:
+// those are in package native, with their authorization rows.
 //
 // Invariants:
 //
-//	I1 no handler runs before its principal was allowed by the method's row, and none touches a resource before
-//	   access.Decide allowed that resource; health alone asks nobody
-//	I2 every registered method, whoever registered it, has a row
-//	I3 after a write was answered, reads on this node show it
-//	I4 a client that does not read its stream costs one blocked send and is ended in bounded time
-//	I5 what leaves the process as an error is the text of a fault, never that of its cause
+//	I1 a handler runs only after the row of its method has admitted the caller; only health is public
+//	I2 a registered method without a row is denied to every caller and makes Run fail
+//	I3 a client that stops reading a response is disconnected in bounded time
+//	I4 an error that leaves the process contains the text of a fault, never the text of its cause
 //
-// New starts nothing; Run serves until its context ends and every goroutine it started has ended. All methods may
-// be called concurrently; RegisterService only before Run.
+// New starts no goroutines. Run serves until its context ends, then waits for every goroutine that it
+// started. All methods are safe for concurrent use, except RegisterService, which must precede Run.
 package server

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/hex"
 	"testing"
 	"time"
 
@@ -161,4 +162,24 @@ type unknownSecond struct{}
 
 func (unknownSecond) Heartbeat(context.Context, []*pb.HeartbeatTarget) ([]uint32, error) {
 	return []uint32{1}, nil
+}
+
+// Limits of package native that the tests rely on.
+const (
+	backupChunk         = 64 << 10
+	consumersPerMessage = 500
+	followLeaderless    = 5 * time.Second
+	maxExplained        = 1000
+)
+
+func idText(id [16]byte) string { return hex.EncodeToString(id[:]) }
+
+// handlers returns the implementation of a registered service, for calls that bypass the chain.
+func handlers[T any](s *Server) T {
+	for _, svc := range s.services {
+		if impl, ok := svc.impl.(T); ok {
+			return impl
+		}
+	}
+	panic("the service is not registered")
 }

@@ -16,7 +16,7 @@ type row struct {
 }
 
 // externalServices has the rows of the services that other packages register with RegisterService.
-// Those packages cannot import package rpc. The rows of the native API are in services.go.
+// Those packages cannot import package rpc. The rows of the native API are in api/native/services.go.
 var externalServices = []struct {
 	name    string
 	methods []rpc.Method

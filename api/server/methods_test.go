@@ -54,7 +54,7 @@ func (s *Server) declaredRows() (all []row) {
 			all = append(all, row{Method: m, fullName: "/" + service + "/" + m.Name})
 		}
 	}
-	for _, svc := range s.nativeServices() {
+	for _, svc := range s.native.Services() {
 		add(svc.Desc.ServiceName, svc.Methods)
 	}
 	for _, e := range externalServices {

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"net/http"
-	"sync"
 	"time"
 
 	"buf.build/go/protovalidate"
@@ -19,6 +18,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/native"
 	"supercluster/federation"
 	"supercluster/federation/adoption"
 	"supercluster/internal/fault"
@@ -30,21 +30,21 @@ import (
 // Config is what a Server needs. Region, Views and Principal are required.
 type Config struct {
 	// Schedules is nil where no backup schedules run.
-	Schedules Schedules
+	Schedules native.Schedules
 	// Adopter is set together with Federation.
 	Adopter *adoption.Adopter
 
-	Region     Region
-	Views      Views
-	Members    Members      // nil: they can not change
-	Proxies    Proxies      // nil: this node has none
-	Rollouts   Rollouts     // needed once a rollout is listed
-	Heartbeats Heartbeats   // nil: heartbeats are unsupported
-	Sources    core.Sources // nil: nothing is known of the age of other regions' copies
+	Region     native.Region
+	Views      native.Views
+	Members    native.Members  // nil: they can not change
+	Proxies    native.Proxies  // nil: this node has none
+	Rollouts   native.Rollouts // needed once a rollout is listed
+	Heartbeats core.Heartbeats // nil: heartbeats are unsupported
+	Sources    core.Sources    // nil: nothing is known of the age of other regions' copies
 	// Reach gives how this region reaches the others, for lookups; nil: they stand by name.
 	Reach      func() *plan.Reach
-	Homes      core.Homes // nil: every record is this region's own
-	Federation Federation // nil: this region has no identity, and so no peers
+	Homes      core.Homes        // nil: every record is this region's own
+	Federation native.Federation // nil: this region has no identity, and so no peers
 
 	// Principal identifies the caller; see authn.Identify and authn.Dev. An error rejects the call.
 	Principal func(ctx context.Context) (access.Principal, error)
@@ -119,10 +119,9 @@ type Server struct {
 	log       *slog.Logger
 	validator protovalidate.Validator
 	core      *core.Core
+	native    *native.API
 	metrics   *callMetrics
 	forwarded metric.Int64Counter // calls that other regions handed to this one
-	backups   *backupMetrics
-	findings  findings
 
 	services []service
 	unaries  map[string]*unaryMethod                  // full method -> how to call it in this process
@@ -130,13 +129,11 @@ type Server struct {
 	rows     map[string]*row                          // full method -> its row, for everything registered
 	missing  []string                                 // registered methods without a row
 	http     http.Handler
-	started  time.Time
-	whole    sync.Mutex // held while somebody reads all of the state
 	// stopping is closed when Run begins to stop: streams end then.
 	stopping chan struct{}
 }
 
-// New makes a server with the native services, health and reflection registered. It starts nothing.
+// New returns a server with the native services, health and reflection registered. It starts nothing.
 func New(cfg Config) (*Server, error) {
 	if cfg.Region == nil || cfg.Views == nil || cfg.Principal == nil {
 		return nil, fault.New(fault.Internal, "server.New requires a region, views and a principal function")
@@ -149,30 +146,17 @@ func New(cfg Config) (*Server, error) {
 		cfg.Meter = noop.NewMeterProvider().Meter("")
 	}
 	s := &Server{
-		cfg: cfg, log: cfg.Log, unaries: map[string]*unaryMethod{}, rows: map[string]*row{},
-		streams: map[string]func(grpc.ServerStream) error{}, started: time.Now(), stopping: make(chan struct{}),
+		cfg: cfg, log: cfg.Log, stopping: make(chan struct{}),
+		unaries: map[string]*unaryMethod{}, streams: map[string]func(grpc.ServerStream) error{}, rows: map[string]*row{},
 	}
-	var err error
-	if s.core, err = core.New(core.Config{
-		Region: cfg.Region, Views: cfg.Views, Homes: cfg.Homes, Sources: cfg.Sources, Reach: cfg.Reach, Secrets: cfg.Secrets, RegionName: cfg.RegionName, Node: cfg.Node,
-		Heartbeats: cfg.Heartbeats, Traced: cfg.Tracer != nil, Stopping: s.stopping, Limits: cfg.Limits.Limits, Log: cfg.Log, Meter: cfg.Meter,
-	}); err != nil {
+	err := s.createAPIs()
+	if err != nil {
 		return nil, err
 	}
-	if s.metrics, err = newCallMetrics(cfg.Meter); err != nil {
+	if err := s.createMetrics(); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
 	}
-	if s.forwarded, err = cfg.Meter.Int64Counter("supercluster.api.forwarded",
-		metric.WithDescription("Calls forwarded to this region by other regions, by origin and outcome.")); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
-	}
-	if s.backups, err = newBackupMetrics(cfg.Meter); err == nil {
-		err = s.measureReady(cfg.Meter)
-	}
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
-	}
-	for _, svc := range s.nativeServices() {
+	for _, svc := range s.native.Services() {
 		s.register(svc)
 	}
 	grpc_health_v1.RegisterHealthServer(s, healthService{s: s})
@@ -184,6 +168,37 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// createAPIs creates the core and the APIs that are built on it.
+func (s *Server) createAPIs() (err error) {
+	cfg := &s.cfg
+	if s.core, err = core.New(core.Config{
+		Region: cfg.Region, Views: cfg.Views, Homes: cfg.Homes, Sources: cfg.Sources, Reach: cfg.Reach,
+		Heartbeats: cfg.Heartbeats, Secrets: cfg.Secrets, RegionName: cfg.RegionName, Node: cfg.Node,
+		Traced: cfg.Tracer != nil, Stopping: s.stopping, Limits: cfg.Limits.Limits, Log: cfg.Log, Meter: cfg.Meter,
+	}); err != nil {
+		return err
+	}
+	s.native, err = native.New(native.Config{
+		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
+		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Federation: cfg.Federation, Adopter: cfg.Adopter,
+		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,
+		Certificates: cfg.Certificates, Secrets: cfg.Secrets, Stopping: s.stopping, Log: cfg.Log, Meter: cfg.Meter,
+		SendTimeout: cfg.Limits.SendTimeout, BackupTimeout: cfg.Limits.BackupTimeout,
+	})
+	return err
+}
+
+func (s *Server) createMetrics() (err error) {
+	if s.metrics, err = newCallMetrics(s.cfg.Meter); err != nil {
+		return err
+	}
+	if s.forwarded, err = s.cfg.Meter.Int64Counter("supercluster.api.forwarded",
+		metric.WithDescription("Calls forwarded to this region by other regions, by origin and outcome.")); err != nil {
+		return err
+	}
+	return s.measureReady(s.cfg.Meter)
 }
 
 // HTTP is the handler of the HTTP listener.

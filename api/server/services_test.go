@@ -110,7 +110,7 @@ func (h *harness) elsewhere(t *testing.T, service string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = registryService{s: other}.RegisterInstance(devContext(t), &pb.RegisterInstanceRequest{Instance: &pb.Instance{
+	_, err = handlers[pb.RegistryServiceServer](other).RegisterInstance(devContext(t), &pb.RegisterInstanceRequest{Instance: &pb.Instance{
 		Service: service, Id: "a", Address: "10.0.0.9", Port: 80,
 	}})
 	if err != nil {
@@ -139,7 +139,7 @@ func TestCalls_CatchUpBeforeTheySayNotFound(t *testing.T) {
 		},
 	} {
 		h.views.hold(true)
-		if _, err := (tenantService{s: other}).CreateNamespace(devContext(t), &pb.CreateNamespaceRequest{Namespace: &pb.Namespace{Name: name}}); err != nil {
+		if _, err := handlers[pb.TenantServiceServer](other).CreateNamespace(devContext(t), &pb.CreateNamespaceRequest{Namespace: &pb.Namespace{Name: name}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := call(name); err != nil {
@@ -277,7 +277,7 @@ func TestDrain_AnotherNodeRemoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	begin := time.Now()
-	_, err = registryService{s: dead}.DeregisterInstance(devContext(t), &pb.DeregisterInstanceRequest{
+	_, err = handlers[pb.RegistryServiceServer](dead).DeregisterInstance(devContext(t), &pb.DeregisterInstanceRequest{
 		Service: "web", Id: "a", Drain: durationpb.New(50 * time.Millisecond),
 	})
 	if err != nil {

@@ -9,17 +9,19 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/native"
 	"supercluster/registry"
 )
 
-// Headers of answers over HTTP that say what their `header` and the `source` of what they show say.
+// Response headers that mirror the `header` and `source` fields of the body.
 const (
 	headerRegion      = "X-Supercluster-Region"
 	headerNode        = "X-Supercluster-Node"
-	headerRevision    = "X-Supercluster-Revision"
-	headerIncarnation = "X-Supercluster-Incarnation"
-	headerHistory     = "X-Supercluster-History" // of watches only
+	headerRevision    = native.HeaderRevision
+	headerIncarnation = native.HeaderIncarnation
+	headerHistory     = native.HeaderHistory // watches only
 	headerAge         = "X-Supercluster-Age"
 
 	headerSources           = "X-Supercluster-Sources"
@@ -79,7 +81,7 @@ func (s *sourcesShown) add(from *pb.Source) {
 		return
 	}
 	at := s.of(from.GetRegion())
-	if later(from.GetIncarnation(), from.GetRevision(), at.incarnation, at.revision) {
+	if core.Later(from.GetIncarnation(), from.GetRevision(), at.incarnation, at.revision) {
 		at.incarnation, at.revision = from.GetIncarnation(), from.GetRevision()
 	}
 	age := from.GetAge()

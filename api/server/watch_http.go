@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
+	"supercluster/registry"
 )
 
 // watchHTTP serves Watch as newline-delimited JSON: each line is one WatchResponse. An error after the first line
@@ -151,3 +153,18 @@ func (n *ndjson) SendHeader(md metadata.MD) error {
 // Metadata has no place in lines.
 func (n *ndjson) SetHeader(metadata.MD) error { return nil }
 func (n *ndjson) SetTrailer(metadata.MD)      {}
+
+// watchKindPath is the path prefix of a watch on one kind. Its lines have the same fields as those of
+// a watch on all kinds.
+const watchKindPath = "/api/v1/resource-watch/"
+
+// kindInPath sets the kind that the path of a watch names, if it names one.
+func kindInPath(path string, req *pb.WatchRequest) error {
+	name, ok := strings.CutPrefix(path, watchKindPath)
+	if !ok {
+		return nil
+	}
+	kind, err := registry.ResourceKind(name)
+	req.Kind = registry.KindOf(kind).Watch.Kind
+	return err
+}

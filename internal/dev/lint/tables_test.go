@@ -41,7 +41,7 @@ func rpcs(t *testing.T) []string {
 
 
 // servicesFile lists the services of the native API with their authorization rows.
-const servicesFile = "api/server/services.go"
+const servicesFile = "api/native/services.go"
 
 // Every RPC has exactly one authorization row, and every row belongs to an RPC. The test reads the
 // proto files, so it also finds a service that is not registered at all.

@@ -1,0 +1,61 @@
+package native
+
+import (
+	"context"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+	"supercluster/xds/ir"
+)
+
+const firstRolloutWarning = "this is the first version of the policy: until it is promoted, only the canary proxies apply it"
+
+// acceptedItem is an item as it would be stored, and the result that gets its warnings.
+type acceptedItem struct {
+	registry.Item
+	rollsOut bool
+	result   *pb.DocumentCheck
+}
+
+// warnOfItems gives items the warnings of their writes, for the view that has all of them. It reads
+// the routes of a namespace once, not once for each route.
+func (api *API) warnOfItems(ctx context.Context, v *registry.View, items []acceptedItem) error {
+	routes := map[registry.NamespaceKey][]*pb.Route{}
+	for _, x := range items {
+		if r, ok := x.Message.(*pb.Route); ok {
+			routes[x.NamespaceKey] = append(routes[x.NamespaceKey], r)
+		}
+	}
+	overlaps := make(map[registry.NamespaceKey]ir.Overlaps, len(routes))
+	for in, some := range routes {
+		overlaps[in] = ir.OverlapsOf(some, routesOf(v, in))
+	}
+	ofVersions := api.versionWarner(ctx, v)
+	for _, x := range items {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		switch m := x.Message.(type) {
+		case *pb.Instance:
+			continue
+		case *pb.Route:
+			x.result.Warnings = api.routeWarnings(v, m, overlaps[x.NamespaceKey])
+		default:
+			x.result.Warnings = api.warningsOf(v, x.Resource())
+		}
+		x.result.Warnings = append(x.result.Warnings, ofVersions(x.Resource())...)
+		if x.rollsOut && v.WrittenAt(x.Ref) == 0 {
+			x.result.Warnings = append(x.result.Warnings, firstRolloutWarning)
+		}
+	}
+	return nil
+}
+
+// overlapsOf returns the overlaps of one route. Only a redirect needs the routes of other hosts.
+func overlapsOf(v *registry.View, m *pb.Route) ir.Overlaps {
+	in := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
+	if m.GetRedirect() != nil {
+		return ir.OverlapsOf([]*pb.Route{m}, routesOf(v, in))
+	}
+	return ir.OverlapsOf([]*pb.Route{m}, v.RoutesOnHosts(in, m.GetHosts()))
+}

@@ -1,0 +1,43 @@
+package native
+
+import (
+	"context"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+// Schedules runs backup schedules. Package region/schedule implements it.
+type Schedules interface {
+	Status(ctx context.Context) (*pb.ListScheduleStatusResponse, error)
+	// Probe reports why this node cannot use the folder or bucket of a schedule.
+	Probe(ctx context.Context, s *pb.BackupSchedule) error
+}
+
+type backupService struct {
+	pb.UnimplementedBackupServiceServer
+	api *API
+}
+
+func (b backupService) ListScheduleStatus(ctx context.Context, _ *pb.ListScheduleStatusRequest) (*pb.ListScheduleStatusResponse, error) {
+	if b.api.cfg.Schedules == nil {
+		return &pb.ListScheduleStatusResponse{}, nil
+	}
+	return b.api.cfg.Schedules.Status(ctx)
+}
+
+// scheduleWarnings tells whoever wrote a schedule that it will fail. It is stored anyway, since the storage may only be away for now.
+func (api *API) scheduleWarnings(ctx context.Context, schedule *pb.BackupSchedule) []string {
+	if schedule == nil || api.cfg.Schedules == nil {
+		return nil
+	}
+	if err := api.cfg.Schedules.Probe(ctx, schedule); err != nil {
+		return []string{"node " + api.cfg.Node + " cannot currently create these backups: " + whyFailed(err)}
+	}
+	return nil
+}
+
+// NoteBackup records a scheduled full backup as the node's last backup, in its status and metrics.
+func (api *API) NoteBackup(at time.Time, size uint64, took time.Duration) {
+	api.backups.note(context.Background(), nil, at, size, took)
+}

@@ -1,0 +1,98 @@
+package native
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+	"supercluster/registry/access"
+)
+
+const (
+	// consumersPerMessage keeps a message below 2 MiB: a consumer has at most 4 KiB.
+	consumersPerMessage = 500
+	// followLeaderless is how long a node without a leader keeps its followers. Other nodes may know of revoked keys by then.
+	followLeaderless = 5 * time.Second
+)
+
+// consumerService feeds `supercluster auth`.
+type consumerService struct {
+	pb.UnimplementedConsumerServiceServer
+	api *API
+}
+
+func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream grpc.ServerStreamingServer[pb.FollowConsumersResponse]) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := core.UntilStop(stream.Context(), c.api.cfg.Stopping, nil)
+	defer cancel()
+	if req.GetResume() {
+		if err := c.api.core.Reads.CatchUp(ctx); err != nil {
+			return err
+		}
+	}
+	running.Go(func() { c.awaitLeaderless(ctx); cancel() })
+	who := core.CallFrom(ctx).Principal
+	if err := c.api.cfg.Views.Follow(ctx, func(v *registry.View, changes registry.Changes) error {
+		replace := changes.All
+		list := slices.DeleteFunc(consumersIn(v, changes), func(m *pb.Consumer) bool {
+			return !access.Decide(who, core.On(access.VerbDiscover, access.KindConsumer, m.GetTenant(), m.GetNamespace(), m.GetName())).Allow
+		})
+		for replace || len(list) > 0 {
+			n := min(len(list), consumersPerMessage)
+			if err := stream.Send(&pb.FollowConsumersResponse{Replace: replace, Consumers: list[:n], More: n < len(list)}); err != nil {
+				return err
+			}
+			replace, list = false, list[n:]
+		}
+		return nil
+	}); err != nil || stream.Context().Err() != nil {
+		return err
+	}
+	return fault.New(fault.Unavailable, "this node is stopping or has no leader").WithHint("connect to another node")
+}
+
+// awaitLeaderless returns when ctx ends or the node has had no leader for followLeaderless.
+func (c consumerService) awaitLeaderless(ctx context.Context) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			if c.api.cfg.Region.Leaderless() >= followLeaderless {
+				return
+			}
+		}
+	}
+}
+
+// consumersIn lists all consumers of a view, or those that changed. A deleted one has only its names.
+func consumersIn(v *registry.View, changes registry.Changes) (list []*pb.Consumer) {
+	if changes.All {
+		for t := range v.Tenants() {
+			for ns := range v.Namespaces(t.GetName()) {
+				for c := range v.Consumers(registry.NamespaceOf(t.GetName(), ns.GetName())) {
+					list = append(list, c.Message)
+				}
+			}
+		}
+		return list
+	}
+	for k := range changes.Consumers {
+		if c, ok := v.Consumer(k); ok {
+			list = append(list, c.Message)
+		} else {
+			list = append(list, &pb.Consumer{Tenant: k.Tenant, Namespace: k.Namespace, Name: k.Name})
+		}
+	}
+	return list
+}

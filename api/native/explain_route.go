@@ -1,0 +1,129 @@
+package native
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/xds/ir"
+)
+
+// maxOthers bounds the routes that an answer shows beside the one that counts.
+const maxOthers = 20
+
+// ExplainRoute shows what proxies do with a request.
+func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteRequest) (*pb.ExplainRouteResponse, error) {
+	path := cmp.Or(req.GetPath(), "/")
+	if !strings.HasPrefix(path, "/") {
+		return nil, fault.Field("path", "%q must start with `/`", path).WithHint("specify the host in `host`")
+	}
+	if err := mayExplain(ctx, registry.NamespaceOf(req.GetTenant(), req.GetNamespace())); err != nil {
+		return nil, err
+	}
+	v, header, err := r.api.core.Reads.View(ctx, req.GetRead())
+	if err != nil {
+		return nil, err
+	}
+	ns, err := v.Resolve("", req.GetTenant(), req.GetNamespace())
+	if err != nil {
+		return nil, err
+	}
+	by, err := gatewayOf(v.View, ns, req.GetGateway())
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.ExplainRouteResponse{Header: header}
+	if len(by) == 0 {
+		resp.Warnings = v.NotServed(ns, []string{ir.PlainHost(req.GetHost())})
+	} else if owner, _ := v.OwnersOf(registry.GatewayKey{NamespaceKey: ns, Name: req.GetGateway()}).Of(ir.PlainHost(req.GetHost())); owner != ns {
+		if owner.Tenant == "" {
+			resp.Warnings = []string{"the host belongs to another tenant, and a gateway serves other tenants only in the region where it was written"}
+			return resp, nil
+		}
+		if err := mayExplain(ctx, owner); err != nil {
+			return nil, err
+		}
+		ns, resp.Tenant, resp.Namespace = owner, owner.Tenant, owner.Namespace
+	}
+	q := ir.Request{Host: req.GetHost(), Method: strings.ToUpper(cmp.Or(req.GetMethod(), "GET")), Path: path, Headers: req.GetHeaders()}
+	resp.Warnings = append(resp.Warnings, ir.PathWarnings(v.View, ns, q, routesOf(v.View, ns))...)
+	for n, m := range ir.Matching(q, routesOf(v.View, ns)) {
+		rv, _ := v.Route(ns.Tenant, ns.Namespace, m.Name)
+		out := &pb.MatchingRoute{Host: m.Host, Matches: ir.Matches(m.Rule), GoesTo: ir.GoesTo(m.Rule), Record: &pb.ExplainedRecord{
+			Kind: "route", Name: m.Name, Source: v.Placed(rv.Origin, rv.ModifyRevision),
+		}}
+		switch {
+		case n == 0:
+			resp.Route, resp.Result = out, m.Result(q)
+			resp.Settings = settings(v.View, ir.TargetsOf(ns, m.Rule, by...), m.Rule, out.GetRecord(), v.Placed)
+			resp.Warnings = append(resp.Warnings, ir.OverlapsOf([]*pb.Route{m.Rule}, routesOf(v.View, ns)).Warnings(m.Rule, targetsIn(v.View, ns))...)
+			resp.Warnings = append(resp.Warnings, rolloutWarnings(v.View, ir.TargetsOf(ns, m.Rule, by...))...)
+		case n <= maxOthers:
+			resp.Others = append(resp.Others, out)
+		}
+	}
+	if resp.GetRoute() == nil {
+		resp.Settings = unmatchedSettings(v.View, ns, by, v.Placed)
+	}
+	return resp, nil
+}
+
+// unmatchedSettings lists the settings that apply to the 404 response for a request without a route.
+func unmatchedSettings(v *registry.View, ns registry.NamespaceKey, by []registry.TargetKey, source func(*record.Origin, uint64) *pb.Source) []*pb.ExplainedSetting {
+	return slices.DeleteFunc(settings(v, ir.TargetsOf(ns, nil, by...), nil, nil, source), func(s *pb.ExplainedSetting) bool {
+		field := s.GetField()
+		return field != "lua" && !strings.HasPrefix(field, "response.headers.") && !strings.HasPrefix(field, "cors.")
+	})
+}
+
+// mayExplain decides whether the caller may read what says how requests to a namespace go.
+func mayExplain(ctx context.Context, in registry.NamespaceKey) error {
+	for _, kind := range append(registry.TrafficKinds(), record.KindRoute, record.KindGateway) {
+		if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, kind, in.Tenant, in.Namespace, "")); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// gatewayOf returns what the policies for a gateway are for; without a name nothing.
+func gatewayOf(v *registry.View, ns registry.NamespaceKey, name string) ([]registry.TargetKey, error) {
+	if name == "" {
+		return nil, nil
+	}
+	if _, ok := v.Gateway(registry.GatewayKey{NamespaceKey: ns, Name: name}); !ok {
+		err := fault.New(fault.NotFound, "namespace %q has no gateway %q", ns.Namespace, name)
+		err.Field = "gateway"
+		return nil, err
+	}
+	return []registry.TargetKey{ns.Target(pb.TargetKind_TARGET_KIND_GATEWAY, name)}, nil
+}
+
+// settings lists what policies for some targets, and the route itself, say of its requests.
+func settings(v *registry.View, targets []registry.TargetKey, r *pb.Route, is *pb.ExplainedRecord, source func(*record.Origin, uint64) *pb.Source) []*pb.ExplainedSetting {
+	var all []*pb.ExplainedSetting
+	locked := false
+	for _, s := range ir.Settings(v, time.Now(), targets) {
+		locked = locked || ir.TimeoutsLocked(s.By.Policy)
+		all = append(all, &pb.ExplainedSetting{
+			Field: s.Field, Value: s.Value, Target: s.By.Target.String(),
+			Policy: &pb.ExplainedRecord{Kind: s.By.Kind.Name(), Name: s.By.Policy.GetName(), Source: source(s.By.Origin, s.By.ModifyRevision)},
+		})
+	}
+	if locked {
+		return all
+	}
+	for _, s := range ir.OwnSettings(r) {
+		all = slices.DeleteFunc(all, func(other *pb.ExplainedSetting) bool { return other.GetField() == s.Field })
+		all = append(all, &pb.ExplainedSetting{Field: s.Field, Value: s.Value, Target: "route " + r.GetName(), Policy: is})
+	}
+	return all
+}

@@ -1,0 +1,61 @@
+package native
+
+import (
+	"context"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/access"
+	"supercluster/registry/plan"
+)
+
+// Lookup shows the plan that xDS and DNS follow too.
+func (r registryService) Lookup(ctx context.Context, req *pb.LookupRequest) (*pb.LookupResponse, error) {
+	if err := core.CallFrom(ctx).Decide(core.On(access.VerbDiscover, access.KindService, req.GetTenant(), req.GetNamespace(), req.GetService())); err != nil {
+		return nil, err
+	}
+	p, err := r.api.core.Reads.Plan(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	checks := core.On(access.VerbGet, access.KindInstance, req.GetTenant(), req.GetNamespace(), req.GetService())
+	if !access.Decide(core.CallFrom(ctx).Principal, checks).Allow {
+		for i := range p.Plan.Excluded {
+			p.Plan.Excluded[i].Output = ""
+		}
+	}
+	return planAnswer(p.Reading, p.Plan, p.Header), p.Bounded()
+}
+
+func endpointAnswer(v *core.Reading, e *plan.Endpoint, priority uint32) *pb.Endpoint {
+	return &pb.Endpoint{
+		Instance: e.Instance, Address: e.Addr.Addr().String(), Port: uint32(e.Addr.Port()), Weight: e.Weight,
+		Health: e.Health, Draining: e.Draining, Region: e.Region, Zone: e.Zone, Priority: priority,
+		Source: v.Source(e.Scope, e.Region, e.Revision, e.Incarnation),
+	}
+}
+
+// drainsReason is why a draining instance is left out.
+const drainsReason = "draining: it finishes requests in flight and receives no new requests"
+
+func planAnswer(v *core.Reading, p plan.Plan, header *pb.ReadHeader) *pb.LookupResponse {
+	resp := &pb.LookupResponse{Header: header, Rule: p.Rule, Protocol: p.Protocol, LastKnown: p.LastKnown()}
+	for _, tier := range p.Tiers {
+		for _, locality := range tier.Localities {
+			for i := range locality.Endpoints {
+				resp.Endpoints = append(resp.Endpoints, endpointAnswer(v, &locality.Endpoints[i], tier.Priority))
+			}
+		}
+	}
+	for i := range p.Draining {
+		resp.Excluded = append(resp.Excluded, &pb.ExcludedEndpoint{
+			Endpoint: endpointAnswer(v, &p.Draining[i], 0), Reason: drainsReason,
+		})
+	}
+	for i := range p.Excluded {
+		resp.Excluded = append(resp.Excluded, &pb.ExcludedEndpoint{
+			Endpoint: endpointAnswer(v, &p.Excluded[i].Endpoint, 0), Reason: p.Excluded[i].Text(),
+		})
+	}
+	return resp
+}

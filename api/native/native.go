@@ -1,0 +1,69 @@
+package native
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/adoption"
+	"supercluster/internal/fault"
+	"supercluster/secrets/envelope"
+)
+
+// Config holds the dependencies of the native API. Core, Region, Views, Log and Meter are required.
+type Config struct {
+	Core   *core.Core
+	Region Region
+	Views  Views
+
+	Members    Members           // nil if the membership cannot change
+	Proxies    Proxies           // nil if this node serves no xDS clients
+	Rollouts   Rollouts          // required once a rollout exists
+	Schedules  Schedules         // nil if no backup schedules run
+	Federation Federation        // nil if the region has no identity
+	Adopter    *adoption.Adopter // set together with Federation
+
+	// RegionName, Node, Version, Dev and TLS describe this node in responses.
+	RegionName string
+	Node       string
+	Version    string
+	Dev        bool
+	TLS        bool
+	// Certificates lists the certificates that an operator must renew. It may be nil.
+	Certificates func() []*pb.Certificate
+	// Secrets is the key that encrypts private keys, or nil if the node has none.
+	Secrets *envelope.Key
+
+	// SendTimeout limits how long a client may take to read one message of a backup.
+	SendTimeout time.Duration
+	// BackupTimeout limits how long a client may take to read a whole backup.
+	BackupTimeout time.Duration
+	// Stopping is closed when the node starts to shut down, which ends all streams.
+	Stopping <-chan struct{}
+
+	Log   *slog.Logger
+	Meter metric.Meter
+}
+
+// API holds the state that the native services share.
+type API struct {
+	cfg      Config
+	core     *core.Core
+	backups  *backupMetrics
+	findings findings
+	started  time.Time
+	whole    sync.Mutex // held while a backup or a state hash reads the whole state
+}
+
+// New returns the native API of a node.
+func New(cfg Config) (*API, error) {
+	backups, err := newBackupMetrics(cfg.Meter)
+	if err != nil {
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
+	}
+	return &API{cfg: cfg, core: cfg.Core, backups: backups, started: time.Now()}, nil
+}

@@ -1,0 +1,81 @@
+package native
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/noderpc"
+	"supercluster/registry"
+	"supercluster/xds/resources"
+)
+
+// outdatedQuestion asks another node only for the Envoys that are older than the newest supported
+// version. Nodes that do not know it answer with all proxies, which then have no version.
+const outdatedQuestion = "outdated"
+
+// outdatedProxies returns the namespaces and versions of this node's older Envoys.
+func (api *API) outdatedProxies() []*pb.Proxy {
+	lister, ok := api.cfg.Proxies.(interface{ OutdatedProxies() []*pb.Proxy })
+	if !ok {
+		return nil
+	}
+	return lister.OutdatedProxies()
+}
+
+// versionWarner returns a function that says which features of a policy the connected Envoys of the
+// region lack. The nodes are asked at most once.
+func (api *API) versionWarner(ctx context.Context, v *registry.View) func(written *pb.Resource) []string {
+	outdated := sync.OnceValue(func() []*pb.Proxy {
+		all := api.outdatedProxies()
+		api.askPeers(ctx, noderpc.Proxies, []byte(outdatedQuestion), func(_ string, answer []byte) error {
+			var list pb.ListProxiesResponse
+			err := proto.Unmarshal(answer, &list)
+			all = append(all, list.GetProxies()...)
+			return err
+		})
+		return all
+	})
+	return func(written *pb.Resource) []string {
+		record, ok := registry.ResourceRecord(written).(interface {
+			proto.Message
+			GetTenant() string
+		})
+		if used := resources.FeaturesOf(record); ok && used != 0 {
+			return versionWarnings(v, registry.NamespaceOf(record.GetTenant(), "").Tenant, used, outdated())
+		}
+		return nil
+	}
+}
+
+func versionWarnings(v *registry.View, tenant string, used resources.Features, proxies []*pb.Proxy) (all []string) {
+	var lacking resources.Features
+	var versions []string
+	for _, p := range proxies {
+		if f := used & resources.DialectOf(p.GetVersion()).Lacks(); f != 0 && mayConcern(v, tenant, p) {
+			lacking, versions = lacking|f, append(versions, p.GetVersion())
+		}
+	}
+	slices.Sort(versions)
+	for text := range lacking.Requirements() {
+		all = append(all, fmt.Sprintf("%s (connected: Envoy %s)", text, strings.Join(slices.Compact(versions), ", ")))
+	}
+	return all
+}
+
+// mayConcern reports whether a proxy is of a tenant, or may be a gateway that serves it.
+// Routes of any namespace of a tenant can lead to what a policy protects.
+func mayConcern(v *registry.View, tenant string, p *pb.Proxy) bool {
+	in := registry.NamespaceOf(p.GetTenant(), p.GetNamespace())
+	for g := range v.Gateways(in.Tenant, in.Namespace) {
+		if slices.ContainsFunc(registry.ServedNamespaces(in, g.Message), func(k registry.NamespaceKey) bool { return k.Tenant == tenant }) {
+			return true
+		}
+	}
+	return in.Tenant == tenant
+}

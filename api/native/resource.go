@@ -1,0 +1,203 @@
+package native
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+)
+
+// resourceService has one way to every kind that the table of kinds lets users write. The calls of single kinds are thin forms of it.
+type resourceService struct {
+	pb.UnimplementedResourceServiceServer
+	api *API
+}
+
+// refTo names what a request is about.
+func refTo(kind, tenant, namespace, name string) (registry.Ref, error) {
+	k, err := registry.ResourceKind(kind)
+	return registry.RefTo(k, tenant, namespace, name), err
+}
+
+func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceRequest) (*pb.PutResourceResponse, error) {
+	ref, err := registry.ResourceRef(req.GetResource())
+	if err != nil {
+		return nil, err
+	}
+	cond := registry.Condition{ExpectRevision: req.GetExpectRevision(), CreateOnly: req.GetCreateOnly(), AtOnce: req.GetAtOnce()}
+	dropped := r.api.droppedFormat(ctx, ref, req.GetResource().GetConfig().GetFormat())
+	header, answer, err := r.put(ctx, ref, req.GetResource(), cond, req.GetOptions(), req.GetForce())
+	if err != nil {
+		return nil, err
+	}
+	v := r.api.cfg.Views.View()
+	resp := &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: append(dropped, r.api.warningsOf(v, answer)...)}
+	resp.Warnings = append(resp.Warnings, r.api.scheduleWarnings(ctx, answer.GetBackupSchedule())...)
+	resp.Warnings = append(resp.Warnings, r.api.versionWarner(ctx, v)(answer)...)
+	resp.RollingOut = !cond.AtOnce && registry.WantsRollout(answer) && registry.ResourceRecord(answer).GetMeta() == nil // it is not stored yet
+	if resp.GetRollingOut() && v.WrittenAt(ref) == 0 {
+		resp.Warnings = append(resp.Warnings, firstRolloutWarning)
+	}
+	return resp, nil
+}
+
+// put writes a resource and gives it as it is stored; a config entry without its value.
+func (r resourceService) put(
+	ctx context.Context, ref registry.Ref, in *pb.Resource, cond registry.Condition, o *pb.WriteOptions, force bool,
+) (*pb.WriteHeader, *pb.Resource, error) {
+	c := core.CallFrom(ctx).Caller
+	in, err := r.api.placing(ctx, ref, in, force)
+	if err != nil {
+		return nil, nil, err
+	}
+	done, err := r.api.core.Writes.Resource(ctx, c, ref, in, cond, o)
+	if err != nil {
+		return nil, nil, notFederated(err, ref)
+	}
+	header := core.WriteHeader(done.Result)
+	r.api.core.Writes.Stamp(header, ref.Kind)
+	if registry.RollsOut(done.Op) {
+		return header, registry.ResourceOf(ref.Kind, done.Message), nil
+	}
+	v := r.api.core.Reads.Written()
+	rec, _, err := r.api.core.Records.Get(ctx, ref, done.Result.Revision, record.LevelLocal)
+	if err != nil {
+		// It is written, and what it was then is gone: a retry of a write from long ago, or a compaction.
+		return header, registry.ResourceOf(ref.Kind, done.Message), nil
+	}
+	answer, err := r.answer(v, ref, &rec)
+	if c := answer.GetConfig(); c != nil {
+		c.Value = nil
+	}
+	return header, answer, err
+}
+
+func (r resourceService) answer(v *core.Reading, ref registry.Ref, rec *record.Record) (*pb.Resource, error) {
+	return registry.ResourceAnswer(v.View, ref.NamespaceKey, v.Placed(&rec.Origin, rec.ModifyRevision), rec)
+}
+
+func (r resourceService) GetResource(ctx context.Context, req *pb.GetResourceRequest) (*pb.GetResourceResponse, error) {
+	ref, err := refTo(req.GetKind(), req.GetTenant(), req.GetNamespace(), req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	v, header, rec, err := r.api.core.Records.Read(ctx, core.CallFrom(ctx).Caller, ref, req.GetRevision(), req.GetRead())
+	if err != nil {
+		return nil, err
+	}
+	answer, err := r.answer(v, ref, &rec)
+	return &pb.GetResourceResponse{Header: header, Resource: answer}, err
+}
+
+func (r resourceService) ListResources(ctx context.Context, req *pb.ListResourcesRequest) (*pb.ListResourcesResponse, error) {
+	ref, err := refTo(req.GetKind(), req.GetTenant(), req.GetNamespace(), req.GetPrefix())
+	if err != nil {
+		return nil, err
+	}
+	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "resources", ref.Kind.Name(), ref.Tenant, ref.Namespace, ref.Name)
+	if err != nil {
+		return nil, err
+	}
+	v, header, res, err := r.api.core.Records.List(ctx, core.CallFrom(ctx).Caller, p.listing(ref), req.GetRead())
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.ListResourcesResponse{Header: header, NextPageToken: p.after(header, &res)}
+	for i := range res.Records {
+		answer, err := r.answer(v, ref, &res.Records[i])
+		if err != nil {
+			return nil, err
+		}
+		resp.Resources = append(resp.Resources, answer)
+	}
+	return resp, nil
+}
+
+func (r resourceService) DeleteResource(ctx context.Context, req *pb.DeleteResourceRequest) (*pb.DeleteResourceResponse, error) {
+	ref, err := refTo(req.GetKind(), req.GetTenant(), req.GetNamespace(), req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	header, err := r.delete(ctx, ref, req.GetExpectRevision(), req.GetOptions(), req.GetForce())
+	if err != nil {
+		return nil, err
+	}
+	return &pb.DeleteResourceResponse{Header: header, Warnings: r.api.leftBehind(ref)}, nil
+}
+
+func (r resourceService) delete(ctx context.Context, ref registry.Ref, expect uint64, o *pb.WriteOptions, force bool) (*pb.WriteHeader, error) {
+	c := core.CallFrom(ctx).Caller
+	if _, err := r.api.placing(ctx, ref, nil, force); err != nil {
+		return nil, err
+	}
+	res, err := r.api.core.Writes.Delete(ctx, c, ref, expect, o)
+	if err != nil {
+		return nil, notFederated(err, ref)
+	}
+	header := core.WriteHeader(res)
+	r.api.core.Writes.Stamp(header, ref.Kind)
+	return header, nil
+}
+
+func (r resourceService) ListResourceHistory(ctx context.Context, req *pb.ListResourceHistoryRequest) (*pb.ListResourceHistoryResponse, error) {
+	ref, err := refTo(req.GetKind(), req.GetTenant(), req.GetNamespace(), req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	h, err := r.api.history(ctx, ref, req)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.ListResourceHistoryResponse{Header: h.header}
+	left := maxAnswer
+	for i := range h.versions {
+		answer, err := r.answer(h.reading, ref, &h.versions[i])
+		if err != nil {
+			return nil, err
+		}
+		left -= proto.Size(answer)
+		if resp.NextPageToken = h.endsBefore(i, left); resp.GetNextPageToken() != "" {
+			break
+		}
+		if left < 0 {
+			return nil, fault.New(fault.TooLarge, "the combined size of the versions of %s exceeds %s", ref, fault.Size(maxAnswer)).
+				WithHint("use page_size to paginate, or limit to request fewer versions")
+		}
+		resp.Versions = append(resp.Versions, &pb.ResourceVersion{Resource: answer, Deleted: h.versions[i].Deleted})
+	}
+	return resp, nil
+}
+
+func (r resourceService) RollbackResource(ctx context.Context, req *pb.RollbackResourceRequest) (*pb.RollbackResourceResponse, error) {
+	ref, err := refTo(req.GetKind(), req.GetTenant(), req.GetNamespace(), req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	in, err := r.version(ctx, ref, req.GetToRevision())
+	if err != nil {
+		return nil, err
+	}
+	header, answer, err := r.put(ctx, ref, in, registry.Condition{ExpectRevision: req.GetExpectRevision(), AtOnce: true}, req.GetOptions(), req.GetForce())
+	if err != nil {
+		return nil, err
+	}
+	return &pb.RollbackResourceResponse{Header: header, Resource: answer, Warnings: r.api.warningsOf(r.api.cfg.Views.View(), answer)}, nil
+}
+
+// version gives a kept version of a record as it was written, to whoever may write that again.
+func (r resourceService) version(ctx context.Context, ref registry.Ref, revision uint64) (*pb.Resource, error) {
+	if err := core.CallFrom(ctx).Decide(core.About(access.VerbPut, ref)); err != nil {
+		return nil, err
+	}
+	old, err := r.api.core.Records.Listed(ctx, ref, revision)
+	if err != nil {
+		return nil, err
+	}
+	return registry.ResourceAnswer(nil, ref.NamespaceKey, nil, &old)
+}

@@ -1,0 +1,137 @@
+package native
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/xds/ir"
+)
+
+// Rollouts reports the status of rollouts. Package xds/rollouts implements it.
+type Rollouts interface {
+	Status(ctx context.Context, r *registry.RolloutView) *pb.RolloutStatus
+}
+
+// rolloutService shows and controls rollouts. The rights to one are those to its policy.
+type rolloutService struct {
+	pb.UnimplementedRolloutServiceServer
+	api *API
+}
+
+// rolloutKinds lists the kinds of traffic policies, or the one of them that is named. The name of a policy needs a kind.
+func rolloutKinds(kind, name string) ([]record.Kind, error) {
+	all := registry.TrafficKinds()
+	if kind == "" && name == "" {
+		return all, nil
+	}
+	if k, err := registry.ResourceKind(kind); err == nil && slices.Contains(all, k) {
+		return []record.Kind{k}, nil
+	}
+	var names []string
+	for _, k := range all {
+		names = append(names, k.Name())
+	}
+	return nil, fault.Field("kind", "%q is not a traffic policy kind", kind).WithHint("use %s", strings.Join(names, ", "))
+}
+
+func (x rolloutService) ListRollouts(ctx context.Context, req *pb.ListRolloutsRequest) (*pb.ListRolloutsResponse, error) {
+	kinds, err := rolloutKinds(req.GetKind(), req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	if err := mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace()); err != nil {
+		return nil, err
+	}
+	page, err := pageOf(req.GetPageSize(), req.GetPageToken(), "rollouts", req.GetTenant(), req.GetNamespace(), req.GetKind(), req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	proxyService{api: x.api}.catchUp(ctx)
+	v, header, err := x.api.core.Reads.View(ctx, &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL})
+	if err != nil {
+		return nil, err
+	}
+	ns, err := v.Resolve("", req.GetTenant(), req.GetNamespace())
+	if err != nil {
+		return nil, err
+	}
+	all := slices.DeleteFunc(slices.Collect(v.Rollouts(ns)), func(r *registry.RolloutView) bool {
+		return !slices.Contains(kinds, r.Policy().Kind) || req.GetName() != "" && r.Policy().Name != req.GetName()
+	})
+	if named := registry.RefTo(kinds[0], ns.Tenant, ns.Namespace, req.GetName()); named.Name != "" && len(all) == 0 && v.WrittenAt(named) == 0 {
+		return nil, named.Missing(0)
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	resp := &pb.ListRolloutsResponse{Header: header}
+	order := func(r *registry.RolloutView) string { return statusOrder(registry.ProxyRecord{Ref: r.Policy()}) }
+	resp.Rollouts, resp.NextPageToken = collect(page, 0, slices.Values(all), order, func(r *registry.RolloutView) *pb.RolloutStatus {
+		return x.api.cfg.Rollouts.Status(ctx, r)
+	})
+	if req.GetName() != "" && len(resp.GetRollouts()) > 0 {
+		resp.Rollouts[0].Candidate, err = registry.CandidateAnswer(v.View, all[0])
+	}
+	return resp, err
+}
+
+func (x rolloutService) ControlRollout(ctx context.Context, req *pb.ControlRolloutRequest) (*pb.ControlRolloutResponse, error) {
+	kinds, err := rolloutKinds(req.GetKind(), req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	c, ref := core.CallFrom(ctx).Caller, registry.RefTo(kinds[0], req.GetTenant(), req.GetNamespace(), req.GetName())
+	if err := c.Decide(core.About(access.VerbPut, ref)); err != nil {
+		return nil, err
+	}
+	if err := x.api.core.Reads.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	with := x.api.core.Writes.Of(ctx, c, req.GetOptions())
+	res, err := x.api.core.Writes.Rewrite(ctx, func(v *registry.View) (record.Op, error) {
+		return registry.ControlRolloutOp(v, ref, req.GetAction(), with)
+	})
+	if err != nil {
+		return nil, err
+	}
+	header := core.WriteHeader(res)
+	x.api.core.Writes.Stamp(header, ref.Kind)
+	return &pb.ControlRolloutResponse{Header: header}, nil
+}
+
+// withCandidates adds the policies of some kinds that exist only as candidates to the records of a namespace.
+func withCandidates(v *registry.View, in registry.NamespaceKey, kinds []record.Kind, all []registry.ProxyRecord) []registry.ProxyRecord {
+	for r := range v.Rollouts(in) {
+		if of := r.Policy(); !r.Promoted() && slices.Contains(kinds, of.Kind) && v.WrittenAt(of) == 0 {
+			x := registry.ProxyRecord{Ref: of, Message: r.Candidate.Policy}
+			at, _ := slices.BinarySearchFunc(all, x, func(a, b registry.ProxyRecord) int { return strings.Compare(statusOrder(a), statusOrder(b)) })
+			all = slices.Insert(all, at, x)
+		}
+	}
+	return all
+}
+
+// rolloutWarnings says how canaries treat the requests to some targets otherwise than the stable versions say.
+func rolloutWarnings(v *registry.View, targets []registry.TargetKey) (all []string) {
+	for _, r := range v.RunningRollouts() {
+		if !slices.Contains(targets, r.Candidate.Target) {
+			continue
+		}
+		var says []string
+		for _, s := range ir.Settings(v.WithCandidates(r), time.Now(), targets) {
+			if s.By == r.Candidate {
+				says = append(says, s.Field+": "+s.Value)
+			}
+		}
+		all = append(all, fmt.Sprintf("%s is rolling out, and %s; that version sets {%s}", r.Policy(), r.Summary(), strings.Join(says, "; ")))
+	}
+	return all
+}

@@ -1,0 +1,213 @@
+package native
+
+import (
+	"log/slog"
+	"slices"
+
+	"google.golang.org/grpc"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/rpc"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+)
+
+// Services returns the services of the native API.
+func (api *API) Services() []rpc.Service {
+	all := make([]rpc.Service, len(services))
+	for i, d := range services {
+		all[i] = rpc.Service{Desc: d.desc, Impl: d.impl(api), HTTP: d.http, Methods: slices.Clone(d.methods)}
+	}
+	return all
+}
+
+// services is the only list of the native services. The gRPC server, the HTTP gateway, request
+// validation, metrics and authorization are all derived from it. Each RPC needs a row, which is
+// checked before the request is decoded. Its handler authorizes again for the specific resource.
+var services = []struct {
+	desc    *grpc.ServiceDesc
+	impl    func(*API) any
+	http    rpc.Routes
+	methods []rpc.Method
+}{
+	{
+		desc: &pb.TenantService_ServiceDesc,
+		impl: func(api *API) any { return tenantService{api: api} },
+		http: rpc.Gateway(pb.RegisterTenantServiceHandlerClient, pb.NewTenantServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("CreateTenant", access.VerbCreate, access.KindTenant, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListTenants", access.VerbList, access.KindTenant, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("DeleteTenant", access.VerbDelete, access.KindTenant, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("CreateNamespace", access.VerbCreate, access.KindNamespace, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListNamespaces", access.VerbList, access.KindNamespace, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("DeleteNamespace", access.VerbDelete, access.KindNamespace, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		},
+	},
+	{
+		desc: &pb.RegistryService_ServiceDesc,
+		impl: func(api *API) any { return registryService{api: api} },
+		http: rpc.Gateway(pb.RegisterRegistryServiceHandlerClient, pb.NewRegistryServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("RegisterInstance", access.VerbPut, access.KindInstance, core.ClassWrite, rpc.Medium, slog.LevelInfo),
+			rpc.Row("DeregisterInstance", access.VerbDelete, access.KindInstance, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("Heartbeat", access.VerbHeartbeat, access.KindInstance, core.ClassRead, rpc.Batch, slog.LevelDebug),
+			rpc.Row("PutService", access.VerbPut, access.KindService, core.ClassWrite, rpc.Medium, slog.LevelInfo),
+			rpc.Row("GetService", access.VerbGet, access.KindService, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListServices", access.VerbList, access.KindService, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("DeleteService", access.VerbDelete, access.KindService, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListInstances", access.VerbList, access.KindInstance, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("PutRoute", access.VerbPut, access.KindRoute, core.ClassWrite, rpc.Medium, slog.LevelInfo),
+			rpc.Row("GetRoute", access.VerbGet, access.KindRoute, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListRoutes", access.VerbList, access.KindRoute, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("DeleteRoute", access.VerbDelete, access.KindRoute, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("Lookup", access.VerbDiscover, access.KindService, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("Explain", access.VerbGet, access.KindService, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ExplainRoute", access.VerbList, access.KindRoute, core.ClassRead, rpc.Medium, slog.LevelDebug),
+		},
+	},
+	{
+		desc: &pb.ConfigService_ServiceDesc,
+		impl: func(api *API) any { return configService{api: api} },
+		http: rpc.Gateway(pb.RegisterConfigServiceHandlerClient, pb.NewConfigServiceClient),
+		// Config writes are frequent, so they are logged at debug level. The history of an entry is its audit trail.
+		methods: []rpc.Method{
+			rpc.Row("PutConfig", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.OneValue, slog.LevelDebug),
+			rpc.Row("GetConfig", access.VerbGet, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListConfigs", access.VerbList, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("DeleteConfig", access.VerbDelete, access.KindConfig, core.ClassWrite, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListConfigHistory", access.VerbList, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("RollbackConfig", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("Txn", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.LogEntry, slog.LevelDebug),
+		},
+	},
+	{
+		desc: &pb.ResourceService_ServiceDesc,
+		impl: func(api *API) any { return resourceService{api: api} },
+		http: rpc.Gateway(pb.RegisterResourceServiceHandlerClient, pb.NewResourceServiceClient),
+		// The kind depends on the request. The rows use the most restricted kind, and the handlers
+		// authorize the actual kind.
+		methods: []rpc.Method{
+			rpc.Row("PutResource", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.OneValue, slog.LevelDebug),
+			rpc.Row("CheckResources", access.VerbGet, access.KindConfig, core.ClassRead, rpc.Batch, slog.LevelDebug),
+			rpc.Row("ApplyResources", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.LogEntry, slog.LevelInfo),
+			rpc.Row("GetResource", access.VerbGet, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListResources", access.VerbList, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("DeleteResource", access.VerbDelete, access.KindConfig, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListResourceHistory", access.VerbList, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("RollbackResource", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("WatchResources", access.VerbWatch, access.KindConfig, core.ClassOpen, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
+		desc: &pb.ConsumerService_ServiceDesc,
+		impl: func(api *API) any { return consumerService{api: api} },
+		methods: []rpc.Method{
+			rpc.Row("FollowConsumers", access.VerbDiscover, access.KindConsumer, core.ClassOpen, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
+		desc: &pb.BackupService_ServiceDesc,
+		impl: func(api *API) any { return backupService{api: api} },
+		http: rpc.Gateway(pb.RegisterBackupServiceHandlerClient, pb.NewBackupServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("ListScheduleStatus", access.VerbGet, access.KindCluster, core.ClassRead, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
+		desc: &pb.WatchService_ServiceDesc,
+		impl: func(api *API) any { return watchService{api: api} },
+		methods: []rpc.Method{
+			rpc.Row("Watch", access.VerbWatch, access.KindEvents, core.ClassOpen, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
+		desc: &pb.MemberService_ServiceDesc,
+		impl: func(api *API) any { return memberService{api: api} },
+		http: rpc.Gateway(pb.RegisterMemberServiceHandlerClient, pb.NewMemberServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("AddMember", access.VerbAdmin, access.KindCluster, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("PromoteMember", access.VerbAdmin, access.KindCluster, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("RemoveMember", access.VerbAdmin, access.KindCluster, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("FinishUpgrade", access.VerbAdmin, access.KindCluster, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		},
+	},
+	{
+		desc: &pb.ClusterService_ServiceDesc,
+		impl: func(api *API) any { return clusterService{api: api} },
+		http: rpc.Gateway(pb.RegisterClusterServiceHandlerClient, pb.NewClusterServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("GetStatus", access.VerbGet, access.KindCluster, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListMembers", access.VerbList, access.KindCluster, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("Compact", access.VerbAdmin, access.KindCluster, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("Backup", access.VerbAdmin, access.KindCluster, core.ClassOpen, rpc.Small, slog.LevelInfo),
+		},
+	},
+	{
+		desc: &pb.FederationService_ServiceDesc,
+		impl: func(api *API) any { return federationService{api: api} },
+		http: rpc.Gateway(pb.RegisterFederationServiceHandlerClient, pb.NewFederationServiceClient),
+		// Changes are logged with their principal. Requests are never logged, because an invitation is a secret.
+		methods: []rpc.Method{
+			rpc.Row("GetFederation", access.VerbGet, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
+			rpc.Row("ListLinks", access.VerbList, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
+			rpc.Row("ListChannels", access.VerbList, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
+			rpc.Row("PutChannel", access.VerbPut, access.KindFederation, core.ClassWrite, rpc.Medium, slog.LevelInfo),
+			rpc.Row("Verify", access.VerbGet, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
+			rpc.Row("PutImport", access.VerbPut, access.KindFederation, core.ClassWrite, rpc.Medium, slog.LevelInfo),
+			rpc.Row("ListQuarantine", access.VerbList, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("CreateInvitation", access.VerbCreate, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+			rpc.Row("AcceptInvitation", access.VerbCreate, access.KindRegion, core.ClassWrite, rpc.Medium, slog.LevelInfo).WithRelay(),
+			rpc.Row("ListPeers", access.VerbList, access.KindRegion, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
+			rpc.Row("RemovePeer", access.VerbDelete, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("SetRegionCost", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("RenameRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("Unfence", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("LinkTenant", access.VerbAdmin, access.KindTenant, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+			rpc.Row("PutPlacement", access.VerbPut, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("DeletePlacement", access.VerbDelete, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListPlacements", access.VerbList, access.KindPlacement, core.ClassRead, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
+		desc: &pb.RolloutService_ServiceDesc,
+		impl: func(api *API) any { return rolloutService{api: api} },
+		http: rpc.Gateway(pb.RegisterRolloutServiceHandlerClient, pb.NewRolloutServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("ListRollouts", access.VerbList, access.KindProxy, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ControlRollout", access.VerbPut, record.KindResilience, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		},
+	},
+	{
+		desc: &pb.AdoptionService_ServiceDesc,
+		impl: func(api *API) any { return adoptionService{api: api} },
+		http: rpc.Gateway(pb.RegisterAdoptionServiceHandlerClient, pb.NewAdoptionServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("Adopt", access.VerbPut, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListSuperseded", access.VerbList, access.KindPlacement, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("DiscardSuperseded", access.VerbDelete, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		},
+	},
+	{
+		desc: &pb.ProxyService_ServiceDesc,
+		impl: func(api *API) any { return proxyService{api: api} },
+		http: rpc.Gateway(pb.RegisterProxyServiceHandlerClient, pb.NewProxyServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("ListProxies", access.VerbList, access.KindProxy, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("GetProxy", access.VerbGet, access.KindProxy, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListTraffic", access.VerbList, access.KindProxy, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListTrafficStatus", access.VerbList, access.KindProxy, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("PreviewTraffic", access.VerbList, access.KindProxy, core.ClassRead, rpc.Batch, slog.LevelDebug),
+			rpc.Row("MakeBootstrap", access.VerbDiscover, access.KindBootstrap, core.ClassRead, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
+		desc: &pb.FirewallService_ServiceDesc,
+		impl: func(api *API) any { return firewallService{api: api} },
+		http: rpc.Gateway(pb.RegisterFirewallServiceHandlerClient, pb.NewFirewallServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("ReportFirewallEvents", access.VerbDiscover, access.KindXDS, core.ClassOpen, rpc.Medium, slog.LevelDebug),
+			rpc.Row("ListFirewallEvents", access.VerbList, access.KindProxy, core.ClassRead, rpc.Small, slog.LevelDebug),
+		},
+	},
+}

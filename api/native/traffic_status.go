@@ -1,0 +1,179 @@
+package native
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/noderpc"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/xds/ir"
+)
+
+// ListTrafficStatus shows whether the clients of all nodes have what records say that configure them.
+func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTrafficStatusRequest) (*pb.ListTrafficStatusResponse, error) {
+	kinds, err := statusKinds(req.GetKind())
+	if err != nil {
+		return nil, err
+	}
+	if err := mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace()); err != nil {
+		return nil, err
+	}
+	page, err := pageOf(req.GetPageSize(), req.GetPageToken(), "status", req.GetTenant(), req.GetNamespace(), req.GetKind(), req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	p.catchUp(ctx)
+	v := p.api.cfg.Views.View()
+	ns, err := v.Resolve("", req.GetTenant(), req.GetNamespace())
+	if err != nil {
+		return nil, err
+	}
+	all := withCandidates(v, ns, kinds, v.ProxyRecords(ns, kinds))
+	if req.GetName() != "" {
+		all = slices.DeleteFunc(all, func(r registry.ProxyRecord) bool { return r.Name != req.GetName() })
+	}
+	if len(all) == 0 && req.GetName() != "" {
+		return nil, registry.RefTo(kinds[0], ns.Tenant, ns.Namespace, req.GetName()).Missing(0)
+	}
+	resp := &pb.ListTrafficStatusResponse{}
+	resp.Statuses, resp.NextPageToken = collect(page, 0, slices.Values(all), statusOrder, func(r registry.ProxyRecord) *pb.TrafficStatus {
+		return p.statusOf(v, r, req.GetName() != "")
+	})
+	resp.SilentNodes = p.countApplied(ctx, resp.GetStatuses())
+	return resp, nil
+}
+
+// mayListStatus decides whether the caller may see records of some kinds together with the proxies that have them.
+func mayListStatus(ctx context.Context, kinds []record.Kind, tenant, namespace string) error {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
+		return err
+	}
+	for _, kind := range kinds {
+		if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, kind, tenant, namespace, "")); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// catchUp waits a moment for the writes that other nodes acknowledged. Without a quorum there are none.
+func (p proxyService) catchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	if err := p.api.core.Reads.CatchUp(ctx); err != nil {
+		p.api.cfg.Log.Debug("reporting traffic status from a stale view", "error", err)
+	}
+}
+
+// statusKinds lists the kinds of records that configure proxies, or the one of them that is named.
+func statusKinds(name string) ([]record.Kind, error) {
+	all := registry.ProxyKinds()
+	if name == "" {
+		return all, nil
+	}
+	kind, err := registry.ResourceKind(name)
+	if err != nil || !slices.Contains(all, kind) {
+		var names []string
+		for _, k := range all {
+			names = append(names, k.Name())
+		}
+		slices.Sort(names)
+		return nil, fault.Field("kind", "%q is not a kind that configures proxies", name).WithHint("use %s", strings.Join(names, ", "))
+	}
+	return []record.Kind{kind}, nil
+}
+
+func statusOrder(r registry.ProxyRecord) string { return r.Kind.Name() + "\x00" + r.Name }
+
+// statusOf says what the view alone tells. To compare a route with all others takes too long for a list.
+func (p proxyService) statusOf(v *registry.View, r registry.ProxyRecord, alone bool) *pb.TrafficStatus {
+	out := &pb.TrafficStatus{Kind: r.Kind.Name(), Tenant: r.Tenant, Namespace: r.Namespace, Name: r.Name}
+	if r.Policy != nil {
+		out.State, out.Conflicts = ir.PolicyState(v, time.Now(), r.Policy)
+	}
+	if last, ok := v.Rollout(r.Ref); ok && !last.Promoted() {
+		out.State, out.Rollout = pb.TrafficState_TRAFFIC_STATE_ROLLED_BACK, last.Summary()
+		if last.Running() {
+			out.State = pb.TrafficState_TRAFFIC_STATE_ROLLING_OUT
+		}
+	}
+	if alone || r.Kind != record.KindRoute {
+		out.Warnings = p.api.warningsOf(v, registry.ResourceOf(r.Kind, r.Message))
+	}
+	return out
+}
+
+// countApplied adds to the statuses what the clients of all nodes say. It returns the nodes that did not answer.
+func (p proxyService) countApplied(ctx context.Context, all []*pb.TrafficStatus) (silent []string) {
+	question := make([]*pb.TrafficStatus, 0, len(all))
+	for _, x := range all {
+		question = append(question, &pb.TrafficStatus{Kind: x.GetKind(), Tenant: x.GetTenant(), Namespace: x.GetNamespace(), Name: x.GetName()})
+	}
+	payload, err := proto.Marshal(&pb.ListTrafficStatusResponse{Statuses: question})
+	if err != nil {
+		return p.api.cfg.Region.Alive()
+	}
+	answered := map[string]bool{}
+	take := func(node string, counted []*pb.TrafficStatus) {
+		answered[node] = len(counted) == len(all)
+		for n := range counted[:min(len(counted), len(all))] {
+			all[n].Clients += counted[n].GetClients()
+			all[n].Applied += counted[n].GetApplied()
+			all[n].Rejections = append(all[n].Rejections, counted[n].GetRejections()...)
+		}
+	}
+	if p.api.cfg.Proxies == nil || p.api.cfg.Proxies.Applied(ctx, question) == nil {
+		take(p.api.cfg.Node, question)
+	}
+	p.api.askPeers(ctx, noderpc.Applied, payload, func(node string, answer []byte) error {
+		var list pb.ListTrafficStatusResponse
+		if err := proto.Unmarshal(answer, &list); err != nil {
+			return err
+		}
+		take(node, list.GetStatuses())
+		return nil
+	})
+	for _, x := range all {
+		x.State = stateNow(x)
+	}
+	return slices.DeleteFunc(p.api.cfg.Region.Alive(), func(node string) bool { return answered[node] })
+}
+
+// stateNow is the state with what clients say.
+func stateNow(x *pb.TrafficStatus) pb.TrafficState {
+	switch {
+	case x.GetState() != pb.TrafficState_TRAFFIC_STATE_UNSPECIFIED:
+		return x.GetState()
+	case len(x.GetRejections()) > 0:
+		return pb.TrafficState_TRAFFIC_STATE_REJECTED
+	case x.GetApplied() < x.GetClients():
+		return pb.TrafficState_TRAFFIC_STATE_PENDING
+	case x.GetClients() == 0:
+		return pb.TrafficState_TRAFFIC_STATE_ACCEPTED
+	default:
+		return pb.TrafficState_TRAFFIC_STATE_APPLIED
+	}
+}
+
+// HandleApplied tells another node of the region how many clients of this node have applied the records.
+func (api *API) HandleApplied(ctx context.Context, from string, payload []byte) ([]byte, error) {
+	question := &pb.ListTrafficStatusResponse{}
+	if err := proto.Unmarshal(payload, question); err != nil {
+		return nil, fault.New(fault.Invalid, "cannot decode a request from node %q", from)
+	}
+	if api.cfg.Proxies != nil {
+		if err := api.cfg.Proxies.Applied(ctx, question.GetStatuses()); err != nil {
+			return nil, err
+		}
+	}
+	return proto.Marshal(question)
+}

@@ -1,0 +1,81 @@
+package native
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+// warningsOf says of a record that was written what is probably not meant, or not honoured by all
+// clients or on all paths.
+func (api *API) warningsOf(v *registry.View, answer *pb.Resource) []string {
+	if m := answer.GetRoute(); m != nil {
+		return api.routeWarnings(v, m, overlapsOf(v, m))
+	}
+	return slices.Concat(ownWarnings(v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
+		ir.GapWarnings(v, registry.ResourceRecord(answer)), api.regionWarnings(v, answer))
+}
+
+// routeWarnings is warningsOf for a route whose overlaps are known.
+func (api *API) routeWarnings(v *registry.View, m *pb.Route, overlaps ir.Overlaps) []string {
+	ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
+	return slices.Concat(overlaps.Warnings(m, targetsIn(v, ns)), v.NotServed(ns, m.GetHosts()),
+		overlaps.Unguarded(v, m), overlaps.LoginWarnings(v, m), ir.GapWarnings(v, m), api.regionWarnings(v, registry.ResourceOf(record.KindRoute, m)))
+}
+
+// leftBehind names the policies whose target has been deleted.
+func (api *API) leftBehind(deleted registry.Ref) []string {
+	return ir.LeftBehind(api.cfg.Views.View(), deleted)
+}
+
+// ownWarnings returns the warnings that depend on the kind of a record.
+func ownWarnings(v *registry.View, answer *pb.Resource) []string {
+	switch m := registry.ResourceRecord(answer).(type) {
+	case *pb.Service:
+		return resources.Warnings(m)
+	case registry.TrafficPolicy:
+		ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
+		return ir.PolicyWarnings(m, targetsIn(v, ns), func(kind record.Kind, name string) bool {
+			if kind == record.KindGateway {
+				_, ok := v.Gateway(registry.GatewayKey{NamespaceKey: ns, Name: name})
+				return ok
+			}
+			_, ok := v.Route(ns.Tenant, ns.Namespace, name)
+			return ok
+		})
+	case *pb.Gateway:
+		return append(missingCertificates(v, m), missingNamespaces(v, m)...)
+	case *pb.TLSCertificate:
+		return registry.CertificateWarnings(m, time.Now())
+	case *pb.Consumer:
+		return registry.ConsumerWarnings(m)
+	default:
+		return nil
+	}
+}
+
+// missingNamespaces says which namespaces a gateway serves that are not there.
+func missingNamespaces(v *registry.View, g *pb.Gateway) (all []string) {
+	for _, in := range registry.ServedNamespaces(registry.NamespaceOf(g.GetTenant(), g.GetNamespace()), g) {
+		if _, ok := v.Namespace(in.Tenant, in.Namespace); !ok {
+			all = append(all, fmt.Sprintf("tenant %q has no namespace %q: requests for its hosts get 404 until it has routes", in.Tenant, in.Namespace))
+		}
+	}
+	return all
+}
+
+// missingCertificates says which certificates a gateway names that this region does not have.
+func missingCertificates(v *registry.View, g *pb.Gateway) (all []string) {
+	for _, name := range registry.CertificatesOf(g) {
+		if _, ok := v.Certificate(registry.NamespaceOf(g.GetTenant(), g.GetNamespace()), name); !ok {
+			all = append(all, fmt.Sprintf("certificate %q does not exist in this region: its hosts are served without it", name))
+		}
+	}
+	return all
+}
