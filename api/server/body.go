@@ -32,7 +32,7 @@ func (t jsonText) NewDecoder(r io.Reader) runtime.Decoder {
 
 func (t jsonText) decode(data []byte, v any) error {
 	if syntax.IsUTF16(data) {
-		return told{fault.New(fault.Invalid, "the request body is encoded as UTF-16").WithHint("send it as UTF-8")}
+		return decodeError{fault.New(fault.Invalid, "the request body is encoded as UTF-16").WithHint("send it as UTF-8")}
 	}
 	data = bytes.TrimPrefix(data, []byte(syntax.Mark))
 	err := t.Unmarshal(data, v)
@@ -45,7 +45,7 @@ func (t jsonText) decode(data []byte, v any) error {
 	}
 	if m, ok := v.(proto.Message); ok {
 		if e := refusal.Field(m, first); e != nil {
-			return told{e}
+			return decodeError{e}
 		}
 	}
 	return err
@@ -58,7 +58,7 @@ func notJSON(data []byte, err error) error {
 	case errors.Is(err, io.EOF):
 		return err // an empty body is an empty message
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return told{fault.New(fault.Invalid, "the request body is not valid JSON: unexpected end of input")}
+		return decodeError{fault.New(fault.Invalid, "the request body is not valid JSON: unexpected end of input")}
 	case !errors.As(err, &wrong):
 		return err
 	}
@@ -66,26 +66,26 @@ func notJSON(data []byte, err error) error {
 	line, column := 1+bytes.Count(before, []byte("\n")), len([]rune(string(before[bytes.LastIndexByte(before, '\n')+1:])))+1
 	flaw := syntax.Explain(syntax.LanguageJSON, data, line, column, wrong.Error())
 	e := fault.New(fault.Invalid, "the request body is not valid JSON: line %d, column %d: %s", line, column, flaw.Text)
-	return told{e.WithHint("%s", flaw.Hint)}
+	return decodeError{e.WithHint("%s", flaw.Hint)}
 }
 
-// told carries a fault through the gateway, which passes on only the text of what a decoder says.
-type told struct{ fault *fault.Error }
+// decodeError carries a fault through the gateway, which keeps only the text of a decoder's error.
+type decodeError struct{ fault *fault.Error }
 
-const toldPrefix = "told: "
+const decodeErrorPrefix = "told: "
 
-func (t told) Error() string {
+func (t decodeError) Error() string {
 	text, err := json.Marshal(status.NewBody(t.fault, ""))
 	if err != nil {
 		return t.fault.Text()
 	}
-	return toldPrefix + string(text)
+	return decodeErrorPrefix + string(text)
 }
 
-// untold gives the fault back.
-func untold(text string) (*fault.Error, bool) {
+// parseDecodeError recovers the fault from the text of a decodeError.
+func parseDecodeError(text string) (*fault.Error, bool) {
 	var body status.Body
-	text, ok := strings.CutPrefix(text, toldPrefix)
+	text, ok := strings.CutPrefix(text, decodeErrorPrefix)
 	if !ok || json.Unmarshal([]byte(text), &body) != nil {
 		return nil, false
 	}

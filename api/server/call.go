@@ -31,8 +31,8 @@ type call struct {
 type httpCall struct {
 	requestID string
 	header    http.Header
-	// besideBody is the query of a request that has a body; that of others is in the message already.
-	besideBody string
+	// writeQuery is the query of a request with a body. The gateway decodes the query of other requests.
+	writeQuery string
 	// forwarded is who made the call, of a call that another region handed to this one; such a call has no other header
 	// than that of its trace.
 	forwarded *access.Principal

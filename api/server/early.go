@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// refuseEarly checks authorization and quota before the gateway decodes the body. The chain checks
+// rejectEarly checks authorization and quota before the gateway decodes the body. The chain checks
 // again and charges the quota, so a request that cannot be decoded is not charged.
-func (s *Server) refuseEarly() runtime.Middleware {
+func (s *Server) rejectEarly() runtime.Middleware {
 	rows := s.rowsByRoute()
 	return func(next runtime.HandlerFunc) runtime.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request, params map[string]string) {

@@ -31,7 +31,7 @@ var parseStrictly = sync.OnceFunc(func() { runtime.NewServeMux(runtime.SetQueryP
 func (s *Server) newGateway() (http.Handler, error) {
 	parseStrictly()
 	mux := runtime.NewServeMux(
-		runtime.WithMiddlewares(s.refuseEarly()),
+		runtime.WithMiddlewares(s.rejectEarly()),
 		runtime.WithMarshalerOption(runtime.MIMEWildcard, jsonForm),
 		runtime.WithErrorHandler(gatewayError),
 		runtime.WithRoutingErrorHandler(routingError),
@@ -90,7 +90,7 @@ func decodeFault(err error) error {
 	if strings.Contains(text, "i/o timeout") {
 		return fault.New(fault.Deadline, "timed out reading the request")
 	}
-	if e, ok := untold(text); ok {
+	if e, ok := parseDecodeError(text); ok {
 		return e
 	}
 	if f, ok := fault.As(status.FromGRPC(err)); ok && f.Kind == fault.Invalid {

@@ -56,7 +56,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header.Set("Connection", "close")
 	}
 	plain := w
-	w = newTimed(plain, h.s.cfg.Limits.RequestTimeout)
+	w = newDeadlineWriter(plain, h.s.cfg.Limits.RequestTimeout)
 	switch r.URL.Path {
 	case "/healthz":
 		writeJSON(w, http.StatusOK, map[string]string{"status": "alive"})
@@ -76,7 +76,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(plain, r.Body, maxBody)
 	call := &httpCall{requestID: id, header: r.Header}
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
-		call.besideBody = r.URL.RawQuery
+		call.writeQuery = r.URL.RawQuery
 	}
 	ctx := context.WithValue(r.Context(), httpCallKey{}, call)
 	r = r.WithContext(withPeer(ctx, r))

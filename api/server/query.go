@@ -23,7 +23,7 @@ func (q strictQuery) Parse(msg proto.Message, values url.Values, filter *utiliti
 	keys := slices.Sorted(maps.Keys(values))
 	for _, key := range keys {
 		if _, e := parameter(msg.ProtoReflect().Descriptor(), key); e != nil {
-			return told{e}
+			return decodeError{e}
 		}
 	}
 	err := q.DefaultQueryParser.Parse(msg, values, filter)
@@ -37,11 +37,11 @@ func (q strictQuery) Parse(msg proto.Message, values url.Values, filter *utiliti
 		}
 		f, _ := parameter(msg.ProtoReflect().Descriptor(), key)
 		if len(values[key]) > 1 && !f.IsList() {
-			return told{fault.Field(key, "is specified %d times", len(values[key])).WithHint(refusal.TypesHint)}
+			return decodeError{fault.Field(key, "is specified %d times", len(values[key])).WithHint(refusal.TypesHint)}
 		}
-		return told{refusal.Value(key, f, []byte(strconv.Quote(values.Get(key))))}
+		return decodeError{refusal.Value(key, f, []byte(strconv.Quote(values.Get(key))))}
 	}
-	return told{fault.New(fault.Invalid, "the query parameters conflict: %v", err)}
+	return decodeError{fault.New(fault.Invalid, "the query parameters conflict: %v", err)}
 }
 
 // parameter finds the field that a dotted path names.

@@ -25,7 +25,7 @@ func (s *Server) Run(ctx context.Context, grpcListener, httpListener net.Listene
 	if err := s.checkTable(); err != nil {
 		return errors.Join(err, grpcListener.Close(), httpListener.Close())
 	}
-	grpcListener, httpListener = withPlaces(grpcListener, s.cfg.Limits.Connections, s.log), withPlaces(httpListener, s.cfg.Limits.Connections, s.log)
+	grpcListener, httpListener = limitConnections(grpcListener, s.cfg.Limits.Connections, s.log), limitConnections(httpListener, s.cfg.Limits.Connections, s.log)
 	if s.cfg.TLS != nil {
 		// gRPC does its own handshake, from the credentials in its options.
 		httpListener = tls.NewListener(httpListener, s.httpTLS())

@@ -29,7 +29,7 @@ func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	req := &pb.WatchRequest{}
 	if err := (strictQuery{}).Parse(req, r.URL.Query(), &utilities.DoubleArray{}); err != nil {
-		e, ok := untold(err.Error())
+		e, ok := parseDecodeError(err.Error())
 		if !ok {
 			e = fault.Wrap(fault.Invalid, err, "cannot parse a query parameter: %v", err)
 		}

@@ -13,10 +13,10 @@ import (
 	"supercluster/internal/fault"
 )
 
-// beside judges the query of a request that has a body, which the gateway does not read. The tenant and the namespace count, as they do on
-// a read; what names another field of the request is refused, since who sent it would take the write for one that heeds it. All else, such
-// as ?pretty, says nothing about the request.
-func beside(req proto.Message, rawQuery string) error {
+// applyWriteQuery handles the query of a request with a body, which the gateway ignores. The tenant and
+// namespace parameters apply, as they do to a read. A parameter that matches another request field is
+// rejected, because the client would assume that it took effect. Others, such as ?pretty, are ignored.
+func applyWriteQuery(req proto.Message, rawQuery string) error {
 	if rawQuery == "" {
 		return nil
 	}
@@ -25,7 +25,7 @@ func beside(req proto.Message, rawQuery string) error {
 		return fault.New(fault.Invalid, "cannot parse the query string: %v", err)
 	}
 	for _, key := range slices.Sorted(maps.Keys(query)) {
-		p := placeOf(req.ProtoReflect(), key)
+		p := queryTargetOf(req.ProtoReflect(), key)
 		if p == nil {
 			continue
 		}
@@ -44,29 +44,30 @@ func beside(req proto.Message, rawQuery string) error {
 	return nil
 }
 
-// place is where a request takes what a query parameter names.
-type place struct {
+// queryTarget is the request field that a query parameter refers to.
+type queryTarget struct {
 	path  string
 	in    protoreflect.Message // nil within a list, and where the parameter has a path
 	field protoreflect.FieldDescriptor
 }
 
 // scope reports whether this is the tenant or the namespace of what the request is about.
-func (p *place) scope() bool {
+func (p *queryTarget) scope() bool {
 	return p.in != nil && p.in.IsValid() && p.field.Kind() == protoreflect.StringKind && (p.field.Name() == "tenant" || p.field.Name() == "namespace")
 }
 
-// placeOf finds a parameter in the request, in its options or in its record; nil: it names none of their fields.
-func placeOf(req protoreflect.Message, key string) *place {
+// queryTargetOf looks for a parameter in the request, its options and its record. It returns nil if no
+// field matches.
+func queryTargetOf(req protoreflect.Message, key string) *queryTarget {
 	d := req.Descriptor()
 	if first, _, dotted := strings.Cut(key, "."); dotted {
 		if refusal.Named(d, first) == nil {
 			return nil
 		}
-		return &place{path: key}
+		return &queryTarget{path: key}
 	}
 	if f := refusal.Named(d, key); f != nil {
-		return &place{path: string(f.Name()), in: req, field: f}
+		return &queryTarget{path: string(f.Name()), in: req, field: f}
 	}
 	// The options stand last, and go first: the message of a record is that of an answer.
 	for i := d.Fields().Len() - 1; i >= 0; i-- {
@@ -77,13 +78,13 @@ func placeOf(req protoreflect.Message, key string) *place {
 		path := string(part.Name())
 		if part.IsList() {
 			if f := refusal.Named(part.Message(), key); f != nil {
-				return &place{path: path + "[]." + string(f.Name()), field: f}
+				return &queryTarget{path: path + "[]." + string(f.Name()), field: f}
 			}
 			continue
 		}
 		in := req.Get(part).Message()
 		if f := refusal.Named(part.Message(), key); f != nil && f.ContainingOneof() == nil { // the kinds of a resource are no parameters
-			return &place{path: path + "." + string(f.Name()), in: in, field: f}
+			return &queryTarget{path: path + "." + string(f.Name()), in: in, field: f}
 		}
 		if kinds := part.Message().Oneofs(); kinds.Len() > 0 { // a resource has its record one level further down
 			kind := in.WhichOneof(kinds.Get(0))
@@ -91,7 +92,7 @@ func placeOf(req protoreflect.Message, key string) *place {
 				continue
 			}
 			if f := refusal.Named(kind.Message(), key); f != nil {
-				return &place{path: path + "." + string(kind.Name()) + "." + string(f.Name()), in: in.Get(kind).Message(), field: f}
+				return &queryTarget{path: path + "." + string(kind.Name()) + "." + string(f.Name()), in: in.Get(kind).Message(), field: f}
 			}
 		}
 	}

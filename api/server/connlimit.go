@@ -7,19 +7,20 @@ import (
 	"time"
 )
 
-// mostConnections bounds what a listener has open at once by the memory that connections take, some 50 KiB each.
-const mostConnections = 65_536
+// maxConnections caps the open connections of a listener. Each one takes about 50 KiB.
+const maxConnections = 65_536
 
 // defaultConnections leaves a fifth of the files that this process may open to the region and its data, however many clients there are.
 func defaultConnections() int {
 	if files := openFiles(); files > 0 {
-		return int(min(files*2/5, mostConnections))
+		return int(min(files*2/5, maxConnections))
 	}
-	return mostConnections
+	return maxConnections
 }
 
-// places is a listener with so many connections at once. Who comes over that is refused at once, and has other nodes to go to.
-type places struct {
+// limitListener limits concurrent connections. It closes excess connections immediately, so that their
+// clients can try another node.
+type limitListener struct {
 	net.Listener
 	most   int64
 	open   atomic.Int64
@@ -27,18 +28,18 @@ type places struct {
 	warned time.Time
 }
 
-func withPlaces(l net.Listener, most int, log *slog.Logger) net.Listener {
-	return &places{Listener: l, most: int64(most), log: log}
+func limitConnections(l net.Listener, most int, log *slog.Logger) net.Listener {
+	return &limitListener{Listener: l, most: int64(most), log: log}
 }
 
-func (p *places) Accept() (net.Conn, error) {
+func (p *limitListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := p.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
 		if p.open.Add(1) <= p.most {
-			return &placedConn{Conn: conn, open: &p.open}, nil
+			return &countedConn{Conn: conn, open: &p.open}, nil
 		}
 		p.open.Add(-1)
 		_ = conn.Close()
@@ -49,14 +50,14 @@ func (p *places) Accept() (net.Conn, error) {
 	}
 }
 
-// placedConn has its place until it is closed.
-type placedConn struct {
+// countedConn counts toward the limit until it is closed.
+type countedConn struct {
 	net.Conn
 	open   *atomic.Int64
 	closed atomic.Bool
 }
 
-func (c *placedConn) Close() error {
+func (c *countedConn) Close() error {
 	if !c.closed.Swap(true) {
 		c.open.Add(-1)
 	}
@@ -64,7 +65,7 @@ func (c *placedConn) Close() error {
 }
 
 // CloseWrite lets net/http end an answer before it has read the whole request, so that the client gets the answer.
-func (c *placedConn) CloseWrite() error {
+func (c *countedConn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}

@@ -39,7 +39,7 @@ func TestAnswer_HasTimeWhileItIsRead(t *testing.T) {
 			defer conn.Close()
 			fmt.Fprint(conn, "GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
 			got := 0
-			for part := make([]byte, answerPart); reads; time.Sleep(minute / 2) {
+			for part := make([]byte, deadlineBytes); reads; time.Sleep(minute / 2) {
 				n, err := io.ReadFull(conn, part)
 				if got += n; err != nil {
 					break
