@@ -39,19 +39,19 @@ func TestHTTP_QueryBesideABodyIsRefused(t *testing.T) {
 	const shop = `{"config":{"tenant":"shop","value":"e30=","format":"FORMAT_JSON"}}`
 	for _, tt := range []struct{ method, path, body, field, says string }{
 		{"PUT", "/config/a?create_only=true", config(`{}`), "create_only", "set create_only in the body"},
-		{"PUT", "/config/a?createOnly=true", config(`{}`), "createOnly", "as create_only"},
-		{"PUT", "/config/a?expect_revision=7", config(`{}`), "expect_revision", "as expect_revision"},
-		{"PUT", "/config/a?config.tenant=shop", config(`{}`), "config.tenant", "as config.tenant"},
-		{"PUT", "/config/a?options.message=why", config(`{}`), "options.message", "as options.message"},
-		{"PUT", "/config/a?message=why", config(`{}`), "message", "as options.message"},
-		{"PUT", "/config/a?format=FORMAT_JSON", config(`{}`), "format", "as config.format"},
-		{"PUT", "/resources?format=FORMAT_JSON", `{"resource":{"config":{"name":"a","value":"e30="}}}`, "format", "as resource.config.format"},
+		{"PUT", "/config/a?createOnly=true", config(`{}`), "createOnly", "set create_only in the body"},
+		{"PUT", "/config/a?expect_revision=7", config(`{}`), "expect_revision", "set expect_revision in the body"},
+		{"PUT", "/config/a?config.tenant=shop", config(`{}`), "config.tenant", "set config.tenant in the body"},
+		{"PUT", "/config/a?options.message=why", config(`{}`), "options.message", "set options.message in the body"},
+		{"PUT", "/config/a?message=why", config(`{}`), "message", "set options.message in the body"},
+		{"PUT", "/config/a?format=FORMAT_JSON", config(`{}`), "format", "set config.format in the body"},
+		{"PUT", "/resources?format=FORMAT_JSON", `{"resource":{"config":{"name":"a","value":"e30="}}}`, "format", "set resource.config.format in the body"},
 		{"PUT", "/config/a?tenant=default", shop, "tenant", `the query specifies "default", but the request already specifies "shop"`},
 		{"PUT", "/config/a?tenant=a&tenant=b", config(`{}`), "tenant", `the query specifies "b", but the request already specifies "a"`},
 		{"PUT", "/config/a?tenant=%zz", config(`{}`), "", "cannot parse the query string"},
-		{"POST", "/heartbeat?tenant=shop", `{"targets":[{"service":"web","instance":"a"}]}`, "tenant", "as targets[].tenant"},
-		{"POST", "/instances?tenant=shop", `{}`, "tenant", "as instance.tenant"},
-		{"POST", "/tenants?tenant=shop", `{"tenant":{"name":"shop"}}`, "tenant", "as tenant"},
+		{"POST", "/heartbeat?tenant=shop", `{"targets":[{"service":"web","instance":"a"}]}`, "tenant", "set targets[].tenant in the body"},
+		{"POST", "/instances?tenant=shop", `{}`, "tenant", "set instance.tenant in the body"},
+		{"POST", "/tenants?tenant=shop", `{"tenant":{"name":"shop"}}`, "tenant", "set tenant in the body"},
 	} {
 		a := h.do(t, tt.method, "/api/v1"+tt.path, tt.body)
 		a.wantError(t, 400, fault.Invalid, tt.field)

@@ -36,20 +36,20 @@ func TestValidate_SaysItInWords(t *testing.T) {
 		},
 		{
 			&pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "a", Address: "10.0.0.1", Port: 70000}},
-			"instance.port: must be at least 1 and at most 65535 (this is 70000)",
+			"instance.port: must be at least 1 and at most 65535 (got 70000)",
 		},
 		{&pb.HeartbeatRequest{}, "targets: is empty"},
-		{&pb.ListServicesRequest{PageSize: 6000}, "page_size: must be at most 5000 (this is 6000)"},
+		{&pb.ListServicesRequest{PageSize: 6000}, "page_size: must be at most 5000 (got 6000)"},
 		{
 			&pb.PutConfigRequest{Config: &pb.Config{Name: "a", Value: make([]byte, 1_468_006)}},
 			"config.value: a value must not exceed 1 MiB (got 1.4 MiB)",
 		},
 		{&pb.PutConfigRequest{Config: &pb.Config{Name: "a", Format: 9}}, "config.format: 9 is not one of FORMAT_JSON, FORMAT_YAML, FORMAT_TOML, FORMAT_TEXT"},
 		{&pb.TxnRequest{Then: slices.Repeat([]*pb.TxnOp{put("")}, 200)}, "then: has 200 entries, the limit is 128"},
-		{&pb.TxnRequest{Then: []*pb.TxnOp{{}}}, "then[0].op: is missing (it is one of put, get, delete)"},
+		{&pb.TxnRequest{Then: []*pb.TxnOp{{}}}, "then[0].op: is missing (specify one of put, get, delete)"},
 		{
 			&pb.TxnRequest{Compare: []*pb.Compare{{Name: "a"}}},
-			"compare[0].target: is missing (it is one of TARGET_MODIFY_REVISION, TARGET_CREATE_REVISION, TARGET_VERSION, TARGET_VALUE)",
+			"compare[0].target: is missing (specify one of TARGET_MODIFY_REVISION, TARGET_CREATE_REVISION, TARGET_VERSION, TARGET_VALUE)",
 		},
 		{&pb.SetRegionCostRequest{Region: "a", Cost: durationpb.New(-1)}, "cost: must be at least 0s and at most 10s"},
 	} {
