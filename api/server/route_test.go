@@ -46,7 +46,7 @@ func TestRoute_StoredBeforeTheRules(t *testing.T) {
 	if all, err := h.registry.ListRoutes(ctx, &pb.ListRoutesRequest{}); err != nil || len(all.GetRoutes()) != 1 {
 		t.Errorf("%v, %v", all, err)
 	}
-	if all, err := h.registry.Explain(ctx, &pb.ExplainRequest{Service: "web"}); err != nil || !strings.Contains(fmt.Sprint(all.GetRoutes()), `write \"/\"`) {
+	if all, err := h.registry.Explain(ctx, &pb.ExplainRequest{Service: "web"}); err != nil || !strings.Contains(fmt.Sprint(all.GetRoutes()), `use \"/\" to match`) {
 		t.Errorf("%v, %v", all, err)
 	}
 	_, err = h.registry.PutRoute(ctx, &pb.PutRouteRequest{Route: got.GetRoute()})
