@@ -121,7 +121,7 @@ func TestRollout_WithoutTraffic(t *testing.T) {
 		r.status = answers(0, 0)
 		r.begin(&pb.Rollout{}, "web")
 		r.begin(&pb.Rollout{MinRequests: proto.Uint32(0)}, "api")
-		r.after(4*minute, "WAITING 0 no Envoy", 0)
+		r.after(4*minute, "WAITING 0 the policy does not apply to any connected Envoy", 0)
 		r.expect("api", "PROMOTED")
 		r.connect(20)
 		r.after(10*minute, "WAITING 1 0 requests succeeded", 1)
