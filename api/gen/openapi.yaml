@@ -6692,8 +6692,8 @@ components:
                         The revisions of the resource.
                          Output only.
             description: |-
-                A namespace groups the resources of a tenant and scopes their names. `supercluster apply` leaves
-                 an existing namespace unchanged.
+                A namespace groups the resources of a tenant and scopes their names. Writing an existing
+                 namespace updates only its description.
         Node:
             type: object
             properties:
@@ -8742,8 +8742,8 @@ components:
                          Output only.
             description: |-
                 A tenant is the unit of isolation, with its own namespaces, quotas and policies. Creating a
-                 tenant also creates its `default` namespace. `supercluster apply` leaves an existing tenant
-                 unchanged.
+                 tenant also creates its `default` namespace. Writing an existing tenant updates only its
+                 description.
         Term:
             type: object
             properties:

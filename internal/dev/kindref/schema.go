@@ -12,8 +12,8 @@ import (
 )
 
 // The schema follows the document parser of the CLI and must never reject a document that the
-// parser accepts. It uses draft-07, which editors support best, and two annotations that they
-// understand: markdownEnumDescriptions and doNotSuggest.
+// parser accepts. It uses draft-07, which editors support best, and annotations that they
+// understand: markdownEnumDescriptions, doNotSuggest, errorMessage and patternErrorMessage.
 
 // object is a JSON object.
 type object = map[string]any
@@ -25,6 +25,7 @@ var nullable = []protoreflect.Name{"description", "metadata", "tags", "meta", "s
 // be quoted.
 func scalarSchemas() map[string]object {
 	const number = `^[-+]?[0-9.][0-9_.]*([eE][-+]?[0-9]+)?$`
+	const durationHint = "Expected a duration with a unit, such as 250ms, 5s or 1h30m."
 	return map[string]object{
 		"string":    {"type": []string{"string", "number", "boolean"}},
 		"boolean":   {"type": "boolean"},
@@ -32,9 +33,11 @@ func scalarSchemas() map[string]object {
 		"number":    {"type": []string{"number", "string"}, "pattern": number},
 		"timestamp": {"type": "string", "pattern": `^[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}`},
 		"duration": {
-			"type": []string{"string", "integer"}, "minimum": 0, "maximum": 0,
+			"type":                []string{"string", "integer"},
+			"if":                  object{"type": "integer"},
+			"then":                object{"enum": []int{0}, "errorMessage": durationHint},
 			"pattern":             `^[-+]?(0|(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$`,
-			"patternErrorMessage": "Expected a duration such as 250ms, 5s or 1h30m.",
+			"patternErrorMessage": durationHint,
 		},
 	}
 }
@@ -87,8 +90,8 @@ func documentSchema(kinds []kind) object {
 			"if":   object{"type": "object", "required": []string{"kind"}, "properties": object{"kind": isKind}},
 			"then": reference(string(k.message.Name())),
 		})
-		wrapped := object{"type": "object", "required": []string{"meta"}}
-		printed = append(printed, object{"required": []string{k.name}, "properties": object{k.name: wrapped}})
+		field, wrapped := strings.ReplaceAll(k.name, "-", "_"), object{"type": "object", "required": []string{"meta"}}
+		printed = append(printed, object{"required": []string{field}, "properties": object{field: wrapped}})
 	}
 	kindField := choice(names, descriptions, "^("+strings.Join(patterns, "|")+")$")
 	kindField["description"] = "The kind of resource that the document describes."

@@ -595,8 +595,8 @@ func (x *ChannelPosition) GetSequence() uint64 {
 }
 
 // A tenant is the unit of isolation, with its own namespaces, quotas and policies. Creating a
-// tenant also creates its `default` namespace. `supercluster apply` leaves an existing tenant
-// unchanged.
+// tenant also creates its `default` namespace. Writing an existing tenant updates only its
+// description.
 type Tenant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the tenant.
@@ -684,8 +684,8 @@ func (x *Tenant) GetMeta() *Meta {
 	return nil
 }
 
-// A namespace groups the resources of a tenant and scopes their names. `supercluster apply` leaves
-// an existing namespace unchanged.
+// A namespace groups the resources of a tenant and scopes their names. Writing an existing
+// namespace updates only its description.
 type Namespace struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant that the namespace belongs to.
