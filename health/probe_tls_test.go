@@ -76,7 +76,7 @@ func TestTLS(t *testing.T) {
 		{https, web, "/", "shop.example", trust("web.internal"), passing, `HTTP/1.1 shop.example "web.internal"`},
 		{https, web, "/", "web.internal:443", trust(""), passing, `HTTP/1.1 web.internal:443 "web.internal"`},
 		{https, web, "/", "", trust(""), passing, `""`},
-		{https, web, "/moved", "", trust(""), critical, "302 Found to /, which checks do not follow"},
+		{https, web, "/moved", "", trust(""), critical, "302 Found to /; checks do not follow redirects"},
 		{https, named, "/", "", trust(""), critical, "the certificate is not valid for 127.0.0.1, only for web.internal; set the expected name in tls.name"},
 		{https, web, "/", "", nil, critical, "not signed by a CA that this machine trusts; set tls.ca on the service or the check"},
 		{https, web, "/", "", &pb.BackendTLS{Ca: pemOf(other.Certificate)}, critical, "is not signed by the CA in tls.ca"},
@@ -87,7 +87,7 @@ func TestTLS(t *testing.T) {
 		{https, plain.Listener.Addr().String(), "/", "", nil, critical, "the server does not use TLS on this port"},
 
 		{handshake, web, "", "", trust("web.internal"), passing, "TLS handshake with " + web + ": ok"},
-		{handshake, web, "", "", trust("shop.example"), critical, "is not for shop.example, but for web.internal, 127.0.0.1"},
+		{handshake, web, "", "", trust("shop.example"), critical, "is not valid for shop.example, only for web.internal, 127.0.0.1"},
 		{handshake, web, "", "", nil, critical, "not signed by a CA that this machine trusts"},
 		{handshake, web, "", "", &pb.BackendTLS{InsecureSkipVerify: true}, passing, "ok, the certificate was not verified"},
 		{handshake, expired, "", "", trust("web.internal"), critical, "the certificate expired at 2"},
@@ -96,7 +96,7 @@ func TestTLS(t *testing.T) {
 		{handshake, soon, "", "", trust("web.internal"), warning, "the certificate expires soon, at 2"},
 		{handshake, short, "", "", trust("web.internal"), passing, "ok"},
 		{handshake, mutual12, "", "", trust("web.internal"), passing, "ok"},
-		{handshake, mutual12, "", "", trust("shop.example"), critical, "is not for shop.example"},
+		{handshake, mutual12, "", "", trust("shop.example"), critical, "is not valid for shop.example"},
 		{handshake, mutual13, "", "", trust("web.internal"), passing, "ok"},
 		{handshake, plain.Listener.Addr().String(), "", "", nil, critical, "the server does not use TLS on this port"},
 	} {

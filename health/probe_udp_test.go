@@ -51,14 +51,14 @@ func TestUDP(t *testing.T) {
 		want   pb.Health
 		output string
 	}{
-		{addr, nil, passing, "answered"},
-		{addr, &pb.UDPProbe{Send: "ping", Expect: "re:pi"}, passing, "answered"},
-		{addr, &pb.UDPProbe{SendHex: "70696e67", Expect: "re:ping"}, passing, "answered"},
-		{addr, &pb.UDPProbe{Send: strings.Repeat("x", 1024), Expect: "re:" + strings.Repeat("x", 1000)}, passing, "answered"},
+		{addr, nil, passing, "response received"},
+		{addr, &pb.UDPProbe{Send: "ping", Expect: "re:pi"}, passing, "response received"},
+		{addr, &pb.UDPProbe{SendHex: "70696e67", Expect: "re:ping"}, passing, "response received"},
+		{addr, &pb.UDPProbe{Send: strings.Repeat("x", 1024), Expect: "re:" + strings.Repeat("x", 1000)}, passing, "response received"},
 		{addr, &pb.UDPProbe{Send: "a\nb", Expect: "pong"}, critical, `the response starts with "re:a\nb", expected "pong"`},
 		{addr, &pb.UDPProbe{Send: "quiet"}, critical, "no response to 5 bytes within 100ms"},
 		{addr, &pb.UDPProbe{Send: "quiet", OneWay: true}, passing, "sent, and no error within 100ms"},
-		{addr, &pb.UDPProbe{Send: "ping", OneWay: true}, passing, "answered"},
+		{addr, &pb.UDPProbe{Send: "ping", OneWay: true}, passing, "response received"},
 		{closed, nil, critical, "nothing is listening on this port"},
 		{closed, &pb.UDPProbe{OneWay: true}, critical, "nothing is listening on this port"},
 	} {

@@ -53,7 +53,7 @@ func TestFile_NamesTheFlaw(t *testing.T) {
 		{"{\"tags\": [ // comment\n \"a\"]}\n", 1, "JSON does not allow comments"},
 		{"[{\"port\": 1 /* comment */}]\n", 1, "JSON does not allow comments"},
 		{"// comment\nkind: route\n", 1, "comments in YAML start with #"},
-		{"a: 1\n// note: x\n", 2, "comments in YAML start with #"},
+		{"a: 1\n// note: x\n", 2, "YAML comments start with #"},
 		{"a: 1\n<<<<<<< HEAD\nb: 1\n=======\nb: 2\n>>>>>>> x\n", 2, "a merge conflict marker"},
 		{"$ cat shop.yaml\nkind: route\n", 1, "a shell command"},
 		{"<!DOCTYPE html>\n<p>a: b: c</p>\n", 1, "an HTML page"},
@@ -62,13 +62,13 @@ func TestFile_NamesTheFlaw(t *testing.T) {
 		{"name: {{ .Name }}\n", 1, "render the template first"},
 		{"hosts: [*.example]\n", 1, "quote a value that starts with *"},
 		{"hosts:\n  - *\n", 2, "quote a value that starts with *"},
-		{"a: @b\n", 1, "in quotes"},
+		{"a: @b\n", 1, "quote a value that starts with @"},
 		{"regex: \"\\d+\"\n", 1, "use single quotes"},
 		{"a: 1\nkind:route\nb: 1\n", 2, "add a space after the colon"},
 		{"kind:route\nb: 1\n", 2, "on the previous line, add a space after the colon"},
 		{"kind = \"route\"\n", 1, "looks like TOML"},
 		{"kind: a\nname: b\nkind: c\n", 3, "separate documents with a --- line"},
-		{"{\"kind\": \"route\"", 1, "cut off"},
+		{"{\"kind\": \"route\"", 1, "truncated"},
 	} {
 		_, err := File("f", []byte(tt.text))
 		if at := fmt.Sprintf("f:%d: ", tt.line); err == nil || !strings.HasPrefix(err.Error(), at) || !strings.Contains(err.Error(), tt.want) {

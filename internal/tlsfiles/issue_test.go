@@ -156,7 +156,7 @@ func TestExposed(t *testing.T) {
 	if err := os.WriteFile(key, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for mode, want := range map[os.FileMode]string{0o600: "", 0o640: "", 0o604: "every user of this machine can read"} {
+	for mode, want := range map[os.FileMode]string{0o600: "", 0o640: "", 0o604: "every user on this machine can read"} {
 		if os.Geteuid() != 0 && mode == 0o640 {
 			want = "its group can read"
 		}

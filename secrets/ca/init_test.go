@@ -81,7 +81,7 @@ func TestInit_NeverOverwrites(t *testing.T) {
 			put(t, filepath.Join(dir, name), []byte("precious"), 0o600)
 			put(t, filepath.Join(dir, "n1.yaml"), []byte("mine"), 0o600)
 			_, err := Init(dir, Options{Name: "dc1", Now: now})
-			wantFault(t, err, fault.Exists, filepath.Join(dir, name)+" exists, and an identity is never overwritten")
+			wantFault(t, err, fault.Exists, filepath.Join(dir, name)+" already exists, and an identity is never overwritten")
 			if string(get(t, filepath.Join(dir, name))) != "precious" {
 				t.Error("the file was overwritten")
 			}

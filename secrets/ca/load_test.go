@@ -73,7 +73,7 @@ func badKeyFiles() []badFile {
 				t.Fatal(err)
 			}
 		}, "feed key FILE is not a regular file", feedKeyOf},
-		{"a huge file", replace(caKeyOf, func(*testing.T, Paths) []byte { return make([]byte, maxFile+1) }), "CA key FILE has more than 65536 bytes", caKeyOf},
+		{"a huge file", replace(caKeyOf, func(*testing.T, Paths) []byte { return make([]byte, maxFile+1) }), "CA key FILE exceeds 65536 bytes", caKeyOf},
 		{"no PEM", replace(feedKeyOf, func(*testing.T, Paths) []byte { return []byte("secret") }), "feed key FILE contains no PEM block", feedKeyOf},
 		{"a cut key", replace(caKeyOf, func(t *testing.T, p Paths) []byte {
 			block, _ := pem.Decode(get(t, p.CAKey))
@@ -81,7 +81,7 @@ func badKeyFiles() []badFile {
 		}), "CA key FILE is damaged", caKeyOf},
 		{"two keys", replace(feedKeyOf, func(t *testing.T, p Paths) []byte {
 			return append(get(t, p.FeedKey), get(t, p.FeedKey)...)
-		}), "feed key FILE holds more than one PEM block", feedKeyOf},
+		}), "feed key FILE contains more than one PEM block", feedKeyOf},
 		{"a certificate as key", func(t *testing.T, p *Paths, _ Paths) {
 			p.CAKey = p.CACert
 			mode(caCertOf, 0o600)(t, p, *p)

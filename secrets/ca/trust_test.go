@@ -85,7 +85,7 @@ func TestVerify(t *testing.T) {
 		{"no signatures", a, func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageCRLSign }, 0, "is not a server certificate"},
 		{"no URI", a, named(t), 0, "exactly one URI SAN, but this one has 0"},
 		{"two URIs", a, named(t, ofA, ofB), 0, "exactly one URI SAN, but this one has 2"},
-		{"another trust domain", a, named(t, "spiffe://example.org/region/"+RegionText(regionA)+"/server/n1"), 0, `trust domain "example.org" is not`},
+		{"another trust domain", a, named(t, "spiffe://example.org/region/"+RegionText(regionA)+"/server/n1"), 0, `trust domain "example.org" does not match`},
 		{"below the trust domain", a, named(t, "spiffe://x.supercluster.internal/region/"+RegionText(regionA)+"/server/n1"), 0, "does not match the region's roots"},
 		{"not SPIFFE", a, named(t, "https://supercluster.internal/region/"+RegionText(regionA)+"/server/n1"), 0, "is not a server certificate"},
 		{"the id of a service", a, named(t, domain+"/ns/default/sa/web"), 0, "is not a server certificate"},
@@ -245,7 +245,7 @@ func TestBundle(t *testing.T) {
 		want   string
 	}{
 		{"empty", nil, now, fault.Invalid, "contains no PEM certificate"},
-		{"huge", make([]byte, maxFile+1), now, fault.TooLarge, "more than 65536 bytes"},
+		{"huge", make([]byte, maxFile+1), now, fault.TooLarge, "exceeds 65536 bytes"},
 		{"too many", EncodeBundle(a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root), now, fault.TooLarge, "more than 8 certificates"},
 		{"a key in it", append(EncodeBundle(a.Root), get(t, p.CAKey)...), now, fault.Invalid, `contains a PEM block of type "PRIVATE KEY"; only certificates are allowed`},
 		{"of another region", EncodeBundle(a.Root, b.Root), now, fault.Invalid, "is not a valid root for region " + RegionText(regionA)},

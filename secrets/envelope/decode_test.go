@@ -29,7 +29,7 @@ func TestParse_SavedForms(t *testing.T) {
 		}
 		for flaw, form := range map[string]string{
 			"empty": "\r\n", "hexadecimal": hex.EncodeToString(raw), "raw bytes": "\x80" + string(raw[1:]), "UTF-16": wide(text),
-			"U+0022": `"` + text + `"`, "U+0023": "# key\r" + text, "contains 30 bytes": text[:40], "cut off": text[:41],
+			"U+0022": `"` + text + `"`, "U+0023": "# key\r" + text, "contains 30 bytes": text[:40], "truncated": text[:41],
 			"more than one": text + "\r" + text,
 		} {
 			if _, err := Parse([]byte(form)); err == nil || !strings.Contains(err.Error(), flaw) || strings.Contains(err.Error(), text[:8]) {
