@@ -109,7 +109,7 @@ func TestClone(t *testing.T) {
 		w.heal(b, clone)
 		w.heal(c, a)
 		w.until(60*time.Second, "the living copy is what others have", func() bool { return b.behind(lives) == "" && c.behind(lives) == "" })
-		if st := stopped.status(); !strings.Contains(st.GetFenceReason(), "copy") || st.GetFencedAt() == nil {
+		if st := stopped.status(); !strings.Contains(st.GetFenceReason(), "clone") || st.GetFencedAt() == nil {
 			t.Errorf("status %v", st)
 		}
 		t.Logf("incarnation %d lives; %d fences at one, %d at the other", lives.status().GetIncarnation(), a.store.counted(record.OpFence), clone.store.counted(record.OpFence))

@@ -181,7 +181,7 @@ func TestRestore_Refusals(t *testing.T) {
 		{"no member", func(c *RestoreConfig) { c.Node = "x" }, fault.Invalid, "is not a member"},
 		{"a file that is cut", func(c *RestoreConfig) { c.Open = opening(file[:len(file)-1]) }, fault.Corrupt, "is truncated"},
 		{"a backup of a later format", func(c *RestoreConfig) { c.Open = opening(laterFormat(file)) }, fault.Unsupported, "use that version"},
-		{"no backup", func(c *RestoreConfig) { c.Open = opening([]byte("hello")) }, fault.Invalid, "specify a file that was created by `supercluster backup create`"},
+		{"no backup", func(c *RestoreConfig) { c.Open = opening([]byte("hello")) }, fault.Invalid, "specify a file created by `supercluster backup create`"},
 		{"no key files", func(c *RestoreConfig) {
 			c.ID, c.Open = [16]byte{}, opening(federatedBackup(t))
 		}, fault.Conflict, "the key files that `supercluster region init` created: copy them to this node"},

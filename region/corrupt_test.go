@@ -35,7 +35,7 @@ func TestCorrupt_EntryStopsTheReplicaWithAnInstruction(t *testing.T) {
 		child.Env = append(os.Environ(), childEntry+"="+kind)
 		out, err := child.CombinedOutput()
 		ended := lineWith(string(out), "ended: ")
-		if err != nil || !strings.HasPrefix(ended, "ended: "+want.kind.String()+": log entry ") || !strings.Contains(ended, want.hint) {
+		if err != nil || !strings.HasPrefix(ended, "ended: "+want.kind.String()+": cannot apply log entry ") || !strings.Contains(ended, want.hint) {
 			t.Errorf("%s: %v, %q, want %v with the hint %q\n%s", kind, err, ended, want.kind, want.hint, out)
 		}
 		if after := lineWith(string(out), "a put after it: "); after != "a put after it: "+fault.Unavailable.String() {

@@ -98,7 +98,7 @@ func TestDev_RegionID(t *testing.T) {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := run(t, cfg).wait(t, 10*time.Second); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "the region has the id 07") {
+	if err := run(t, cfg).wait(t, 10*time.Second); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "the region has id 07") {
 		t.Errorf("another id than the log's: %v", err)
 	}
 }

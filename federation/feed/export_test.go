@@ -499,14 +499,14 @@ func TestImporter_Refuses(t *testing.T) {
 		{"no head", batch, func(m *Message) { m.Batch.Head = nil }, fault.Denied, "not signed"},
 		{"a head of another region", batch, func(m *Message) {
 			m.Batch.Head = rehead(m.Batch.Head, true, func(h *record.FeedHead) { h.Region = regionID(3) })
-		}, fault.Invalid, "another channel"},
-		{"a head of another channel", batch, func(m *Message) { m.Batch.Head = rehead(m.Batch.Head, true, func(h *record.FeedHead) { h.Channel++ }) }, fault.Invalid, "another channel"},
+		}, fault.Invalid, "different channels"},
+		{"a head of another channel", batch, func(m *Message) { m.Batch.Head = rehead(m.Batch.Head, true, func(h *record.FeedHead) { h.Channel++ }) }, fault.Invalid, "different channels"},
 		{"a record too few", batch, func(m *Message) { m.Batch.Records = nil }, fault.Invalid, "ends at"},
 		{"another incarnation", batch, func(m *Message) {
 			m.Batch.Head = rehead(m.Batch.Head, true, func(h *record.FeedHead) { h.Position.Incarnation++ })
 		}, fault.Invalid, "ends at"},
 		{"a document that nobody signed", batch, func(m *Message) { m.Batch.Document = append(document(func(*record.ChannelDocument) {})[:60], 1) }, fault.Denied, "not signed"},
-		{"a document of another channel", batch, func(m *Message) { m.Batch.Document = document(func(d *record.ChannelDocument) { d.Channel.ID++ }) }, fault.Invalid, "another channel"},
+		{"a document of another channel", batch, func(m *Message) { m.Batch.Document = document(func(d *record.ChannelDocument) { d.Channel.ID++ }) }, fault.Invalid, "different channels"},
 		{"a document for others", batch, func(m *Message) {
 			m.Batch.Document = document(func(d *record.ChannelDocument) { d.Channel.Audience = [][16]byte{{77}} })
 		}, fault.Denied, "does not include this region in its audience"},
@@ -519,10 +519,10 @@ func TestImporter_Refuses(t *testing.T) {
 		{"a refusal", batch, func(m *Message) { m.Type, m.Refuse = TypeRefuse, &Refuse{Reason: RefusedBehind} }, fault.Unavailable, "server-behind"},
 		{"a refusal for ever", batch, func(m *Message) { m.Type, m.Refuse = TypeRefuse, &Refuse{Reason: RefusedAudience} }, fault.Denied, "not-in-audience"},
 		{"a chunk under a head that nobody signed", chunk, func(m *Message) { m.Chunk.Target[20]++ }, fault.Denied, "not signed"},
-		{"a chunk in the middle", chunk, func(m *Message) { m.Chunk.From = []byte{1} }, fault.Invalid, "does not follow"},
+		{"a chunk in the middle", chunk, func(m *Message) { m.Chunk.From = []byte{1} }, fault.Invalid, "out of order"},
 		{"a chunk with an old document", chunk, func(m *Message) {
 			m.Chunk.Document = document(func(d *record.ChannelDocument) { d.Region = regionID(3) })
-		}, fault.Invalid, "another channel"},
+		}, fault.Invalid, "different channels"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s, msg := tt.make()

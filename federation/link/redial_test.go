@@ -147,7 +147,7 @@ func TestLink_Stall(t *testing.T) {
 		if took < 14*time.Second {
 			t.Errorf("stalled after %v", took)
 		}
-		if s := k.link.Status(); s.Stalls != 1 || !strings.Contains(s.Err.Error(), "feed config stands at 7 of 1000") {
+		if s := k.link.Status(); s.Stalls != 1 || !strings.Contains(s.Err.Error(), "feed config has been stuck at 7 of 1000") {
 			t.Errorf("status %+v", s)
 		}
 		time.Sleep(5 * time.Second) // connected again, but still stalled, since nothing advances

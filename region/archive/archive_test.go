@@ -149,7 +149,7 @@ func TestBucket_Faults(t *testing.T) {
 		})
 	}
 	_, err := open(t, "s3://backups", accessTo(endpoint, tests3.Secret+"x")).Put(t.Context(), nil, writing(content))
-	wantFault(t, err, fault.Denied, "denies writing")
+	wantFault(t, err, fault.Denied, "denied access while writing")
 	_, err = open(t, "s3://missing", accessTo(endpoint, tests3.Secret)).List(t.Context())
 	wantFault(t, err, fault.NotFound, "create the bucket first")
 }
@@ -167,7 +167,7 @@ func TestAccess_NoFallback(t *testing.T) {
 		"must be a URL":               accessTo(strings.Replace(unused.URL, "//", "//a:"+tests3.Secret+"@", 1), tests3.Secret),
 		"requires a credentials file": {Getenv: whole.Getenv, Profile: "other"},
 		"with endpoint_url":           {Getenv: whole.Getenv, File: partial},
-		"cannot be read":              {Getenv: whole.Getenv, File: partial + "x"},
+		"cannot read the credentials": {Getenv: whole.Getenv, File: partial + "x"},
 	} {
 		_, err := Open("s3://backups", access)
 		wantFault(t, err, fault.Invalid, text)

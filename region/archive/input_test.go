@@ -66,11 +66,11 @@ func TestFiles_ErrorsNameTheFlaw(t *testing.T) {
 	}
 	const front = "[default]\nendpoint_url = http://127.0.0.1:1\naws_access_key_id = a\n"
 	for flaw, text := range map[string]string{
-		"lacks aws_secret_access_key:": front + "secret_key = " + tests3.Secret,
-		"U+201C":                       front + "aws_secret_access_key = \u201c" + tests3.Secret + "\u201d",
-		"[default] is missing":         "Access key ID,Secret access key\r\na," + tests3.Secret,
-		"auto, path or virtual":        front + "aws_secret_access_key = b\naddressing_style = dns",
-		"not an IP address":            front + "aws_secret_access_key = b\naddressing_style = virtual",
+		"is missing aws_secret_access_key:": front + "secret_key = " + tests3.Secret,
+		"U+201C":                            front + "aws_secret_access_key = \u201c" + tests3.Secret + "\u201d",
+		"[default] is missing":              "Access key ID,Secret access key\r\na," + tests3.Secret,
+		"auto, path or virtual":             front + "aws_secret_access_key = b\naddressing_style = dns",
+		"not an IP address":                 front + "aws_secret_access_key = b\naddressing_style = virtual",
 	} {
 		_, err := Open("s3://backups", Access{File: written(t, text), Getenv: func(string) string { return "" }})
 		wantFault(t, err, fault.Invalid, flaw)

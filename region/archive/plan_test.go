@@ -66,7 +66,7 @@ func TestPlan(t *testing.T) {
 		{at{Revision: 30}, 0, "no backup covers revision 30"},
 		{at{Revision: 18}, 15, "--revision 10"},
 		{at{}, 45, "--revision 40"},
-		{at{}, 40, "no backup has the newest state"},
+		{at{}, 40, "no backup covers the latest state"},
 	} {
 		span, err := Plan(slices.DeleteFunc(history(), func(f File) bool { return f.Last.Index == c.lost }), c.moment)
 		got := ends(span.Files)
@@ -95,7 +95,7 @@ func TestExpired(t *testing.T) {
 func TestPlan_NoAbandonedHistory(t *testing.T) {
 	files := []File{file("a", 0, 10), file("a", 10, 20), file("b", 0, 10), file("b", 12, 18)}
 	files[2].Time, files[3].Time = second(30), second(38)
-	if span, err := Plan(files, backup.Moment{Revision: 15}); err == nil || !strings.Contains(err.Error(), "is lost") {
+	if span, err := Plan(files, backup.Moment{Revision: 15}); err == nil || !strings.Contains(err.Error(), "is missing") {
 		t.Errorf("%+v, %v", span, err)
 	}
 }

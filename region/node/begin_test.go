@@ -120,7 +120,7 @@ func TestFolder_StoppedWhileItWaits(t *testing.T) {
 		if _, err := OpenFolder(ctx, o.config(dir, &log)); !fault.Is(err, fault.Canceled) {
 			t.Errorf("%v", err)
 		}
-		if text := log.String(); !strings.Contains(text, `n1="connection refused" n3="it cannot say yet`) {
+		if text := log.String(); !strings.Contains(text, `n1="connection refused" n3="cannot tell yet`) {
 			t.Errorf("the log does not say for whom it waits:\n%s", text)
 		}
 	})

@@ -108,7 +108,7 @@ func TestFolder_Refuses(t *testing.T) {
 		{"another region's id", func(t *testing.T, dir string) {
 			edit(t, dir, func(id map[string]any) { id["region_id"] = strings.Repeat("07", 16) })
 		}, func(c *FolderConfig) { c.RegionID = [16]byte{8} }, fault.Conflict, "belongs to region id 07070707070707070707070707070707, but the identity files belong to region 0800"},
-		{"other members", begin, func(c *FolderConfig) { c.Members = []string{"n1", "n2"} }, fault.Conflict, "other members"},
+		{"other members", begin, func(c *FolderConfig) { c.Members = []string{"n1", "n2"} }, fault.Conflict, "different members"},
 		{"somebody's files", func(t *testing.T, dir string) { write(t, dir, "thesis.txt", "x") }, func(c *FolderConfig) { c.Bootstrap = true }, fault.Conflict, "does not belong to a node"},
 		{"a newer format", func(t *testing.T, dir string) { edit(t, dir, func(id map[string]any) { id["format"] = 99 }) }, nil, fault.Unsupported, "format 99"},
 		{"a torn identity", func(t *testing.T, dir string) { write(t, dir, identityName, `{"format":1,`) }, nil, fault.Corrupt, "is malformed"},

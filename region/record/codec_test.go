@@ -179,7 +179,7 @@ func TestAppendEntry_RefusesWhatNobodyWouldRead(t *testing.T) {
 	}{
 		{"too many operations", &record.Entry{Ops: make([]record.Op, record.MaxOps+1)}, fault.TooLarge, "the limit is 1024"},
 		{"too many bytes", oneOp(put(record.TxnOp{Type: record.TxnPut, Value: make([]byte, record.MaxEntryBytes)})), fault.TooLarge, "the limit is 1572864"},
-		{"too long a list", oneOp(record.Op{Type: record.OpTxn, Txn: &record.Txn{Then: make([]record.TxnOp, record.MaxOps+1)}}), fault.TooLarge, "over 1024"},
+		{"too long a list", oneOp(record.Op{Type: record.OpTxn, Txn: &record.Txn{Then: make([]record.TxnOp, record.MaxOps+1)}}), fault.TooLarge, "more than 1024"},
 		{"no body", oneOp(record.Op{Type: record.OpTxn}), fault.Invalid, "no body"},
 		{"body of another type", oneOp(record.Op{Type: record.OpClaim, Tick: &record.Tick{}}), fault.Invalid, "no body"},
 		{"unknown type", oneOp(record.Op{Type: 99}), fault.Invalid, "type 99"},

@@ -92,7 +92,7 @@ func TestSnapshot_RowsMustAscend(t *testing.T) {
 	if err := w.Add([]byte("b"), nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.Add([]byte("b"), nil); err == nil || !strings.Contains(err.Error(), "not in order") {
+	if err := w.Add([]byte("b"), nil); err == nil || !strings.Contains(err.Error(), "out of order") {
 		t.Errorf("the same key twice: %v", err)
 	}
 	if w.Close() == nil {

@@ -62,7 +62,7 @@ func TestReplace(t *testing.T) {
 	works(t, r, g, up(1, 2, 3), "add 6")
 	works(t, r, g, up(1, 2, 3, 6), "remove 4", "promote 6")
 	says(t, r.mayJoin(second, up(1, 2, 3, 6)), "")
-	says(t, r.mayJoin(first, up(1, 2, 3)), "has a node n4 already")
+	says(t, r.mayJoin(first, up(1, 2, 3)), "already has a node named n4")
 }
 
 func TestRemove_KeepsTheQuorum(t *testing.T) {
