@@ -18,10 +18,7 @@ var update = flag.Bool("update", false, "rewrite the generated part of docs/refe
 
 // tree is the whole command line as main makes it.
 func tree() *cobra.Command {
-	root := cli.New(&cli.App{Out: io.Discard, Err: io.Discard, Getenv: func(string) string { return "" }})
-	cli.AddRun(root, devCommand(), serverCommand(), joinCommand())
-	cli.AddBackup(root, restoreCommand())
-	return root
+	return rootCommand(&cli.App{Out: io.Discard, Err: io.Discard, Getenv: func(string) string { return "" }})
 }
 
 // walk calls fn for every command that we made; cobra brings `help` and the children of `completion`.

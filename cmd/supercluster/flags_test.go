@@ -20,9 +20,7 @@ func fails(t *testing.T, args ...string) (text string, code int) {
 	t.Helper()
 	var out, errOut bytes.Buffer
 	app := &cli.App{Out: &out, Err: &errOut, Getenv: os.Getenv, Version: "test"}
-	root := cli.New(app)
-	cli.AddRun(root, devCommand(), serverCommand(), joinCommand())
-	cli.AddBackup(root, restoreCommand())
+	root := rootCommand(app)
 	root.SetArgs(args)
 	code = cli.Report(&errOut, root.ExecuteContext(t.Context()))
 	for _, word := range goWords {

@@ -59,9 +59,7 @@ const exitInterrupted = 130
 // run is main with its surroundings as arguments.
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
 	app := &cli.App{In: in, Out: out, Err: errOut, Getenv: os.Getenv, Version: version, Commit: commit, Local: localNode}
-	root := cli.New(app)
-	cli.AddRun(root, devCommand(), serverCommand(), joinCommand())
-	cli.AddBackup(root, restoreCommand())
+	root := rootCommand(app)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if err == nil {

@@ -11,8 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"supercluster/cmd/supercluster/cli"
 )
 
 // said is a command line in a text: between backquotes, or on a line of an example that begins with it.
@@ -68,7 +66,6 @@ func texts(t *testing.T) map[string]string {
 // as status|links, is for people; after the command itself only flags are judged.
 func unknownName(words []string) string {
 	c := tree()
-	cli.AddBackup(c, restoreCommand())
 	at := 0
 	for ; at < len(words); at++ {
 		if strings.HasPrefix(words[at], "-") && c.Name() != "dev" && c.Name() != "server" {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -20,25 +21,25 @@ func adoptFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("adopt", false, "take over the replicated records of a home that is permanently lost")
 }
 
-func (a *App) adopt(ctx context.Context, c *Client, p *pb.Placement, force bool) error {
-	r, err := pb.NewAdoptionServiceClient(c.conn).Adopt(ctx, &pb.AdoptRequest{Placement: p, Force: force})
+func adoptPlacement(ctx context.Context, a *App, c *Client, p *pb.Placement, force bool) error {
+	r, err := pb.NewAdoptionServiceClient(c.Conn).Adopt(ctx, &pb.AdoptRequest{Placement: p, Force: force})
 	if fault.Is(err, fault.Deadline) || fault.Is(err, fault.OutcomeUnknown) {
 		return fault.New(fault.KindOf(err), "the adoption did not finish within --timeout").WithHint("the adoption may still be running; repeat the command to keep waiting")
 	} else if err != nil {
 		return err
 	}
-	return a.print(r, func(t *table) {
-		t.note("%s; records adopted from %s: %d", homeText(r.GetPlacement()), r.GetFrom(), r.GetRecords())
-		t.notes = append(t.notes, r.GetWarnings()...)
-		t.note("Regions that list you as an operator follow automatically. Run the same command in any region that `supercluster federation status` still reports as different.")
+	return a.Print(r, func(t *Table) {
+		t.Note("%s; records adopted from %s: %d", homeText(r.GetPlacement()), r.GetFrom(), r.GetRecords())
+		t.Notes = append(t.Notes, r.GetWarnings()...)
+		t.Note("Regions that list you as an operator follow automatically. Run the same command in any region that `supercluster federation status` still reports as different.")
 	})
 }
 
-func (a *App) supersededCommand() *cobra.Command {
+func supersededCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "superseded [PREFIX]", Short: "List records of a former home that an adoption superseded, with the current records",
 		Example: "  supercluster federation superseded\n  supercluster federation superseded app/limit --export | supercluster apply -f -\n  supercluster federation superseded --discard",
-		Args:    args(0, 1),
+		Args:    Args(0, 1),
 	}
 	export := cmd.Flags().Bool("export", false, "print the former home's records as apply documents")
 	discard := cmd.Flags().Bool("discard", false, "delete the superseded records (run this in the former home)")
@@ -46,34 +47,34 @@ func (a *App) supersededCommand() *cobra.Command {
 		if *export && *discard {
 			return fault.Field("--export", "cannot be used with --discard")
 		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			service, prefix := pb.NewAdoptionServiceClient(c.conn), first(args...)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			service, prefix := pb.NewAdoptionServiceClient(c.Conn), cmp.Or(args...)
 			if *discard {
-				r, err := service.DiscardSuperseded(ctx, &pb.DiscardSupersededRequest{Tenant: c.tenant, Namespace: c.namespace, Prefix: prefix})
+				r, err := service.DiscardSuperseded(ctx, &pb.DiscardSupersededRequest{Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix})
 				if err != nil {
 					return err
 				}
-				return a.print(r, func(t *table) { t.note("discarded %d superseded record(s) of this region", r.GetDiscarded()) })
+				return a.Print(r, func(t *Table) { t.Note("discarded %d superseded record(s) of this region", r.GetDiscarded()) })
 			}
-			r, err := c.listSuperseded(ctx, prefix)
+			r, err := listSuperseded(ctx, c, prefix)
 			switch {
 			case err != nil:
 				return err
 			case *export:
-				return a.exportSuperseded(r)
+				return exportSuperseded(a, r)
 			}
-			return a.print(r, func(t *table) { supersededTable(t, r) })
+			return a.Print(r, func(t *Table) { supersededTable(t, r) })
 		})
 	}
 	return cmd
 }
 
 // listSuperseded reads all pages as one answer.
-func (c *Client) listSuperseded(ctx context.Context, prefix string) (*pb.ListSupersededResponse, error) {
+func listSuperseded(ctx context.Context, c *Client, prefix string) (*pb.ListSupersededResponse, error) {
 	var last *pb.ListSupersededResponse
-	all, err := pages(func(token string) (_ []*pb.Superseded, next string, err error) {
-		last, err = pb.NewAdoptionServiceClient(c.conn).ListSuperseded(ctx, &pb.ListSupersededRequest{
-			Tenant: c.tenant, Namespace: c.namespace, Prefix: prefix, PageToken: token,
+	all, err := Pages(func(token string) (_ []*pb.Superseded, next string, err error) {
+		last, err = pb.NewAdoptionServiceClient(c.Conn).ListSuperseded(ctx, &pb.ListSupersededRequest{
+			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix, PageToken: token,
 		})
 		return last.GetRecords(), last.GetNextPageToken(), err
 	})
@@ -84,28 +85,28 @@ func (c *Client) listSuperseded(ctx context.Context, prefix string) (*pb.ListSup
 	return last, nil
 }
 
-func (a *App) exportSuperseded(r *pb.ListSupersededResponse) error {
+func exportSuperseded(a *App, r *pb.ListSupersededResponse) error {
 	if r.GetTotal() > uint64(len(r.GetRecords())) {
 		return fault.New(fault.TooLarge, "%d records do not fit in one response", r.GetTotal()).WithHint("specify a longer prefix")
 	}
 	if r.GetTotal() == 0 {
-		a.remark("warning: no superseded records to export")
+		a.Remark("warning: no superseded records to export")
 	}
 	for _, s := range r.GetRecords() {
-		kind, m, _, _ := unwrapped(s.GetKept())
-		text, err := described(kind, m)
+		kind, m, _, _ := Unwrap(s.GetKept())
+		text, err := Describe(kind, m)
 		if err != nil {
 			return err
 		}
 		fmt.Fprintln(a.Out, "---")
-		if err := a.printText(text); err != nil {
+		if err := a.PrintText(text); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func supersededTable(t *table, r *pb.ListSupersededResponse) {
+func supersededTable(t *Table, r *pb.ListSupersededResponse) {
 	brief := func(r *pb.Resource) string {
 		switch value := r.GetConfig().GetValue(); {
 		case r == nil:
@@ -116,10 +117,10 @@ func supersededTable(t *table, r *pb.ListSupersededResponse) {
 			return fmt.Sprintf("%q", value)
 		}
 	}
-	t.header = []string{"REGION", "KIND", "NAME", "IT HAD", "CURRENT"}
+	t.Header = []string{"REGION", "KIND", "NAME", "IT HAD", "CURRENT"}
 	for _, s := range r.GetRecords() {
-		kind, _, name, _ := unwrapped(s.GetKept())
-		t.add(s.GetRegion(), kind, name, brief(s.GetKept()), brief(s.GetCurrent()))
+		kind, _, name, _ := Unwrap(s.GetKept())
+		t.Add(s.GetRegion(), kind, name, brief(s.GetKept()), brief(s.GetCurrent()))
 	}
-	t.note("%d of %d", len(r.GetRecords()), r.GetTotal())
+	t.Note("%d of %d", len(r.GetRecords()), r.GetTotal())
 }

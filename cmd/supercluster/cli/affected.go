@@ -11,30 +11,30 @@ import (
 
 // showAffected prints for which connected clients documents would change something, such as `12 proxies of gateway edge: routes of
 // shop.example`.
-func (a *App) showAffected(ctx context.Context, c *Client, all []applied) {
+func showAffected(ctx context.Context, a *App, c *Client, all []applied) {
 	req := &pb.PreviewTrafficRequest{}
 	for _, x := range all {
 		if registry.IsResource(x.kind) {
 			req.Resources = append(req.Resources, registry.ResourceOf(x.kind, x.message))
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
-	r, err := c.proxies.PreviewTraffic(ctx, req)
+	r, err := c.Proxies.PreviewTraffic(ctx, req)
 	switch {
 	case err != nil:
-		a.remark("warning: cannot determine which proxies are affected: %s", errorText(err))
+		a.Remark("warning: cannot determine which proxies are affected: %s", ErrorText(err))
 		return
 	case r.GetNotComputed() != "":
-		a.remark("warning: cannot determine which proxies are affected: %s", r.GetNotComputed())
+		a.Remark("warning: cannot determine which proxies are affected: %s", r.GetNotComputed())
 	case len(r.GetChanges())+len(r.GetSilentNodes()) == 0:
-		a.say("no connected proxies or gRPC clients are affected")
+		a.Say("no connected proxies or gRPC clients are affected")
 	}
 	if silent := r.GetSilentNodes(); len(silent) > 0 {
-		a.remark("warning: cannot determine the affected proxies on these nodes: %s", strings.Join(silent, ", "))
+		a.Remark("warning: cannot determine the affected proxies on these nodes: %s", strings.Join(silent, ", "))
 	}
 	for _, x := range r.GetChanges() {
-		a.say("%s: %s", clientsText(x), changeText(x))
+		a.Say("%s: %s", clientsText(x), changeText(x))
 	}
 }
 

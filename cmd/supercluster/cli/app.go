@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,7 +14,7 @@ import (
 	"supercluster/internal/fault"
 )
 
-// App is one run of the command line.
+// App holds the streams, environment and global flags of one invocation.
 type App struct {
 	In      io.Reader
 	Out     io.Writer
@@ -24,7 +25,8 @@ type App struct {
 	// Local reads and checks the configuration of a node on this machine.
 	Local func(cmd *cobra.Command, file string) doctor.Local
 
-	flags flags
+	// Flags is set when the command line is parsed.
+	Flags Flags
 	// terminal: Out is a terminal; colour: and may get that.
 	terminal, colour bool
 	// stdout wraps the Out that New was given.
@@ -33,21 +35,27 @@ type App struct {
 	stdinRead bool
 }
 
-// flags are the values of the flags that every client verb takes.
-type flags struct {
-	server, context   string
-	tenant, namespace string
+// Flags holds the values of the global flags.
+type Flags struct {
+	Server, context   string
+	tenant, Namespace string
 	ca, cert, key     string
-	timeout           time.Duration
-	output            string
+	Timeout           time.Duration
+	Output            string
 	// How reads are answered, and whether writes may go on to another region.
-	level, session string
-	maxAge         time.Duration
+	level, Session string
+	MaxAge         time.Duration
 	noForward      bool
 }
 
-// New makes the root command with every client verb. The composition root adds `dev` and `server` to it.
-func New(a *App) *cobra.Command {
+// Commands are the top-level commands, by their section in the help of the root command.
+type Commands struct {
+	Run, Registry, Resources, Config, Operate []*cobra.Command
+}
+
+// New returns the root command with the given commands, the commands of this package and the global
+// flags. The commands must already have all their subcommands and flags.
+func New(a *App, commands Commands) *cobra.Command {
 	a.terminal = isTerminal(a.Out)
 	a.colour = a.terminal && a.Getenv("NO_COLOR") == "" && a.Getenv("TERM") != "dumb"
 	a.stdout = &checkedWriter{Writer: a.Out}
@@ -65,7 +73,7 @@ The server address is taken from --server, then SUPERCLUSTER_SERVER, then the cu
   supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz
   supercluster lookup web`,
 		Version: a.Version, SilenceUsage: true, SilenceErrors: true,
-		Args: unknownCommand,
+		Args: UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.PersistentPreRunE = a.checkFlags
@@ -80,13 +88,12 @@ The server address is taken from --server, then SUPERCLUSTER_SERVER, then the cu
 		&cobra.Group{ID: groupRecords, Title: "Resources of any kind:"},
 		&cobra.Group{ID: groupConfig, Title: "Configuration:"}, &cobra.Group{ID: groupOperate, Title: "Operate:"},
 	)
-	add(root, groupOperate, a.doctorCommand(), a.supportBundleCommand(), manualCommand())
-	add(root, groupRun, a.regionCommand(), a.tlsCommand())
-	add(root, groupRegistry, a.serviceCommand(), a.routeCommand(), a.lookupCommand(), a.explainCommand(), a.proxyCommand(), a.trafficCommand(), a.rolloutCommand(), a.wafCommand())
-	add(root, groupRegistry, a.authCommand(), a.consumerCommand())
-	add(root, groupRecords, append(a.resourceCommands(), a.applyCommand())...)
-	add(root, groupConfig, a.configCommand(), a.schemaCommand(), a.txnCommand(), a.tenantCommand(), a.namespaceCommand(), a.placementCommand())
-	add(root, groupOperate, a.statusCommand(), a.membersCommand(), a.upgradeCommand(), a.backupCommand(), a.federationCommand(), a.contextCommand(), a.versionCommand())
+	add(root, groupRun, commands.Run...)
+	add(root, groupRegistry, commands.Registry...)
+	add(root, groupRecords, commands.Resources...)
+	add(root, groupConfig, commands.Config...)
+	add(root, groupOperate, commands.Operate...)
+	add(root, groupOperate, a.contextCommand(), a.versionCommand(), manualCommand())
 	addBuiltins(root)
 	return root
 }
@@ -98,7 +105,7 @@ func addBuiltins(root *cobra.Command) {
 		if c.Name() == "completion" {
 			c.GroupID = groupOperate
 			c.Example = "  source <(supercluster completion bash)"
-			c.Args, c.RunE = unknownCommand, root.RunE
+			c.Args, c.RunE = UnknownCommand, root.RunE
 		}
 	}
 	root.SetHelpCommandGroupID(groupOperate)
@@ -117,21 +124,6 @@ const (
 	groupOperate  = "operate"
 )
 
-// AddRun adds commands that run a region.
-func AddRun(root *cobra.Command, commands ...*cobra.Command) { add(root, groupRun, commands...) }
-
-// AddBackup adds a command to the backup verbs.
-func AddBackup(root *cobra.Command, commands ...*cobra.Command) {
-	for _, c := range root.Commands() {
-		if c.Name() == "backup" {
-			for _, added := range commands {
-				strictFlags(added)
-				c.AddCommand(added)
-			}
-		}
-	}
-}
-
 func add(root *cobra.Command, group string, commands ...*cobra.Command) {
 	for _, c := range commands {
 		c.GroupID = group
@@ -142,19 +134,19 @@ func add(root *cobra.Command, group string, commands ...*cobra.Command) {
 
 func (a *App) addFlags(root *cobra.Command) {
 	f := root.PersistentFlags()
-	f.StringVar(&a.flags.server, "server", "", "gRPC address of the server, or a comma-separated list of addresses")
-	f.StringVar(&a.flags.context, "context", "", "context to use instead of the current context")
-	f.StringVarP(&a.flags.tenant, "tenant", "t", "", "tenant (default \"default\")")
-	f.StringVarP(&a.flags.namespace, "namespace", "n", "", "namespace (default \"default\")")
-	f.StringVar(&a.flags.ca, "ca", "", "PEM file of the CA that issued the server's certificate")
-	f.StringVar(&a.flags.cert, "cert", "", "PEM file of the client certificate")
-	f.StringVar(&a.flags.key, "key", "", "PEM file of the certificate's private key")
-	f.DurationVar(&a.flags.timeout, "timeout", 10*time.Second, "timeout for each call, including retries")
-	f.StringVarP(&a.flags.output, "output", "o", "table", "output format: table, json or yaml")
-	f.StringVar(&a.flags.level, "level", "", "read consistency: local, linearizable, bounded, session or home (the default depends on the command)")
-	f.DurationVar(&a.flags.maxAge, "max-age", 0, "read at level bounded with this maximum age; if the local copy is older, read from the home")
-	f.StringVar(&a.flags.session, "session", "", "read at level session with the session_token from a write response")
-	f.BoolVar(&a.flags.noForward, "no-forward", false, "do not forward to other regions: reject requests for records whose home is another region")
+	f.StringVar(&a.Flags.Server, "server", "", "gRPC address of the server, or a comma-separated list of addresses")
+	f.StringVar(&a.Flags.context, "context", "", "context to use instead of the current context")
+	f.StringVarP(&a.Flags.tenant, "tenant", "t", "", "tenant (default \"default\")")
+	f.StringVarP(&a.Flags.Namespace, "namespace", "n", "", "namespace (default \"default\")")
+	f.StringVar(&a.Flags.ca, "ca", "", "PEM file of the CA that issued the server's certificate")
+	f.StringVar(&a.Flags.cert, "cert", "", "PEM file of the client certificate")
+	f.StringVar(&a.Flags.key, "key", "", "PEM file of the certificate's private key")
+	f.DurationVar(&a.Flags.Timeout, "timeout", 10*time.Second, "timeout for each call, including retries")
+	f.StringVarP(&a.Flags.Output, "output", "o", "table", "output format: table, json or yaml")
+	f.StringVar(&a.Flags.level, "level", "", "read consistency: local, linearizable, bounded, session or home (the default depends on the command)")
+	f.DurationVar(&a.Flags.MaxAge, "max-age", 0, "read at level bounded with this maximum age; if the local copy is older, read from the home")
+	f.StringVar(&a.Flags.Session, "session", "", "read at level session with the session_token from a write response")
+	f.BoolVar(&a.Flags.noForward, "no-forward", false, "do not forward to other regions: reject requests for records whose home is another region")
 }
 
 // ClientFlags are the names of the flags that only client verbs take.
@@ -162,18 +154,19 @@ func ClientFlags() []string {
 	return []string{"server", "context", "tenant", "namespace", "ca", "cert", "key", "timeout", "output", "level", "max-age", "session", "no-forward"}
 }
 
-// group makes a command that only holds others.
-func group(use, short, example string, children ...*cobra.Command) *cobra.Command {
+// Group returns a command that only holds subcommands.
+func Group(use, short, example string, children ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{
-		Use: use, Short: short, Example: example, Args: unknownCommand,
+		Use: use, Short: short, Example: example, Args: UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(children...)
 	return c
 }
 
-// unknownCommand refuses what stands where a command should.
-func unknownCommand(cmd *cobra.Command, args []string) error {
+// UnknownCommand is the argument check of a command with subcommands. It rejects any argument, and
+// suggests the closest subcommand.
+func UnknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -188,8 +181,8 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 	return e.WithHint("run `%s --help` to list the commands", cmd.CommandPath())
 }
 
-// args demands between least and most arguments; most < 0 is no limit.
-func args(least, most int) cobra.PositionalArgs {
+// Args requires between least and most arguments. A negative most means no limit.
+func Args(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, given []string) error {
 		if len(given) >= least && (most < 0 || len(given) <= most) {
 			return nil
@@ -203,12 +196,6 @@ func args(least, most int) cobra.PositionalArgs {
 	}
 }
 
-// Args demands between least and most arguments of a command that is not made here.
-func Args(least, most int) cobra.PositionalArgs { return args(least, most) }
-
-// UnknownCommand refuses what stands where a verb of a command that is not made here should.
-func UnknownCommand(cmd *cobra.Command, given []string) error { return unknownCommand(cmd, given) }
-
 func countText(least, most int) string {
 	switch {
 	case most == 0:
@@ -216,37 +203,37 @@ func countText(least, most int) string {
 	case least == most && most == 1:
 		return "one argument"
 	case least == most:
-		return "exactly " + itoa(most) + " arguments"
+		return "exactly " + strconv.Itoa(most) + " arguments"
 	case most < 0:
-		return "at least " + itoa(least) + " argument(s)"
+		return "at least " + strconv.Itoa(least) + " argument(s)"
 	default:
-		return itoa(least) + " to " + itoa(most) + " arguments"
+		return strconv.Itoa(least) + " to " + strconv.Itoa(most) + " arguments"
 	}
 }
 
-// call runs fn with a connection under the time limit of one call.
-func (a *App) call(cmd *cobra.Command, fn func(ctx context.Context, c *Client) error) error {
-	return a.connect(func(c *Client) error {
-		ctx, cancel := context.WithTimeout(cmd.Context(), a.flags.timeout)
+// Call runs fn with a client and a context that expires after --timeout.
+func (a *App) Call(cmd *cobra.Command, fn func(ctx context.Context, c *Client) error) error {
+	return a.Connect(func(c *Client) error {
+		ctx, cancel := context.WithTimeout(cmd.Context(), a.Flags.Timeout)
 		defer cancel()
-		c.request = idOf(cmd)
-		return c.retryable(fn(ctx, c))
+		c.UseRequestID(cmd)
+		return c.WithRetryHint(fn(ctx, c))
 	})
 }
 
-// connect runs fn with a connection and no time limit.
-func (a *App) connect(fn func(c *Client) error) error {
-	if err := checkOutput(a.flags.output); err != nil {
+// Connect runs fn with a client and no timeout, and closes the client afterwards.
+func (a *App) Connect(fn func(c *Client) error) error {
+	if err := a.CheckOutput(); err != nil {
 		return err
 	}
-	if a.flags.timeout <= 0 {
-		return fault.Field("--timeout", "is %v", a.flags.timeout).WithHint("specify a timeout greater than 0, such as 10s")
+	if a.Flags.Timeout <= 0 {
+		return fault.Field("--timeout", "is %v", a.Flags.Timeout).WithHint("specify a timeout greater than 0, such as 10s")
 	}
 	c, err := a.dial()
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.conn.Close() }()
+	defer func() { _ = c.Conn.Close() }()
 	return fn(c)
 }
 

@@ -37,7 +37,8 @@ func (x *applied) problem(text string) string {
 	return fmt.Sprintf("%s:%d: %s %s: %s", x.at.file, x.line, x.kind.Name(), x.name, text)
 }
 
-func (a *App) applyCommand() *cobra.Command {
+// ApplyCommand returns the `apply` command.
+func ApplyCommand(a *App) *cobra.Command {
 	kinds := registry.DocumentKinds(record.Kind.Name)
 	plurals := registry.DocumentKinds(func(k record.Kind) string { return k.Row().Plural })
 	cmd := &cobra.Command{
@@ -53,24 +54,25 @@ left unchanged. The remaining documents are written in one transaction per home.
 policies are written before the routes that they protect.`,
 		Example: `  supercluster apply -f shop.yaml --dry-run --diff
   printf 'kind: route\nname: shop\nhosts: [shop.example]\nservice: web\n' | supercluster apply -f -`,
-		Args: args(0, 0),
+		Args: Args(0, 0),
 	}
 	files := cmd.Flags().StringArrayP("file", "f", nil, "file to apply, or - for standard input; can be repeated")
 	dry := cmd.Flags().Bool("dry-run", false, "validate the documents and show what would be written, without writing")
 	changes := cmd.Flags().Bool("diff", false, "show each document's changes before writing; with --dry-run, also show the affected proxies")
 	atOnce := cmd.Flags().Bool("at-once", false, "apply policies to all proxies immediately, even if they specify a rollout")
-	message := messageFlag(cmd)
+	message := MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		docs, err := a.readDocuments(*files)
+		docs, err := readDocuments(a, *files)
 		if err != nil {
 			return err
 		}
-		return a.connect(func(c *Client) error {
+		return a.Connect(func(c *Client) error {
 			all, err := prepare(c, docs)
 			if err != nil {
 				return err
 			}
-			c.request, c.atOnce = idOf(cmd), *atOnce
+			c.UseRequestID(cmd)
+			c.AtOnce = *atOnce
 			run := &applyRun{a: a, c: c, dry: *dry, diff: *changes, message: *message}
 			return run.apply(cmd.Context(), all)
 		})
@@ -79,7 +81,7 @@ policies are written before the routes that they protect.`,
 }
 
 // readDocuments reads the documents of all files.
-func (a *App) readDocuments(files []string) (docs []document, err error) {
+func readDocuments(a *App, files []string) (docs []document, err error) {
 	if len(files) == 0 {
 		return nil, fault.Field("--file", "is required").WithHint("use -f FILE, or -f - for standard input")
 	}
@@ -87,7 +89,7 @@ func (a *App) readDocuments(files []string) (docs []document, err error) {
 		return nil, fault.Field("--file", "is empty").WithHint("use -f FILE, or -f - for standard input")
 	}
 	for _, file := range files {
-		data, err := a.read(file)
+		data, err := a.ReadFile(file)
 		if err != nil {
 			return nil, err
 		}
@@ -96,10 +98,10 @@ func (a *App) readDocuments(files []string) (docs []document, err error) {
 			return nil, err
 		}
 		if len(more) == 0 && len(files) > 1 {
-			a.remark("warning: %s contains no documents", file)
+			a.Remark("warning: %s contains no documents", file)
 		}
 		for _, d := range more {
-			docs = append(docs, a.printed(d)...)
+			docs = append(docs, printed(a, d)...)
 		}
 	}
 	return docs, nil
@@ -112,7 +114,7 @@ func prepare(c *Client, docs []document) ([]applied, error) {
 	for _, d := range docs {
 		x, err := prepareOne(c, d)
 		if err != nil {
-			problems = append(problems, errorText(err))
+			problems = append(problems, ErrorText(err))
 			continue
 		}
 		all = append(all, x)
@@ -141,7 +143,7 @@ func prepareOne(c *Client, d document) (applied, error) {
 		return x, err
 	}
 	x.warnings = d.ignored(x.message)
-	c.place(x.message)
+	setScope(c, x.message)
 	x.name = x.document.Name(x.message)
 	if err := protovalidate.Validate(x.message); err != nil {
 		var why []string
@@ -151,7 +153,7 @@ func prepareOne(c *Client, d document) (applied, error) {
 		return x, fault.New(fault.Invalid, "%s", x.problem(strings.Join(why, "; ")))
 	}
 	if err := registry.CheckWrite(x.message); err != nil {
-		return x, fault.New(fault.Invalid, "%s", x.problem(strings.TrimPrefix(errorText(err), x.kind.Name()+".")))
+		return x, fault.New(fault.Invalid, "%s", x.problem(strings.TrimPrefix(ErrorText(err), x.kind.Name()+".")))
 	}
 	return x, nil
 }

@@ -17,7 +17,7 @@ func (r *applyRun) planWithoutServer(ctx context.Context, all []applied) ([]appl
 		return nil, err
 	}
 	if r.dry {
-		r.a.dryRun(ctx, r.c, all)
+		dryRun(ctx, r.a, r.c, all)
 	}
 	steps := make([]applyStep, len(all))
 	for i := range all {
@@ -42,16 +42,16 @@ func (r *applyRun) storedRivals(ctx context.Context, all []applied) (stored []re
 			continue
 		}
 		listed[list] = true
-		found, _ := pages(func(token string) ([]*pb.Resource, string, error) {
-			ctx, cancel := context.WithTimeout(ctx, r.a.flags.timeout)
+		found, _ := Pages(func(token string) ([]*pb.Resource, string, error) {
+			ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 			defer cancel()
-			resp, err := r.c.resources.ListResources(ctx, &pb.ListResourcesRequest{
-				Kind: list.Kind.Name(), Tenant: list.Tenant, Namespace: list.Namespace, PageSize: pageSize, PageToken: token,
+			resp, err := r.c.Resources.ListResources(ctx, &pb.ListResourcesRequest{
+				Kind: list.Kind.Name(), Tenant: list.Tenant, Namespace: list.Namespace, PageSize: PageSize, PageToken: token,
 			})
 			return resp.GetResources(), resp.GetNextPageToken(), err
 		})
 		for _, resource := range found {
-			_, m, _, _ := unwrapped(resource)
+			_, m, _, _ := Unwrap(resource)
 			stored = append(stored, registry.ItemOf(list.Kind, m))
 		}
 	}

@@ -25,7 +25,7 @@ const (
 
 // timeout gives a call --timeout for every 500 documents.
 func (r *applyRun) timeout(documents int) time.Duration {
-	return max(r.a.flags.timeout, r.a.flags.timeout*time.Duration(1+documents/500))
+	return max(r.a.Flags.Timeout, r.a.Flags.Timeout*time.Duration(1+documents/500))
 }
 
 // plan validates documents and returns their writes. It fails if any write would be rejected.
@@ -46,7 +46,7 @@ func (r *applyRun) plan(ctx context.Context, all []applied) ([]applyStep, error)
 			return nil, r.stopped(err, x)
 		}
 		if !cannot {
-			r.a.remark("warning: the server did not validate the documents: %s", errorText(err))
+			r.a.Remark("warning: the server did not validate the documents: %s", ErrorText(err))
 		}
 		return r.planWithoutServer(ctx, all)
 	}
@@ -54,7 +54,7 @@ func (r *applyRun) plan(ctx context.Context, all []applied) ([]applyStep, error)
 		found = rehearse(nil, all) // the server has not seen all documents together
 	}
 	for _, denial := range found.denials {
-		r.a.remark("warning: %s", denial)
+		r.a.Remark("warning: %s", denial)
 	}
 	return steps, r.rejected(found)
 }
@@ -105,7 +105,7 @@ func checkSize(x *applied) int { return proto.Size(x.message) + 16 }
 func (r *applyRun) check(ctx context.Context, part checkPart, found *problems) ([]applyStep, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout(len(part.documents)))
 	defer cancel()
-	resp, err := r.c.resources.CheckResources(ctx, &pb.CheckResourcesRequest{Documents: requestDocuments(part.documents), AtOnce: r.c.atOnce})
+	resp, err := r.c.Resources.CheckResources(ctx, &pb.CheckResourcesRequest{Documents: requestDocuments(part.documents), AtOnce: r.c.AtOnce})
 	if err != nil {
 		return nil, err
 	}
@@ -153,7 +153,7 @@ type problems struct {
 
 func (p *problems) add(x *applied, err error, dry bool) {
 	if dry && fault.Is(err, fault.Denied) {
-		if text := "without --dry-run this would be denied: " + errorText(err); !slices.Contains(p.denials, text) {
+		if text := "without --dry-run this would be denied: " + ErrorText(err); !slices.Contains(p.denials, text) {
 			p.denials = append(p.denials, text)
 		}
 		return
@@ -161,7 +161,7 @@ func (p *problems) add(x *applied, err error, dry bool) {
 	if len(p.texts) == 0 {
 		p.kind = fault.KindOf(err)
 	}
-	p.texts = append(p.texts, x.problem(errorText(err)))
+	p.texts = append(p.texts, x.problem(ErrorText(err)))
 }
 
 // rejected returns problems as one error; nil if there are none.

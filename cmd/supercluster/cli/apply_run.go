@@ -60,7 +60,7 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 	if all, err = r.distinct(all); err != nil {
 		return err
 	}
-	if err := r.a.checkPlaces(ctx, r.c, all, r.dry); err != nil {
+	if err := checkPlaces(ctx, r.a, r.c, all, r.dry); err != nil {
 		return err
 	}
 	slices.SortStableFunc(all, func(x, y applied) int { return registry.CompareDocuments(x.kind, y.kind) })
@@ -70,16 +70,16 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 		return err
 	}
 	if r.diff {
-		if err := r.a.showChanges(ctx, r.c, all); err != nil {
+		if err := showChanges(ctx, r.a, r.c, all); err != nil {
 			return err
 		}
 		if r.dry {
-			r.a.showAffected(ctx, r.c, all)
+			showAffected(ctx, r.a, r.c, all)
 		}
 	}
 	err = r.run(ctx, steps)
-	if r.a.flags.output != outputTable && len(r.results) > 0 {
-		err = cmp.Or(err, r.a.printPlain(r.results, nil))
+	if r.a.Flags.Output != OutputTable && len(r.results) > 0 {
+		err = cmp.Or(err, r.a.PrintPlain(r.results, nil))
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func (r *applyRun) distinct(all []applied) ([]applied, error) {
 			problems = append(problems, x.problem(fmt.Sprintf(
 				"the document on line %d has the same kind and name: remove or rename one of them", kept[i].line)))
 		default:
-			r.a.warn(x.kind.Name(), x.name, []string{fmt.Sprintf("%s:%d replaces %s:%d", x.at.file, x.line, kept[i].at.file, kept[i].line)})
+			r.a.Warn(x.kind.Name(), x.name, []string{fmt.Sprintf("%s:%d replaces %s:%d", x.at.file, x.line, kept[i].at.file, kept[i].line)})
 			kept[i] = x
 		}
 	}
@@ -158,21 +158,21 @@ func (r *applyRun) writeTogether(ctx context.Context, all []*applied) (*pb.Write
 	ctx, cancel := context.WithTimeout(ctx, r.timeout(len(all)))
 	defer cancel()
 	req := &pb.ApplyResourcesRequest{Documents: requestDocuments(all)}
-	options, err := r.c.writePart(ctx, r.message, req)
+	options, err := r.c.PartOptions(ctx, r.message, req)
 	if err != nil {
 		return nil, r.stopped(err, all[0])
 	}
-	req.Options, req.AtOnce = options, r.c.atOnce
-	resp, err := r.c.resources.ApplyResources(ctx, req)
+	req.Options, req.AtOnce = options, r.c.AtOnce
+	resp, err := r.c.Resources.ApplyResources(ctx, req)
 	switch {
 	case unknownMethod(err):
 		return nil, err
 	case fault.Is(err, fault.OutcomeUnknown) && len(all) > 1:
-		e, _ := fault.As(r.c.retryable(err))
+		e, _ := fault.As(r.c.WithRetryHint(err))
 		err = e.WithHint("%s; the %d documents form one transaction, so either all or none are written", e.Hint, len(all))
 		return nil, r.stopped(err, all[0])
 	case err != nil:
-		x, err := documentOf(all, r.c.retryable(err))
+		x, err := documentOf(all, r.c.WithRetryHint(err))
 		return nil, r.stopped(err, x)
 	}
 	for i, x := range all {
@@ -187,20 +187,20 @@ func (r *applyRun) writeTogether(ctx context.Context, all []*applied) (*pb.Write
 
 // writeOne writes a document with the call of its kind.
 func (r *applyRun) writeOne(ctx context.Context, x *applied, checked bool) (*pb.WriteHeader, error) {
-	ctx, cancel := context.WithTimeout(ctx, r.a.flags.timeout)
+	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 	defer cancel()
-	options, err := r.c.writePart(ctx, r.message, x.message)
+	options, err := r.c.PartOptions(ctx, r.message, x.message)
 	if err != nil {
 		return nil, err
 	}
 	result := resultWritten
-	resp, err := r.c.put(ctx, x.document, x.message, options)
+	resp, err := putDocument(ctx, r.c, x.document, x.message, options)
 	if fault.Is(err, fault.Exists) && x.kind.Numbered() {
 		options.RequestId += "-about" // the creation has had its own
-		result, err = r.c.applyAbout(ctx, *x, options)
+		result, err = applyAbout(ctx, r.c, *x, options)
 	}
 	if err != nil {
-		return nil, r.c.retryable(err)
+		return nil, r.c.WithRetryHint(err)
 	}
 	if warned, ok := resp.(interface{ GetWarnings() []string }); ok && !(checked && x.item().Transactional()) {
 		x.warnings = append(x.warnings, slices.DeleteFunc(warned.GetWarnings(), r.comesLater)...)
@@ -221,11 +221,11 @@ func (r *applyRun) await(ctx context.Context, step applyStep, written *pb.WriteH
 	if !step.await || written.GetSessionToken() == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.a.flags.timeout)
+	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 	defer cancel()
 	x := step.documents[0]
 	in := x.item()
-	_, err := r.c.registry.ListRoutes(ctx, &pb.ListRoutesRequest{
+	_, err := r.c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{
 		Tenant: in.Tenant, Namespace: in.Namespace, PageSize: 1, Read: &pb.ReadOptions{Session: written.GetSessionToken()},
 	})
 	if e, ok := fault.As(err); ok {
@@ -242,14 +242,14 @@ func (r *applyRun) report(x *applied, result string, h *pb.WriteHeader) {
 		Kind: kind, Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Result: result,
 		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.warnings, Diff: x.diff,
 	})
-	r.a.warn(kind, x.name, x.warnings)
+	r.a.Warn(kind, x.name, x.warnings)
 	switch result {
 	case resultRolling:
 		result = rollingOut(kind, x.name)
 	case resultDry:
 		result = "would be written"
 	}
-	r.a.say("%s %s %s", kind, x.name, result)
+	r.a.Say("%s %s %s", kind, x.name, result)
 }
 
 func (r *applyRun) stopped(err error, x *applied) error {
@@ -267,4 +267,9 @@ func stopped(err error, done, all int, x applied) error {
 		hint = e.Hint + "; " + hint
 	}
 	return e.WithHint("%s", hint)
+}
+
+// rollingOut is what a command says of a policy that it did not write at once.
+func rollingOut(kind, name string) string {
+	return fmt.Sprintf("is rolling out: supercluster rollout status %s %s", kind, name)
 }

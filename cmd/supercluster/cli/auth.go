@@ -18,15 +18,16 @@ import (
 	"supercluster/registry"
 )
 
-// authenticator is what the flags of `supercluster auth` say.
+// authenticator holds the flags of `supercluster auth`.
 type authenticator struct {
-	beside
+	calloutServer
 	secrets, issuerCA string
 	atOnce            int
 }
 
-func (a *App) authCommand() *cobra.Command {
-	f := authenticator{beside: beside{name: "auth", title: "the authenticator", service: registry.AuthService, namespace: registry.DefaultNamespace, maxRequest: 256 << 10}}
+// AuthCommand returns the `auth` command.
+func AuthCommand(a *App) *cobra.Command {
+	f := authenticator{calloutServer: calloutServer{name: "auth", title: "the authenticator", service: registry.AuthService, namespace: registry.DefaultNamespace, maxRequest: 256 << 10}}
 	cmd := &cobra.Command{
 		Use: "auth", Short: "Run the authenticator, which verifies API keys, passwords, tokens and logins for proxies",
 		Long: `Run the authenticator, which verifies API keys, passwords, tokens and logins for proxies.
@@ -39,12 +40,12 @@ SIGHUP reloads --secrets and the certificates in --tls-cert, --tls-key and --tls
 		Example: `  supercluster auth
   supercluster auth --secrets /etc/supercluster/login.yaml
   supercluster auth --listen 10.0.0.7:8512 --tls-cert auth.pem --tls-key auth.key --tls-ca ca.pem`,
-		Args: args(0, 0),
+		Args: Args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if flagSet(cmd, "namespace") && a.flags.namespace != registry.DefaultNamespace {
+			if FlagIsSet(cmd, "namespace") && a.Flags.Namespace != registry.DefaultNamespace {
 				return fault.Field("--namespace", "has no effect: the authenticator serves all namespaces of its tenant").WithHint("omit the flag")
 			}
-			return a.runAuthenticator(cmd.Context(), &f)
+			return runAuthenticator(cmd.Context(), a, &f)
 		},
 	}
 	flags := cmd.Flags()
@@ -56,17 +57,17 @@ SIGHUP reloads --secrets and the certificates in --tls-cert, --tls-key and --tls
 	return cmd
 }
 
-func (a *App) runAuthenticator(ctx context.Context, f *authenticator) error {
+func runAuthenticator(ctx context.Context, a *App, f *authenticator) error {
 	defer f.catchHangups()()
-	t, err := a.telemetryOf(&f.beside)
+	t, err := calloutTelemetry(a, &f.calloutServer)
 	if err != nil {
 		return err
 	}
 	cfg := auth.Config{AtOnce: f.atOnce, Log: t.Log(), Meter: t.Meter("auth")}
-	if cfg.Issuers, err = a.issuerTransport(f.issuerCA); err != nil {
+	if cfg.Issuers, err = issuerTransport(a, f.issuerCA); err != nil {
 		return err
 	}
-	if cfg.Secrets, err = a.loginSecrets(f.secrets); err != nil {
+	if cfg.Secrets, err = loginSecrets(a, f.secrets); err != nil {
 		return err
 	}
 	server, err := auth.New(cfg)
@@ -78,38 +79,39 @@ func (a *App) runAuthenticator(ctx context.Context, f *authenticator) error {
 		if f.secrets == "" || f.secrets == "-" {
 			return nil
 		}
-		secrets, err := a.loginSecrets(f.secrets)
+		secrets, err := loginSecrets(a, f.secrets)
 		if err == nil {
 			server.SetSecrets(secrets)
 		}
 		return err
 	}
-	return a.connect(func(c *Client) error {
-		follow := func(ctx context.Context, ready func()) { c.followConsumers(ctx, server, ready, t.Log()) }
-		return a.runBeside(ctx, &f.beside, t, besideWork{server.Register, follow, reload})
+	return a.Connect(func(c *Client) error {
+		follow := func(ctx context.Context, ready func()) { followConsumers(ctx, c, server, ready, t.Log()) }
+		return runCallout(ctx, a, &f.calloutServer, t, calloutService{server.Register, follow, reload})
 	})
 }
 
 // loginSecrets reads the file of --secrets; nil if there is none.
-func (a *App) loginSecrets(file string) (*auth.Secrets, error) {
+func loginSecrets(a *App, file string) (*auth.Secrets, error) {
 	if file == "" {
 		return nil, nil
 	}
-	text, err := a.read(file)
+	text, err := a.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
 	return auth.ParseSecrets(text)
 }
 
-// issuerTransport connects to issuers. Tenants name them, so it refuses the addresses that health checks refuse.
-func (a *App) issuerTransport(caFile string) (*http.Transport, error) {
+// issuerTransport returns the transport for token issuers. Tenants specify their addresses, so it
+// rejects the same addresses as health checks do.
+func issuerTransport(a *App, caFile string) (*http.Transport, error) {
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
 	if caFile != "" {
-		text, err := a.readLines(caFile)
+		text, err := a.ReadLines(caFile)
 		if err != nil {
 			return nil, err
 		}
@@ -125,20 +127,21 @@ func (a *App) issuerTransport(caFile string) (*http.Transport, error) {
 	}, nil
 }
 
-// followConsumers keeps the consumers of the authenticator current until ctx ends, by one server after the other.
-func (c *Client) followConsumers(ctx context.Context, server *auth.Server, ready func(), log *slog.Logger) {
+// followConsumers keeps the consumers of the authenticator up to date until ctx ends, failing over
+// between servers.
+func followConsumers(ctx context.Context, c *Client, server *auth.Server, ready func(), log *slog.Logger) {
 	req := &pb.FollowConsumersRequest{}
 	var warned time.Time
 	for pause := retry.FirstPause; ; pause = min(2*pause, retry.MaxPause) {
-		stream, err := pb.NewConsumerServiceClient(c.conn).FollowConsumers(ctx, req)
+		stream, err := pb.NewConsumerServiceClient(c.Conn).FollowConsumers(ctx, req)
 		for current := false; err == nil; {
 			var m *pb.FollowConsumersResponse
 			if m, err = stream.Recv(); err != nil {
-				err = c.conn.StreamError(err)
-				c.conn.Next()
+				err = c.Conn.StreamError(err)
+				c.Conn.Next()
 			} else if server.Update(m) && !current {
 				current, req, pause, warned = true, &pb.FollowConsumersRequest{Resume: true}, retry.FirstPause, time.Time{}
-				log.Info("auth: consumers are up to date", "server", c.conn.Server())
+				log.Info("auth: consumers are up to date", "server", c.Conn.Server())
 				ready()
 			}
 		}

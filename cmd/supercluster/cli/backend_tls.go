@@ -28,7 +28,7 @@ func (t *tlsFlags) add(f *pflag.FlagSet, prefix, of string) {
 func (t *tlsFlags) message(a *App) (*pb.BackendTLS, error) {
 	m := proto.CloneOf(&t.tls)
 	if t.ca != "" && t.ca != registry.SystemCA {
-		pem, err := a.read(t.ca)
+		pem, err := a.ReadFile(t.ca)
 		if err != nil {
 			return nil, err
 		}

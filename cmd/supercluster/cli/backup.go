@@ -18,12 +18,11 @@ import (
 // unfinished ends the name of a backup that is being written.
 const unfinished = ".partial"
 
-// backupCommand is the group of the backup verbs; the composition root adds `restore`, which needs no server.
-func (a *App) backupCommand() *cobra.Command {
-	c := group("backup", "Create, verify and restore backups, and monitor backup schedules",
+// BackupCommand returns the `backup` command. Package main adds `restore`, which needs no server.
+func BackupCommand(a *App) *cobra.Command {
+	return Group("backup", "Create, verify and restore backups, and monitor backup schedules",
 		"  supercluster backup create --out /backups\n  supercluster backup verify /backups",
-		a.backupCreateCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupStatusCommand(), a.backupKeygenCommand())
-	return c
+		backupCreateCommand(a), backupListCommand(a), backupVerifyCommand(a), backupStatusCommand(a), backupKeygenCommand(a))
 }
 
 // backupText is what is printed of a backup.
@@ -48,9 +47,9 @@ func (b *backupText) finish(t *backup.Trailer) {
 }
 
 // checkRows reads a backup to its end, compares the hash of its state, and gives that of its content.
-func (a *App) checkRows(in *backup.Reader) (content [32]byte, err error) {
+func checkRows(a *App, in *backup.Reader) (content [32]byte, err error) {
 	rows, bytes, h, c := uint64(0), uint64(0), state.NewHasher(), state.NewContentHasher()
-	p := a.progress()
+	p := newProgress(a)
 	if err := state.ReadSnapshot(in, func(key, value []byte) error {
 		rows, bytes = rows+1, bytes+uint64(len(key)+len(value))
 		p.tell(rows, bytes)
@@ -75,7 +74,7 @@ type progress struct {
 	last time.Time
 }
 
-func (a *App) progress() *progress { return &progress{app: a, last: time.Now()} }
+func newProgress(a *App) *progress { return &progress{app: a, last: time.Now()} }
 
 func (p *progress) tell(rows, bytes uint64) {
 	if rows%1024 != 0 || time.Since(p.last) < time.Second {
@@ -93,18 +92,18 @@ func sizeText(n uint64) string {
 	return fmt.Sprintf("%.1f MiB", float64(n)/mega)
 }
 
-func backupTable(t *table, b backupText) {
-	t.add("file", b.File)
+func backupTable(t *Table, b backupText) {
+	t.Add("file", b.File)
 	if h := b.Backup; h != nil {
-		t.add("region", fmt.Sprintf("%s (%s), incarnation %d", h.Region, h.RegionID, h.Incarnation))
-		t.add("revision", fmt.Sprintf("%d (system %d, compacted %d)", h.Revision, h.SystemRevision, h.CompactedRevision))
-		t.add("made", fmt.Sprintf("%s on node %s, version %s", h.Time.Format(time.RFC3339), h.Node, h.Version))
+		t.Add("region", fmt.Sprintf("%s (%s), incarnation %d", h.Region, h.RegionID, h.Incarnation))
+		t.Add("revision", fmt.Sprintf("%d (system %d, compacted %d)", h.Revision, h.SystemRevision, h.CompactedRevision))
+		t.Add("made", fmt.Sprintf("%s on node %s, version %s", h.Time.Format(time.RFC3339), h.Node, h.Version))
 		if h.Local {
-			t.add("level", "local: may be missing the latest writes")
+			t.Add("level", "local: may be missing the latest writes")
 		}
 	}
-	t.add("rows, bytes", fmt.Sprintf("%d, %s in a file of %s", b.Rows, sizeText(b.Bytes), sizeText(uint64(b.Size))))
-	t.add("state hash", orDash(b.Hash))
-	t.add("content hash", orDash(b.ContentHash))
-	t.add("state", strings.TrimSuffix(b.State+": "+b.Error, ": "))
+	t.Add("rows, bytes", fmt.Sprintf("%d, %s in a file of %s", b.Rows, sizeText(b.Bytes), sizeText(uint64(b.Size))))
+	t.Add("state hash", OrDash(b.Hash))
+	t.Add("content hash", OrDash(b.ContentHash))
+	t.Add("state", strings.TrimSuffix(b.State+": "+b.Error, ": "))
 }

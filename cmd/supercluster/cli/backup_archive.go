@@ -35,35 +35,35 @@ func describeSpan(s archive.Span, files []archive.File) backupText {
 		b.Size += f.Size
 	}
 	if err := s.Gap(files); err != nil {
-		b.State, b.Error = "later changes lost", errorText(err)
+		b.State, b.Error = "later changes lost", ErrorText(err)
 	}
 	return b
 }
 
 // spanTable lists scheduled backups.
-func spanTable(all []backupText) *table {
+func spanTable(all []backupText) *Table {
 	const layout = "2006-01-02T15:04:05.000Z"
-	t := &table{header: []string{"REGION", "SCHEDULE", "CHAIN", "FROM", "UNTIL", "REVISIONS", "FILES", "SIZE", "STATE"}}
+	t := &Table{Header: []string{"REGION", "SCHEDULE", "CHAIN", "FROM", "UNTIL", "REVISIONS", "FILES", "SIZE", "STATE"}}
 	for _, b := range all {
 		s := b.Span
-		t.add(s.Region, s.Schedule, s.Chain, s.From.Format(layout), s.Until.Format(layout), fmt.Sprintf("%d-%d", s.FromRevision, s.UntilRevision),
+		t.Add(s.Region, s.Schedule, s.Chain, s.From.Format(layout), s.Until.Format(layout), fmt.Sprintf("%d-%d", s.FromRevision, s.UntilRevision),
 			fmt.Sprint(s.Files), sizeText(uint64(b.Size)), b.State)
 	}
 	return t
 }
 
 // printBackups prints scheduled backups and single files, the latter as rows of t.
-func (a *App) printBackups(scheduled, single []backupText, t *table) error {
-	if a.flags.output == outputTable && len(scheduled) > 0 {
-		if err := a.printPlain(scheduled, spanTable(scheduled)); err != nil || len(single) == 0 {
+func printBackups(a *App, scheduled, single []backupText, t *Table) error {
+	if a.Flags.Output == OutputTable && len(scheduled) > 0 {
+		if err := a.PrintPlain(scheduled, spanTable(scheduled)); err != nil || len(single) == 0 {
 			return err
 		}
 	}
-	return a.printPlain(append(append([]backupText{}, scheduled...), single...), t)
+	return a.PrintPlain(append(append([]backupText{}, scheduled...), single...), t)
 }
 
 // verifySpans replays every full backup of an archive with its changes.
-func (a *App) verifySpans(ctx context.Context, source *BackupSource, from *archive.Archive, files []archive.File) (all []backupText, wrong error) {
+func verifySpans(ctx context.Context, a *App, source *BackupSource, from *archive.Archive, files []archive.File) (all []backupText, wrong error) {
 	spans := archive.Spans(files)
 	if len(spans) == 0 {
 		return nil, fault.New(fault.NotFound, "no full backup found").WithHint("specify the location in the schedule's `to` field")
@@ -78,9 +78,9 @@ func (a *App) verifySpans(ctx context.Context, source *BackupSource, from *archi
 		b := describeSpan(s, files)
 		switch {
 		case fault.Is(err, fault.Corrupt):
-			b.State, b.Error = "damaged", errorText(err)
+			b.State, b.Error = "damaged", ErrorText(err)
 		case fault.Is(err, fault.Denied): // newer ones may be for this key
-			b.State, b.Error = "not readable", errorText(err)
+			b.State, b.Error = "not readable", ErrorText(err)
 		case err != nil:
 			return all, err
 		case b.Error == "":

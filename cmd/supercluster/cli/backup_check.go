@@ -22,10 +22,10 @@ import (
 	"supercluster/region/backup"
 )
 
-func (a *App) backupListCommand() *cobra.Command {
+func backupListCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls FILE|DIR|s3://BUCKET/PREFIX", Short: "List backups and their restore points, without verifying their contents",
-		Example: "  supercluster backup ls /backups\n  supercluster backup ls s3://backups/dc1 -o json", Args: args(1, 1),
+		Example: "  supercluster backup ls /backups\n  supercluster backup ls s3://backups/dc1 -o json", Args: Args(1, 1),
 	}
 	source := BackupSourceFlags(cmd, a.Getenv, false)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -48,7 +48,7 @@ func (a *App) backupListCommand() *cobra.Command {
 			}
 			single = append(single, b)
 		}
-		return a.printBackups(scheduled, single, singleTable(single))
+		return printBackups(a, scheduled, single, singleTable(single))
 	}
 	return cmd
 }
@@ -64,17 +64,17 @@ func notListable(f SingleBackup, cause error) error {
 	return fmt.Errorf("%s: %w", f.Path, cause)
 }
 
-func singleTable(all []backupText) *table {
-	t := &table{header: []string{"FILE", "REGION", "INCARNATION", "REVISION", "TIME", "SIZE", "STATE"}}
+func singleTable(all []backupText) *Table {
+	t := &Table{Header: []string{"FILE", "REGION", "INCARNATION", "REVISION", "TIME", "SIZE", "STATE"}}
 	for _, b := range all {
 		h, name := b.Backup, filepath.Base(b.File)
 		if h == nil {
-			t.add(name, "-", "-", "-", "-", sizeText(uint64(b.Size)), b.State)
+			t.Add(name, "-", "-", "-", "-", sizeText(uint64(b.Size)), b.State)
 			continue
 		}
-		t.add(name, h.Region, fmt.Sprint(h.Incarnation), fmt.Sprint(h.Revision), h.Time.Format("2006-01-02T15:04:05Z"), sizeText(uint64(b.Size)), b.State)
+		t.Add(name, h.Region, fmt.Sprint(h.Incarnation), fmt.Sprint(h.Revision), h.Time.Format("2006-01-02T15:04:05Z"), sizeText(uint64(b.Size)), b.State)
 		if h.Local {
-			t.note("%s was created at level local and may be missing the latest writes", name)
+			t.Note("%s was created at level local and may be missing the latest writes", name)
 		}
 	}
 	return t
@@ -102,7 +102,7 @@ func lookAt(f SingleBackup) (b backupText, err error) {
 		b.State = "not readable"
 	}
 	if err != nil {
-		b.Error = errorText(err)
+		b.Error = ErrorText(err)
 	}
 	return b, err
 }
@@ -124,7 +124,7 @@ func (b *backupText) readEnds(file *io.SectionReader) error {
 	return err
 }
 
-func (a *App) backupVerifyCommand() *cobra.Command {
+func backupVerifyCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "verify FILE|DIR|s3://BUCKET/PREFIX...", Short: "Verify the checksums of backups and the state that they restore",
 		Long: `Verify each block of a backup against its checksum and the whole file against its digest, then restore it into a
@@ -133,19 +133,19 @@ temporary store and compare the state hash. The temporary directory (TMPDIR) mus
 In a directory or bucket, the command verifies every file that ends in ` + backup.Suffix + `. Scheduled backups are replayed
 together with their changes. The command fails if a file is damaged or missing, or if it finds no backup. Use - to read
 one backup from standard input.`,
-		Example: "  supercluster backup verify /backups\n  supercluster backup verify /backups/dc1-20261128T020000.000Z-r1200" + backup.Suffix, Args: args(1, -1),
+		Example: "  supercluster backup verify /backups\n  supercluster backup verify /backups/dc1-20261128T020000.000Z-r1200" + backup.Suffix, Args: Args(1, -1),
 	}
 	source := BackupSourceFlags(cmd, a.Getenv, true)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := cmp.Or(checkOutput(a.flags.output), source.Prepare(cmd, args...)); err != nil {
+		if err := cmp.Or(a.CheckOutput(), source.Prepare(cmd, args...)); err != nil {
 			return err
 		}
-		return a.verifyBackups(cmd.Context(), source, args)
+		return verifyBackups(cmd.Context(), a, source, args)
 	}
 	return cmd
 }
 
-func (a *App) verifyBackups(ctx context.Context, source *BackupSource, targets []string) (wrong error) {
+func verifyBackups(ctx context.Context, a *App, source *BackupSource, targets []string) (wrong error) {
 	var scheduled, single []backupText
 	var files []SingleBackup
 	for _, target := range targets {
@@ -159,14 +159,14 @@ func (a *App) verifyBackups(ctx context.Context, source *BackupSource, targets [
 			return err
 		}
 		if len(at.Scheduled) > 0 {
-			some, err := a.verifySpans(ctx, source, at.Archive, at.Scheduled)
+			some, err := verifySpans(ctx, a, source, at.Archive, at.Scheduled)
 			scheduled, wrong = append(scheduled, some...), errors.Join(wrong, err)
 		}
 		files = append(files, at.Backups()...)
 	}
-	var t table
+	var t Table
 	for i, f := range files {
-		a.remark("checking %s (%d of %d)", f.Path, i+1, len(files))
+		a.Remark("checking %s (%d of %d)", f.Path, i+1, len(files))
 		b, err := verifyBackup(ctx, f)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -177,7 +177,7 @@ func (a *App) verifyBackups(ctx context.Context, source *BackupSource, targets [
 			wrong = errors.Join(wrong, fmt.Errorf("%s: %w", f.Path, err))
 		}
 	}
-	return errors.Join(a.printBackups(scheduled, single, &t), wrong)
+	return errors.Join(printBackups(a, scheduled, single, &t), wrong)
 }
 
 // checkNotEmpty fails if an argument of `backup verify` names no backup.
@@ -201,9 +201,9 @@ func verifyBackup(ctx context.Context, f SingleBackup) (b backupText, err error)
 	defer func() {
 		switch b.State, b.Error = "verified", ""; {
 		case fault.Is(err, fault.Corrupt):
-			b.State, b.Error = "damaged", errorText(err)
+			b.State, b.Error = "damaged", ErrorText(err)
 		case err != nil:
-			b.State, b.Error = "not readable", errorText(err)
+			b.State, b.Error = "not readable", ErrorText(err)
 		}
 	}()
 	file, err := f.Open()

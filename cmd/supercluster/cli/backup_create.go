@@ -23,7 +23,7 @@ import (
 // backupProducer makes a backup and calls read with its bytes.
 type backupProducer func(ctx context.Context, read func(io.Reader) error) error
 
-func (a *App) backupCreateCommand() *cobra.Command {
+func backupCreateCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create --out DIR|s3://BUCKET/PREFIX|-", Short: "Back up the complete state of the region at one revision",
 		Long: `Back up the complete state of the region at one revision, which includes every write acknowledged before the backup.
@@ -39,7 +39,7 @@ copies elsewhere.`,
 		Example: `  supercluster backup create --out /backups
   supercluster backup create --out s3://backups/dc1 --credentials s3.ini -o json
   supercluster backup create --out /backups --level local --data-dir /var/lib/supercluster`,
-		Args: args(0, 0),
+		Args: Args(0, 0),
 	}
 	out := cmd.Flags().String("out", "", "directory (created if missing) or bucket for the backup, or - for standard output")
 	dataDir := cmd.Flags().String("data-dir", "", "read this data directory of a stopped node; requires --level local")
@@ -48,30 +48,30 @@ copies elsewhere.`,
 		if *out == "" {
 			return fault.Field("--out", "is required: specify a directory for the backup")
 		}
-		local, err := a.backupIsLocal()
-		if err = cmp.Or(err, checkOutput(a.flags.output), bucket.Prepare(cmd, *out)); err != nil {
+		local, err := backupIsLocal(a)
+		if err = cmp.Or(err, a.CheckOutput(), bucket.Prepare(cmd, *out)); err != nil {
 			return err
 		}
-		save := func(from backupProducer) error { return a.saveBackup(cmd.Context(), from, *out, bucket.Access) }
+		save := func(from backupProducer) error { return saveBackup(cmd.Context(), a, from, *out, bucket.Access) }
 		if *dataDir != "" {
-			from, err := a.stoppedNodeBackup(*dataDir, local)
+			from, err := stoppedNodeBackup(a, *dataDir, local)
 			if err != nil {
 				return err
 			}
 			return save(from)
 		}
-		return a.connect(func(c *Client) error {
+		return a.Connect(func(c *Client) error {
 			var silence time.Duration
 			if cmd.Flags().Changed("timeout") {
-				silence = a.flags.timeout
+				silence = a.Flags.Timeout
 			}
 			if err := save(serverBackup(c, local, silence)); err != nil {
 				if local && fault.Is(err, fault.Unavailable) {
-					a.remark("if the node was started without a quorum or runs an older version, stop it and add --data-dir")
+					a.Remark("if the node was started without a quorum or runs an older version, stop it and add --data-dir")
 				}
 				return err
 			}
-			a.warnOfSecrets(cmd.Context(), c)
+			warnOfSecrets(cmd.Context(), a, c)
 			return nil
 		})
 	}
@@ -79,13 +79,13 @@ copies elsewhere.`,
 }
 
 // backupIsLocal reads the flags that choose the level of a read.
-func (a *App) backupIsLocal() (bool, error) {
-	read, err := a.readOptions()
+func backupIsLocal(a *App) (bool, error) {
+	read, err := a.ReadOptions()
 	level := read.GetConsistency()
 	switch {
 	case err != nil || read == nil:
 		return false, err
-	case a.flags.maxAge != 0 || a.flags.session != "" || level != pb.Consistency_CONSISTENCY_LOCAL && level != pb.Consistency_CONSISTENCY_LINEARIZABLE:
+	case a.Flags.MaxAge != 0 || a.Flags.Session != "" || level != pb.Consistency_CONSISTENCY_LOCAL && level != pb.Consistency_CONSISTENCY_LINEARIZABLE:
 		return false, fault.Field("--level", "must be linearizable or local for a backup, without --max-age or --session").
 			WithHint("the default includes every write that this region has acknowledged")
 	}
@@ -97,7 +97,7 @@ func serverBackup(c *Client, local bool, silence time.Duration) backupProducer {
 	return func(ctx context.Context, read func(io.Reader) error) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
-		stream, err := c.cluster.Backup(ctx, &pb.BackupRequest{Local: local})
+		stream, err := c.Cluster.Backup(ctx, &pb.BackupRequest{Local: local})
 		if err != nil {
 			return err
 		}
@@ -112,11 +112,11 @@ func serverBackup(c *Client, local bool, silence time.Duration) backupProducer {
 }
 
 // stoppedNodeBackup reads a data directory.
-func (a *App) stoppedNodeBackup(dir string, local bool) (backupProducer, error) {
+func stoppedNodeBackup(a *App, dir string, local bool) (backupProducer, error) {
 	switch {
 	case !local:
 		return nil, fault.Field("--data-dir", "requires --level local, because a single node may be missing the latest writes")
-	case a.flags.server != "":
+	case a.Flags.Server != "":
 		return nil, fault.Field("--data-dir", "cannot be used with --server")
 	}
 	dir, err := config.Path(dir)
@@ -136,12 +136,12 @@ func (a *App) stoppedNodeBackup(dir string, local bool) (backupProducer, error) 
 
 // warnOfSecrets reports the secrets that the server cannot decrypt: its secrets.key is then not the
 // one to keep with the backup.
-func (a *App) warnOfSecrets(ctx context.Context, c *Client) {
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+func warnOfSecrets(ctx context.Context, a *App, c *Client) {
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
-	s, _ := c.cluster.GetStatus(ctx, &pb.GetStatusRequest{}) // the backup is made in any case
+	s, _ := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{}) // the backup is made in any case
 	for _, warning := range secretWarnings(s) {
-		a.remark("warning: %s", warning)
+		a.Remark("warning: %s", warning)
 	}
 }
 

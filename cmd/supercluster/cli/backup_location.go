@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -68,7 +69,7 @@ func (s *BackupSource) localFile(ctx context.Context, path string, info os.FileI
 	case info.Mode().IsRegular():
 		dir, name := filepath.Split(path)
 		var err error
-		if at.Archive, err = archive.Open(first(dir, "."), s.Access); err != nil {
+		if at.Archive, err = archive.Open(cmp.Or(dir, "."), s.Access); err != nil {
 			return nil, err
 		}
 		f.section = at.Archive.Section(ctx, archive.Entry{Name: name, Size: info.Size()})

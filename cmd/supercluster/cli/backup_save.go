@@ -16,34 +16,34 @@ import (
 )
 
 // saveBackup stores a backup where --out says, and prints what it is of.
-func (a *App) saveBackup(ctx context.Context, from backupProducer, out string, access archive.Access) (err error) {
+func saveBackup(ctx context.Context, a *App, from backupProducer, out string, access archive.Access) (err error) {
 	var made backupText
 	report := a
 	switch {
 	case out == standardStream:
-		if err := a.checkBinaryOutput(); err != nil {
+		if err := a.CheckBinaryOutput(); err != nil {
 			return err
 		}
-		made, err = a.copyBackup(ctx, from, a.Out, writeError)
-		made.File, report = out, a.reportingOnStderr()
+		made, err = copyBackup(ctx, a, from, a.Out, WriteError)
+		made.File, report = out, a.ReportingOnStderr()
 	case archive.IsBucket(out):
-		made, err = a.backupToBucket(ctx, from, out, access)
+		made, err = backupToBucket(ctx, a, from, out, access)
 	default:
-		made, err = a.backupToFolder(ctx, from, out)
+		made, err = backupToFolder(ctx, a, from, out)
 	}
 	if err != nil {
 		return err
 	}
 	if made.Backup.Local {
-		a.remark("warning: this backup contains the state of node %s only and may be missing the latest writes", made.Backup.Node)
+		a.Remark("warning: this backup contains the state of node %s only and may be missing the latest writes", made.Backup.Node)
 	}
-	var t table
+	var t Table
 	backupTable(&t, made)
-	return report.printPlain(made, &t)
+	return report.PrintPlain(made, &t)
 }
 
 // copyBackup writes a backup to w and checks it on the way. explain converts the errors of w.
-func (a *App) copyBackup(ctx context.Context, from backupProducer, w io.Writer, explain func(error) error) (made backupText, err error) {
+func copyBackup(ctx context.Context, a *App, from backupProducer, w io.Writer, explain func(error) error) (made backupText, err error) {
 	out := &countingWriter{w: w}
 	err = from(ctx, func(r io.Reader) error {
 		in, err := backup.NewReader(io.TeeReader(r, out))
@@ -51,7 +51,7 @@ func (a *App) copyBackup(ctx context.Context, from backupProducer, w io.Writer, 
 			return err
 		}
 		defer in.Close()
-		content, err := a.checkRows(in)
+		content, err := checkRows(a, in)
 		made = backupText{Size: out.size, Backup: &in.Header, State: "whole", ContentHash: hex.EncodeToString(content[:])}
 		made.finish(&in.Trailer)
 		return cmp.Or(ctx.Err(), err)
@@ -67,7 +67,7 @@ func backupName(h *backup.Header) string {
 }
 
 // backupToFolder writes a backup under a name that says that it is not finished, and gives it its name at the end.
-func (a *App) backupToFolder(ctx context.Context, from backupProducer, dir string) (made backupText, err error) {
+func backupToFolder(ctx context.Context, a *App, from backupProducer, dir string) (made backupText, err error) {
 	// The folder comes first: the server begins at once when it is asked, and pins its state.
 	_, missing := os.Stat(dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -86,7 +86,7 @@ func (a *App) backupToFolder(ctx context.Context, from backupProducer, dir strin
 			}
 		}
 	}()
-	if made, err = a.copyBackup(ctx, from, file, func(err error) error { return backupFault(dir, err) }); err != nil {
+	if made, err = copyBackup(ctx, a, from, file, func(err error) error { return backupFault(dir, err) }); err != nil {
 		return made, err
 	}
 	made.File = filepath.Join(dir, backupName(made.Backup))
@@ -114,7 +114,7 @@ func renameDurably(file *os.File, path string) error {
 
 // backupToBucket goes through a temporary file, because the server drops a client that pauses for
 // as long as the upload of one part may take.
-func (a *App) backupToBucket(ctx context.Context, from backupProducer, target string, access archive.Access) (made backupText, err error) {
+func backupToBucket(ctx context.Context, a *App, from backupProducer, target string, access archive.Access) (made backupText, err error) {
 	bucket, err := archive.Open(target, access)
 	if err != nil {
 		return made, err
@@ -129,7 +129,7 @@ func (a *App) backupToBucket(ctx context.Context, from backupProducer, target st
 	if err := os.Remove(file.Name()); err != nil { // so that nothing stays if the process is killed
 		return made, explain(err)
 	}
-	if made, err = a.copyBackup(ctx, from, file, explain); err != nil {
+	if made, err = copyBackup(ctx, a, from, file, explain); err != nil {
 		return made, err
 	}
 	stored, err := bucket.PutEntry(ctx, func(w io.Writer) (string, error) {
@@ -137,7 +137,7 @@ func (a *App) backupToBucket(ctx context.Context, from backupProducer, target st
 		return backupName(made.Backup), err
 	})
 	if warning := bucket.Warning(); warning != "" {
-		a.remark("warning: %s", warning)
+		a.Remark("warning: %s", warning)
 	}
 	made.File = strings.TrimRight(target, "/") + "/" + stored.Name
 	return made, err

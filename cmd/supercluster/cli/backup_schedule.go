@@ -15,19 +15,19 @@ import (
 	"supercluster/internal/fault"
 )
 
-func (a *App) backupStatusCommand() *cobra.Command {
+func backupStatusCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the status of each backup schedule, and fail if any has a problem",
-		Example: "  supercluster backup status\n  supercluster backup status --wait 5m", Args: args(0, 0),
+		Example: "  supercluster backup status\n  supercluster backup status --wait 5m", Args: Args(0, 0),
 	}
 	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait until every active schedule has backed up the current revision")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.connect(func(c *Client) error {
-			r, late, err := a.awaitSchedules(cmd.Context(), c, *wait)
+		return a.Connect(func(c *Client) error {
+			r, late, err := awaitSchedules(cmd.Context(), a, c, *wait)
 			if err != nil {
 				return err
 			}
-			if err := a.print(r, func(t *table) { scheduleTable(t, r) }); err != nil {
+			if err := a.Print(r, func(t *Table) { scheduleTable(t, r) }); err != nil {
 				return err
 			}
 			return scheduleFault(r, late, *wait)
@@ -37,13 +37,13 @@ func (a *App) backupStatusCommand() *cobra.Command {
 }
 
 // awaitSchedules returns the status once all schedules have the present revision, or after wait with late set.
-func (a *App) awaitSchedules(ctx context.Context, c *Client, wait time.Duration) (r *pb.ListScheduleStatusResponse, late bool, err error) {
+func awaitSchedules(ctx context.Context, a *App, c *Client, wait time.Duration) (r *pb.ListScheduleStatusResponse, late bool, err error) {
 	end := time.Now().Add(wait)
-	ctx, cancel := context.WithTimeout(ctx, wait+a.flags.timeout)
+	ctx, cancel := context.WithTimeout(ctx, wait+a.Flags.Timeout)
 	defer cancel()
 	var present *pb.ListScheduleStatusResponse
 	for ; ; time.Sleep(100 * time.Millisecond) {
-		r, err = pb.NewBackupServiceClient(c.conn).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
+		r, err = pb.NewBackupServiceClient(c.Conn).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
 		if fault.Is(err, fault.Unavailable) && ctx.Err() == nil && time.Now().Before(end) {
 			continue // a server restarts
 		}
@@ -80,26 +80,26 @@ func scheduleFault(r *pb.ListScheduleStatusResponse, late bool, wait time.Durati
 	return nil
 }
 
-func scheduleTable(t *table, r *pb.ListScheduleStatusResponse) {
-	t.header = []string{"SCHEDULE", "STATE", "LAST FULL", "SIZE", "COVERED UNTIL", "REVISION", "NODE", "TO"}
+func scheduleTable(t *Table, r *pb.ListScheduleStatusResponse) {
+	t.Header = []string{"SCHEDULE", "STATE", "LAST FULL", "SIZE", "COVERED UNTIL", "REVISION", "NODE", "TO"}
 	for _, s := range r.GetSchedules() {
-		t.add(s.GetName(), s.GetState(), timeText(s.GetLastFull()), sizeText(s.GetSize()), timeText(s.GetCoveredUntil()), utoa(s.GetRevision()), r.GetNode(), s.GetTo())
+		t.Add(s.GetName(), s.GetState(), TimeText(s.GetLastFull()), sizeText(s.GetSize()), TimeText(s.GetCoveredUntil()), fmt.Sprint(s.GetRevision()), r.GetNode(), s.GetTo())
 		for _, warning := range s.GetWarnings() {
-			t.note("warning: schedule %s: %s", s.GetName(), warning)
+			t.Note("warning: schedule %s: %s", s.GetName(), warning)
 		}
 	}
 }
 
-func (a *App) backupKeygenCommand() *cobra.Command {
+func backupKeygenCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use: "keygen FILE", Short: "Generate an age private key and print its recipient for a backup schedule",
 		Long:    "Write an age private key to a new file and print its recipient for use in a backup schedule. Do not store the file on\nthe servers: only a restore needs it. Encrypted backups cannot be restored without it.",
-		Example: "  supercluster backup keygen backup.key", Args: args(1, 1),
+		Example: "  supercluster backup keygen backup.key", Args: Args(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if args[0] == standardStream {
 				return fault.Field("FILE", "must be a path, not -: the recipient is printed to standard output").WithHint("use ./- for a file with that name")
 			}
-			if err := cmp.Or(checkOutput(a.flags.output), notURL("FILE", args[0])); err != nil {
+			if err := cmp.Or(a.CheckOutput(), notURL("FILE", args[0])); err != nil {
 				return err
 			}
 			key, err := age.GenerateX25519Identity()
@@ -116,9 +116,9 @@ func (a *App) backupKeygenCommand() *cobra.Command {
 			if err != nil {
 				return fault.Wrap(fault.Invalid, err, "cannot write the key").WithHint("specify a file that does not exist yet")
 			}
-			var t table
-			t.add(key.Recipient().String())
-			return a.printPlain(map[string]string{"recipient": key.Recipient().String()}, &t)
+			var t Table
+			t.Add(key.Recipient().String())
+			return a.PrintPlain(map[string]string{"recipient": key.Recipient().String()}, &t)
 		},
 	}
 }

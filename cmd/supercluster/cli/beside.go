@@ -31,11 +31,12 @@ const (
 	leaveTime, stopTime = 500 * time.Millisecond, 10 * time.Second
 )
 
-// beside is a gRPC service that runs beside the proxies and registers itself: `supercluster waf` and `supercluster auth`.
-type beside struct {
-	// name begins its log lines, and title is what it is called for people.
+// calloutServer is a gRPC server that proxies call for each request, and that registers itself as
+// an instance: `supercluster waf` or `supercluster auth`.
+type calloutServer struct {
+	// name is the prefix of log messages, and title is the name in sentences.
 	name, title string
-	// service and namespace are where it registers; an empty namespace is that of the command line.
+	// service and namespace are where the server registers. An empty namespace means --namespace.
 	service, namespace string
 	// maxRequest bounds a call in bytes.
 	maxRequest int
@@ -46,16 +47,17 @@ type beside struct {
 	hangups                               chan os.Signal
 }
 
-// besideWork is what one such program does.
-type besideWork struct {
+// calloutService is the part in which callout servers differ.
+type calloutService struct {
 	register func(*grpc.Server)
-	// run talks to the servers until ctx ends. The program is registered once it has called ready.
+	// run communicates with the region until ctx ends. The server registers after run has called
+	// ready.
 	run func(ctx context.Context, ready func())
 	// reload reads its files again.
 	reload func() error
 }
 
-func (b *beside) addFlags(flags *pflag.FlagSet, port int) {
+func (b *calloutServer) addFlags(flags *pflag.FlagSet, port int) {
 	flags.StringVar(&b.listen, "listen", fmt.Sprintf("127.0.0.1:%d", port), "address that proxies connect to; a non-loopback address requires TLS")
 	flags.StringVar(&b.advertise, "advertise", "", "IP address to advertise to proxies (defaults to the --listen address)")
 	flags.StringVar(&b.metrics, "metrics", "", fmt.Sprintf("address that serves /metrics, such as 127.0.0.1:%d (disabled by default)", port+1))
@@ -65,12 +67,13 @@ func (b *beside) addFlags(flags *pflag.FlagSet, port int) {
 	flags.StringVar(&b.tls.CA, "tls-ca", "", "CA that verifies the client certificates of proxies")
 }
 
-func (a *App) telemetryOf(b *beside) (*telemetry.Telemetry, error) {
+func calloutTelemetry(a *App, b *calloutServer) (*telemetry.Telemetry, error) {
 	return telemetry.New(telemetry.Config{Level: "info", Format: b.logFormat, Output: a.Err, Version: a.Version})
 }
 
-// runBeside serves until ctx ends. It then takes its instance out before it stops, so that no request fails.
-func (a *App) runBeside(ctx context.Context, b *beside, t *telemetry.Telemetry, work besideWork) error {
+// runCallout serves until ctx ends. It deregisters the instance before it stops, so that no
+// request fails.
+func runCallout(ctx context.Context, a *App, b *calloutServer, t *telemetry.Telemetry, work calloutService) error {
 	id, err := b.identity()
 	if err != nil {
 		return err
@@ -85,7 +88,7 @@ func (a *App) runBeside(ctx context.Context, b *beside, t *telemetry.Telemetry, 
 		return err
 	}
 	defer stopMetrics()
-	return a.connect(func(c *Client) error { // not that of work: a client belongs to one goroutine
+	return a.Connect(func(c *Client) error { // not that of work: a client belongs to one goroutine
 		in, err := b.instance(c, l)
 		if err != nil {
 			return err
@@ -102,7 +105,7 @@ func (a *App) runBeside(ctx context.Context, b *beside, t *telemetry.Telemetry, 
 		ready := make(chan struct{})
 		running.Go(func() { work.run(ctx, sync.OnceFunc(func() { close(ready) })) })
 		running.Go(func() { err = g.Serve(l); cancel() })
-		a.say("%s is listening on %s", b.title, l.Addr())
+		a.Say("%s is listening on %s", b.title, l.Addr())
 		select {
 		case <-ready:
 			if !b.unregistered {
@@ -128,7 +131,7 @@ func listenOn(ctx context.Context, flag, address string, connections int) (net.L
 	return netutil.LimitListener(l, connections), nil
 }
 
-func (b *beside) serveMetrics(ctx context.Context, t *telemetry.Telemetry) (stop func(), err error) {
+func (b *calloutServer) serveMetrics(ctx context.Context, t *telemetry.Telemetry) (stop func(), err error) {
 	if b.metrics == "" {
 		return func() {}, nil
 	}
@@ -142,8 +145,9 @@ func (b *beside) serveMetrics(ctx context.Context, t *telemetry.Telemetry) (stop
 	return func() { _ = s.Close(); running.Wait() }, nil
 }
 
-// identity checks the address and loads the certificates of the listener; nil: it is on loopback without TLS.
-func (b *beside) identity() (*tlsfiles.Identity, error) {
+// identity validates the addresses and loads the certificates of the listener. It returns nil for
+// a loopback listener without TLS.
+func (b *calloutServer) identity() (*tlsfiles.Identity, error) {
 	host, _, err := net.SplitHostPort(b.listen)
 	ip := net.ParseIP(host)
 	switch {
@@ -165,7 +169,7 @@ func (b *beside) identity() (*tlsfiles.Identity, error) {
 }
 
 // serverOptions are the limits and certificates of the listener.
-func (b *beside) serverOptions(id *tlsfiles.Identity) []grpc.ServerOption {
+func (b *calloutServer) serverOptions(id *tlsfiles.Identity) []grpc.ServerOption {
 	options := []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(b.maxRequest), grpc.MaxConcurrentStreams(1000), grpc.MaxHeaderListSize(256 << 10), grpc.ConnectionTimeout(10 * time.Second),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: time.Minute, Timeout: 20 * time.Second}),

@@ -23,8 +23,8 @@ const (
 	defineTime, defineEvery = 3 * time.Second, 30 * time.Second
 )
 
-// instance is what is registered of the program.
-func (b *beside) instance(c *Client, l net.Listener) (*pb.Instance, error) {
+// instance returns the instance that the server registers.
+func (b *calloutServer) instance(c *Client, l net.Listener) (*pb.Instance, error) {
 	at := l.Addr().(*net.TCPAddr)
 	address := cmp.Or(b.advertise, at.IP.String())
 	check := &pb.Check{Id: "grpc", Type: pb.CheckType_CHECK_TYPE_GRPC}
@@ -32,7 +32,7 @@ func (b *beside) instance(c *Client, l net.Listener) (*pb.Instance, error) {
 		check = &pb.Check{Id: "tls", Type: pb.CheckType_CHECK_TYPE_TLS}
 	}
 	in := &pb.Instance{
-		Tenant: c.tenant, Namespace: cmp.Or(b.namespace, c.namespace), Service: b.service,
+		Tenant: c.Tenant, Namespace: cmp.Or(b.namespace, c.Namespace), Service: b.service,
 		Id:      fmt.Sprintf("%s-%d", strings.TrimLeft(strings.NewReplacer(":", "-", ".", "-").Replace(address), "-"), at.Port),
 		Address: address, Port: uint32(at.Port), Checks: []*pb.Check{check}, Metadata: map[string]string{registry.CalloutMetadata: b.name},
 	}
@@ -71,7 +71,7 @@ func (r *selfRegistration) keep(ctx context.Context) {
 	}
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
-	_, err := r.c.registry.DeregisterInstance(ending, &pb.DeregisterInstanceRequest{
+	_, err := r.c.Registry.DeregisterInstance(ending, &pb.DeregisterInstanceRequest{
 		Tenant: r.in.GetTenant(), Namespace: r.in.GetNamespace(), Service: r.in.GetService(), Id: r.in.GetId(),
 	})
 	if err == nil {
@@ -84,7 +84,7 @@ func (r *selfRegistration) keep(ctx context.Context) {
 func (r *selfRegistration) register(ctx context.Context) bool {
 	call, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
-	done, err := r.c.registry.RegisterInstance(call, &pb.RegisterInstanceRequest{Instance: r.in})
+	done, err := r.c.Registry.RegisterInstance(call, &pb.RegisterInstanceRequest{Instance: r.in})
 	if err == nil {
 		r.region = done.GetInstance().GetRegion()
 		r.log.Info(r.name+": registered", "service", r.in.GetService(), "instance", r.in.GetId())
@@ -101,8 +101,8 @@ func (r *selfRegistration) missing(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
-	all, err := pages(func(token string) ([]*pb.Instance, string, error) {
-		list, err := r.c.registry.ListInstances(ctx, &pb.ListInstancesRequest{
+	all, err := Pages(func(token string) ([]*pb.Instance, string, error) {
+		list, err := r.c.Registry.ListInstances(ctx, &pb.ListInstancesRequest{
 			Tenant: r.in.GetTenant(), Namespace: r.in.GetNamespace(), Service: r.in.GetService(), Region: r.region, PageToken: token,
 		})
 		return list.GetInstances(), list.GetNextPageToken(), err
@@ -119,14 +119,14 @@ func (r *selfRegistration) define(ctx context.Context) bool {
 	call, cancel := context.WithTimeout(ctx, defineTime)
 	defer cancel()
 	s := &pb.Service{Tenant: r.in.GetTenant(), Namespace: r.in.GetNamespace(), Name: r.in.GetService(), Protocol: pb.Protocol_PROTOCOL_GRPC}
-	got, err := r.c.resources.GetResource(call, &pb.GetResourceRequest{Kind: "service", Tenant: s.GetTenant(), Namespace: s.GetNamespace(), Name: s.GetName()})
+	got, err := r.c.Resources.GetResource(call, &pb.GetResourceRequest{Kind: "service", Tenant: s.GetTenant(), Namespace: s.GetNamespace(), Name: s.GetName()})
 	if known := got.GetResource().GetService(); err == nil && known.GetMeta() != nil {
 		if p := known.GetProtocol(); p == pb.Protocol_PROTOCOL_HTTP || p == pb.Protocol_PROTOCOL_TCP {
 			r.log.Warn(r.name+": proxies cannot use the instance until its service is defined with protocol grpc", "service", s.GetName())
 		}
 		return true
 	}
-	_, err = r.c.resources.PutResource(call, &pb.PutResourceRequest{CreateOnly: true, Resource: &pb.Resource{Value: &pb.Resource_Service{Service: s}}})
+	_, err = r.c.Resources.PutResource(call, &pb.PutResourceRequest{CreateOnly: true, Resource: &pb.Resource{Value: &pb.Resource_Service{Service: s}}})
 	switch {
 	case fault.Is(err, fault.Denied):
 		r.log.Info(r.name+": the certificate is not allowed to define services; an operator must define this service with protocol grpc", "service", s.GetName())

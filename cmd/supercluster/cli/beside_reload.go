@@ -11,7 +11,7 @@ import (
 )
 
 // catchHangups keeps SIGHUP from ending the process. It is called before any slow part of the start.
-func (b *beside) catchHangups() (stop func()) {
+func (b *calloutServer) catchHangups() (stop func()) {
 	b.hangups = make(chan os.Signal, 1)
 	signal.Notify(b.hangups, syscall.SIGHUP)
 	return func() { signal.Stop(b.hangups) }
@@ -19,7 +19,7 @@ func (b *beside) catchHangups() (stop func()) {
 
 // reloadOnHangup reads the certificates and the program's files again at each SIGHUP, until ctx
 // ends. A file that is not valid changes nothing.
-func (b *beside) reloadOnHangup(ctx context.Context, id *tlsfiles.Identity, reload func() error, log *slog.Logger) {
+func (b *calloutServer) reloadOnHangup(ctx context.Context, id *tlsfiles.Identity, reload func() error, log *slog.Logger) {
 	for {
 		select {
 		case <-ctx.Done():

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/rogpeppe/go-internal/diff"
@@ -12,28 +13,28 @@ import (
 
 // showChanges prints how the resources that documents write differ from what the server has. Instances are left out: what is registered
 // changes by itself.
-func (a *App) showChanges(ctx context.Context, c *Client, all []applied) error {
+func showChanges(ctx context.Context, a *App, c *Client, all []applied) error {
 	for i, x := range all {
 		if !registry.IsResource(x.kind) {
 			continue
 		}
-		if err := a.showChange(ctx, c, &all[i]); err != nil {
+		if err := showChange(ctx, a, c, &all[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a *App) showChange(ctx context.Context, c *Client, x *applied) error {
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+func showChange(ctx context.Context, a *App, c *Client, x *applied) error {
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	kind := x.kind.Name()
-	r, err := c.stored(ctx, *x)
+	r, err := storedResource(ctx, c, *x)
 	var before []byte
 	switch {
 	case err == nil:
-		_, m, _, _ := unwrapped(r.GetResource())
-		if before, err = described(kind, m); err != nil {
+		_, m, _, _ := Unwrap(r.GetResource())
+		if before, err = Describe(kind, m); err != nil {
 			return err
 		}
 	case !fault.Is(err, fault.NotFound): // its namespace may be in the same file
@@ -46,31 +47,31 @@ func (a *App) showChange(ctx context.Context, c *Client, x *applied) error {
 	if described := registry.ResourceOf(x.kind, after); x.kind.Numbered() && aboutOf(described) == "" {
 		setAbout(described, aboutOf(r.GetResource())) // apply takes none away
 	}
-	(&Client{tenant: registry.DefaultTenant, namespace: registry.DefaultNamespace}).place(after)
-	text, err := described(kind, after)
+	setScope(&Client{Tenant: registry.DefaultTenant, Namespace: registry.DefaultNamespace}, after)
+	text, err := Describe(kind, after)
 	if err != nil {
 		return err
 	}
 	name := kind + " " + x.name
-	if x.diff = string(diff.Diff(name, before, name+" of "+x.at.file, text)); x.diff != "" && a.flags.output == outputTable {
-		return a.printText([]byte(x.diff))
+	if x.diff = string(diff.Diff(name, before, name+" of "+x.at.file, text)); x.diff != "" && a.Flags.Output == OutputTable {
+		return a.PrintText([]byte(x.diff))
 	}
-	a.say("%s is unchanged", name)
+	a.Say("%s is unchanged", name)
 	return nil
 }
 
-// stored reads what the server has of the record that a document writes.
-func (c *Client) stored(ctx context.Context, x applied) (*pb.GetResourceResponse, error) {
+// storedResource reads the stored version of the record that a document describes.
+func storedResource(ctx context.Context, c *Client, x applied) (*pb.GetResourceResponse, error) {
 	ref, err := registry.ResourceRef(registry.ResourceOf(x.kind, x.message))
 	if err != nil {
 		return nil, err
 	}
-	return c.resources.GetResource(ctx, &pb.GetResourceRequest{Kind: ref.Kind.Name(), Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Read: c.read})
+	return c.Resources.GetResource(ctx, &pb.GetResourceRequest{Kind: ref.Kind.Name(), Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Read: c.Read})
 }
 
 // aboutOf gives the description of a tenant or namespace.
 func aboutOf(r *pb.Resource) string {
-	return first(r.GetTenant().GetDescription(), r.GetNamespace().GetDescription())
+	return cmp.Or(r.GetTenant().GetDescription(), r.GetNamespace().GetDescription())
 }
 
 func setAbout(r *pb.Resource, text string) {
@@ -83,18 +84,18 @@ func setAbout(r *pb.Resource, text string) {
 }
 
 // applyAbout changes the description of a tenant or namespace that exists, if a document brings another one.
-func (c *Client) applyAbout(ctx context.Context, x applied, o *pb.WriteOptions) (string, error) {
+func applyAbout(ctx context.Context, c *Client, x applied, o *pb.WriteOptions) (string, error) {
 	in := registry.ResourceOf(x.kind, x.message)
 	if aboutOf(in) == "" {
 		return "exists", nil
 	}
-	r, err := c.stored(ctx, x)
+	r, err := storedResource(ctx, c, x)
 	if fault.Is(err, fault.Unsupported) || err == nil && aboutOf(r.GetResource()) == aboutOf(in) { // an older server has one description for ever
 		return "exists", nil
 	}
 	if err != nil {
 		return "", err
 	}
-	_, err = c.resources.PutResource(ctx, &pb.PutResourceRequest{Resource: in, Options: o})
+	_, err = c.Resources.PutResource(ctx, &pb.PutResourceRequest{Resource: in, Options: o})
 	return "written", err
 }

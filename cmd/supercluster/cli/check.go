@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"net"
 	"net/url"
 	"slices"
@@ -35,10 +36,10 @@ func parseChecks(address string, specs []string, o checkOptions) ([]*pb.Check, e
 		// Ids are the type's name; the second of a type gets a number, so that a registration can have several.
 		c.Id = strings.ToLower(strings.TrimPrefix(c.Type.String(), "CHECK_TYPE_"))
 		if used[c.Id]++; used[c.Id] > 1 {
-			c.Id += "-" + itoa(used[c.Id])
+			c.Id += "-" + strconv.Itoa(used[c.Id])
 		}
 		if c.Type != pb.CheckType_CHECK_TYPE_TTL {
-			c.Interval, c.Timeout = durationOf(o.interval), durationOf(o.timeout)
+			c.Interval, c.Timeout = OptionalDuration(o.interval), OptionalDuration(o.timeout)
 			c.Rise, c.Fall = o.rise, o.fall
 		}
 		checks = append(checks, c)
@@ -53,13 +54,6 @@ func (o checkOptions) used(checks []*pb.Check) error {
 		return nil
 	}
 	return fault.Field("--check", "--check-interval, -timeout, -rise and -fall require an active (non-TTL) check").WithHint("%s", checkHelp)
-}
-
-func durationOf(d time.Duration) *durationpb.Duration {
-	if d == 0 {
-		return nil
-	}
-	return durationpb.New(d)
 }
 
 func parseCheck(address, spec string) (*pb.Check, error) {
@@ -98,7 +92,7 @@ func parseCheck(address, spec string) (*pb.Check, error) {
 
 // parseHTTPCheck takes http:/path, and http://address:port/path when the address is the instance's own; the same with https.
 func parseHTTPCheck(address, spec, rest string, kind pb.CheckType) (*pb.Check, error) {
-	c := &pb.Check{Type: kind, Path: first(rest, "/")}
+	c := &pb.Check{Type: kind, Path: cmp.Or(rest, "/")}
 	if !strings.HasPrefix(rest, "//") {
 		if !strings.HasPrefix(c.Path, "/") {
 			return nil, badCheck(spec, "path %q must start with /", c.Path)
@@ -115,7 +109,7 @@ func parseHTTPCheck(address, spec, rest string, kind pb.CheckType) (*pb.Check, e
 	if u.User != nil {
 		return nil, fault.Field("--check", "the URL must not contain a user name or password, because checks do not send them").WithHint("omit the flag")
 	}
-	c.Path = first(u.RequestURI(), "/")
+	c.Path = cmp.Or(u.RequestURI(), "/")
 	if u.Port() != "" {
 		port, err := strconv.ParseUint(u.Port(), 10, 16)
 		if err != nil || port == 0 {

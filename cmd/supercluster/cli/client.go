@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -14,10 +15,11 @@ import (
 )
 
 const (
-	defaultServer = "127.0.0.1:8502"
-	// connectTime is how long a server has to accept a connection. A short --timeout is divided
+	// DefaultServer is the address that is used if no flag, variable or context specifies one.
+	DefaultServer = "127.0.0.1:8502"
+	// ConnectTimeout is how long a server has to accept a connection. A short --timeout is divided
 	// among the servers instead.
-	connectTime = 2 * time.Second
+	ConnectTimeout = 2 * time.Second
 
 	tlsHint = "specify the server's CA with --ca, and a client certificate that it accepts with --cert and --key"
 )
@@ -34,33 +36,34 @@ var connectionHints = client.Hints{
 
 // Client is the connection of one command to a region, with a stub for each common service.
 type Client struct {
-	conn *client.Client
-	// serverCount is the number of configured servers.
-	serverCount int
-	// writes is conn for calls that may be forwarded to another region.
-	writes forwardReporter
-	// tenant and namespace are the scope of requests. The empty string means the default.
-	tenant, namespace string
+	// Conn is the connection, for services that have no stub here.
+	Conn *client.Client
+	// ServerCount is the number of configured servers.
+	ServerCount int
+	// Writes is Conn for calls that may be forwarded to another region. It reports the forwarding.
+	Writes grpc.ClientConnInterface
+	// Tenant and Namespace are the scope of requests. The empty string means the default.
+	Tenant, Namespace string
 
-	tenants    pb.TenantServiceClient
-	registry   pb.RegistryServiceClient
-	configs    pb.ConfigServiceClient
-	resources  pb.ResourceServiceClient
-	cluster    pb.ClusterServiceClient
-	rollouts   pb.RolloutServiceClient
-	proxies    pb.ProxyServiceClient
-	firewall   pb.FirewallServiceClient
-	federation pb.FederationServiceClient
+	Tenants    pb.TenantServiceClient
+	Registry   pb.RegistryServiceClient
+	Configs    pb.ConfigServiceClient
+	Resources  pb.ResourceServiceClient
+	Cluster    pb.ClusterServiceClient
+	Rollouts   pb.RolloutServiceClient
+	Proxies    pb.ProxyServiceClient
+	Firewall   pb.FirewallServiceClient
+	Federation pb.FederationServiceClient
 
-	// read holds --level, --max-age and --session. It is nil if none of them is set.
-	read *pb.ReadOptions
+	// Read holds --level, --max-age and --session. It is nil if none of them is set.
+	Read *pb.ReadOptions
 	// request identifies the write of the command.
 	request writeID
-	// atOnce writes policies without a rollout.
-	atOnce bool
+	// AtOnce writes policies without a rollout.
+	AtOnce bool
 
-	// remark prints a line on the standard error.
-	remark func(format string, args ...any)
+	// Remark prints a line on the standard error.
+	Remark func(format string, args ...any)
 	// longRunning is set once --timeout does not end the command.
 	longRunning bool
 }
@@ -68,45 +71,45 @@ type Client struct {
 // dial creates the client that the flags, the environment and the context describe. It does not
 // connect before the first call.
 func (a *App) dial() (*Client, error) {
-	s, err := a.settings()
+	s, err := a.Settings()
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{serverCount: len(s.servers), tenant: s.tenant, namespace: s.namespace, remark: a.remark}
-	if c.read, err = a.readOptions(); err != nil {
+	c := &Client{ServerCount: len(s.Servers), Tenant: s.tenant, Namespace: s.namespace, Remark: a.Remark}
+	if c.Read, err = a.ReadOptions(); err != nil {
 		return nil, err
 	}
 	config := client.Config{
-		Servers: s.servers, UserAgent: "supercluster-cli/" + a.Version, NoForward: a.flags.noForward,
-		ConnectTimeout: min(connectTime, a.flags.timeout/time.Duration(len(s.servers)+1)),
+		Servers: s.Servers, UserAgent: "supercluster-cli/" + a.Version, NoForward: a.Flags.noForward,
+		ConnectTimeout: min(ConnectTimeout, a.Flags.Timeout/time.Duration(len(s.Servers)+1)),
 		OnRetry:        c.reportRetry, Hints: connectionHints,
 	}
-	if !s.tls.Empty() {
-		if config.TLS, err = tlsfiles.ClientConfig(s.tls, time.Now()); err != nil {
+	if !s.TLS.Empty() {
+		if config.TLS, err = tlsfiles.ClientConfig(s.TLS, time.Now()); err != nil {
 			return nil, err
 		}
 	}
-	for _, server := range s.servers {
+	for _, server := range s.Servers {
 		if err := checkServer(server); err != nil {
 			return nil, err
 		}
 	}
-	if c.conn, err = client.New(config); err != nil {
+	if c.Conn, err = client.New(config); err != nil {
 		return nil, err
 	}
-	w := forwardReporter{Client: c.conn, noForward: a.flags.noForward, say: a.remark, request: &c.request}
-	c.writes = w
-	c.tenants, c.registry, c.configs = pb.NewTenantServiceClient(w), pb.NewRegistryServiceClient(w), pb.NewConfigServiceClient(w)
-	c.resources, c.rollouts = pb.NewResourceServiceClient(w), pb.NewRolloutServiceClient(w)
-	c.cluster, c.proxies = pb.NewClusterServiceClient(c.conn), pb.NewProxyServiceClient(c.conn)
-	c.federation, c.firewall = pb.NewFederationServiceClient(c.conn), pb.NewFirewallServiceClient(c.conn)
+	w := forwardReporter{Client: c.Conn, noForward: a.Flags.noForward, say: a.Remark, request: &c.request}
+	c.Writes = w
+	c.Tenants, c.Registry, c.Configs = pb.NewTenantServiceClient(w), pb.NewRegistryServiceClient(w), pb.NewConfigServiceClient(w)
+	c.Resources, c.Rollouts = pb.NewResourceServiceClient(w), pb.NewRolloutServiceClient(w)
+	c.Cluster, c.Proxies = pb.NewClusterServiceClient(c.Conn), pb.NewProxyServiceClient(c.Conn)
+	c.Federation, c.Firewall = pb.NewFederationServiceClient(c.Conn), pb.NewFirewallServiceClient(c.Conn)
 	return c, nil
 }
 
 // reportRetry tells the user why a call is taking long.
 func (c *Client) reportRetry(err error) {
 	if e, ok := fault.As(err); ok && !c.longRunning {
-		c.remark("%s; retrying until --timeout expires", e.Message)
+		c.Remark("%s; retrying until --timeout expires", e.Message)
 	}
 }
 
@@ -114,7 +117,7 @@ func (c *Client) reportRetry(err error) {
 func checkServer(server string) error {
 	if urlScheme.MatchString(server) {
 		return fault.New(fault.Invalid, "server %q is not host:port", server).
-			WithHint("specify the gRPC address without a scheme, such as %s; --ca enables TLS", defaultServer)
+			WithHint("specify the gRPC address without a scheme, such as %s; --ca enables TLS", DefaultServer)
 	}
 	if _, _, err := net.SplitHostPort(server); err != nil {
 		return fault.New(fault.Invalid, "server %q is not host:port", server)
@@ -122,15 +125,15 @@ func checkServer(server string) error {
 	return nil
 }
 
-// readOptions is what the flags say about reads; nil: nothing.
-func (a *App) readOptions() (*pb.ReadOptions, error) {
-	f := &a.flags
-	if f.level == "" && f.maxAge == 0 && f.session == "" {
+// ReadOptions returns the read options from the global flags, or nil if none is set.
+func (a *App) ReadOptions() (*pb.ReadOptions, error) {
+	f := &a.Flags
+	if f.level == "" && f.MaxAge == 0 && f.Session == "" {
 		return nil, nil
 	}
-	o := &pb.ReadOptions{Session: f.session, Forward: !f.noForward}
-	if f.maxAge != 0 {
-		o.MaxAge = durationpb.New(f.maxAge)
+	o := &pb.ReadOptions{Session: f.Session, Forward: !f.noForward}
+	if f.MaxAge != 0 {
+		o.MaxAge = durationpb.New(f.MaxAge)
 	}
 	if f.level != "" {
 		v, ok := pb.Consistency_value["CONSISTENCY_"+strings.ToUpper(f.level)]
@@ -140,4 +143,11 @@ func (a *App) readOptions() (*pb.ReadOptions, error) {
 		o.Consistency = pb.Consistency(v)
 	}
 	return o, nil
+}
+
+// AtServers returns a copy of the App that connects to other servers.
+func (a *App) AtServers(servers ...string) *App {
+	other := *a
+	other.Flags.Server = strings.Join(servers, ",")
+	return &other
 }

@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"bytes"
@@ -22,6 +22,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -92,15 +93,15 @@ func (f *fake) start(t *testing.T, opts ...grpc.ServerOption) string {
 	return l.Addr().String()
 }
 
-// cli runs a command line and gives its output, its error output and the exit code.
+// runCLI runs a command line and returns its standard output, standard error and exit code.
 func runCLI(t *testing.T, env map[string]string, args ...string) (out, errOut string, code int) {
 	t.Helper()
 	var o, e bytes.Buffer
-	app := &App{In: strings.NewReader(""), Out: &o, Err: &e, Getenv: func(name string) string { return env[name] }, Version: "test"}
-	root := New(app)
+	app := &cli.App{In: strings.NewReader(""), Out: &o, Err: &e, Getenv: func(name string) string { return env[name] }, Version: "test"}
+	root := cli.New(app, cli.Commands{Resources: append(cli.KindCommands(app), cli.ApplyCommand(app), cli.ConfigCommand(app), cli.TrafficCommand(app))})
 	root.SetArgs(args)
 	err := root.ExecuteContext(t.Context())
-	code = Report(&e, err)
+	code = cli.Report(&e, err)
 	return o.String(), e.String(), code
 }
 

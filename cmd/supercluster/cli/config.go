@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"path"
 	"strings"
 
@@ -13,53 +14,54 @@ import (
 	"supercluster/registry"
 )
 
-func (a *App) configCommand() *cobra.Command {
-	watch := a.watchCommand("watch [PREFIX]", "Watch config entries for changes",
+// ConfigCommand returns the `config` command.
+func ConfigCommand(a *App) *cobra.Command {
+	watch := a.WatchCommand("watch [PREFIX]", "Watch config entries for changes",
 		"  supercluster config watch shop/\n  supercluster config watch -o json --from-revision 100", []pb.Kind{pb.Kind_KIND_CONFIG},
 		strings.HasPrefix)
-	return group("config", "Manage versioned config entries",
+	return Group("config", "Manage versioned config entries",
 		"  echo '{\"limit\": 10}' | supercluster config put shop/limits --format json -\n  supercluster config get shop/limits",
-		a.configPutCommand(), a.configGetCommand(), a.configListCommand(), a.configDeleteCommand(), a.configHistoryCommand(),
-		a.configDiffCommand(), a.configRollbackCommand(), watch)
+		configPutCommand(a), configGetCommand(a), configListCommand(a), configDeleteCommand(a), configHistoryCommand(a),
+		configDiffCommand(a), configRollbackCommand(a), watch)
 }
 
-func (a *App) configPutCommand() *cobra.Command {
+func configPutCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put NAME [VALUE|-]", Short: "Create or update a config entry",
 		Long: `Create or update a config entry. The value comes from the VALUE argument, from standard input (-) or from --file.
 It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- before a value that starts with a dash.`,
 		Example: `  supercluster config put shop/limits '{"limit": 10}' --format json
   supercluster config put shop/limits.yaml --file limits.yaml -m 'more room'`,
-		Args: args(1, 2),
+		Args: Args(1, 2),
 	}
 	file := cmd.Flags().String("file", "", "file that contains the value")
 	format := cmd.Flags().String("format", "", "json, yaml, toml or text (defaults to the extension of the name or file, then the entry's current format, then text)")
 	create := cmd.Flags().Bool("create", false, "fail if the entry exists")
-	expect, message := revisionFlag(cmd), messageFlag(cmd)
+	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		entry := &pb.Config{Name: args[0]}
 		var err error
-		if entry.Value, err = a.value(args[1:], *file); err != nil {
+		if entry.Value, err = readValue(a, args[1:], *file); err != nil {
 			return err
 		}
-		if named := first(*format, formatOf(*file), formatOf(args[0])); named != "" {
+		if named := cmp.Or(*format, formatOf(*file), formatOf(args[0])); named != "" {
 			if entry.Format, err = parseFormat(named); err != nil {
 				return err
 			}
 		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			options, err := c.write(ctx, *message)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
-			entry.Tenant, entry.Namespace = c.tenant, c.namespace
-			r, err := a.putConfig(ctx, c, &pb.PutConfigRequest{Config: entry, ExpectRevision: *expect, CreateOnly: *create, Options: options}, *format != "")
+			entry.Tenant, entry.Namespace = c.Tenant, c.Namespace
+			r, err := putConfig(ctx, a, c, &pb.PutConfigRequest{Config: entry, ExpectRevision: *expect, CreateOnly: *create, Options: options}, *format != "")
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) {
-				t.note("%s: revision %s", args[0], writtenAt(r.GetHeader()))
-				t.version(args[0], r.GetConfig().GetMeta())
+			return a.Print(r, func(t *Table) {
+				t.Note("%s: revision %s", args[0], WrittenAt(r.GetHeader()))
+				t.Version(args[0], r.GetConfig().GetMeta())
 			})
 		})
 	}
@@ -68,34 +70,34 @@ It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- bef
 
 // putConfig writes an entry. Without a format it keeps the one that it has. A change of format is
 // reported unless --format asked for it.
-func (a *App) putConfig(ctx context.Context, c *Client, request *pb.PutConfigRequest, explicit bool) (*pb.PutConfigResponse, error) {
+func putConfig(ctx context.Context, a *App, c *Client, request *pb.PutConfigRequest, explicit bool) (*pb.PutConfigResponse, error) {
 	entry, was := request.GetConfig(), pb.Format_FORMAT_UNSPECIFIED
 	if !explicit {
-		was = c.storedFormat(ctx, entry.GetName())
+		was = storedFormat(ctx, c, entry.GetName())
 	}
-	kept := entry.GetFormat() == pb.Format_FORMAT_UNSPECIFIED && formatText(was) != "text"
+	kept := entry.GetFormat() == pb.Format_FORMAT_UNSPECIFIED && FormatText(was) != "text"
 	entry.Format = cmp.Or(entry.GetFormat(), was)
-	r, err := c.configs.PutConfig(ctx, request)
+	r, err := c.Configs.PutConfig(ctx, request)
 	if e, ok := fault.As(err); ok && kept && e.Kind == fault.Invalid && e.Field == "config.value" && e.Hint == "" {
-		return nil, e.WithHint("the entry's format is %s; use --format to change it", formatText(was))
+		return nil, e.WithHint("the entry's format is %s; use --format to change it", FormatText(was))
 	} else if err != nil {
 		return nil, err
 	}
 	warnings := r.GetWarnings()
 	if was != pb.Format_FORMAT_UNSPECIFIED && was != entry.GetFormat() {
-		warnings = append(warnings, "the format changed from "+formatText(was)+" to "+formatText(entry.GetFormat()))
+		warnings = append(warnings, "the format changed from "+FormatText(was)+" to "+FormatText(entry.GetFormat()))
 	}
 	for _, w := range warnings {
-		a.remark("warning: config %s: %s", entry.GetName(), w)
+		a.Remark("warning: config %s: %s", entry.GetName(), w)
 	}
 	return r, nil
 }
 
 // storedFormat returns the format of an entry; unspecified if there is none or it cannot be read.
 // If a put then drops a format, the server warns of it.
-func (c *Client) storedFormat(ctx context.Context, name string) pb.Format {
-	r, _ := c.configs.ListConfigs(ctx, &pb.ListConfigsRequest{
-		Tenant: c.tenant, Namespace: c.namespace, Prefix: name, KeysOnly: true, PageSize: 1,
+func storedFormat(ctx context.Context, c *Client, name string) pb.Format {
+	r, _ := c.Configs.ListConfigs(ctx, &pb.ListConfigsRequest{
+		Tenant: c.Tenant, Namespace: c.Namespace, Prefix: name, KeysOnly: true, PageSize: 1,
 		Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
 	})
 	if all := r.GetConfigs(); len(all) > 0 && all[0].GetName() == name {
@@ -104,9 +106,10 @@ func (c *Client) storedFormat(ctx context.Context, name string) pb.Format {
 	return pb.Format_FORMAT_UNSPECIFIED
 }
 
-// value reads a value from where the arguments say. One over the limit would not reach the server that refuses it.
-func (a *App) value(args []string, file string) ([]byte, error) {
-	value, err := a.givenValue(args, file)
+// readValue reads a value from the argument, a file or the standard input, and checks its size: an
+// oversized request would not reach the server.
+func readValue(a *App, args []string, file string) ([]byte, error) {
+	value, err := givenValue(a, args, file)
 	if e, ok := fault.As(err); ok && e.Kind == fault.TooLarge {
 		return nil, fault.New(fault.TooLarge, "a value must be at most %s: %s", fault.Size(registry.MaxConfigValue), e.Message)
 	}
@@ -116,7 +119,7 @@ func (a *App) value(args []string, file string) ([]byte, error) {
 	return value, err
 }
 
-func (a *App) givenValue(args []string, file string) ([]byte, error) {
+func givenValue(a *App, args []string, file string) ([]byte, error) {
 	switch {
 	case file != "" && len(args) > 0:
 		return nil, fault.New(fault.Invalid, "specify either a value or --file, not both")
@@ -125,7 +128,7 @@ func (a *App) givenValue(args []string, file string) ([]byte, error) {
 	case file == "" && args[0] != "-":
 		return []byte(args[0]), nil
 	}
-	return a.read(first(file, "-"))
+	return a.ReadFile(cmp.Or(file, "-"))
 }
 
 // formatOf finds a format in the ending of a name; empty when it tells none.
@@ -148,43 +151,43 @@ func parseFormat(text string) (pb.Format, error) {
 	return 0, fault.Field("--format", "%q is not one of json, yaml, toml, text", text)
 }
 
-func (a *App) configGetCommand() *cobra.Command {
+func configGetCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "get NAME", Short: "Print the exact value of an entry (control characters are escaped on a terminal), or all its fields with -o json or yaml",
-		Example: "  supercluster config get shop/limits\n  supercluster config get shop/limits --revision 12 -o yaml", Args: args(1, 1),
+		Example: "  supercluster config get shop/limits\n  supercluster config get shop/limits --revision 12 -o yaml", Args: Args(1, 1),
 	}
-	revision, watch := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest"), watchFlag(cmd)
+	revision, watch := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest"), WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.show(cmd, *watch, pb.Kind_KIND_CONFIG, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			r, err := c.getConfig(ctx, args[0], *revision)
+		return a.Show(cmd, *watch, pb.Kind_KIND_CONFIG, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			r, err := getConfig(ctx, c, args[0], *revision)
 			if err != nil {
 				return nil, err
 			}
-			if a.flags.output == outputTable {
-				return r.GetHeader(), a.printText(r.GetConfig().GetValue())
+			if a.Flags.Output == OutputTable {
+				return r.GetHeader(), a.PrintText(r.GetConfig().GetValue())
 			}
-			return r.GetHeader(), a.print(r.GetConfig(), nil)
+			return r.GetHeader(), a.Print(r.GetConfig(), nil)
 		})
 	}
 	return cmd
 }
 
-func (c *Client) getConfig(ctx context.Context, name string, revision uint64) (*pb.GetConfigResponse, error) {
-	return c.configs.GetConfig(ctx, &pb.GetConfigRequest{Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Name: name, Revision: revision})
+func getConfig(ctx context.Context, c *Client, name string, revision uint64) (*pb.GetConfigResponse, error) {
+	return c.Configs.GetConfig(ctx, &pb.GetConfigRequest{Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Revision: revision})
 }
 
-func (a *App) configListCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls [PREFIX]", Short: "List config entries", Example: "  supercluster config ls shop/", Args: args(0, 1)}
+func configListCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls [PREFIX]", Short: "List config entries", Example: "  supercluster config ls shop/", Args: Args(0, 1)}
 	revision := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest")
-	values, watch := cmd.Flags().Bool("values", false, "include the values"), watchFlag(cmd)
+	values, watch := cmd.Flags().Bool("values", false, "include the values"), WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		prefix := strings.Join(args, "")
-		return a.show(cmd, *watch, pb.Kind_KIND_CONFIG, prefix, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Show(cmd, *watch, pb.Kind_KIND_CONFIG, prefix, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			var at *pb.ReadHeader
-			all, err := pages(func(token string) ([]*pb.Config, string, error) {
-				r, err := c.configs.ListConfigs(ctx, &pb.ListConfigsRequest{
-					Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Prefix: prefix, KeysOnly: !*values, Revision: *revision,
-					PageSize: pageSize, PageToken: token,
+			all, err := Pages(func(token string) ([]*pb.Config, string, error) {
+				r, err := c.Configs.ListConfigs(ctx, &pb.ListConfigsRequest{
+					Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix, KeysOnly: !*values, Revision: *revision,
+					PageSize: PageSize, PageToken: token,
 				})
 				at = r.GetHeader()
 				return r.GetConfigs(), r.GetNextPageToken(), err
@@ -193,15 +196,15 @@ func (a *App) configListCommand() *cobra.Command {
 				return nil, err
 			}
 			if len(all) == 0 && prefix != "" {
-				a.remark("warning: no config entry starts with %q", prefix)
+				a.Remark("warning: no config entry starts with %q", prefix)
 			}
-			return at, printList(a, all, func(t *table) {
-				t.header = []string{"NAME", "FORMAT", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
+			return at, PrintList(a, all, func(t *Table) {
+				t.Header = []string{"NAME", "FORMAT", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
 				if *values {
-					t.header = append(t.header, "VALUE")
+					t.Header = append(t.Header, "VALUE")
 				}
 				for _, x := range all {
-					t.add(append(configRow(x), string(x.GetValue()))[:len(t.header)]...)
+					t.Add(append(configRow(x), string(x.GetValue()))[:len(t.Header)]...)
 				}
 			})
 		})
@@ -211,27 +214,27 @@ func (a *App) configListCommand() *cobra.Command {
 
 func configRow(x *pb.Config) []string {
 	return []string{
-		x.GetName(), formatText(x.GetFormat()), utoa(homeRevision(x)), utoa(x.GetMeta().GetVersion()),
-		timeText(x.GetTime()), orDash(x.GetAuthor()), x.GetMessage(),
+		x.GetName(), FormatText(x.GetFormat()), fmt.Sprint(HomeRevision(x)), fmt.Sprint(x.GetMeta().GetVersion()),
+		TimeText(x.GetTime()), OrDash(x.GetAuthor()), x.GetMessage(),
 	}
 }
 
-func (a *App) configDeleteCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a config entry and keep its history", Example: "  supercluster config delete shop/limits", Args: args(1, 1)}
-	expect, message := revisionFlag(cmd), messageFlag(cmd)
+func configDeleteCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a config entry and keep its history", Example: "  supercluster config delete shop/limits", Args: Args(1, 1)}
+	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			options, err := c.write(ctx, *message)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
-			r, err := c.configs.DeleteConfig(ctx, &pb.DeleteConfigRequest{
-				Tenant: c.tenant, Namespace: c.namespace, Name: args[0], ExpectRevision: *expect, Options: options,
+			r, err := c.Configs.DeleteConfig(ctx, &pb.DeleteConfigRequest{
+				Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: *expect, Options: options,
 			})
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) { t.note("%s deleted, revision %s", args[0], writtenAt(r.GetHeader())) })
+			return a.Print(r, func(t *Table) { t.Note("%s deleted, revision %s", args[0], WrittenAt(r.GetHeader())) })
 		})
 	}
 	return cmd

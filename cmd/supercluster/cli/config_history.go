@@ -18,7 +18,7 @@ const historyPage = 1000
 // historyPages reads the newest versions of a record, page by page; limit 0 is all.
 func historyPages[V any](limit uint32, fetch func(limit uint32, token string) ([]V, string, error)) ([]V, error) {
 	left := limit
-	return pages(func(token string) ([]V, string, error) {
+	return Pages(func(token string) ([]V, string, error) {
 		versions, next, err := fetch(left, token)
 		if limit > 0 {
 			if left -= min(left, uint32(len(versions))); left == 0 {
@@ -45,10 +45,10 @@ func checkPast(h *pb.ReadHeader, home string, revisions [2]uint64) error {
 	return nil
 }
 
-func (c *Client) history(ctx context.Context, name string, keysOnly bool, limit uint32) (all []*pb.ConfigVersion, h *pb.ReadHeader, err error) {
+func configHistory(ctx context.Context, c *Client, name string, keysOnly bool, limit uint32) (all []*pb.ConfigVersion, h *pb.ReadHeader, err error) {
 	all, err = historyPages(limit, func(limit uint32, token string) ([]*pb.ConfigVersion, string, error) {
-		r, err := c.configs.ListConfigHistory(ctx, &pb.ListConfigHistoryRequest{
-			Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Name: name, KeysOnly: keysOnly, Limit: limit,
+		r, err := c.Configs.ListConfigHistory(ctx, &pb.ListConfigHistoryRequest{
+			Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, KeysOnly: keysOnly, Limit: limit,
 			PageSize: historyPage, PageToken: token,
 		})
 		h = r.GetHeader()
@@ -57,24 +57,24 @@ func (c *Client) history(ctx context.Context, name string, keysOnly bool, limit 
 	return all, h, err
 }
 
-func (a *App) configHistoryCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "history NAME", Short: "List the retained versions of an entry, newest first", Example: "  supercluster config history shop/limits", Args: args(1, 1)}
+func configHistoryCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "history NAME", Short: "List the retained versions of an entry, newest first", Example: "  supercluster config history shop/limits", Args: Args(1, 1)}
 	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			all, _, err := c.history(ctx, args[0], a.flags.output == outputTable, *limit)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			all, _, err := configHistory(ctx, c, args[0], a.Flags.Output == OutputTable, *limit)
 			if err != nil {
 				return err
 			}
-			return printList(a, all, func(t *table) {
-				t.header = []string{"REVISION", "VERSION", "CHANGE", "FORMAT", "TIME", "AUTHOR", "MESSAGE"}
+			return PrintList(a, all, func(t *Table) {
+				t.Header = []string{"REVISION", "VERSION", "CHANGE", "FORMAT", "TIME", "AUTHOR", "MESSAGE"}
 				for _, v := range all {
 					row := configRow(v.GetConfig())
 					change := "put"
 					if v.GetDeleted() {
 						change = "delete"
 					}
-					t.add(row[2], row[3], change, row[1], row[4], row[5], row[6])
+					t.Add(row[2], row[3], change, row[1], row[4], row[5], row[6])
 				}
 			})
 		})
@@ -82,10 +82,10 @@ func (a *App) configHistoryCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *App) configDiffCommand() *cobra.Command {
+func configDiffCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use: "diff NAME [FROM [TO]]", Short: "Show the changes between two revisions of an entry (by default, the last write)",
-		Example: "  supercluster config diff shop/limits\n  supercluster config diff shop/limits 12 15", Args: args(1, 3),
+		Example: "  supercluster config diff shop/limits\n  supercluster config diff shop/limits 12 15", Args: Args(1, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var revisions [2]uint64
 			for i, text := range args[1:] {
@@ -94,15 +94,15 @@ func (a *App) configDiffCommand() *cobra.Command {
 					return err
 				}
 			}
-			return a.call(cmd, func(ctx context.Context, c *Client) error {
-				versions, h, err := c.history(ctx, args[0], false, diffLimit(revisions))
+			return a.Call(cmd, func(ctx context.Context, c *Client) error {
+				versions, h, err := configHistory(ctx, c, args[0], false, diffLimit(revisions))
 				if err == nil && len(versions) > 0 {
 					err = checkPast(h, versions[0].GetConfig().GetSource().GetRegion(), revisions)
 				}
 				if err != nil {
 					return err
 				}
-				return a.diff(args[0], versions, revisions[0], revisions[1])
+				return diffConfig(a, args[0], versions, revisions[0], revisions[1])
 			})
 		},
 	}
@@ -116,8 +116,8 @@ func parseRevision(text string) (uint64, error) {
 	return v, nil
 }
 
-// diff prints what changed from one version to another; 0 stands for the one before the newest, and the newest.
-func (a *App) diff(name string, versions []*pb.ConfigVersion, from, to uint64) error {
+// diffConfig prints what changed from one version to another; 0 stands for the one before the newest, and the newest.
+func diffConfig(a *App, name string, versions []*pb.ConfigVersion, from, to uint64) error {
 	after, err := versionAt(name, versions, to)
 	if err != nil {
 		return err
@@ -139,31 +139,31 @@ func (a *App) diff(name string, versions []*pb.ConfigVersion, from, to uint64) e
 		case v == nil:
 			return "/dev/null", nil
 		case v.GetDeleted():
-			return fmt.Sprintf("%s@%d (deleted)", name, homeRevision(v.GetConfig())), nil
+			return fmt.Sprintf("%s@%d (deleted)", name, HomeRevision(v.GetConfig())), nil
 		}
-		return fmt.Sprintf("%s@%d", name, homeRevision(v.GetConfig())), v.GetConfig().GetValue()
+		return fmt.Sprintf("%s@%d", name, HomeRevision(v.GetConfig())), v.GetConfig().GetValue()
 	}
 	oldName, oldText := label(before)
 	newName, newText := label(after)
-	return a.printDiff(oldName, newName, diff.Diff(oldName, oldText, newName, newText))
+	return printDiff(a, oldName, newName, diff.Diff(oldName, oldText, newName, newText))
 }
 
 // printDiff prints what changed between two texts.
-func (a *App) printDiff(oldName, newName string, text []byte) error {
-	if a.flags.output != outputTable {
-		return a.printPlain(map[string]string{"from": oldName, "to": newName, "diff": string(text)}, &table{})
+func printDiff(a *App, oldName, newName string, text []byte) error {
+	if a.Flags.Output != OutputTable {
+		return a.PrintPlain(map[string]string{"from": oldName, "to": newName, "diff": string(text)}, &Table{})
 	}
 	if len(text) == 0 {
-		a.say("%s and %s have the same content", oldName, newName)
+		a.Say("%s and %s have the same content", oldName, newName)
 		return nil
 	}
-	return a.printText(text)
+	return a.PrintText(text)
 }
 
 // versionAt finds the version that was the newest at a revision.
 func versionAt(name string, versions []*pb.ConfigVersion, revision uint64) (*pb.ConfigVersion, error) {
 	for _, v := range versions {
-		if revision == 0 || homeRevision(v.GetConfig()) <= revision {
+		if revision == 0 || HomeRevision(v.GetConfig()) <= revision {
 			return v, nil
 		}
 	}
@@ -171,31 +171,31 @@ func versionAt(name string, versions []*pb.ConfigVersion, revision uint64) (*pb.
 		WithHint("run `supercluster config history %s` to list the versions", name)
 }
 
-func (a *App) configRollbackCommand() *cobra.Command {
+func configRollbackCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollback NAME REVISION", Short: "Restore the content of an earlier revision as a new revision",
-		Example: "  supercluster config rollback shop/limits 12 -m 'limits were too low'", Args: args(2, 2),
+		Example: "  supercluster config rollback shop/limits 12 -m 'limits were too low'", Args: Args(2, 2),
 	}
-	expect, message := revisionFlag(cmd), messageFlag(cmd)
+	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		to, err := parseRevision(args[1])
 		if err != nil {
 			return err
 		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			options, err := c.write(ctx, *message)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
-			r, err := c.configs.RollbackConfig(ctx, &pb.RollbackConfigRequest{
-				Tenant: c.tenant, Namespace: c.namespace, Name: args[0], ToRevision: to, ExpectRevision: *expect, Options: options,
+			r, err := c.Configs.RollbackConfig(ctx, &pb.RollbackConfigRequest{
+				Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ToRevision: to, ExpectRevision: *expect, Options: options,
 			})
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) {
-				t.note("%s: rolled back to revision %d as revision %s", args[0], to, writtenAt(r.GetHeader()))
-				t.version(args[0], r.GetConfig().GetMeta())
+			return a.Print(r, func(t *Table) {
+				t.Note("%s: rolled back to revision %d as revision %s", args[0], to, WrittenAt(r.GetHeader()))
+				t.Version(args[0], r.GetConfig().GetMeta())
 			})
 		})
 	}

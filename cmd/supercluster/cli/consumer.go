@@ -25,55 +25,56 @@ const (
 	minKey = 16
 )
 
-func (a *App) consumerCommand() *cobra.Command {
-	keys := group("key", "Manage the API keys of a consumer", "  supercluster consumer key add alice\n  supercluster consumer key delete alice key-1",
-		a.keyAddCommand(), a.keyDeleteCommand())
-	return group("consumer", "Manage API consumers and their keys, passwords and plans",
+// ConsumerCommand returns the `consumer` command.
+func ConsumerCommand(a *App) *cobra.Command {
+	keys := Group("key", "Manage the API keys of a consumer", "  supercluster consumer key add alice\n  supercluster consumer key delete alice key-1",
+		keyAddCommand(a), keyDeleteCommand(a))
+	return Group("consumer", "Manage API consumers and their keys, passwords and plans",
 		"  supercluster consumer key add alice --plan gold\n  supercluster get consumer alice -o yaml\n  supercluster delete consumer alice",
-		keys, a.consumerSetCommand(), a.passwordCommand(), a.consumerImportCommand())
+		keys, consumerSetCommand(a), passwordCommand(a), consumerImportCommand(a))
 }
 
 // changeConsumer reads a consumer, or with create begins a new one, and writes what change makes of it unless it was written meanwhile.
-func (c *Client) changeConsumer(ctx context.Context, name, message string, create bool, change func(*pb.Consumer) error) (*pb.PutResourceResponse, error) {
-	got, err := c.resources.GetResource(ctx, &pb.GetResourceRequest{
-		Kind: "consumer", Tenant: c.tenant, Namespace: c.namespace, Name: name, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME, Forward: true},
+func changeConsumer(ctx context.Context, c *Client, name, message string, create bool, change func(*pb.Consumer) error) (*pb.PutResourceResponse, error) {
+	got, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{
+		Kind: "consumer", Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME, Forward: true},
 	})
 	missing := fault.Is(err, fault.NotFound)
 	if err != nil && (!missing || !create) {
 		return nil, err
 	}
-	m := cmp.Or(got.GetResource().GetConsumer(), &pb.Consumer{Tenant: c.tenant, Namespace: c.namespace, Name: name})
+	m := cmp.Or(got.GetResource().GetConsumer(), &pb.Consumer{Tenant: c.Tenant, Namespace: c.Namespace, Name: name})
 	req := &pb.PutResourceRequest{Resource: &pb.Resource{Value: &pb.Resource_Consumer{Consumer: m}}, CreateOnly: missing, ExpectRevision: m.GetSource().GetRevision()}
 	m.Meta, m.Source = nil, nil
 	if err := change(m); err != nil {
 		return nil, err
 	}
-	if req.Options, err = c.writePart(ctx, message, m); err != nil { // by content: a new key under an old id would be shown and not stored
+	if req.Options, err = c.PartOptions(ctx, message, m); err != nil { // by content: a new key under an old id would be shown and not stored
 		return nil, err
 	}
-	return c.resources.PutResource(ctx, req)
+	return c.Resources.PutResource(ctx, req)
 }
 
 // editConsumer runs a command that changes one consumer.
-func (a *App) editConsumer(cmd *cobra.Command, name, message string, create bool, change func(*pb.Consumer) error) error {
-	return a.call(cmd, func(ctx context.Context, c *Client) error {
-		r, err := c.changeConsumer(ctx, name, message, create, change)
+func editConsumer(a *App, cmd *cobra.Command, name, message string, create bool, change func(*pb.Consumer) error) error {
+	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		r, err := changeConsumer(ctx, c, name, message, create, change)
 		if err != nil {
 			return err
 		}
-		return a.print(r, func(t *table) { t.note("consumer %s: revision %s", name, writtenAt(r.GetHeader())) })
+		return a.Print(r, func(t *Table) { t.Note("consumer %s: revision %s", name, WrittenAt(r.GetHeader())) })
 	})
 }
 
-func (a *App) keyAddCommand() *cobra.Command {
+func keyAddCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add CONSUMER", Short: "Generate an API key and print it once, creating the consumer if needed",
 		Long: "Generate an API key and print it once. Only its hash is sent to the server. The consumer is created if needed, and its\nother keys remain valid.",
 		Example: "  supercluster consumer key add alice --plan gold\n  supercluster consumer key add alice --name ci --lifetime 2160h\n" +
 			"  supercluster consumer key add alice -f old-key.txt",
-		Args: args(1, 1),
+		Args: Args(1, 1),
 	}
-	k, f, message := &pb.ConsumerKey{}, cmd.Flags(), messageFlag(cmd)
+	k, f, message := &pb.ConsumerKey{}, cmd.Flags(), MessageFlag(cmd)
 	f.StringVar(&k.Name, "name", "", "name of the key (default key-1, key-2 and so on)")
 	plan := f.String("plan", "", "also set the consumer's plan; empty for no plan")
 	life := f.Duration("lifetime", 0, "validity period of the key (by default it never expires)")
@@ -93,9 +94,9 @@ func (a *App) keyAddCommand() *cobra.Command {
 			return nil
 		}
 		if *file == "" {
-			return a.addNewKey(cmd, args[0], *message, k, add)
+			return addNewKey(a, cmd, args[0], *message, k, add)
 		}
-		key, err := a.readSecret(*file)
+		key, err := readSecret(a, *file)
 		if err != nil {
 			return err
 		}
@@ -103,26 +104,26 @@ func (a *App) keyAddCommand() *cobra.Command {
 			return fault.Field("--file", "contains a key shorter than %d characters, which could be guessed", minKey).WithHint("omit --file to generate a key")
 		}
 		k.Hash = registry.HashKey(key)
-		return a.editConsumer(cmd, args[0], *message, true, add)
+		return editConsumer(a, cmd, args[0], *message, true, add)
 	}
 	return cmd
 }
 
 // addNewKey prints the key alone to the standard output, for scripts.
-func (a *App) addNewKey(cmd *cobra.Command, name, message string, k *pb.ConsumerKey, add func(*pb.Consumer) error) error {
+func addNewKey(a *App, cmd *cobra.Command, name, message string, k *pb.ConsumerKey, add func(*pb.Consumer) error) error {
 	key := keyPrefix + rand.Text() + rand.Text()
 	k.Hash = registry.HashKey(key)
-	return a.call(cmd, func(ctx context.Context, c *Client) error {
-		if _, err := c.changeConsumer(ctx, name, message, true, add); err != nil {
+	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		if _, err := changeConsumer(ctx, c, name, message, true, add); err != nil {
 			return err
 		}
-		t := &table{}
-		t.note("%s", key)
-		if err := a.printPlain(map[string]string{"consumer": name, "name": k.GetName(), "key": key}, t); err != nil {
-			a.remark("the key was stored but could not be printed; revoke it with: supercluster consumer key delete %s %s", name, k.GetName())
+		t := &Table{}
+		t.Note("%s", key)
+		if err := a.PrintPlain(map[string]string{"consumer": name, "name": k.GetName(), "key": key}, t); err != nil {
+			a.Remark("the key was stored but could not be printed; revoke it with: supercluster consumer key delete %s %s", name, k.GetName())
 			return err
 		}
-		a.remark("consumer %s has the new key %s; it will not be shown again", name, k.GetName())
+		a.Remark("consumer %s has the new key %s; it will not be shown again", name, k.GetName())
 		return nil
 	})
 }
@@ -138,11 +139,11 @@ func nextKeyName(m *pb.Consumer) string {
 	return fmt.Sprintf("key-%d", last+1)
 }
 
-func (a *App) keyDeleteCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "delete CONSUMER NAME", Short: "Revoke an API key", Example: "  supercluster consumer key delete alice key-1", Args: args(2, 2)}
-	message := messageFlag(cmd)
+func keyDeleteCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "delete CONSUMER NAME", Short: "Revoke an API key", Example: "  supercluster consumer key delete alice key-1", Args: Args(2, 2)}
+	message := MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.editConsumer(cmd, args[0], *message, false, func(m *pb.Consumer) error {
+		return editConsumer(a, cmd, args[0], *message, false, func(m *pb.Consumer) error {
 			at := slices.IndexFunc(m.GetKeys(), func(k *pb.ConsumerKey) bool { return k.GetName() == args[1] })
 			if at < 0 {
 				return fault.New(fault.NotFound, "consumer %q has no key with that name", args[0]).WithHint("list its keys: supercluster get consumer %s -o yaml", args[0])
@@ -154,18 +155,18 @@ func (a *App) keyDeleteCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *App) consumerSetCommand() *cobra.Command {
+func consumerSetCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set CONSUMER", Short: "Change a consumer's plan or disable the consumer, keeping its credentials",
-		Example: "  supercluster consumer set alice --plan free\n  supercluster consumer set alice --disabled", Args: args(1, 1),
+		Example: "  supercluster consumer set alice --plan free\n  supercluster consumer set alice --disabled", Args: Args(1, 1),
 	}
-	f, message := cmd.Flags(), messageFlag(cmd)
+	f, message := cmd.Flags(), MessageFlag(cmd)
 	plan, disabled := f.String("plan", "", "the consumer's plan; empty for no plan"), f.Bool("disabled", false, "reject the consumer's keys and password; --disabled=false enables them again")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !f.Changed("plan") && !f.Changed("disabled") {
 			return fault.New(fault.Invalid, "nothing to set").WithHint("specify --plan or --disabled")
 		}
-		return a.editConsumer(cmd, args[0], *message, false, func(m *pb.Consumer) error {
+		return editConsumer(a, cmd, args[0], *message, false, func(m *pb.Consumer) error {
 			if f.Changed("plan") {
 				m.Plan = *plan
 			}
@@ -178,19 +179,19 @@ func (a *App) consumerSetCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *App) passwordCommand() *cobra.Command {
+func passwordCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "password CONSUMER -f FILE", Short: "Set the password for basic authentication, creating the consumer if needed",
-		Example: "  supercluster consumer password alice -f password.txt\n  supercluster consumer password alice --username alice@shop.example -f -", Args: args(1, 1),
+		Example: "  supercluster consumer password alice -f password.txt\n  supercluster consumer password alice --username alice@shop.example -f -", Args: Args(1, 1),
 	}
-	f, message := cmd.Flags(), messageFlag(cmd)
+	f, message := cmd.Flags(), MessageFlag(cmd)
 	file := f.StringP("file", "f", "", "file that contains the password, or - for standard input")
 	username := f.String("username", "", "user name for basic authentication (defaults to the consumer's name)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *file == "" {
 			return fault.Field("--file", "is required").WithHint("specify a file that contains the password, or - for standard input")
 		}
-		password, err := a.readSecret(*file)
+		password, err := readSecret(a, *file)
 		if err != nil {
 			return err
 		}
@@ -198,7 +199,7 @@ func (a *App) passwordCommand() *cobra.Command {
 		if err != nil {
 			return fault.Wrap(fault.Invalid, err, "cannot hash the password").WithHint("use a password of at most 72 bytes")
 		}
-		return a.editConsumer(cmd, args[0], *message, true, func(m *pb.Consumer) error {
+		return editConsumer(a, cmd, args[0], *message, true, func(m *pb.Consumer) error {
 			m.PasswordHash, m.Username = string(hash), cmp.Or(*username, m.GetUsername())
 			return nil
 		})
@@ -206,17 +207,17 @@ func (a *App) passwordCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *App) consumerImportCommand() *cobra.Command {
+func consumerImportCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "Import consumers from an htpasswd file with bcrypt hashes",
 		Long: `Create a consumer for each user in an htpasswd file with bcrypt hashes (htpasswd -B). If the file contains any other
 type of hash, nothing is imported. The user Ann.Lee becomes the consumer ann-lee with the username Ann.Lee. Existing
 consumers keep their keys and plans.`,
-		Example: "  supercluster consumer import /etc/nginx/htpasswd", Args: args(1, 1),
+		Example: "  supercluster consumer import /etc/nginx/htpasswd", Args: Args(1, 1),
 	}
-	message := messageFlag(cmd)
+	message := MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		text, err := a.readLines(args[0])
+		text, err := a.ReadLines(args[0])
 		if err != nil {
 			return err
 		}
@@ -225,7 +226,7 @@ consumers keep their keys and plans.`,
 			return err
 		}
 		for _, u := range users {
-			if err := a.editConsumer(cmd, u.GetName(), *message, true, func(m *pb.Consumer) error {
+			if err := editConsumer(a, cmd, u.GetName(), *message, true, func(m *pb.Consumer) error {
 				if name := cmp.Or(m.GetUsername(), m.GetName()); name != u.GetUsername() && (m.GetPasswordHash() != "" || len(m.GetKeys()) > 0) {
 					return fault.New(fault.Conflict, "user %q maps to consumer %q, which already belongs to user %q", u.GetUsername(), m.GetName(), name).
 						WithHint("remove the line, and apply a consumer with a different name and this user's username and password_hash")

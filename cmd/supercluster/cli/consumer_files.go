@@ -6,29 +6,12 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
 	"supercluster/registry"
 )
 
-// readLines reads a text file as any editor saves it, and returns it with \n as the line end and
-// without a byte order mark. Bytes that are not UTF-8 are kept: a password may have them.
-func (a *App) readLines(file string) (string, error) {
-	data, err := a.read(file)
-	if err != nil {
-		return "", err
-	}
-	if syntax.IsUTF16(data) {
-		if data, err = syntax.Text(data); err != nil {
-			return "", fault.Wrap(fault.Invalid, err, "cannot read %s", file)
-		}
-	}
-	text := "\n" + strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
-	return strings.ReplaceAll(text, "\n"+syntax.Mark, "\n")[1:], nil // also where files were concatenated
-}
-
 // readSecret reads a file with one line.
-func (a *App) readSecret(file string) (string, error) {
-	text, err := a.readLines(file)
+func readSecret(a *App, file string) (string, error) {
+	text, err := a.ReadLines(file)
 	if text = strings.TrimRight(text, "\n"); err == nil && (text == "" || strings.Contains(text, "\n")) {
 		return "", fault.Field("--file", "must contain exactly one line").WithHint("put only the secret in the file")
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
@@ -34,61 +35,52 @@ type place struct {
 	Key       string `json:"key,omitempty"`
 }
 
-// settings is what flags, environment and context say together.
-type settings struct {
-	servers           []string
+// Settings are the connection settings from the flags, the environment and the context.
+type Settings struct {
+	Servers           []string
 	tenant, namespace string
-	tls               tlsfiles.Files
+	TLS               tlsfiles.Files
 }
 
-// settings finds every value in the flags, then the environment, then the context.
-func (a *App) settings() (settings, error) {
+// Settings resolves each setting from the flags, then the environment, then the context.
+func (a *App) Settings() (Settings, error) {
 	var p place
 	file, err := a.readContexts()
 	if err != nil {
-		return settings{}, err
+		return Settings{}, err
 	}
-	name := first(a.flags.context, a.Getenv("SUPERCLUSTER_CONTEXT"), file.Current)
+	name := cmp.Or(a.Flags.context, a.Getenv("SUPERCLUSTER_CONTEXT"), file.Current)
 	if name != "" {
 		var ok bool
 		if p, ok = file.Contexts[name]; !ok {
-			return settings{}, noContext(file, name)
+			return Settings{}, noContext(file, name)
 		}
 	}
-	s := settings{
-		tenant:    first(a.flags.tenant, a.Getenv("SUPERCLUSTER_TENANT"), p.Tenant),
-		namespace: first(a.flags.namespace, a.Getenv("SUPERCLUSTER_NAMESPACE"), p.Namespace),
+	s := Settings{
+		tenant:    cmp.Or(a.Flags.tenant, a.Getenv("SUPERCLUSTER_TENANT"), p.Tenant),
+		namespace: cmp.Or(a.Flags.Namespace, a.Getenv("SUPERCLUSTER_NAMESPACE"), p.Namespace),
 	}
 	for _, f := range []struct {
 		to   *string
 		path string
 	}{
-		{&s.tls.CA, first(a.flags.ca, a.Getenv("SUPERCLUSTER_CA"), p.CA)},
-		{&s.tls.Cert, first(a.flags.cert, a.Getenv("SUPERCLUSTER_CERT"), p.Cert)},
-		{&s.tls.Key, first(a.flags.key, a.Getenv("SUPERCLUSTER_KEY"), p.Key)},
+		{&s.TLS.CA, cmp.Or(a.Flags.ca, a.Getenv("SUPERCLUSTER_CA"), p.CA)},
+		{&s.TLS.Cert, cmp.Or(a.Flags.cert, a.Getenv("SUPERCLUSTER_CERT"), p.Cert)},
+		{&s.TLS.Key, cmp.Or(a.Flags.key, a.Getenv("SUPERCLUSTER_KEY"), p.Key)},
 	} {
 		if *f.to, err = config.Path(f.path); err != nil {
 			return s, err
 		}
 	}
-	for server := range strings.SplitSeq(first(a.flags.server, a.Getenv("SUPERCLUSTER_SERVER"), p.Server, defaultServer), ",") {
+	for server := range strings.SplitSeq(cmp.Or(a.Flags.Server, a.Getenv("SUPERCLUSTER_SERVER"), p.Server, DefaultServer), ",") {
 		if server = strings.TrimSpace(server); server != "" {
-			s.servers = append(s.servers, server)
+			s.Servers = append(s.Servers, server)
 		}
 	}
-	if len(s.servers) == 0 {
+	if len(s.Servers) == 0 {
 		return s, fault.New(fault.Invalid, "no server specified").WithHint("use --server HOST:PORT")
 	}
 	return s, nil
-}
-
-func first(values ...string) string {
-	for _, v := range values {
-		if v != "" {
-			return v
-		}
-	}
-	return ""
 }
 
 func noContext(file contexts, name string) error {
@@ -160,7 +152,7 @@ func (a *App) writeContexts(file contexts) error {
 }
 
 func (a *App) contextCommand() *cobra.Command {
-	return group("context", "Manage named server connection settings", `  supercluster context add prod --server n1:8502,n2:8502 --ca ca.pem --cert me.pem --key me.key
+	return Group("context", "Manage named server connection settings", `  supercluster context add prod --server n1:8502,n2:8502 --ca ca.pem --cert me.pem --key me.key
   supercluster context use prod`, a.contextAddCommand(), a.contextListCommand(), a.contextUseCommand())
 }
 
@@ -168,12 +160,12 @@ func (a *App) contextAddCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "add NAME", Short: "Save --server, --tenant, --namespace and the TLS flags as a context; the first context becomes the current one",
 		Example: "  supercluster context add prod --server n1:8502,n2:8502 --ca ca.pem --cert me.pem --key me.key",
-		Args:    args(1, 1),
+		Args:    Args(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if a.flags.server == "" {
+			if a.Flags.Server == "" {
 				return fault.New(fault.Invalid, "a context requires a server").WithHint("specify --server HOST:PORT")
 			}
-			for server := range strings.SplitSeq(a.flags.server, ",") {
+			for server := range strings.SplitSeq(a.Flags.Server, ",") {
 				if server = strings.TrimSpace(server); server != "" {
 					if err := checkServer(server); err != nil {
 						return err
@@ -184,11 +176,11 @@ func (a *App) contextAddCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			p := place{Server: a.flags.server, Tenant: a.flags.tenant, Namespace: a.flags.namespace}
+			p := place{Server: a.Flags.Server, Tenant: a.Flags.tenant, Namespace: a.Flags.Namespace}
 			for _, f := range []struct {
 				to   *string
 				from string
-			}{{&p.CA, a.flags.ca}, {&p.Cert, a.flags.cert}, {&p.Key, a.flags.key}} {
+			}{{&p.CA, a.Flags.ca}, {&p.Cert, a.Flags.cert}, {&p.Key, a.Flags.key}} {
 				if f.from == "" {
 					continue
 				}
@@ -205,11 +197,11 @@ func (a *App) contextAddCommand() *cobra.Command {
 				file.Contexts = map[string]place{}
 			}
 			file.Contexts[args[0]] = p
-			file.Current = first(file.Current, args[0])
+			file.Current = cmp.Or(file.Current, args[0])
 			if err := a.writeContexts(file); err != nil {
 				return err
 			}
-			a.say("context %s added", args[0])
+			a.Say("context %s added", args[0])
 			return nil
 		},
 	}
@@ -217,13 +209,13 @@ func (a *App) contextAddCommand() *cobra.Command {
 
 func (a *App) contextListCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "ls", Short: "List contexts", Example: "  supercluster context ls", Args: args(0, 0),
+		Use: "ls", Short: "List contexts", Example: "  supercluster context ls", Args: Args(0, 0),
 		RunE: func(*cobra.Command, []string) error {
 			file, err := a.readContexts()
 			if err != nil {
 				return err
 			}
-			t := table{header: []string{"", "NAME", "SERVER", "TENANT", "NAMESPACE", "TLS"}}
+			t := Table{Header: []string{"", "NAME", "SERVER", "TENANT", "NAMESPACE", "TLS"}}
 			for _, name := range slices.Sorted(maps.Keys(file.Contexts)) {
 				p, mark, secure := file.Contexts[name], "", "no"
 				if name == file.Current {
@@ -232,16 +224,16 @@ func (a *App) contextListCommand() *cobra.Command {
 				if p.CA != "" || p.Cert != "" {
 					secure = "yes"
 				}
-				t.add(mark, name, p.Server, first(p.Tenant, "default"), first(p.Namespace, "default"), secure)
+				t.Add(mark, name, p.Server, cmp.Or(p.Tenant, "default"), cmp.Or(p.Namespace, "default"), secure)
 			}
-			return a.printPlain(file, &t)
+			return a.PrintPlain(file, &t)
 		},
 	}
 }
 
 func (a *App) contextUseCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "use NAME", Short: "Set the current context", Example: "  supercluster context use prod", Args: args(1, 1),
+		Use: "use NAME", Short: "Set the current context", Example: "  supercluster context use prod", Args: Args(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			file, err := a.readContexts()
 			if err != nil {
@@ -254,7 +246,7 @@ func (a *App) contextUseCommand() *cobra.Command {
 			if err := a.writeContexts(file); err != nil {
 				return err
 			}
-			a.say("switched to context %s", args[0])
+			a.Say("switched to context %s", args[0])
 			return nil
 		},
 	}

@@ -14,76 +14,76 @@ import (
 // maxCost is the greatest cost that can be set.
 const maxCost = 10 * time.Second
 
-func (a *App) costCommand() *cobra.Command {
-	return group("cost", "Manage the costs of reaching other regions; clients fail over to the cheapest region that is up",
+func costCommand(a *App) *cobra.Command {
+	return Group("cost", "Manage the costs of reaching other regions; clients fail over to the cheapest region that is up",
 		"  supercluster region cost ls\n  supercluster region cost set dc2 30ms\n  supercluster region cost unset dc2",
-		a.costSetCommand(), a.costUnsetCommand(), a.costListCommand())
+		costSetCommand(a), costUnsetCommand(a), costListCommand(a))
 }
 
-func (a *App) costSetCommand() *cobra.Command {
+func costSetCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use: "set REGION COST", Short: "Override the measured round-trip time to another region with a fixed cost",
 		Long: `Override the measured round-trip time from this region to another with a fixed cost between 0 and 10s. The cost
 applies to all nodes and clients of this region until it is unset. Other regions set their own costs. The cost is used
 only to rank regions.`,
-		Example: "  supercluster region cost set dc2 30ms", Args: args(2, 2),
+		Example: "  supercluster region cost set dc2 30ms", Args: Args(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cost, err := time.ParseDuration(args[1])
 			if err != nil || cost < 0 || cost > maxCost {
 				return fault.New(fault.Invalid, "cost %q is not a duration between 0 and %s", args[1], maxCost).WithHint("specify a duration such as 30ms")
 			}
-			return a.setCost(cmd, args[0], durationpb.New(cost))
+			return setCost(a, cmd, args[0], durationpb.New(cost))
 		},
 	}
 }
 
-func (a *App) costUnsetCommand() *cobra.Command {
+func costUnsetCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use: "unset REGION", Short: "Use the measured round-trip time as the cost again",
-		Example: "  supercluster region cost unset dc2", Args: args(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.setCost(cmd, args[0], nil) },
+		Example: "  supercluster region cost unset dc2", Args: Args(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error { return setCost(a, cmd, args[0], nil) },
 	}
 }
 
-func (a *App) setCost(cmd *cobra.Command, region string, cost *durationpb.Duration) error {
-	return a.call(cmd, func(ctx context.Context, c *Client) error {
-		r, err := c.federation.SetRegionCost(ctx, &pb.SetRegionCostRequest{Region: region, Cost: cost})
+func setCost(a *App, cmd *cobra.Command, region string, cost *durationpb.Duration) error {
+	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		r, err := c.Federation.SetRegionCost(ctx, &pb.SetRegionCostRequest{Region: region, Cost: cost})
 		if err != nil {
 			return err
 		}
-		return a.print(r, func(t *table) {
+		return a.Print(r, func(t *Table) {
 			if cost == nil {
-				t.note("the cost of region %s is the measured round-trip time", region)
+				t.Note("the cost of region %s is the measured round-trip time", region)
 				return
 			}
-			t.note("the cost of region %s is %s", region, roundDuration(cost.AsDuration()))
+			t.Note("the cost of region %s is %s", region, RoundDuration(cost.AsDuration()))
 		})
 	})
 }
 
-func (a *App) costListCommand() *cobra.Command {
+func costListCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls", Short: "List the measured and configured cost of each region, and how it is reached",
-		Example: "  supercluster region cost ls\n  supercluster region cost ls --watch", Args: args(0, 0),
+		Example: "  supercluster region cost ls\n  supercluster region cost ls --watch", Args: Args(0, 0),
 	}
-	watch := watchFlag(cmd)
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			s, err := c.federation.GetFederation(ctx, &pb.GetFederationRequest{})
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			if err != nil {
 				return nil, err
 			}
-			return nil, printList(a, s.GetReachability().GetRegions(), func(t *table) {
-				t.header = []string{"REGION", "COST", "SET", "ROUND-TRIP", "STATE", "FOR", "WHY"}
+			return nil, PrintList(a, s.GetReachability().GetRegions(), func(t *Table) {
+				t.Header = []string{"REGION", "COST", "SET", "ROUND-TRIP", "STATE", "FOR", "WHY"}
 				for _, g := range s.GetReachability().GetRegions() {
 					set := "-"
 					if g.GetCostSet() {
 						set = "yes"
 					}
-					t.add(g.GetRegion(), ageText(g.GetCost()), set, ageText(g.GetRoundTrip()), reachText(g), ageText(g.GetFor()), orDash(g.GetWhy()))
+					t.Add(g.GetRegion(), AgeText(g.GetCost()), set, AgeText(g.GetRoundTrip()), reachText(g), AgeText(g.GetFor()), OrDash(g.GetWhy()))
 				}
 				if len(s.GetReachability().GetRegions()) == 0 {
-					t.note("no other regions")
+					t.Note("no other regions")
 				}
 			})
 		})

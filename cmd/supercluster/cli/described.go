@@ -17,13 +17,12 @@ import (
 	"supercluster/internal/fault"
 )
 
-// Described is the reverse of a document: a message as people write it, so that it can be read, compared and applied.
-
 // answered are the fields that the server sets: nobody writes them.
 var answered = []protoreflect.Name{"meta", "source", "digest", "author", "time", "message", "uid", "id", "epoch", "whole_segments"}
 
-// described gives the document of a message of a kind, without what is not set and without what the server sets.
-func described(kind string, m proto.Message) ([]byte, error) {
+// Describe returns a message as a YAML document for `apply`, without unset fields and fields that
+// the server sets.
+func Describe(kind string, m proto.Message) ([]byte, error) {
 	n := &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{plainNode("kind"), plainNode(kind)}}
 	describeFields(n, m.ProtoReflect(), answered)
 	var out bytes.Buffer
@@ -73,7 +72,7 @@ func describeValue(f protoreflect.FieldDescriptor, v protoreflect.Value) *yaml.N
 		case *durationpb.Duration:
 			return plainNode(m.AsDuration().String())
 		case *timestamppb.Timestamp:
-			return plainNode(timeText(m))
+			return plainNode(TimeText(m))
 		}
 		n := &yaml.Node{Kind: yaml.MappingNode}
 		describeFields(n, v.Message(), nil)

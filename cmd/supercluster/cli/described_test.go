@@ -28,7 +28,7 @@ func TestDescribed(t *testing.T) {
 		{"config", &pb.Config{Name: "key", Value: []byte{0xff, 0}}, "kind: config\nname: key\nvalue: !!binary /wA=\n"},
 		{"instance", &pb.Instance{Service: "web", DeregisterAfter: durationpb.New(90 * time.Second)}, "kind: instance\nservice: web\nderegister_after: 1m30s\n"},
 	} {
-		got, err := described(tt.kind, tt.m)
+		got, err := Describe(tt.kind, tt.m)
 		if err != nil || string(got) != tt.want {
 			t.Errorf("%v\ngot  %s\nwant %s", err, got, tt.want)
 		}
@@ -45,7 +45,7 @@ func TestDescribed_Applies(t *testing.T) {
 		if rapid.Bool().Draw(t, "text") {
 			m.Value = []byte(rapid.StringMatching(`[ \t\r\n#:|>'"a~é\x{85}\x{2028}\x07-]*`).Draw(t, "text value"))
 		}
-		text, err := described("config", m)
+		text, err := Describe("config", m)
 		if err != nil {
 			t.Fatal(err)
 		}

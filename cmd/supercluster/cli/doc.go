@@ -1,14 +1,15 @@
-// Package cli is the client verbs of the command line: everything that asks a server.
+// Package cli is the foundation of the client commands. The commands are in its subpackages.
 //
-// It owns flags, contexts, the choice among several servers, retries, and how answers and errors are printed. It
-// never judges a request that the server judges, and it keeps no state but the context file.
+// It owns the root command, global flags, contexts, connection setup, watching, and the output of
+// responses and errors. It never validates a request that the server validates, and keeps no state
+// except the context file.
 //
 // Invariants:
 //
-//	I1 an error is one line on the error output, `error: ` and what to do, and an exit code of the table in
-//	   package api/status
-//	I2 a write is sent again only with the request id it had first
-//	I3 what scripts read (-o json, -o yaml) is the API's own form; colour goes to terminals only
+//	I1 An error is one line on the standard error: `error: `, the problem and the fix. The exit
+//	   code comes from the table in package api/status.
+//	I2 A write is only repeated with its original request ID.
+//	I3 Output for scripts (-o json, -o yaml) has the format of the API. Only terminals get color.
 //
 // An App belongs to one goroutine.
 package cli

@@ -27,15 +27,15 @@ func examinationFlags(cmd *cobra.Command) *examination {
 	return e
 }
 
-func (a *App) examine(cmd *cobra.Command, e *examination) error {
-	if err := checkOutput(a.flags.output); err != nil {
+func examine(a *App, cmd *cobra.Command, e *examination) error {
+	if err := a.CheckOutput(); err != nil {
 		return err
 	}
 	if err := CheckConfigPath(e.file); err != nil {
 		return err
 	}
-	if e.offline && a.flags.server != "" {
-		a.remark("warning: --server has no effect with --offline")
+	if e.offline && a.Flags.Server != "" {
+		a.Remark("warning: --server has no effect with --offline")
 	}
 	if e.offline && e.file == "" {
 		return fault.New(fault.Invalid, "--offline requires --config").WithHint("specify the configuration file of the node on this machine")
@@ -49,20 +49,21 @@ func (a *App) examine(cmd *cobra.Command, e *examination) error {
 	if e.offline {
 		return cmd.Context().Err()
 	}
-	s, err := a.settings()
+	s, err := a.Settings()
 	if err != nil {
 		return err
 	}
-	if c := e.local.Config; c != nil && a.flags.server == "" && len(s.servers) == 1 && s.servers[0] == defaultServer {
-		a.flags.server = cmp.Or(c.Advertise.GRPC, c.Listen.GRPC)
+	if c := e.local.Config; c != nil && a.Flags.Server == "" && len(s.Servers) == 1 && s.Servers[0] == DefaultServer {
+		a.Flags.Server = cmp.Or(c.Advertise.GRPC, c.Listen.GRPC)
 	}
-	e.survey = a.surveyRegion(cmd)
+	e.survey = surveyRegion(a, cmd)
 	e.survey.Local = e.local
 	e.findings = append(e.findings, doctor.Region(e.survey)...)
 	return cmd.Context().Err()
 }
 
-func (a *App) doctorCommand() *cobra.Command {
+// DoctorCommand returns the `doctor` command.
+func DoctorCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Diagnose a region and a node's machine, and suggest fixes",
 		Long: `Check the members, ports, clocks, disk space, file limits, certificates, secrets, peers, backups and versions of a
@@ -76,24 +77,24 @@ The exit code is 1 if a check fails or, with --strict, if there is a warning.`,
 		Example: `  supercluster doctor
   supercluster doctor --config /etc/supercluster/server.yaml --offline   # before the first start
   supercluster doctor --strict -o json`,
-		Args: args(0, 0),
+		Args: Args(0, 0),
 	}
 	e := examinationFlags(cmd)
 	strict := cmd.Flags().Bool("strict", false, "treat warnings as failures")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if err := a.examine(cmd, e); err != nil {
+		if err := examine(a, cmd, e); err != nil {
 			return err
 		}
 		marks := map[doctor.Result]string{doctor.OK: "✓", doctor.Warning: "!", doctor.Failed: "✗", doctor.Skipped: "-"}
-		count, t := map[doctor.Result]int{}, table{}
+		count, t := map[doctor.Result]int{}, Table{}
 		for _, f := range e.findings {
 			count[f.Result]++
-			t.add(marks[f.Result]+" "+f.Check, f.Detail)
+			t.Add(marks[f.Result]+" "+f.Check, f.Detail)
 			if f.Advice != "" {
-				t.add("", "→ "+f.Advice)
+				t.Add("", "→ "+f.Advice)
 			}
 		}
-		if err := a.printPlain(e.findings, &t); err != nil {
+		if err := a.PrintPlain(e.findings, &t); err != nil {
 			return err
 		}
 		if count[doctor.Failed] > 0 || *strict && count[doctor.Warning] > 0 {

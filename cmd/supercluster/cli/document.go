@@ -193,8 +193,8 @@ func (d document) value(f protoreflect.FieldDescriptor, n *yaml.Node) (any, erro
 		return d.duration(f, n)
 	case f.Kind() == protoreflect.StringKind:
 		return n.Value, nil
-	case f.Kind() != protoreflect.BoolKind && decimal(n.Value) != n.Value:
-		return decimal(n.Value), nil
+	case f.Kind() != protoreflect.BoolKind && Decimal(n.Value) != n.Value:
+		return Decimal(n.Value), nil
 	}
 	var v any
 	if err := n.Decode(&v); err != nil {

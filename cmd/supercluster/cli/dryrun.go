@@ -27,7 +27,7 @@ type planned struct {
 type serviceAt struct{ namespace, service string }
 
 // dryRun prints the warnings that writing some documents would give.
-func (a *App) dryRun(ctx context.Context, c *Client, all []applied) {
+func dryRun(ctx context.Context, a *App, c *Client, all []applied) {
 	spaces, order := map[registry.NamespaceKey]*planned{}, []registry.NamespaceKey(nil)
 	for _, x := range all {
 		m, ok := x.message.(interface{ GetTenant() string })
@@ -44,8 +44,8 @@ func (a *App) dryRun(ctx context.Context, c *Client, all []applied) {
 		if len(spaces[k].written)+len(spaces[k].policies) == 0 {
 			continue
 		}
-		if err := a.dryRunIn(ctx, c, k, spaces[k]); err != nil {
-			a.remark("warning: cannot compare the documents with the server's state: %s", errorText(err))
+		if err := dryRunIn(ctx, a, c, k, spaces[k]); err != nil {
+			a.Remark("warning: cannot compare the documents with the server's state: %s", ErrorText(err))
 			return
 		}
 	}
@@ -82,11 +82,11 @@ func withInstances(t ir.Target, all ...*pb.Instance) ir.Target {
 }
 
 // dryRunIn compares the routes of the documents with each other and with those of the server.
-func (a *App) dryRunIn(ctx context.Context, c *Client, k registry.NamespaceKey, s *planned) error {
-	stored, err := pages(func(token string) ([]*pb.Route, string, error) {
-		ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+func dryRunIn(ctx context.Context, a *App, c *Client, k registry.NamespaceKey, s *planned) error {
+	stored, err := Pages(func(token string) ([]*pb.Route, string, error) {
+		ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 		defer cancel()
-		r, err := c.registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.read, Tenant: k.Tenant, Namespace: k.Namespace, PageSize: pageSize, PageToken: token})
+		r, err := c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.Read, Tenant: k.Tenant, Namespace: k.Namespace, PageSize: PageSize, PageToken: token})
 		return r.GetRoutes(), r.GetNextPageToken(), err
 	})
 	if err != nil && !fault.Is(err, fault.NotFound) { // the documents may make the tenant or the namespace
@@ -104,33 +104,33 @@ func (a *App) dryRunIn(ctx context.Context, c *Client, k registry.NamespaceKey, 
 		}
 		at := serviceAt{namespace, service}
 		if !asked[at] && err == nil {
-			asked[at], err = true, a.ask(ctx, c, k, s, at)
+			asked[at], err = true, loadService(ctx, a, c, k, s, at)
 		}
 		return s.targets[at]
 	}
 	for _, r := range s.written {
-		a.warnRoute(r.GetName(), overlaps.Warnings(r, targets))
+		a.WarnRoute(r.GetName(), overlaps.Warnings(r, targets))
 	}
 	has := func(kind record.Kind, name string) bool {
 		if kind == record.KindRoute {
 			return s.routes[name] != nil
 		}
 		if _, asked := s.gateways[name]; !asked && err == nil {
-			s.gateways[name], err = a.hasGateway(ctx, c, k, name)
+			s.gateways[name], err = hasGateway(ctx, a, c, k, name)
 		}
 		return s.gateways[name]
 	}
 	for _, x := range s.policies {
-		a.warn(x.kind.Name(), x.name, ir.PolicyWarnings(x.message.(registry.TrafficPolicy), targets, has))
+		a.Warn(x.kind.Name(), x.name, ir.PolicyWarnings(x.message.(registry.TrafficPolicy), targets, has))
 	}
 	return err
 }
 
-func (a *App) hasGateway(ctx context.Context, c *Client, k registry.NamespaceKey, name string) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+func hasGateway(ctx context.Context, a *App, c *Client, k registry.NamespaceKey, name string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
-	_, err := c.resources.GetResource(ctx, &pb.GetResourceRequest{
-		Read: c.read, Kind: record.KindGateway.Name(), Tenant: k.Tenant, Namespace: k.Namespace, Name: name,
+	_, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{
+		Read: c.Read, Kind: record.KindGateway.Name(), Tenant: k.Tenant, Namespace: k.Namespace, Name: name,
 	})
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
@@ -138,11 +138,11 @@ func (a *App) hasGateway(ctx context.Context, c *Client, k registry.NamespaceKey
 	return err == nil, err
 }
 
-// ask adds what the server knows of a service.
-func (a *App) ask(ctx context.Context, c *Client, k registry.NamespaceKey, s *planned, at serviceAt) error {
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+// loadService adds the stored definition and instances of a service to the plan.
+func loadService(ctx context.Context, a *App, c *Client, k registry.NamespaceKey, s *planned, at serviceAt) error {
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
-	r, err := c.registry.GetService(ctx, &pb.GetServiceRequest{Read: c.read, Tenant: k.Tenant, Namespace: cmp.Or(at.namespace, k.Namespace), Name: at.service})
+	r, err := c.Registry.GetService(ctx, &pb.GetServiceRequest{Read: c.Read, Tenant: k.Tenant, Namespace: cmp.Or(at.namespace, k.Namespace), Name: at.service})
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -158,14 +158,4 @@ func (a *App) ask(ctx context.Context, c *Client, k registry.NamespaceKey, s *pl
 	}
 	s.targets[at] = t
 	return nil
-}
-
-// warnRoute prints what may not be meant with a route.
-func (a *App) warnRoute(name string, warnings []string) { a.warn("route", name, warnings) }
-
-// warn prints what may not be meant with a record, or is not honoured by all clients.
-func (a *App) warn(kind, name string, warnings []string) {
-	for _, w := range warnings {
-		a.remark("warning: %s %s: %s", kind, name, w)
-	}
 }

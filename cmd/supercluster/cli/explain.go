@@ -13,18 +13,19 @@ import (
 	"supercluster/internal/fault"
 )
 
-func (a *App) explainCommand() *cobra.Command {
-	return group("explain", "Explain how a request is routed and why an endpoint is or is not used",
+// ExplainCommand returns the `explain` command.
+func ExplainCommand(a *App) *cobra.Command {
+	return Group("explain", "Explain how a request is routed and why an endpoint is or is not used",
 		"  supercluster explain route web\n  supercluster explain endpoint web\n  supercluster explain endpoint web web-1 -o json",
-		a.explainRouteCommand(), a.explainEndpointCommand())
+		explainRouteCommand(a), explainEndpointCommand(a))
 }
 
-func (a *App) explainRouteCommand() *cobra.Command {
+func explainRouteCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "route SERVICE | --host HOST [--path PATH]", Short: "Show how proxies handle a request, or which routes lead to a service and where their requests go",
 		Example: "  supercluster explain route --host shop.example --path '/api/users?page=2' --header 'x-beta: 1'\n" +
 			"  supercluster explain route web\n  supercluster explain route web --zone a -o json",
-		Args: args(0, 1),
+		Args: Args(0, 1),
 	}
 	var q pb.ExplainRequest
 	explainFlags(cmd.Flags(), &q)
@@ -34,27 +35,27 @@ func (a *App) explainRouteCommand() *cobra.Command {
 		case asks && len(args) > 0:
 			return fault.New(fault.Invalid, "cannot explain a service and a request together").WithHint("omit either %q or the request flags", args[0])
 		case asks:
-			if err := rejectFlags(cmd, "applies to a service, not to a request", "port-name", "tag", "zone"); err != nil {
+			if err := RejectFlags(cmd, "applies to a service, not to a request", "port-name", "tag", "zone"); err != nil {
 				return err
 			}
-			return a.explainRequest(cmd, request)
+			return explainRequest(a, cmd, request)
 		case len(args) == 0:
 			return fault.New(fault.Invalid, "specify a service or a request").WithHint("supercluster explain route --host shop.example --path /")
 		}
-		return a.explain(cmd, &q, args[0], func(r *pb.ExplainResponse) []table {
+		return runExplain(a, cmd, &q, args[0], func(r *pb.ExplainResponse) []Table {
 			for _, route := range r.GetRoutes() {
-				a.warnRoute(route.GetName(), route.GetWarnings())
+				a.WarnRoute(route.GetName(), route.GetWarnings())
 			}
-			return []table{explainedRoutes(r), explainedRegions(r), explainedTiers(r)}
+			return []Table{explainedRoutes(r), explainedRegions(r), explainedTiers(r)}
 		})
 	}
 	return cmd
 }
 
-func (a *App) explainEndpointCommand() *cobra.Command {
+func explainEndpointCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "endpoint SERVICE [INSTANCE]", Short: "Show each endpoint's tier, traffic share and records, or why it receives no traffic",
-		Example: "  supercluster explain endpoint web\n  supercluster explain endpoint web web-1", Args: args(1, 2),
+		Example: "  supercluster explain endpoint web\n  supercluster explain endpoint web web-1", Args: Args(1, 2),
 	}
 	var q pb.ExplainRequest
 	explainFlags(cmd.Flags(), &q)
@@ -62,8 +63,8 @@ func (a *App) explainEndpointCommand() *cobra.Command {
 		if len(args) > 1 {
 			q.Instance = args[1]
 		}
-		return a.explain(cmd, &q, args[0], func(r *pb.ExplainResponse) []table {
-			return []table{explainedRegions(r), explainedEndpoints(r)}
+		return runExplain(a, cmd, &q, args[0], func(r *pb.ExplainResponse) []Table {
+			return []Table{explainedRegions(r), explainedEndpoints(r)}
 		})
 	}
 	return cmd
@@ -76,37 +77,37 @@ func explainFlags(f *pflag.FlagSet, q *pb.ExplainRequest) {
 	f.StringVar(&q.Zone, "zone", "", "zone of the client")
 }
 
-// explain asks for an explanation and shows it as some tables.
-func (a *App) explain(cmd *cobra.Command, q *pb.ExplainRequest, service string, show func(r *pb.ExplainResponse) []table) error {
-	return a.call(cmd, func(ctx context.Context, c *Client) error {
-		q.Tenant, q.Namespace, q.Service, q.Read = c.tenant, c.namespace, service, c.read
-		r, err := c.registry.Explain(ctx, q)
+// runExplain asks for an explanation and shows it as some tables.
+func runExplain(a *App, cmd *cobra.Command, q *pb.ExplainRequest, service string, show func(r *pb.ExplainResponse) []Table) error {
+	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		q.Tenant, q.Namespace, q.Service, q.Read = c.Tenant, c.Namespace, service, c.Read
+		r, err := c.Registry.Explain(ctx, q)
 		if err == nil {
-			err = a.checkExplained(q, r)
+			err = checkExplained(a, q, r)
 		}
 		if err != nil {
 			return err
 		}
-		if a.flags.output != outputTable {
-			return a.print(r, nil)
+		if a.Flags.Output != OutputTable {
+			return a.Print(r, nil)
 		}
-		return a.writeTables(explainedHead(service, r), show(r))
+		return writeTables(a, explainedHead(service, r), show(r))
 	})
 }
 
 // writeTables writes tables below each other; those without rows are left out.
-func (a *App) writeTables(head string, tables []table) error {
-	if _, err := io.WriteString(a.Out, visibleLines(head)); err != nil {
-		return writeError(err)
+func writeTables(a *App, head string, tables []Table) error {
+	if _, err := io.WriteString(a.Out, VisibleLines(head)); err != nil {
+		return WriteError(err)
 	}
 	for _, t := range tables {
-		if len(t.rows) == 0 {
+		if len(t.Rows) == 0 {
 			continue
 		}
 		if _, err := io.WriteString(a.Out, "\n"); err != nil {
-			return writeError(err)
+			return WriteError(err)
 		}
-		if err := t.write(a.Out, a.colour); err != nil {
+		if err := a.WriteTable(&t); err != nil {
 			return err
 		}
 	}
@@ -117,71 +118,71 @@ func (a *App) writeTables(head string, tables []table) error {
 func explainedHead(service string, r *pb.ExplainResponse) string {
 	var b strings.Builder
 	h := r.GetHeader()
-	fmt.Fprintf(&b, "service %s, protocol %s, as seen by %s/%s at revision %d, age %s\n", service, protocolText(r.GetProtocol()),
-		h.GetRegion(), h.GetNode(), h.GetRevision(), ageText(h.GetAge()))
+	fmt.Fprintf(&b, "service %s, protocol %s, as seen by %s/%s at revision %d, age %s\n", service, ProtocolText(r.GetProtocol()),
+		h.GetRegion(), h.GetNode(), h.GetRevision(), AgeText(h.GetAge()))
 	if d := r.GetDefinition(); d != nil {
-		fmt.Fprintf(&b, "definition: %s, age %s: %s\n", sourceText(d.GetSource()), ageText(d.GetSource().GetAge()), d.GetSays())
+		fmt.Fprintf(&b, "definition: %s, age %s: %s\n", sourceText(d.GetSource()), AgeText(d.GetSource().GetAge()), d.GetSays())
 	}
 	fmt.Fprintf(&b, "rule: %s\n", r.GetRule())
 	return b.String()
 }
 
-func explainedRoutes(r *pb.ExplainResponse) table {
-	t := table{header: []string{"ROUTE", "HOSTS", "PREFIX", "CLUSTER", "SOURCE", "AGE", "HIDDEN"}}
+func explainedRoutes(r *pb.ExplainResponse) Table {
+	t := Table{Header: []string{"ROUTE", "HOSTS", "PREFIX", "CLUSTER", "SOURCE", "AGE", "HIDDEN"}}
 	for _, x := range r.GetRoutes() {
 		source := x.GetRecord().GetSource()
-		t.add(x.GetName(), strings.Join(x.GetHosts(), ","), x.GetPrefix(), x.GetCluster(), sourceText(source), ageText(source.GetAge()),
-			orDash(strings.Join(x.GetHidden(), ",")))
+		t.Add(x.GetName(), strings.Join(x.GetHosts(), ","), x.GetPrefix(), x.GetCluster(), sourceText(source), AgeText(source.GetAge()),
+			OrDash(strings.Join(x.GetHidden(), ",")))
 	}
-	if len(t.rows) == 0 {
-		t.add("-", "-", "-", "-", "-", "-", "-")
-		t.note("no route in this namespace leads to the service; sidecars and gRPC clients reach it by name")
+	if len(t.Rows) == 0 {
+		t.Add("-", "-", "-", "-", "-", "-", "-")
+		t.Note("no route in this namespace leads to the service; sidecars and gRPC clients reach it by name")
 	}
 	return t
 }
 
-func explainedRegions(r *pb.ExplainResponse) table {
-	t := table{header: []string{"REGION", "STATE", "COST", "AGE", "SERVING", "WHY"}}
+func explainedRegions(r *pb.ExplainResponse) Table {
+	t := Table{Header: []string{"REGION", "STATE", "COST", "AGE", "SERVING", "WHY"}}
 	for _, x := range r.GetRegions() {
-		t.add(x.GetRegion(), regionStateText(x.GetState()), ageText(x.GetCost()), ageText(x.GetAge()),
+		t.Add(x.GetRegion(), regionStateText(x.GetState()), AgeText(x.GetCost()), AgeText(x.GetAge()),
 			fmt.Sprintf("%d of %d", x.GetServing(), x.GetInstances()), x.GetWhy())
 	}
 	return t
 }
 
-func explainedTiers(r *pb.ExplainResponse) table {
-	t := table{header: []string{"TIER", "REGION", "ZONE", "ENDPOINTS", "WEIGHT", "SHARE"}}
+func explainedTiers(r *pb.ExplainResponse) Table {
+	t := Table{Header: []string{"TIER", "REGION", "ZONE", "ENDPOINTS", "WEIGHT", "SHARE"}}
 	for _, tier := range r.GetTiers() {
 		for _, l := range tier.GetLocalities() {
-			t.add(utoa(tier.GetPriority()), tier.GetRegion(), orDash(l.GetZone()), utoa(l.GetEndpoints()), utoa(l.GetWeight()), shareText(l.GetShare()))
+			t.Add(fmt.Sprint(tier.GetPriority()), tier.GetRegion(), OrDash(l.GetZone()), fmt.Sprint(l.GetEndpoints()), fmt.Sprint(l.GetWeight()), shareText(l.GetShare()))
 		}
 	}
 	return t
 }
 
 // explainedEndpoints has a row for each record; what is said of the endpoint stands in its first one.
-func explainedEndpoints(r *pb.ExplainResponse) table {
-	t := table{header: []string{"TIER", "INSTANCE", "ADDRESS", "WEIGHT", "SHARE", "HEALTH", "RECORD", "NAME", "SOURCE", "AGE", "SAYS"}}
+func explainedEndpoints(r *pb.ExplainResponse) Table {
+	t := Table{Header: []string{"TIER", "INSTANCE", "ADDRESS", "WEIGHT", "SHARE", "HEALTH", "RECORD", "NAME", "SOURCE", "AGE", "SAYS"}}
 	for _, x := range r.GetEndpoints() {
 		e := x.GetEndpoint()
-		tier, share, health := utoa(e.GetPriority()), shareText(x.GetShare()), healthText(e.GetHealth())
+		tier, share, health := fmt.Sprint(e.GetPriority()), shareText(x.GetShare()), HealthText(e.GetHealth())
 		if x.GetExcluded() != "" {
 			tier, share = "-", "-"
 		}
 		if e.GetDraining() {
 			health = "draining"
 		}
-		row := []string{tier, e.GetInstance(), hostPort(e.GetAddress(), e.GetPort()), utoa(e.GetWeight()), share, health}
+		row := []string{tier, e.GetInstance(), hostPort(e.GetAddress(), e.GetPort()), fmt.Sprint(e.GetWeight()), share, health}
 		for _, rec := range x.GetRecords() {
-			t.add(append(row, rec.GetKind(), rec.GetName(), sourceText(rec.GetSource()), ageText(rec.GetSource().GetAge()), rec.GetSays())...)
+			t.Add(append(row, rec.GetKind(), rec.GetName(), sourceText(rec.GetSource()), AgeText(rec.GetSource().GetAge()), rec.GetSays())...)
 			row = make([]string, 6)
 		}
 		if x.GetExcluded() != "" {
-			t.add(append(row, "excluded", "", "", "", x.GetExcluded())...)
+			t.Add(append(row, "excluded", "", "", "", x.GetExcluded())...)
 		}
 	}
 	if n := r.GetEndpointsLeftOut(); n > 0 {
-		t.note("%d more not shown: specify an instance", n)
+		t.Note("%d more not shown: specify an instance", n)
 	}
 	return t
 }
@@ -192,4 +193,16 @@ func shareText(share float64) string { return fmt.Sprintf("%.1f%%", 100*share) }
 
 func regionStateText(s pb.RegionState) string {
 	return strings.ToLower(strings.TrimPrefix(s.String(), "REGION_STATE_"))
+}
+
+// checkExplained reports an instance or tag that an explanation has no endpoint for.
+func checkExplained(a *App, q *pb.ExplainRequest, r *pb.ExplainResponse) error {
+	if q.GetInstance() != "" && len(r.GetEndpoints()) == 0 {
+		return fault.New(fault.NotFound, "service %q has no endpoint %q", q.GetService(), q.GetInstance()).
+			WithHint("list its instances: supercluster service get %s", q.GetService())
+	}
+	if q.GetTag() != "" && len(r.GetTiers()) == 0 {
+		a.Remark("warning: no instance of %s that can receive traffic has the tag %q", q.GetService(), q.GetTag())
+	}
+	return nil
 }

@@ -33,7 +33,7 @@ func (q *requestQuery) given(f *pflag.FlagSet) bool {
 	return f.Changed("host") || f.Changed("path") || f.Changed("method") || f.Changed("header") || f.Changed("gateway")
 }
 
-func (a *App) explainRequest(cmd *cobra.Command, q *requestQuery) error {
+func explainRequest(a *App, cmd *cobra.Command, q *requestQuery) error {
 	if q.host == "" {
 		return fault.Field("host", "is required").WithHint("for example, --host shop.example")
 	}
@@ -49,18 +49,18 @@ func (a *App) explainRequest(cmd *cobra.Command, q *requestQuery) error {
 		}
 		headers[name] = value
 	}
-	return a.call(cmd, func(ctx context.Context, c *Client) error {
-		r, err := c.registry.ExplainRoute(ctx, &pb.ExplainRouteRequest{
-			Tenant: c.tenant, Namespace: c.namespace, Host: q.host, Path: q.path, Method: q.method, Headers: headers, Gateway: q.gateway, Read: c.read,
+	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		r, err := c.Registry.ExplainRoute(ctx, &pb.ExplainRouteRequest{
+			Tenant: c.Tenant, Namespace: c.Namespace, Host: q.host, Path: q.path, Method: q.method, Headers: headers, Gateway: q.gateway, Read: c.Read,
 		})
 		if err != nil {
 			return err
 		}
-		if a.flags.output != outputTable {
-			return a.print(r, nil)
+		if a.Flags.Output != OutputTable {
+			return a.Print(r, nil)
 		}
-		a.warnRoute(r.GetRoute().GetRecord().GetName(), r.GetWarnings())
-		return a.writeTables(requestHead(q, r), []table{matchingRoutes(r), explainedSettings(r)})
+		a.WarnRoute(r.GetRoute().GetRecord().GetName(), r.GetWarnings())
+		return writeTables(a, requestHead(q, r), []Table{matchingRoutes(r), explainedSettings(r)})
 	})
 }
 
@@ -80,11 +80,11 @@ func requestHead(q *requestQuery, r *pb.ExplainRouteResponse) string {
 }
 
 // matchingRoutes lists the routes that match, the one that counts first.
-func matchingRoutes(r *pb.ExplainRouteResponse) table {
-	t := table{header: []string{"ROUTE", "HOST", "MATCHES", "GOES TO", "SOURCE", "AGE"}}
+func matchingRoutes(r *pb.ExplainRouteResponse) Table {
+	t := Table{Header: []string{"ROUTE", "HOST", "MATCHES", "GOES TO", "SOURCE", "AGE"}}
 	add := func(m *pb.MatchingRoute) {
 		source := m.GetRecord().GetSource()
-		t.add(m.GetRecord().GetName(), m.GetHost(), m.GetMatches(), m.GetGoesTo(), sourceText(source), ageText(source.GetAge()))
+		t.Add(m.GetRecord().GetName(), m.GetHost(), m.GetMatches(), m.GetGoesTo(), sourceText(source), AgeText(source.GetAge()))
 	}
 	if r.GetRoute() != nil {
 		add(r.GetRoute())
@@ -95,11 +95,11 @@ func matchingRoutes(r *pb.ExplainRouteResponse) table {
 	return t
 }
 
-func explainedSettings(r *pb.ExplainRouteResponse) table {
-	t := table{header: []string{"SETTING", "VALUE", "POLICY", "FOR", "SOURCE", "AGE"}}
+func explainedSettings(r *pb.ExplainRouteResponse) Table {
+	t := Table{Header: []string{"SETTING", "VALUE", "POLICY", "FOR", "SOURCE", "AGE"}}
 	for _, s := range r.GetSettings() {
 		source := s.GetPolicy().GetSource()
-		t.add(s.GetField(), s.GetValue(), s.GetPolicy().GetKind()+" "+s.GetPolicy().GetName(), s.GetTarget(), sourceText(source), ageText(source.GetAge()))
+		t.Add(s.GetField(), s.GetValue(), s.GetPolicy().GetKind()+" "+s.GetPolicy().GetName(), s.GetTarget(), sourceText(source), AgeText(source.GetAge()))
 	}
 	return t
 }

@@ -1,11 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -14,63 +14,64 @@ import (
 	"supercluster/internal/fault"
 )
 
-func (a *App) federationCommand() *cobra.Command {
-	channel := group("channel", "Manage the channels that this region exports to its peers",
-		"  supercluster federation channel put all --class config --select config:shared/", a.channelPutCommand())
-	return group("federation", "Inspect and control replication between regions; use `region peer` to connect them",
+// FederationCommand returns the `federation` command.
+func FederationCommand(a *App) *cobra.Command {
+	channel := Group("channel", "Manage the channels that this region exports to its peers",
+		"  supercluster federation channel put all --class config --select config:shared/", channelPutCommand(a))
+	return Group("federation", "Inspect and control replication between regions; use `region peer` to connect them",
 		"  supercluster federation status\n  supercluster federation lag --watch\n  supercluster federation verify",
-		a.federationStatusCommand(), a.linksCommand(), a.lagCommand(), a.channelsCommand(), a.verifyCommand(),
-		channel, a.importCommand(), a.quarantineCommand(), a.supersededCommand())
+		federationStatusCommand(a), linksCommand(a), lagCommand(a), channelsCommand(a), verifyCommand(a),
+		channel, importCommand(a), quarantineCommand(a), supersededCommand(a))
 }
 
-func (a *App) federationStatusCommand() *cobra.Command {
+func federationStatusCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the federation status of this region and any problems",
-		Example: "  supercluster federation status\n  supercluster federation status -o json", Args: args(0, 0),
+		Example: "  supercluster federation status\n  supercluster federation status -o json", Args: Args(0, 0),
 	}
-	watch := watchFlag(cmd)
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			s, err := c.federation.GetFederation(ctx, &pb.GetFederationRequest{})
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			if err != nil {
 				return nil, err
 			}
-			return nil, a.print(s, func(t *table) { federationTable(t, s) })
+			return nil, a.Print(s, func(t *Table) { federationTable(t, s) })
 		})
 	}
 	return cmd
 }
 
-func federationTable(t *table, s *pb.GetFederationResponse) {
+func federationTable(t *Table, s *pb.GetFederationResponse) {
 	r := s.GetRegion()
-	t.add("region", fmt.Sprintf("%s (%s)", r.GetName(), r.GetId()))
+	t.Add("region", fmt.Sprintf("%s (%s)", r.GetName(), r.GetId()))
 	if len(r.GetAliases()) > 0 {
-		t.add("former names", strings.Join(r.GetAliases(), ", "))
+		t.Add("former names", strings.Join(r.GetAliases(), ", "))
 	}
-	t.add("CA fingerprint", s.GetFingerprint())
-	t.add("addresses", orDash(strings.Join(r.GetAddresses(), ", ")))
-	t.add("incarnation", utoa(s.GetIncarnation()))
-	t.add("fence", fenceText(s))
+	t.Add("CA fingerprint", s.GetFingerprint())
+	t.Add("addresses", OrDash(strings.Join(r.GetAddresses(), ", ")))
+	t.Add("incarnation", fmt.Sprint(s.GetIncarnation()))
+	t.Add("fence", fenceText(s))
 	for _, p := range s.GetPeers() {
-		t.add("peer "+p.GetRegion().GetName(), fmt.Sprintf("link %s, age %s", first(p.GetLink(), "unknown"), ageText(p.GetAge())))
+		t.Add("peer "+p.GetRegion().GetName(), fmt.Sprintf("link %s, age %s", cmp.Or(p.GetLink(), "unknown"), AgeText(p.GetAge())))
 	}
 	reachTable(t, s.GetReachability())
-	t.add("not shown", utoa(s.GetQuarantined())+" records in quarantine")
+	t.Add("not shown", fmt.Sprint(s.GetQuarantined())+" records in quarantine")
 	if h := s.GetHealing(); h != nil {
-		t.add("healed", fmt.Sprintf("%s: %d records restored, %d local records kept; from revision %d, peers had seen revision %d",
-			timeText(h.GetAt()), h.GetRestored(), h.GetKept(), h.GetRevision(), h.GetSeenRevision()))
+		t.Add("healed", fmt.Sprintf("%s: %d records restored, %d local records kept; from revision %d, peers had seen revision %d",
+			TimeText(h.GetAt()), h.GetRestored(), h.GetKept(), h.GetRevision(), h.GetSeenRevision()))
 		for _, u := range h.GetUnreachable() {
-			t.note("not healed: %s", u)
+			t.Note("not healed: %s", u)
 		}
 		for _, l := range h.GetLost() {
-			t.note("not healed: %s", l)
+			t.Note("not healed: %s", l)
 		}
 	}
 	for _, d := range s.GetDisagreements() {
-		t.note("region %s, %s: %s", d.GetRegion(), d.GetAbout(), d.GetProblem())
+		t.Note("region %s, %s: %s", d.GetRegion(), d.GetAbout(), d.GetProblem())
 	}
 	if len(s.GetPeers()) == 0 {
-		t.note("This region has no peers. Create an invitation with `supercluster region peer invite`.")
+		t.Note("This region has no peers. Create an invitation with `supercluster region peer invite`.")
 	}
 }
 
@@ -79,34 +80,34 @@ func fenceText(s *pb.GetFederationResponse) string {
 	case pb.Fence_FENCE_NONE:
 		return "none"
 	case pb.Fence_FENCE_HEALING:
-		return "healing from peers since " + timeText(s.GetFencedAt()) + ": " + s.GetFenceReason()
+		return "healing from peers since " + TimeText(s.GetFencedAt()) + ": " + s.GetFenceReason()
 	case pb.Fence_FENCE_CLONE:
-		return "another copy of this region is running, detected " + timeText(s.GetFencedAt()) + ": " + s.GetFenceReason() +
+		return "another copy of this region is running, detected " + TimeText(s.GetFencedAt()) + ": " + s.GetFenceReason() +
 			"; stop that copy, then run `supercluster region unfence`"
 	default:
 		return "unknown"
 	}
 }
 
-func (a *App) linksCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "links", Short: "List the links to other regions, with the reason for any that is down", Example: "  supercluster federation links --watch", Args: args(0, 0)}
-	watch := watchFlag(cmd)
+func linksCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "links", Short: "List the links to other regions, with the reason for any that is down", Example: "  supercluster federation links --watch", Args: Args(0, 0)}
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			r, err := c.federation.ListLinks(ctx, &pb.ListLinksRequest{})
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			r, err := c.Federation.ListLinks(ctx, &pb.ListLinksRequest{})
 			if err != nil {
 				return nil, err
 			}
-			return nil, printList(a, r.GetLinks(), func(t *table) {
-				t.header = []string{"REGION", "STATE", "SINCE", "ADDRESS", "SERVER", "ROUND-TRIP", "IN", "OUT", "ATTEMPTS", "STALLS"}
+			return nil, PrintList(a, r.GetLinks(), func(t *Table) {
+				t.Header = []string{"REGION", "STATE", "SINCE", "ADDRESS", "SERVER", "ROUND-TRIP", "IN", "OUT", "ATTEMPTS", "STALLS"}
 				for _, l := range r.GetLinks() {
-					t.add(l.GetRegion(), l.GetState(), timeText(l.GetSince()), orDash(l.GetAddress()), orDash(l.GetServer()), ageText(l.GetRoundTrip()),
-						utoa(l.GetBytesIn()), utoa(l.GetBytesOut()), utoa(l.GetAttempts()), utoa(l.GetStalls()))
+					t.Add(l.GetRegion(), l.GetState(), TimeText(l.GetSince()), OrDash(l.GetAddress()), OrDash(l.GetServer()), AgeText(l.GetRoundTrip()),
+						fmt.Sprint(l.GetBytesIn()), fmt.Sprint(l.GetBytesOut()), fmt.Sprint(l.GetAttempts()), fmt.Sprint(l.GetStalls()))
 					if l.GetLastError() != "" && l.GetState() != "up" {
-						t.note("%s: %s", l.GetRegion(), l.GetLastError())
+						t.Note("%s: %s", l.GetRegion(), l.GetLastError())
 					}
 				}
-				t.note("held by node %s", r.GetNode())
+				t.Note("held by node %s", r.GetNode())
 			})
 		})
 	}
@@ -114,9 +115,9 @@ func (a *App) linksCommand() *cobra.Command {
 }
 
 // channelList shows channels that are wanted, in a form.
-func (a *App) channelList(cmd *cobra.Command, watch bool, wanted func(*pb.ChannelStatus) bool, show func(*table, []*pb.ChannelStatus)) error {
-	return a.poll(cmd, watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-		r, err := c.federation.ListChannels(ctx, &pb.ListChannelsRequest{})
+func channelList(a *App, cmd *cobra.Command, watch bool, wanted func(*pb.ChannelStatus) bool, show func(*Table, []*pb.ChannelStatus)) error {
+	return a.Poll(cmd, watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		r, err := c.Federation.ListChannels(ctx, &pb.ListChannelsRequest{})
 		if err != nil {
 			return nil, err
 		}
@@ -126,27 +127,27 @@ func (a *App) channelList(cmd *cobra.Command, watch bool, wanted func(*pb.Channe
 				all = append(all, s)
 			}
 		}
-		return nil, printList(a, all, func(t *table) { show(t, all) })
+		return nil, PrintList(a, all, func(t *Table) { show(t, all) })
 	})
 }
 
-func (a *App) lagCommand() *cobra.Command {
+func lagCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "lag", Short: "Show the replication lag from each region, by class",
-		Example: "  supercluster federation lag --watch", Args: args(0, 0),
+		Example: "  supercluster federation lag --watch", Args: Args(0, 0),
 	}
-	watch := watchFlag(cmd)
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		foreign := func(s *pb.ChannelStatus) bool { return !s.GetOwn() }
-		return a.channelList(cmd, *watch, foreign, func(t *table, all []*pb.ChannelStatus) {
-			t.header = []string{"REGION", "CLASS", "CHANNEL", "SEQUENCE", "HEAD", "BEHIND", "AGE", "VIA", "STATE"}
+		return channelList(a, cmd, *watch, foreign, func(t *Table, all []*pb.ChannelStatus) {
+			t.Header = []string{"REGION", "CLASS", "CHANNEL", "SEQUENCE", "HEAD", "BEHIND", "AGE", "VIA", "STATE"}
 			for _, s := range all {
 				behind := s.GetHeadSequence() - min(s.GetSequence(), s.GetHeadSequence())
-				t.add(s.GetRegion(), s.GetChannel().GetClass(), s.GetChannel().GetName(), utoa(s.GetSequence()), utoa(s.GetHeadSequence()), utoa(behind),
-					ageText(s.GetAge()), orDash(s.GetVia()), channelState(s))
+				t.Add(s.GetRegion(), s.GetChannel().GetClass(), s.GetChannel().GetName(), fmt.Sprint(s.GetSequence()), fmt.Sprint(s.GetHeadSequence()), fmt.Sprint(behind),
+					AgeText(s.GetAge()), OrDash(s.GetVia()), channelState(s))
 			}
 			if len(all) == 0 {
-				t.note("nothing has been received from another region yet; check the links with `supercluster federation links`")
+				t.Note("nothing has been received from another region yet; check the links with `supercluster federation links`")
 			}
 		})
 	}
@@ -170,30 +171,30 @@ func channelState(s *pb.ChannelStatus) string {
 	}
 }
 
-func (a *App) channelsCommand() *cobra.Command {
+func channelsCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "channels", Short: "List the channels that this region exports and imports",
-		Example: "  supercluster federation channels\n  supercluster federation channels -o json", Args: args(0, 0),
+		Example: "  supercluster federation channels\n  supercluster federation channels -o json", Args: Args(0, 0),
 	}
-	watch := watchFlag(cmd)
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		every := func(*pb.ChannelStatus) bool { return true }
-		return a.channelList(cmd, *watch, every, func(t *table, all []*pb.ChannelStatus) {
-			t.header = []string{"REGION", "ID", "CHANNEL", "CLASS", "FORM", "SEQUENCE", "RECORDS", "NOT-SHOWN", "STATE", "SELECTS", "FOR"}
+		return channelList(a, cmd, *watch, every, func(t *Table, all []*pb.ChannelStatus) {
+			t.Header = []string{"REGION", "ID", "CHANNEL", "CLASS", "FORM", "SEQUENCE", "RECORDS", "NOT-SHOWN", "STATE", "SELECTS", "FOR"}
 			for _, s := range all {
 				c := s.GetChannel()
-				t.add(s.GetRegion(), utoa(c.GetId()), c.GetName(), c.GetClass(), c.GetProjection(), utoa(s.GetSequence()), utoa(s.GetRecords()),
-					utoa(s.GetQuarantined()), channelState(s), selectorText(c.GetSelector()), first(strings.Join(c.GetAudience(), ","), "every peer"))
+				t.Add(s.GetRegion(), fmt.Sprint(c.GetId()), c.GetName(), c.GetClass(), c.GetProjection(), fmt.Sprint(s.GetSequence()), fmt.Sprint(s.GetRecords()),
+					fmt.Sprint(s.GetQuarantined()), channelState(s), selectorText(c.GetSelector()), cmp.Or(strings.Join(c.GetAudience(), ","), "every peer"))
 			}
 			if len(all) == 0 {
-				t.note("no channels; the default channels are created when the region gets its first peer")
+				t.Note("no channels; the default channels are created when the region gets its first peer")
 			}
 		})
 	}
 	return cmd
 }
 
-func (a *App) verifyCommand() *cobra.Command {
+func verifyCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use: "verify", Short: "Compare every imported channel with its source, and fail unless all match",
 		Long: `Compare every imported channel with its source. Three digests must match: the digest that the source signed for a
@@ -202,16 +203,16 @@ until shortly before --timeout expires.
 
 The exit code is 0 if every imported channel matches its source, and 5 if a channel differs or its source does not
 respond.`,
-		Example: "  supercluster federation verify\n  supercluster federation verify --timeout 2m", Args: args(0, 0),
+		Example: "  supercluster federation verify\n  supercluster federation verify --timeout 2m", Args: Args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.call(cmd, func(ctx context.Context, c *Client) error {
+			return a.Call(cmd, func(ctx context.Context, c *Client) error {
 				// Some of the time is kept for the answer, which says what was late.
-				wait := a.flags.timeout - a.flags.timeout/5
-				r, err := c.federation.Verify(ctx, &pb.VerifyRequest{Timeout: durationpb.New(wait)})
+				wait := a.Flags.Timeout - a.Flags.Timeout/5
+				r, err := c.Federation.Verify(ctx, &pb.VerifyRequest{Timeout: durationpb.New(wait)})
 				if err != nil {
 					return err
 				}
-				if err := a.print(r, func(t *table) { verifyTable(t, r) }); err != nil {
+				if err := a.Print(r, func(t *Table) { verifyTable(t, r) }); err != nil {
 					return err
 				}
 				return unequal(r)
@@ -220,21 +221,21 @@ respond.`,
 	}
 }
 
-func verifyTable(t *table, r *pb.VerifyResponse) {
-	t.header = []string{"REGION", "CLASS", "CHANNEL", "RESULT", "SEQUENCE", "RECORDS", "DIGEST", "PROBLEM"}
+func verifyTable(t *Table, r *pb.VerifyResponse) {
+	t.Header = []string{"REGION", "CLASS", "CHANNEL", "RESULT", "SEQUENCE", "RECORDS", "DIGEST", "PROBLEM"}
 	for _, x := range r.GetResults() {
 		result, channel := "equal", "-"
 		if !x.GetEqual() {
 			result = "differs"
 		}
 		if x.GetChannel() != 0 {
-			channel = utoa(x.GetChannel())
+			channel = fmt.Sprint(x.GetChannel())
 		}
 		digest := x.GetDigest()
-		t.add(x.GetRegion(), orDash(x.GetClass()), channel, result, utoa(x.GetSequence()), utoa(x.GetRecords()), orDash(digest[:min(16, len(digest))]), orDash(x.GetProblem()))
+		t.Add(x.GetRegion(), OrDash(x.GetClass()), channel, result, fmt.Sprint(x.GetSequence()), fmt.Sprint(x.GetRecords()), OrDash(digest[:min(16, len(digest))]), OrDash(x.GetProblem()))
 	}
 	if len(r.GetResults()) == 0 {
-		t.note("this region has no peers, so there is nothing to compare")
+		t.Note("this region has no peers, so there is nothing to compare")
 	}
 }
 
@@ -253,125 +254,30 @@ func unequal(r *pb.VerifyResponse) error {
 		WithHint("check `supercluster federation lag`, and run the command again when nothing is behind")
 }
 
-func (a *App) channelPutCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "put NAME --class CLASS", Short: "Create a channel, or change its selectors and audience",
-		Long: `Create a channel in this region, or update the channel with this name and class: which records it selects and which
-regions can import it. A channel cannot be deleted; to retire one, give it a selector that matches nothing.
-
-For each class, a region starts with a channel ` + "`all`" + ` that exports everything to every peer.
-
-Classes: control, config, services, endpoints, summaries.
-Kinds in selectors: service, instance, check, check-status, route, config, summary.`,
-		Example: `  supercluster federation channel put all --class config --select config:shared/
-  supercluster federation channel put partner --class services --select service:api- --select service=web --audience dc3`,
-		Args: args(1, 1),
-	}
-	channel := &pb.Channel{}
-	f := cmd.Flags()
-	f.StringVar(&channel.Class, "class", "", "control, config, services, endpoints or summaries")
-	f.StringVar(&channel.Projection, "form", "", "full or summary (default full, or summary for the class summaries)")
-	f.StringSliceVar(&channel.Audience, "audience", nil, "regions that can import the channel, by name or ID (default every peer)")
-	selects := selectFlag(cmd, "by default everything is selected")
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if channel.Class == "" {
-			return fault.Field("--class", "is required").WithHint("use one of control, config, services, endpoints, summaries")
-		}
-		if channel.Selector, err = selectorOf(*selects); err != nil {
-			return err
-		}
-		channel.Name = args[0]
-		if channel.Projection == "" && channel.Class == "summaries" {
-			channel.Projection = "summary"
-		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			if err := findChannel(ctx, c, channel); err != nil {
-				return err
-			}
-			r, err := c.federation.PutChannel(ctx, &pb.PutChannelRequest{Channel: channel})
-			if err != nil {
-				return err
-			}
-			a.warnOfSelector(ctx, c, channel.GetSelector())
-			a.warn("channel", channel.GetName(), r.GetWarnings())
-			return a.print(r, func(t *table) {
-				x := r.GetChannel()
-				t.note("channel %d, %s of class %s: selects %s, for %s", x.GetId(), x.GetName(), x.GetClass(),
-					selectorText(x.GetSelector()), first(strings.Join(x.GetAudience(), ", "), "every peer"))
-			})
-		})
-	}
-	return cmd
-}
-
-// findChannel gives a channel the id of the one that has its name and class, if there is one.
-func findChannel(ctx context.Context, c *Client, channel *pb.Channel) error {
-	r, err := c.federation.ListChannels(ctx, &pb.ListChannelsRequest{})
-	for _, s := range r.GetChannels() {
-		if s.GetOwn() && s.GetChannel().GetName() == channel.GetName() && s.GetChannel().GetClass() == channel.GetClass() {
-			channel.Id = s.GetChannel().GetId()
-		}
-	}
-	return err
-}
-
-func (a *App) importCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "import REGION", Short: "Select which of a region's records are visible in this region",
-		Long: `Select which of a region's records are visible in this region. Everything that the region exports is stored regardless
-of the selection, so a change takes effect without contacting that region. Without --select, all records are visible.`,
-		Example: "  supercluster federation import dc2 --select service --select instance --select config:shared/\n  supercluster federation import dc2", Args: args(1, 1),
-	}
-	selects := selectFlag(cmd, "by default everything is visible")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		terms, err := selectorOf(*selects)
-		if err != nil {
-			return err
-		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			r, err := c.federation.PutImport(ctx, &pb.PutImportRequest{Region: args[0], Selector: terms})
-			if err != nil {
-				return err
-			}
-			a.warn("region", args[0], r.GetWarnings())
-			return a.print(r, func(t *table) { t.note("visible from region %s: %s", args[0], selectorText(terms)) })
-		})
-	}
-	return cmd
-}
-
-func (a *App) quarantineCommand() *cobra.Command {
+func quarantineCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "quarantine", Short: "List imported records that are stored but hidden, with the reason",
-		Example: "  supercluster federation quarantine --limit 20", Args: args(0, 0),
+		Example: "  supercluster federation quarantine --limit 20", Args: Args(0, 0),
 	}
 	limit := cmd.Flags().Int32("limit", 100, "maximum number of records to list, up to 1000")
-	watch := watchFlag(cmd)
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			r, err := c.federation.ListQuarantine(ctx, &pb.ListQuarantineRequest{Limit: *limit})
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			r, err := c.Federation.ListQuarantine(ctx, &pb.ListQuarantineRequest{Limit: *limit})
 			if err != nil {
 				return nil, err
 			}
-			return nil, printList(a, r.GetRecords(), func(t *table) {
-				t.header = []string{"REGION", "CHANNEL", "NAMESPACE", "KIND", "NAME", "REASON", "SEQUENCE"}
+			return nil, PrintList(a, r.GetRecords(), func(t *Table) {
+				t.Header = []string{"REGION", "CHANNEL", "NAMESPACE", "KIND", "NAME", "REASON", "SEQUENCE"}
 				for _, q := range r.GetRecords() {
-					t.add(q.GetRegion(), utoa(q.GetChannel()), q.GetNamespace(), q.GetKind(), q.GetName(), q.GetReason(), utoa(q.GetSequence()))
+					t.Add(q.GetRegion(), fmt.Sprint(q.GetChannel()), q.GetNamespace(), q.GetKind(), q.GetName(), q.GetReason(), fmt.Sprint(q.GetSequence()))
 				}
-				t.note("%d in total", r.GetTotal())
+				t.Note("%d in total", r.GetTotal())
 				if slices.ContainsFunc(r.GetRecords(), func(q *pb.QuarantinedRecord) bool { return q.GetReason() == "collision" }) {
-					t.note("collision: a local record has the same name. `config|route|service delete NAME --no-forward` deletes the local record and makes the imported record visible.")
+					t.Note("collision: a local record has the same name. `config|route|service delete NAME --no-forward` deletes the local record and makes the imported record visible.")
 				}
 			})
 		})
 	}
 	return cmd
-}
-
-// optionalDuration is a duration for a request, absent when it is 0.
-func optionalDuration(d time.Duration) *durationpb.Duration {
-	if d == 0 {
-		return nil
-	}
-	return durationpb.New(d)
 }

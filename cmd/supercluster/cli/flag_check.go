@@ -28,15 +28,15 @@ func (a *App) checkFlags(cmd *cobra.Command, args []string) error {
 	if err := checkExclusive(cmd); err != nil {
 		return err
 	}
-	if inGroup(cmd, "dev") && !flagSet(cmd, "regions") {
-		if err := rejectFlags(cmd, "applies between regions, so it requires --regions 2 or more", "delay"); err != nil {
+	if inGroup(cmd, "dev") && !FlagIsSet(cmd, "regions") {
+		if err := RejectFlags(cmd, "applies between regions, so it requires --regions 2 or more", "delay"); err != nil {
 			return err
 		}
 	}
 	if cmd.PreRunE != nil { // commands that run a node reject client flags themselves
 		return nil
 	}
-	if err := checkOutput(a.flags.output); err != nil {
+	if err := a.CheckOutput(); err != nil {
 		return err
 	}
 	return a.checkScope(cmd, args)
@@ -89,7 +89,7 @@ func (a *App) checkValue(cmd *cobra.Command, f *pflag.Flag) error {
 			if slices.Contains(neverEmpty, f.Name) {
 				return fault.Field(name, "is empty").WithHint("specify a value, or omit the flag")
 			}
-			a.remark("warning: %s is empty", name)
+			a.Remark("warning: %s is empty", name)
 		}
 		return checkPathFlag(cmd, f)
 	case "stringSlice":
@@ -122,13 +122,13 @@ func checkPathFlag(cmd *cobra.Command, f *pflag.Flag) error {
 	default:
 		return nil
 	}
-	return localPath("--"+f.Name, path)
+	return CheckLocalPath("--"+f.Name, path)
 }
 
 var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*://`)
 
-// localPath rejects - and URLs where only a path on this machine works.
-func localPath(field, path string) error {
+// CheckLocalPath rejects - and URLs in an argument that must be a local path.
+func CheckLocalPath(field, path string) error {
 	if path == "-" {
 		return fault.Field(field, "must be a path, not - (standard input or output)").WithHint("use ./- for a file with that name")
 	}
@@ -143,23 +143,23 @@ var exclusiveFlags = [][2]string{{"watch", "wait"}, {"watch", "revision"}, {"wat
 
 func checkExclusive(cmd *cobra.Command) error {
 	for _, pair := range exclusiveFlags {
-		if flagSet(cmd, pair[0]) && flagSet(cmd, pair[1]) {
+		if FlagIsSet(cmd, pair[0]) && FlagIsSet(cmd, pair[1]) {
 			return fault.New(fault.Invalid, "--%s and --%s cannot be used together", pair[0], pair[1]).WithHint("omit one of the flags")
 		}
 	}
 	return nil
 }
 
-// flagSet reports whether a flag was given with a value other than its default.
-func flagSet(cmd *cobra.Command, name string) bool {
+// FlagIsSet reports whether a flag was specified with a value other than its default.
+func FlagIsSet(cmd *cobra.Command, name string) bool {
 	f := cmd.Flags().Lookup(name)
 	return f != nil && f.Changed && f.Value.String() != f.DefValue
 }
 
-// rejectFlags fails if one of the flags was given. why completes the sentence "--flag: ...".
-func rejectFlags(cmd *cobra.Command, why string, names ...string) error {
+// RejectFlags fails if one of the flags was specified. why completes the sentence "--flag: ...".
+func RejectFlags(cmd *cobra.Command, why string, names ...string) error {
 	for _, name := range names {
-		if flagSet(cmd, name) {
+		if FlagIsSet(cmd, name) {
 			return fault.Field("--"+name, "%s", why).WithHint("omit the flag")
 		}
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"regexp"
 	"strings"
@@ -60,7 +61,7 @@ func flagFault(err error) *fault.Error {
 	case errors.As(err, &syntax):
 		return fault.New(fault.Invalid, "%q is not a valid flag", firstLine(syntax.GetSpecifiedFlag()))
 	case errors.As(err, &wrong) && fault.Is(err, fault.Invalid):
-		return fault.Field("--"+wrong.GetFlag().Name, "%s", errorText(wrong.Unwrap()))
+		return fault.Field("--"+wrong.GetFlag().Name, "%s", ErrorText(wrong.Unwrap()))
 	case errors.As(err, &wrong):
 		return fault.Field("--"+wrong.GetFlag().Name, "%q is not %s", wrong.GetValue(), kindOfValue(wrong.GetFlag().Value.Type()))
 	default:
@@ -76,13 +77,13 @@ func kindOfValue(flagType string) string {
 	case "duration":
 		return "a duration such as 500ms, 10s or 5m"
 	case "uint32":
-		return "a number from 0 to " + utoa(uint32(math.MaxUint32))
+		return "a number from 0 to " + fmt.Sprint(uint32(math.MaxUint32))
 	case "uint64":
-		return "a number from 0 to " + utoa(uint64(math.MaxUint64))
+		return "a number from 0 to " + fmt.Sprint(uint64(math.MaxUint64))
 	case "int32":
-		return "an integer below " + utoa(uint64(math.MaxInt32+1))
+		return "an integer below " + fmt.Sprint(uint64(math.MaxInt32+1))
 	case "int":
-		return "an integer below " + utoa(uint64(math.MaxInt64+1))
+		return "an integer below " + fmt.Sprint(uint64(math.MaxInt64+1))
 	case "stringToInt":
 		return "NAME=NUMBER or a comma-separated list of such pairs"
 	case "stringToString":

@@ -38,14 +38,14 @@ func inGroup(cmd *cobra.Command, names ...string) bool {
 func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 	if inGroup(cmd, "tls") {
 		why := "applies to server connections; `supercluster tls` reads its CA from the --from or --out directory"
-		if err := rejectFlags(cmd, why, "ca", "cert", "key"); err != nil {
+		if err := RejectFlags(cmd, why, "ca", "cert", "key"); err != nil {
 			return err
 		}
 	}
 	var unused []string
 	kind := ""
 	if len(args) > 0 && inGroup(cmd, "get", "put", "delete", "history", "diff", "rollback") {
-		kind = calledKind(args[0])
+		kind = KindName(args[0])
 	}
 	switch {
 	case inGroup(cmd, localCommands...):
@@ -61,8 +61,8 @@ func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 		unused = append(unused, "level", "max-age", "session")
 	}
 	for _, name := range unused {
-		if flagSet(cmd, name) {
-			a.remark("warning: --%s has no effect on `%s`", name, cmd.CommandPath())
+		if FlagIsSet(cmd, name) {
+			a.Remark("warning: --%s has no effect on `%s`", name, cmd.CommandPath())
 		}
 	}
 	return nil

@@ -6,9 +6,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
@@ -16,13 +18,14 @@ import (
 
 var zeros = regexp.MustCompile(`^(\+?)0[0_]*([0-9][0-9_]*)$`)
 
-// decimal takes away the zeros before a number, which Go and YAML 1.1 would read in base 8: port 0443 is 443.
-func decimal(text string) string { return zeros.ReplaceAllString(text, "$1$2") }
+// Decimal strips leading zeros from a number, which Go and YAML 1.1 would read as octal: port 0443
+// is 443.
+func Decimal(text string) string { return zeros.ReplaceAllString(text, "$1$2") }
 
 // decimalFlag is a flag for a number.
 type decimalFlag struct{ pflag.Value }
 
-func (f decimalFlag) Set(text string) error { return f.Value.Set(decimal(text)) }
+func (f decimalFlag) Set(text string) error { return f.Value.Set(Decimal(text)) }
 
 // onceFlag is a flag for NAME=NUMBER that takes each name once.
 type onceFlag struct {
@@ -60,8 +63,12 @@ func (f singleFlag) Set(text string) error {
 
 func twice(name string) error { return fault.New(fault.Invalid, "specifies %q twice", name) }
 
-// pairsFlag is a flag for KEY=VALUE, given once for each key. What stands behind the first = stays as it was typed.
+// pairsFlag is the value behind PairsFlag.
 type pairsFlag struct{ to *map[string]string }
+
+// PairsFlag returns a flag value for KEY=VALUE that is repeated for each key. The text after the
+// first = is kept as it is.
+func PairsFlag(to *map[string]string) pflag.Value { return pairsFlag{to} }
 
 func (f pairsFlag) Type() string { return "stringToString" }
 
@@ -127,22 +134,10 @@ func strictFlags(cmd *cobra.Command) {
 	}
 }
 
-// What looks like several values in one flag. Commas belong to the value, but scripts of earlier versions mean a list.
-var (
-	severalTags  = regexp.MustCompile(`^[\w.-]+(,[\w.-]+)+$`)
-	severalPairs = regexp.MustCompile(`,[\w.-]+=`)
-)
-
-// warnOfLists says of tags and metadata with commas that each is one value.
-func (a *App) warnOfLists(tags []string, meta map[string]string) {
-	for _, tag := range tags {
-		if severalTags.MatchString(tag) {
-			a.remark("warning: %q is treated as one tag: repeat --tag to set multiple tags", tag)
-		}
+// OptionalDuration converts a duration for a request. It returns nil for 0.
+func OptionalDuration(d time.Duration) *durationpb.Duration {
+	if d == 0 {
+		return nil
 	}
-	for _, key := range slices.Sorted(maps.Keys(meta)) {
-		if severalPairs.MatchString(meta[key]) {
-			a.remark("warning: %q is treated as one value of %q: repeat --meta to set multiple keys", meta[key], key)
-		}
-	}
+	return durationpb.New(d)
 }

@@ -17,10 +17,10 @@ import (
 // breaks it resumes where it stood, on whichever server answers. started is called once, when the
 // watch is first accepted.
 func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, started func(), fn func(*pb.WatchResponse) error) error {
-	o, began, running := outage{app: a, c: c}, time.Now(), false
+	o, began, running := a.NewOutage(c), time.Now(), false
 	var history string
 	opened := func(header metadata.MD) error {
-		o.over()
+		o.Reset()
 		if err := sameHistory(&history, header); err != nil {
 			return err
 		}
@@ -35,18 +35,18 @@ func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, s
 		return a.checkPosition(ctx, c, request.GetFromRevision()-1, resumed)
 	}
 	for tried := 1; ; tried++ {
-		err := c.conn.WatchOnce(ctx, request, opened, fn)
+		err := c.Conn.WatchOnce(ctx, request, opened, fn)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case running && fault.Is(err, fault.NotFound):
 		case !client.Temporary(err):
 			return err
-		case !running && tried >= c.serverCount &&
-			(request.GetFromRevision() == 0 || fault.Is(err, fault.Unauthenticated) || time.Since(began) > a.flags.timeout):
+		case !running && tried >= c.ServerCount &&
+			(request.GetFromRevision() == 0 || fault.Is(err, fault.Unauthenticated) || time.Since(began) > a.Flags.Timeout):
 			return err
 		}
-		if err := o.wait(ctx, err); err != nil {
+		if err := o.Wait(ctx, err); err != nil {
 			return err
 		}
 	}
@@ -81,9 +81,9 @@ func (c *Client) startOf(ctx context.Context, header metadata.MD, request *pb.Wa
 
 // position returns the revision of the region; nil if no server says it soon.
 func (c *Client) position(ctx context.Context, level pb.Consistency) *pb.ReadHeader {
-	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
-	r, _ := c.tenants.ListTenants(ctx, &pb.ListTenantsRequest{PageSize: 1, Read: &pb.ReadOptions{Consistency: level}})
+	r, _ := c.Tenants.ListTenants(ctx, &pb.ListTenantsRequest{PageSize: 1, Read: &pb.ReadOptions{Consistency: level}})
 	return r.GetHeader()
 }
 
@@ -100,6 +100,6 @@ func (a *App) checkPosition(ctx context.Context, c *Client, seen uint64, resumed
 		return fault.New(fault.Compacted, "the region reverted from revision %d to %d: it was restored, or started without its data", seen, h.GetRevision()).
 			WithHint("read the current state, then watch again")
 	}
-	a.remark("warning: the region is at revision %d; nothing is shown until it reaches %d", h.GetRevision(), seen+1)
+	a.Remark("warning: the region is at revision %d; nothing is shown until it reaches %d", h.GetRevision(), seen+1)
 	return nil
 }

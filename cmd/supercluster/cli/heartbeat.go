@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -13,12 +14,12 @@ import (
 	"supercluster/internal/retry"
 )
 
-func (a *App) heartbeatCommand() *cobra.Command {
+func heartbeatCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "heartbeat SERVICE ID [CHECK]", Short: "Send a heartbeat for an instance with TTL checks",
 		Example: `  supercluster service heartbeat web 127.0.0.1-9001
   supercluster service heartbeat web 127.0.0.1-9001 --every 5s`,
-		Args: args(2, 3),
+		Args: Args(2, 3),
 	}
 	health := cmd.Flags().String("health", "passing", "health to report: passing, warning or critical")
 	output := cmd.Flags().String("output-text", "", "text to show with the health status")
@@ -28,35 +29,35 @@ func (a *App) heartbeatCommand() *cobra.Command {
 		if !ok || h == 0 {
 			return fault.Field("--health", "%q is not one of passing, warning, critical", *health)
 		}
-		target := &pb.HeartbeatTarget{Service: args[0], Instance: args[1], Check: first(args[2:]...), Health: pb.Health(h), Output: *output}
+		target := &pb.HeartbeatTarget{Service: args[0], Instance: args[1], Check: cmp.Or(args[2:]...), Health: pb.Health(h), Output: *output}
 		if *every == 0 {
-			return a.call(cmd, func(ctx context.Context, c *Client) error { return a.heartbeat(ctx, c, target) })
+			return a.Call(cmd, func(ctx context.Context, c *Client) error { return sendHeartbeat(ctx, a, c, target) })
 		}
-		return a.connect(func(c *Client) error { return a.heartbeats(cmd.Context(), c, target, *every) })
+		return a.Connect(func(c *Client) error { return sendHeartbeats(cmd.Context(), a, c, target, *every) })
 	}
 	return cmd
 }
 
-// heartbeats sends heartbeats until ctx ends. Only a target that was never found, or an error that
+// sendHeartbeats sends heartbeats until ctx ends. Only a target that was never found, or an error that
 // waiting does not mend, ends it before.
-func (a *App) heartbeats(ctx context.Context, c *Client, target *pb.HeartbeatTarget, every time.Duration) error {
-	o, heard := outage{app: a, c: c}, false
-	limit := a.flags.timeout
-	if c.serverCount > 1 { // a server that hangs must not use up the TTL
+func sendHeartbeats(ctx context.Context, a *App, c *Client, target *pb.HeartbeatTarget, every time.Duration) error {
+	o, heard := a.NewOutage(c), false
+	limit := a.Flags.Timeout
+	if c.ServerCount > 1 { // a server that hangs must not use up the TTL
 		limit = min(limit, max(every/2, time.Second))
 	}
 	for {
 		one, cancel := context.WithTimeout(ctx, limit)
-		err := a.heartbeat(one, c, target)
+		err := sendHeartbeat(one, a, c, target)
 		cancel()
 		switch {
 		case err == nil:
 			heard = true
-			if o.over(); !retry.Sleep(ctx, every) {
+			if o.Reset(); !retry.Sleep(ctx, every) {
 				return ctx.Err()
 			}
 		case heard && fault.Is(err, fault.NotFound), client.Temporary(err) && (heard || !fault.Is(err, fault.Unauthenticated)):
-			if err := o.wait(ctx, err); err != nil {
+			if err := o.Wait(ctx, err); err != nil {
 				return err
 			}
 		default:
@@ -65,9 +66,9 @@ func (a *App) heartbeats(ctx context.Context, c *Client, target *pb.HeartbeatTar
 	}
 }
 
-func (a *App) heartbeat(ctx context.Context, c *Client, target *pb.HeartbeatTarget) error {
-	target.Tenant, target.Namespace = c.tenant, c.namespace
-	r, err := c.registry.Heartbeat(ctx, &pb.HeartbeatRequest{Targets: []*pb.HeartbeatTarget{target}})
+func sendHeartbeat(ctx context.Context, a *App, c *Client, target *pb.HeartbeatTarget) error {
+	target.Tenant, target.Namespace = c.Tenant, c.Namespace
+	r, err := c.Registry.Heartbeat(ctx, &pb.HeartbeatRequest{Targets: []*pb.HeartbeatTarget{target}})
 	if err != nil {
 		return err
 	}
@@ -75,5 +76,5 @@ func (a *App) heartbeat(ctx context.Context, c *Client, target *pb.HeartbeatTarg
 		return fault.New(fault.NotFound, "%s/%s has no such TTL check", target.GetService(), target.GetInstance()).
 			WithHint("register it with --check ttl:15s")
 	}
-	return a.print(r, func(t *table) { t.note("heard") })
+	return a.Print(r, func(t *Table) { t.Note("heard") })
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -30,7 +29,7 @@ type forwardReporter struct {
 func (t forwardReporter) Invoke(ctx context.Context, method string, request, reply any, opts ...grpc.CallOption) error {
 	err := t.invoke(ctx, method, request, reply, opts...)
 	if r, ok := reply.(interface{ GetHeader() *pb.WriteHeader }); ok && err == nil && t.request.given && r.GetHeader().GetDuplicate() {
-		t.say("request id %q was already applied at revision %s: nothing was written", t.request.id, writtenAt(r.GetHeader()))
+		t.say("request id %q was already applied at revision %s: nothing was written", t.request.id, WrittenAt(r.GetHeader()))
 	}
 	return err
 }
@@ -63,6 +62,3 @@ func doneAway(request any) string {
 		return ""
 	}
 }
-
-// remark prints a line for people beside the output.
-func (a *App) remark(format string, args ...any) { fmt.Fprintln(a.Err, lines(format, args...)) }

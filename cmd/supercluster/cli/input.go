@@ -3,15 +3,17 @@ package cli
 import (
 	"io"
 	"os"
+	"strings"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 )
 
 // maxInput bounds what is read from a file or the standard input: a megabyte of value and room for syntax.
 const maxInput = 16 << 20
 
-// read takes a file, or - for the standard input.
-func (a *App) read(file string) ([]byte, error) {
+// ReadFile reads a file of at most 16 MiB, or the standard input for -.
+func (a *App) ReadFile(file string) ([]byte, error) {
 	in := a.In
 	if file != "-" {
 		f, err := os.Open(file)
@@ -36,4 +38,20 @@ func (a *App) read(file string) ([]byte, error) {
 		return nil, fault.New(fault.TooLarge, "%s is larger than %s", file, fault.Size(maxInput))
 	}
 	return data, nil
+}
+
+// ReadLines reads a text file, and returns it with \n line endings and without a byte order mark.
+// Invalid UTF-8 is kept, because a password may contain it.
+func (a *App) ReadLines(file string) (string, error) {
+	data, err := a.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	if syntax.IsUTF16(data) {
+		if data, err = syntax.Text(data); err != nil {
+			return "", fault.Wrap(fault.Invalid, err, "cannot read %s", file)
+		}
+	}
+	text := "\n" + strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
+	return strings.ReplaceAll(text, "\n"+syntax.Mark, "\n")[1:], nil // also where files were concatenated
 }

@@ -2,17 +2,19 @@ package cli
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
 
-func (a *App) lookupCommand() *cobra.Command {
+// LookupCommand returns the `lookup` command.
+func LookupCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "lookup SERVICE", Short: "Show the endpoints that a client in this region receives for a service, and why",
 		Example: "  supercluster lookup web\n  supercluster lookup web --zone a --tag v1 -o json\n" +
-			"  supercluster lookup web --region dc2\n  supercluster lookup web --all-regions\n  supercluster lookup web --explain", Args: args(1, 1),
+			"  supercluster lookup web --region dc2\n  supercluster lookup web --all-regions\n  supercluster lookup web --explain", Args: Args(1, 1),
 	}
 	var q pb.LookupRequest
 	f := cmd.Flags()
@@ -22,52 +24,52 @@ func (a *App) lookupCommand() *cobra.Command {
 	f.StringVar(&q.Region, "region", "", "show only the endpoints in this region")
 	f.BoolVar(&q.AllRegions, "all-regions", false, "show the endpoints of all regions, nearest first")
 	why := f.Bool("explain", false, "explain the result: region order, traffic shares and the records of each endpoint")
-	watch := watchFlag(cmd)
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *why {
-			return a.explain(cmd, &pb.ExplainRequest{
+			return runExplain(a, cmd, &pb.ExplainRequest{
 				Port: q.Port, Tag: q.Tag, Zone: q.Zone, Region: q.Region, AllRegions: q.AllRegions,
-			}, args[0], func(r *pb.ExplainResponse) []table {
-				return []table{explainedRegions(r), explainedTiers(r), explainedEndpoints(r)}
+			}, args[0], func(r *pb.ExplainResponse) []Table {
+				return []Table{explainedRegions(r), explainedTiers(r), explainedEndpoints(r)}
 			})
 		}
-		return a.show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			q.Tenant, q.Namespace, q.Service, q.Read = c.tenant, c.namespace, args[0], c.read
-			r, err := c.registry.Lookup(ctx, &q)
+		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			q.Tenant, q.Namespace, q.Service, q.Read = c.Tenant, c.Namespace, args[0], c.Read
+			r, err := c.Registry.Lookup(ctx, &q)
 			if err != nil {
 				return nil, err
 			}
 			if q.GetTag() != "" && len(r.GetEndpoints()) == 0 {
-				a.remark("warning: no instance of %s that can receive traffic has the tag %q", args[0], q.GetTag())
+				a.Remark("warning: no instance of %s that can receive traffic has the tag %q", args[0], q.GetTag())
 			}
-			return r.GetHeader(), a.print(r, func(t *table) { lookupTable(t, r) })
+			return r.GetHeader(), a.Print(r, func(t *Table) { lookupTable(t, r) })
 		})
 	}
 	return cmd
 }
 
-func lookupTable(t *table, r *pb.LookupResponse) {
-	t.header = []string{"TIER", "INSTANCE", "ADDRESS", "WEIGHT", "HEALTH", "REGION", "ZONE", "SOURCE", "AGE", "EXCLUDED"}
+func lookupTable(t *Table, r *pb.LookupResponse) {
+	t.Header = []string{"TIER", "INSTANCE", "ADDRESS", "WEIGHT", "HEALTH", "REGION", "ZONE", "SOURCE", "AGE", "EXCLUDED"}
 	row := func(e *pb.Endpoint, tier, why string) {
-		health := healthText(e.GetHealth())
+		health := HealthText(e.GetHealth())
 		if e.GetDraining() {
 			health = "draining"
 		}
 		source := e.GetSource()
-		t.add(tier, e.GetInstance(), hostPort(e.GetAddress(), e.GetPort()), utoa(e.GetWeight()), health, e.GetRegion(),
-			orDash(e.GetZone()), sourceText(source), ageText(source.GetAge()), why)
+		t.Add(tier, e.GetInstance(), hostPort(e.GetAddress(), e.GetPort()), fmt.Sprint(e.GetWeight()), health, e.GetRegion(),
+			OrDash(e.GetZone()), sourceText(source), AgeText(source.GetAge()), why)
 	}
 	for _, e := range r.GetEndpoints() {
-		row(e, utoa(e.GetPriority()), "")
+		row(e, fmt.Sprint(e.GetPriority()), "")
 	}
 	for _, x := range r.GetExcluded() {
 		row(x.GetEndpoint(), "-", x.GetReason())
 	}
-	t.note("")
-	t.note("rule: %s", r.GetRule())
+	t.Note("")
+	t.Note("rule: %s", r.GetRule())
 	if r.GetLastKnown() {
-		t.note("no instance is healthy: these are the last known endpoints")
+		t.Note("no instance is healthy: these are the last known endpoints")
 	}
 	h := r.GetHeader()
-	t.note("from %s/%s at revision %d, age %s", h.GetRegion(), h.GetNode(), h.GetRevision(), ageText(h.GetAge()))
+	t.Note("from %s/%s at revision %d, age %s", h.GetRegion(), h.GetNode(), h.GetRevision(), AgeText(h.GetAge()))
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,9 +15,9 @@ import (
 
 func manualCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "manual DIR", Short: "Generate a man page for every command", Example: "  supercluster manual ~/.local/share/man/man1", Args: args(1, 1),
+		Use: "manual DIR", Short: "Generate a man page for every command", Example: "  supercluster manual ~/.local/share/man/man1", Args: Args(1, 1),
 		RunE: func(cmd *cobra.Command, given []string) error {
-			if err := localPath("DIR", given[0]); err != nil {
+			if err := CheckLocalPath("DIR", given[0]); err != nil {
 				return err
 			}
 			err := os.MkdirAll(given[0], 0o755)
@@ -35,7 +36,7 @@ func manualCommand() *cobra.Command {
 func writeManual(c *cobra.Command, dir string) error {
 	name := strings.ReplaceAll(c.CommandPath(), " ", "-")
 	page := fmt.Appendf(nil, ".TH %s 1 \"\" SuperCluster\n.SH NAME\n%s \\- %s\n.SH SYNOPSIS\n%s\n.SH DESCRIPTION\n%s\n",
-		strings.ToUpper(name), name, roff(c.Short), roff(c.UseLine()), roff(first(c.Long, c.Short)))
+		strings.ToUpper(name), name, roff(c.Short), roff(c.UseLine()), roff(cmp.Or(c.Long, c.Short)))
 	if c.HasAvailableLocalFlags() {
 		page = append(page, ".SH OPTIONS\n"...)
 	}

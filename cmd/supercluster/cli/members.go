@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,9 +28,9 @@ func (f *inviteFlags) add(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&f.wait, "wait", 0, "maximum time to wait for the node to join, showing its progress")
 }
 
-func (a *App) memberAddCommand() *cobra.Command {
+func memberAddCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add NODE", Short: "Create a join token for a new node", Args: args(1, 1),
+		Use: "add NODE", Short: "Create a join token for a new node", Args: Args(1, 1),
 		Long: `Create a join token for a new node. Pass it to ` + "`supercluster join`" + ` on the new machine within ten minutes.
 The node joins as a non-voter, catches up and is promoted automatically. A token can be used once, and a new token for
 the same name revokes it. See docs/operations/members.md for the full procedure.`,
@@ -44,14 +43,14 @@ the same name revokes it. See docs/operations/members.md for the full procedure.
 		if r := roster.Role(*role); r != roster.Voter && r != roster.Standby {
 			return fault.Field("--role", "%q is not one of voter, standby", *role)
 		}
-		return a.inviteMember(cmd, &pb.AddMemberRequest{Name: args[0], Standby: roster.Role(*role) == roster.Standby}, flags)
+		return inviteMember(a, cmd, &pb.AddMemberRequest{Name: args[0], Standby: roster.Role(*role) == roster.Standby}, flags)
 	}
 	return cmd
 }
 
-func (a *App) memberReplaceCommand() *cobra.Command {
+func memberReplaceCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "replace NODE", Short: "Create a join token for a machine that replaces a dead node", Args: args(1, 1),
+		Use: "replace NODE", Short: "Create a join token for a machine that replaces a dead node", Args: Args(1, 1),
 		Long: `Create a join token with which a new machine, or the same machine with an empty data directory, replaces a dead node.
 After you run ` + "`supercluster join`" + ` on that machine, the rest is automatic: the new node catches up as a non-voter, the
 dead node is removed, and the new node is promoted. Both commands are safe to repeat after an interruption.
@@ -65,23 +64,23 @@ See docs/operations/members.md for the full procedure.`,
 		if args[0] == "" {
 			return fault.Field("NODE", "is empty")
 		}
-		return a.inviteMember(cmd, &pb.AddMemberRequest{Name: cmp.Or(*with, args[0]), Replaces: args[0]}, flags)
+		return inviteMember(a, cmd, &pb.AddMemberRequest{Name: cmp.Or(*with, args[0]), Replaces: args[0]}, flags)
 	}
 	return cmd
 }
 
 // inviteMember prints the token alone on standard output, so that scripts can take it.
-func (a *App) inviteMember(cmd *cobra.Command, req *pb.AddMemberRequest, flags inviteFlags) (err error) {
-	var file *secretFile
+func inviteMember(a *App, cmd *cobra.Command, req *pb.AddMemberRequest, flags inviteFlags) (err error) {
+	var file *SecretFile
 	if flags.out != "" && flags.out != standardStream {
 		if file, err = newTokenFile(flags.out); err != nil {
 			return err
 		}
-		defer file.close()
+		defer file.Close()
 	}
 	var resp *pb.AddMemberResponse
-	err = a.call(cmd, func(ctx context.Context, c *Client) (err error) {
-		resp, err = pb.NewMemberServiceClient(c.conn).AddMember(ctx, req)
+	err = a.Call(cmd, func(ctx context.Context, c *Client) (err error) {
+		resp, err = pb.NewMemberServiceClient(c.Conn).AddMember(ctx, req)
 		return err
 	})
 	if err != nil {
@@ -89,54 +88,54 @@ func (a *App) inviteMember(cmd *cobra.Command, req *pb.AddMemberRequest, flags i
 	}
 	how := "TOKEN"
 	if file != nil && resp.GetToken() != "" {
-		if err := file.keepAs(flags.out, resp.GetToken()+"\n"); err != nil {
+		if err := file.WriteAs(flags.out, resp.GetToken()+"\n"); err != nil {
 			return err
 		}
 		resp.Token, how = "", "--token-file "+flags.out
 	}
-	err = a.print(resp, func(t *table) {
+	err = a.Print(resp, func(t *Table) {
 		if resp.GetToken() != "" {
-			t.note("%s", resp.GetToken())
+			t.Note("%s", resp.GetToken())
 		}
 	})
 	if resp.GetExpires() == nil {
-		a.remark("the new node %s has already joined and is alive, so no token is needed; see `supercluster members` for its status", req.GetName())
+		a.Remark("the new node %s has already joined and is alive, so no token is needed; see `supercluster members` for its status", req.GetName())
 	} else {
-		a.remark("the token can be used once, until %s; on the new machine run: supercluster join %s --config %s.yaml", timeText(resp.GetExpires()), how, req.GetName())
+		a.Remark("the token can be used once, until %s; on the new machine run: supercluster join %s --config %s.yaml", TimeText(resp.GetExpires()), how, req.GetName())
 	}
 	if req.GetReplaces() != "" && resp.GetExpires() != nil {
-		a.remark("a proxy whose bootstrap lists only %s needs a new bootstrap, unless the new node has the same gRPC address", req.GetReplaces())
+		a.Remark("a proxy whose bootstrap lists only %s needs a new bootstrap, unless the new node has the same gRPC address", req.GetReplaces())
 	}
 	if err != nil || flags.wait <= 0 {
 		return err
 	}
-	return a.awaitMember(cmd, req.GetName(), flags.wait, nil, func(m *pb.Member) bool {
+	return awaitMember(a, cmd, req.GetName(), flags.wait, nil, func(m *pb.Member) bool {
 		return m != nil && m.GetNode().GetReplica() != resp.GetReplacedReplica() && (roleOf(m) == roster.Voter || roleOf(m) == roster.Standby)
 	})
 }
 
-func (a *App) memberPromoteCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "promote NODE", Short: "Promote a standby to a voter", Example: "  supercluster members promote n4", Args: args(1, 1)}
+func memberPromoteCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "promote NODE", Short: "Promote a standby to a voter", Example: "  supercluster members promote n4", Args: Args(1, 1)}
 	wait := cmd.Flags().Duration("wait", time.Minute, "maximum time to wait for the promotion, which continues if the command exits")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		err := a.call(cmd, func(ctx context.Context, c *Client) error {
-			resp, err := pb.NewMemberServiceClient(c.conn).PromoteMember(ctx, &pb.PromoteMemberRequest{Name: args[0]})
+		err := a.Call(cmd, func(ctx context.Context, c *Client) error {
+			resp, err := pb.NewMemberServiceClient(c.Conn).PromoteMember(ctx, &pb.PromoteMemberRequest{Name: args[0]})
 			if err != nil {
 				return err
 			}
-			return a.print(resp, func(*table) {})
+			return a.Print(resp, func(*Table) {})
 		})
 		if err != nil || *wait <= 0 {
 			return err
 		}
-		return a.awaitMember(cmd, args[0], *wait, nil, func(m *pb.Member) bool { return m != nil && roleOf(m) == roster.Voter })
+		return awaitMember(a, cmd, args[0], *wait, nil, func(m *pb.Member) bool { return m != nil && roleOf(m) == roster.Voter })
 	}
 	return cmd
 }
 
-func (a *App) memberRemoveCommand() *cobra.Command {
+func memberRemoveCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove NODE", Short: "Permanently remove a node from the region", Example: "  supercluster members remove n3", Args: args(1, 1),
+		Use: "remove NODE", Short: "Permanently remove a node from the region", Example: "  supercluster members remove n3", Args: Args(1, 1),
 		Long: `Permanently remove a live or dead node from the region. A leader transfers leadership first. The node shuts itself
 down, and its data directory cannot be reused. Do not stop a live node before removing it: the region may need its vote
 for the change. A removal that would lose the quorum is rejected. For a node that has not joined yet, the command
@@ -146,15 +145,15 @@ The command lists proxies that were connected to the node and do not reconnect t
 bootstrap.`,
 	}
 	wait := cmd.Flags().Duration("wait", time.Minute, "maximum time to wait for the removal, which continues if the command exits")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error { return a.removeMember(cmd, args[0], *wait) }
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return removeMember(a, cmd, args[0], *wait) }
 	return cmd
 }
 
-func (a *App) removeMember(cmd *cobra.Command, name string, wait time.Duration) error {
+func removeMember(a *App, cmd *cobra.Command, name string, wait time.Duration) error {
 	var others []string // the server that is asked may be the one that ends
 	var proxies []*pb.Proxy
-	err := a.call(cmd, func(ctx context.Context, c *Client) error {
-		list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+	err := a.Call(cmd, func(ctx context.Context, c *Client) error {
+		list, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 		if err != nil {
 			return err
 		}
@@ -165,61 +164,54 @@ func (a *App) removeMember(cmd *cobra.Command, name string, wait time.Duration) 
 		}
 		member := memberNamed(list.GetMembers(), name)
 		if member.GetProxies() > 0 {
-			if proxies, err = c.listProxies(ctx); err != nil {
+			if proxies, err = c.ListProxies(ctx); err != nil {
 				return err
 			}
 		}
-		resp, err := pb.NewMemberServiceClient(c.conn).RemoveMember(ctx, &pb.RemoveMemberRequest{Name: name})
+		resp, err := pb.NewMemberServiceClient(c.Conn).RemoveMember(ctx, &pb.RemoveMemberRequest{Name: name})
 		if err != nil {
 			return err
 		}
 		if member != nil && !member.GetAlive() && member.GetNode().GetGrpcAddress() != "" {
-			a.remark("%s is dead, so its proxies cannot be listed: a proxy whose bootstrap lists only %s needs a new bootstrap", name, name)
+			a.Remark("%s is dead, so its proxies cannot be listed: a proxy whose bootstrap lists only %s needs a new bootstrap", name, name)
 		}
-		return a.print(resp, func(*table) {})
+		return a.Print(resp, func(*Table) {})
 	})
 	if err != nil {
 		return err
 	}
 	if wait > 0 {
-		err = a.awaitMember(cmd, name, wait, others, func(m *pb.Member) bool { return m == nil })
+		err = awaitMember(a, cmd, name, wait, others, func(m *pb.Member) bool { return m == nil })
 	}
 	if wait > 0 && err == nil {
-		a.awaitProxies(cmd.Context(), name, others, proxies, min(wait, proxyMoveTime))
+		awaitProxies(cmd.Context(), a, name, others, proxies, min(wait, proxyMoveTime))
 	} else if left := proxiesLeftOn(name, proxies, proxies); len(left) > 0 {
-		a.remark("warning: connected to %s: %s. If its bootstrap lists no other member, %s", name, proxyNames(left), strandedAdvice)
+		a.Remark("warning: connected to %s: %s. If its bootstrap lists no other member, %s", name, proxyNames(left), strandedAdvice)
 	}
 	return err
 }
 
-// atServers is this run with other servers.
-func (a *App) atServers(servers ...string) *App {
-	other := *a
-	other.flags.server = strings.Join(servers, ",")
-	return &other
-}
-
 // awaitMember shows the progress of a member until done, which gets nil when there is none of the name.
-func (a *App) awaitMember(cmd *cobra.Command, name string, limit time.Duration, further []string, done func(*pb.Member) bool) error {
-	s, err := a.settings()
+func awaitMember(a *App, cmd *cobra.Command, name string, limit time.Duration, further []string, done func(*pb.Member) bool) error {
+	s, err := a.Settings()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 	defer cancel()
-	return a.atServers(append(s.servers, further...)...).connect(func(c *Client) error {
+	return a.AtServers(append(s.Servers, further...)...).Connect(func(c *Client) error {
 		for said := "has not joined"; ; {
-			list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+			list, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 			m := memberNamed(list.GetMembers(), name)
 			switch {
 			case err == nil && done(m):
-				a.sayMember(name, m, list.GetMembers())
+				sayMember(a, name, m, list.GetMembers())
 				return nil
 			case err != nil && ctx.Err() == nil:
-				said = "has an unknown status: " + errorText(err)
+				said = "has an unknown status: " + ErrorText(err)
 			case m.GetProgress() != "" && m.GetProgress() != said:
 				said = m.GetProgress()
-				a.remark("%s %s", name, said)
+				a.Remark("%s %s", name, said)
 			}
 			if !retry.Sleep(ctx, memberPause) {
 				return cmp.Or[error](cmd.Context().Err(), fault.New(fault.Deadline, "after %v node %s %s", limit, name, said).
@@ -229,13 +221,13 @@ func (a *App) awaitMember(cmd *cobra.Command, name string, limit time.Duration, 
 	})
 }
 
-func (a *App) sayMember(name string, m *pb.Member, all []*pb.Member) {
+func sayMember(a *App, name string, m *pb.Member, all []*pb.Member) {
 	is := "no longer a member"
 	if m != nil {
 		is = "a " + string(roleOf(m))
 	}
 	voters := len(slices.DeleteFunc(slices.Clone(all), func(m *pb.Member) bool { return roleOf(m) != roster.Voter }))
-	a.say("%s is %s; voters: %d, of which %d can fail", name, is, voters, (voters-1)/2)
+	a.Say("%s is %s; voters: %d, of which %d can fail", name, is, voters, (voters-1)/2)
 }
 
 func memberNamed(all []*pb.Member, name string) *pb.Member {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -25,20 +26,20 @@ const (
 // awaitProxies waits until the proxies of a removed node are connected to the other members, and
 // names those that are not. The servers do not know the addresses in a bootstrap, nor what its DNS
 // names resolve to, so only observation tells.
-func (a *App) awaitProxies(ctx context.Context, node string, others []string, before []*pb.Proxy, limit time.Duration) {
+func awaitProxies(ctx context.Context, a *App, node string, others []string, before []*pb.Proxy, limit time.Duration) {
 	left := proxiesLeftOn(node, before, before)
 	if len(left) == 0 {
 		return
 	}
-	a.remark("waiting for %d client(s) of %s to connect to another member", len(left), node)
+	a.Remark("waiting for %d client(s) of %s to connect to another member", len(left), node)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	s, _ := a.settings() // the removal has read them already
-	quiet := a.atServers(slices.Concat(others, s.servers)...)
+	s, _ := a.Settings() // the removal has read them already
+	quiet := a.AtServers(slices.Concat(others, s.Servers)...)
 	quiet.Err = io.Discard
-	_ = quiet.connect(func(c *Client) error { // after a failure, left errs on the side of a warning
+	_ = quiet.Connect(func(c *Client) error { // after a failure, left errs on the side of a warning
 		for {
-			if now, err := c.listProxies(ctx); err == nil {
+			if now, err := c.ListProxies(ctx); err == nil {
 				left = proxiesLeftOn(node, before, now)
 			}
 			if len(left) == 0 || !retry.Sleep(ctx, memberPause) {
@@ -47,7 +48,7 @@ func (a *App) awaitProxies(ctx context.Context, node string, others []string, be
 		}
 	})
 	if len(left) > 0 {
-		a.remark("warning: not connected to another member after %v: %s. If its bootstrap lists only %s, %s", limit, proxyNames(left), node, strandedAdvice)
+		a.Remark("warning: not connected to another member after %v: %s. If its bootstrap lists only %s, %s", limit, proxyNames(left), node, strandedAdvice)
 	}
 }
 
@@ -73,7 +74,7 @@ func proxiesLeftOn(node string, before, now []*pb.Proxy) (left []string) {
 }
 
 func qualifiedProxy(p *pb.Proxy) string {
-	tenant, namespace := first(p.GetTenant(), "default"), first(p.GetNamespace(), "default")
+	tenant, namespace := cmp.Or(p.GetTenant(), "default"), cmp.Or(p.GetNamespace(), "default")
 	if tenant == "default" && namespace == "default" {
 		return p.GetId()
 	}

@@ -10,7 +10,7 @@ import (
 
 // newTokenFile makes a file beside path that keepAs moves there. An earlier token may be overwritten, so that the command can be run
 // again; nothing else may.
-func newTokenFile(path string) (*secretFile, error) {
+func newTokenFile(path string) (*SecretFile, error) {
 	if err := notURL("--out", path); err != nil {
 		return nil, err
 	}
@@ -23,17 +23,5 @@ func newTokenFile(path string) (*secretFile, error) {
 			return nil, fault.Field("--out", "%s already exists and is not a join token", path).WithHint("specify a new file")
 		}
 	}
-	return newSecret(path + "." + rand.Text()[:8])
-}
-
-// keepAs writes the file and gives it another name.
-func (s *secretFile) keepAs(path, text string) error {
-	if err := s.write([]byte(text), nil); err != nil {
-		return err
-	}
-	if err := os.Rename(s.file.Name(), path); err != nil {
-		s.kept = false
-		return fault.Wrap(fault.Unavailable, err, "cannot write %s", path)
-	}
-	return nil
+	return NewSecretFile(path + "." + rand.Text()[:8])
 }

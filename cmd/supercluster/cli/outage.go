@@ -12,9 +12,9 @@ import (
 // missingEvery is how often a long-running command asks for something that was deleted.
 const missingEvery = 200 * time.Millisecond
 
-// outage paces the attempts of a long-running command after a failure, and reports on the error
-// output when the trouble begins and ends.
-type outage struct {
+// Outage paces the attempts of a long-running command after a failure, and reports the start and
+// end of the outage on the standard error.
+type Outage struct {
 	app *App
 	c   *Client
 	// since is the time of the first failure in a row; zero while all is well.
@@ -24,19 +24,22 @@ type outage struct {
 	reported, missing bool
 }
 
-// wait pauses before the next attempt, which goes to the next server. It returns the error of ctx.
-func (o *outage) wait(ctx context.Context, err error) error {
+// NewOutage returns an Outage for the calls of c.
+func (a *App) NewOutage(c *Client) *Outage { return &Outage{app: a, c: c} }
+
+// Wait pauses before the next attempt, which goes to the next server. It returns the error of ctx.
+func (o *Outage) Wait(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	text := errorText(err)
+	text := ErrorText(err)
 	if e, ok := fault.As(err); ok {
 		text = e.Message // the hint is for a command that ends
 	}
 	pause := missingEvery
 	if fault.Is(err, fault.NotFound) {
 		if !o.missing {
-			o.app.remark("warning: %s; it was deleted, waiting for it to be recreated", text)
+			o.app.Remark("warning: %s; it was deleted, waiting for it to be recreated", text)
 		}
 		o.missing = true
 	} else {
@@ -45,9 +48,9 @@ func (o *outage) wait(ctx context.Context, err error) error {
 		}
 		if !o.reported && time.Since(o.since) > retry.ReportAfter {
 			o.reported = true
-			o.app.remark("warning: %s; retrying", text)
+			o.app.Remark("warning: %s; retrying", text)
 		}
-		o.c.conn.Next()
+		o.c.Conn.Next()
 		pause, o.pause = retry.Jitter(o.pause), min(2*o.pause, retry.MaxPause/2)
 	}
 	t := time.NewTimer(pause)
@@ -59,15 +62,16 @@ func (o *outage) wait(ctx context.Context, err error) error {
 	return ctx.Err()
 }
 
-// outlasts pauses and reports true if a command that waits until end should try again after err.
-func (o *outage) outlasts(ctx context.Context, err error, end time.Time) bool {
-	return err != nil && client.Temporary(err) && time.Now().Before(end) && o.wait(ctx, err) == nil
+// Retry reports whether a command that waits until end should try again after err. If so, it
+// pauses first.
+func (o *Outage) Retry(ctx context.Context, err error, end time.Time) bool {
+	return err != nil && client.Temporary(err) && time.Now().Before(end) && o.Wait(ctx, err) == nil
 }
 
-// over records a success.
-func (o *outage) over() {
+// Reset records a successful call.
+func (o *Outage) Reset() {
 	if o.reported {
-		o.app.remark("connected to %s", o.c.conn.Server())
+		o.app.Remark("connected to %s", o.c.Conn.Server())
 	}
 	o.since, o.reported, o.missing = time.Time{}, false, false
 	o.c.longRunning = true

@@ -28,11 +28,12 @@ func (a *App) OutputError() error {
 	if a.stdout == nil || a.stdout.failed.Load() == nil {
 		return nil
 	}
-	return writeError(*a.stdout.failed.Load())
+	return WriteError(*a.stdout.failed.Load())
 }
 
-// writeError converts an error of writing to the standard output.
-func writeError(err error) error {
+// WriteError converts an error from writing to the standard output to a fault. It returns nil for
+// nil.
+func WriteError(err error) error {
 	switch {
 	case err == nil:
 		return nil

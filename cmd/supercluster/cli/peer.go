@@ -15,13 +15,13 @@ import (
 	"supercluster/internal/syntax"
 )
 
-func (a *App) peerCommand() *cobra.Command {
-	return group("peer", "Manage the peer regions that this region exchanges records with",
+func peerCommand(a *App) *cobra.Command {
+	return Group("peer", "Manage the peer regions that this region exchanges records with",
 		"  supercluster region peer invite --out dc1.invitation\n  supercluster region peer accept dc1.invitation\n  supercluster region peer ls",
-		a.peerInviteCommand(), a.peerAcceptCommand(), a.peerListCommand(), a.peerRemoveCommand())
+		peerInviteCommand(a), peerAcceptCommand(a), peerListCommand(a), peerRemoveCommand(a))
 }
 
-func (a *App) peerInviteCommand() *cobra.Command {
+func peerInviteCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "invite", Short: "Create and print a peering invitation for one region",
 		Long: `Create a peering invitation for one region and print it as JSON, or as YAML with -o yaml. The next steps are printed
@@ -30,27 +30,27 @@ to standard error.
 An invitation can be used once before it expires. Anyone who has it can become a peer, so transfer it over a secure
 channel. --out writes it to a new file that only its owner can read; a file created by shell redirection may be readable
 by other users.`,
-		Example: "  supercluster region peer invite --out dc1.invitation\n  supercluster region peer invite --lifetime 1h -o yaml | ssh dc2 supercluster region peer accept -", Args: args(0, 0),
+		Example: "  supercluster region peer invite --out dc1.invitation\n  supercluster region peer invite --lifetime 1h -o yaml | ssh dc2 supercluster region peer accept -", Args: Args(0, 0),
 	}
 	out := cmd.Flags().String("out", "", "new file for the invitation, readable only by its owner, or - for standard output (the default)")
 	lifetime := cmd.Flags().Duration("lifetime", 0, "validity period of the invitation, at most 24h (default 10m)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		print := a.printJSON
+		print := a.PrintJSON
 		if *out != "" && *out != "-" {
-			file, err := newSecret(*out)
+			file, err := NewSecretFile(*out)
 			if err != nil {
 				return err
 			}
-			defer file.close()
-			print = func(data []byte) error { return file.write(a.documentText(data)) }
+			defer file.Close()
+			print = func(data []byte) error { return file.Write(a.DocumentText(data)) }
 		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			r, err := c.federation.CreateInvitation(ctx, &pb.CreateInvitationRequest{Lifetime: optionalDuration(*lifetime)})
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			r, err := c.Federation.CreateInvitation(ctx, &pb.CreateInvitationRequest{Lifetime: OptionalDuration(*lifetime)})
 			if err != nil {
 				return err
 			}
 			inv := r.GetInvitation()
-			data, err := apiJSON(inv)
+			data, err := APIJSON(inv)
 			if err != nil {
 				return err
 			}
@@ -61,7 +61,7 @@ by other users.`,
 fingerprint: %s
 Next, in the other region: supercluster region peer accept FILE
 That command prints the fingerprint of region %[1]s; check that it matches the fingerprint above.
-`, inv.GetRegion(), timeText(inv.GetExpires()), inv.GetFingerprint())
+`, inv.GetRegion(), TimeText(inv.GetExpires()), inv.GetFingerprint())
 			return nil
 		})
 	}
@@ -69,8 +69,8 @@ That command prints the fingerprint of region %[1]s; check that it matches the f
 }
 
 // readInvitation reads an invitation as `invite` printed it. What is wrong with it is not shown: it is a secret.
-func (a *App) readInvitation(file string) (*pb.Invitation, error) {
-	data, err := a.read(file)
+func readInvitation(a *App, file string) (*pb.Invitation, error) {
+	data, err := a.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
@@ -89,59 +89,59 @@ func (a *App) readInvitation(file string) (*pb.Invitation, error) {
 	return inv, nil
 }
 
-func (a *App) peerAcceptCommand() *cobra.Command {
+func peerAcceptCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "accept FILE", Short: "Accept an invitation and peer with the region that created it",
 		Long: `Accept an invitation and peer with the region that created it. Use - to read the invitation from standard input.
 The command prints the CA fingerprint of the inviting region, which must match the fingerprint that
 ` + "`region peer invite`" + ` printed in that region.`,
-		Example: "  supercluster region peer accept dc1.invitation\n  ssh dc1 supercluster region peer invite | supercluster region peer accept -", Args: args(1, 1),
+		Example: "  supercluster region peer accept dc1.invitation\n  ssh dc1 supercluster region peer invite | supercluster region peer accept -", Args: Args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		inv, err := a.readInvitation(args[0])
+		inv, err := readInvitation(a, args[0])
 		if err != nil {
 			return err
 		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			r, err := c.federation.AcceptInvitation(ctx, &pb.AcceptInvitationRequest{Invitation: inv})
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			r, err := c.Federation.AcceptInvitation(ctx, &pb.AcceptInvitationRequest{Invitation: inv})
 			if err != nil {
 				return err
 			}
-			own, err := c.federation.GetFederation(ctx, &pb.GetFederationRequest{})
+			own, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			if err != nil {
 				own = &pb.GetFederationResponse{Fingerprint: "see `supercluster federation status`"} // the regions are joined
 			}
-			return a.print(r, func(t *table) {
+			return a.Print(r, func(t *Table) {
 				name := r.GetPeer().GetRegion().GetName()
-				t.add("joined", fmt.Sprintf("%s (%s)", name, r.GetPeer().GetRegion().GetId()))
-				t.add("its fingerprint", strings.Join(r.GetPeer().GetFingerprints(), ", "))
-				t.add("our fingerprint", own.GetFingerprint())
-				t.note("Check that region %s shows the same fingerprints: supercluster region peer ls", name)
-				t.note("Next, in both regions, make a tenant of the other region visible: supercluster tenant link NAME --region REGION --as NAME")
+				t.Add("joined", fmt.Sprintf("%s (%s)", name, r.GetPeer().GetRegion().GetId()))
+				t.Add("its fingerprint", strings.Join(r.GetPeer().GetFingerprints(), ", "))
+				t.Add("our fingerprint", own.GetFingerprint())
+				t.Note("Check that region %s shows the same fingerprints: supercluster region peer ls", name)
+				t.Note("Next, in both regions, make a tenant of the other region visible: supercluster tenant link NAME --region REGION --as NAME")
 			})
 		})
 	}
 	return cmd
 }
 
-func (a *App) peerListCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List peer regions", Example: "  supercluster region peer ls", Args: args(0, 0)}
-	watch := watchFlag(cmd)
+func peerListCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List peer regions", Example: "  supercluster region peer ls", Args: Args(0, 0)}
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			r, err := c.federation.ListPeers(ctx, &pb.ListPeersRequest{})
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			r, err := c.Federation.ListPeers(ctx, &pb.ListPeersRequest{})
 			if err != nil {
 				return nil, err
 			}
-			return nil, printList(a, r.GetPeers(), func(t *table) {
-				t.header = []string{"REGION", "LINK", "AGE", "NOT-SHOWN", "ID", "ADDRESSES", "FINGERPRINT"}
+			return nil, PrintList(a, r.GetPeers(), func(t *Table) {
+				t.Header = []string{"REGION", "LINK", "AGE", "NOT-SHOWN", "ID", "ADDRESSES", "FINGERPRINT"}
 				for _, p := range r.GetPeers() {
 					x := p.GetRegion()
-					t.add(x.GetName(), orDash(p.GetLink()), ageText(p.GetAge()), utoa(p.GetQuarantined()), x.GetId(), strings.Join(x.GetAddresses(), ","),
+					t.Add(x.GetName(), OrDash(p.GetLink()), AgeText(p.GetAge()), fmt.Sprint(p.GetQuarantined()), x.GetId(), strings.Join(x.GetAddresses(), ","),
 						strings.Join(p.GetFingerprints(), ","))
 				}
 				if len(r.GetPeers()) == 0 {
-					t.note("no peers; create an invitation with `supercluster region peer invite`")
+					t.Note("no peers; create an invitation with `supercluster region peer invite`")
 				}
 			})
 		})
@@ -149,61 +149,61 @@ func (a *App) peerListCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *App) peerRemoveCommand() *cobra.Command {
+func peerRemoveCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove REGION", Short: "Remove a peer region and hide the records imported from it",
 		Long: `Remove a peer region. Its servers are no longer trusted, and the records imported from it are hidden. Also remove this
 region in the other region. Peering again requires a new invitation.`,
-		Example: "  supercluster region peer remove dc2", Args: args(1, 1),
+		Example: "  supercluster region peer remove dc2", Args: Args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			r, err := c.federation.RemovePeer(ctx, &pb.RemovePeerRequest{Region: args[0]})
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			r, err := c.Federation.RemovePeer(ctx, &pb.RemovePeerRequest{Region: args[0]})
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) {
-				t.note("region %s is no longer a peer; remove this region there too", args[0])
-				t.notes = append(t.notes, r.GetWarnings()...)
+			return a.Print(r, func(t *Table) {
+				t.Note("region %s is no longer a peer; remove this region there too", args[0])
+				t.Notes = append(t.Notes, r.GetWarnings()...)
 			})
 		})
 	}
 	return cmd
 }
 
-func (a *App) regionRenameCommand() *cobra.Command {
+func regionRenameCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rename NAME", Short: "Rename this region and keep the old name as an alias",
-		Example: "  supercluster region rename eu-west", Args: args(1, 1),
+		Example: "  supercluster region rename eu-west", Args: Args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			r, err := c.federation.RenameRegion(ctx, &pb.RenameRegionRequest{Name: args[0]})
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			r, err := c.Federation.RenameRegion(ctx, &pb.RenameRegionRequest{Name: args[0]})
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) {
-				t.note("the region is now named %s; former names remain aliases: %s", r.GetRegion().GetName(), orDash(strings.Join(r.GetRegion().GetAliases(), ", ")))
+			return a.Print(r, func(t *Table) {
+				t.Note("the region is now named %s; former names remain aliases: %s", r.GetRegion().GetName(), OrDash(strings.Join(r.GetRegion().GetAliases(), ", ")))
 			})
 		})
 	}
 	return cmd
 }
 
-func (a *App) regionUnfenceCommand() *cobra.Command {
+func regionUnfenceCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "unfence", Short: "Lift the fence of a region that detected another running copy of itself",
 		Long: `Lift the fence of a region that detected another running copy of itself. Stop the other copy first: if both keep
 running, they fence each other again. ` + "`supercluster federation status`" + ` shows whether the region is fenced, and why.`,
-		Example: "  supercluster region unfence", Args: args(0, 0),
+		Example: "  supercluster region unfence", Args: Args(0, 0),
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			r, err := c.federation.Unfence(ctx, &pb.UnfenceRequest{})
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			r, err := c.Federation.Unfence(ctx, &pb.UnfenceRequest{})
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) { t.note("the fence is lifted; starting incarnation %d", r.GetIncarnation()) })
+			return a.Print(r, func(t *Table) { t.Note("the fence is lifted; starting incarnation %d", r.GetIncarnation()) })
 		})
 	}
 	return cmd

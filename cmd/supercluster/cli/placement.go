@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -10,10 +11,11 @@ import (
 	"supercluster/internal/fault"
 )
 
-func (a *App) placementCommand() *cobra.Command {
-	return group("placement", "Manage which region is the home of config entries, services and routes",
+// PlacementCommand returns the `placement` command.
+func PlacementCommand(a *App) *cobra.Command {
+	return Group("placement", "Manage which region is the home of config entries, services and routes",
 		"  supercluster placement put app/eu/ --home dc2\n  supercluster placement ls",
-		a.placementPutCommand(), a.placementListCommand(), a.placementDeleteCommand())
+		placementPutCommand(a), placementListCommand(a), placementDeleteCommand(a))
 }
 
 // movedHelp is what each command that may change a home says of the records that exist.
@@ -21,28 +23,24 @@ const movedHelp = `Changing the home does not move records: the new home starts 
 visible in other regions. If that would hide records, the command fails and reports how many. Save the records that you
 need, repeat the command with --force, and write them again.`
 
-func forceFlag(cmd *cobra.Command) *bool {
-	return cmd.Flags().Bool("force", false, "proceed even if records would be hidden")
-}
-
-// place puts a placement; an empty prefix declares the namespace federated.
-func (a *App) place(cmd *cobra.Command, p *pb.Placement, force, adopt bool) error {
+// putPlacement puts a placement; an empty prefix declares the namespace federated.
+func putPlacement(a *App, cmd *cobra.Command, p *pb.Placement, force, adopt bool) error {
 	if p.Home == "" {
 		return fault.Field("--home", "is required: specify the home region").WithHint("`supercluster region peer ls` lists the regions")
 	}
-	return a.call(cmd, func(ctx context.Context, c *Client) error {
-		p.Tenant, p.Namespace = first(c.tenant, "default"), first(p.GetNamespace(), c.namespace, "default")
+	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		p.Tenant, p.Namespace = cmp.Or(c.Tenant, "default"), cmp.Or(p.GetNamespace(), c.Namespace, "default")
 		if adopt {
-			return a.adopt(ctx, c, p, force)
+			return adoptPlacement(ctx, a, c, p, force)
 		}
-		r, err := c.federation.PutPlacement(ctx, &pb.PutPlacementRequest{Placement: p, Force: force})
+		r, err := c.Federation.PutPlacement(ctx, &pb.PutPlacementRequest{Placement: p, Force: force})
 		if err != nil {
 			return err
 		}
-		a.warn("namespace", p.GetNamespace(), r.GetWarnings())
-		return a.print(r, func(t *table) {
-			t.note("%s", homeText(r.GetPlacement()))
-			t.note("Run the same command in the other regions: each region uses its own placements, and `supercluster federation status` shows where they differ.")
+		a.Warn("namespace", p.GetNamespace(), r.GetWarnings())
+		return a.Print(r, func(t *Table) {
+			t.Note("%s", homeText(r.GetPlacement()))
+			t.Note("Run the same command in the other regions: each region uses its own placements, and `supercluster federation status` shows where they differ.")
 		})
 	})
 }
@@ -55,7 +53,8 @@ func homeText(x *pb.Placement) string {
 	return fmt.Sprintf("the home of %s is %s (epoch %d)", what, x.GetHome(), x.GetEpoch())
 }
 
-func (a *App) namespaceFederateCommand() *cobra.Command {
+// NamespaceFederateCommand returns the `namespace federate` command.
+func NamespaceFederateCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "federate NAME --home REGION", Short: "Federate a namespace and set its home region",
 		Long: `Federate a namespace and set the home of its placed records. Config entries, service definitions and routes are written
@@ -63,52 +62,52 @@ only in the home and replicated to the other regions. Instances and their health
 registered. Run the same command in every region. Use ` + "`placement put`" + ` to assign part of the namespace to another home.
 
 ` + movedHelp + adoptHelp,
-		Example: "  supercluster namespace federate default --home dc1\n  supercluster namespace federate default --home us --adopt", Args: args(1, 1),
+		Example: "  supercluster namespace federate default --home dc1\n  supercluster namespace federate default --home us --adopt", Args: Args(1, 1),
 	}
-	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), forceFlag(cmd)
+	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), ForceFlag(cmd)
 	adopt := adoptFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.place(cmd, &pb.Placement{Namespace: args[0], Home: *home}, *force, *adopt)
+		return putPlacement(a, cmd, &pb.Placement{Namespace: args[0], Home: *home}, *force, *adopt)
 	}
 	return cmd
 }
 
-func (a *App) placementPutCommand() *cobra.Command {
+func placementPutCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put PREFIX --home REGION", Short: "Set the home region for placed records with a name prefix",
 		Long: `Set the home region for the placed records whose names start with a prefix. The longest prefix wins. The namespace
 must be federated (see ` + "`namespace federate`" + `).
 
 ` + movedHelp + adoptHelp,
-		Example: "  supercluster placement put app/eu/ --home dc2\n  supercluster placement put app/ --home dc1 -n team-a\n  supercluster placement put app/eu/ --home us --adopt", Args: args(1, 1),
+		Example: "  supercluster placement put app/eu/ --home dc2\n  supercluster placement put app/ --home dc1 -n team-a\n  supercluster placement put app/eu/ --home us --adopt", Args: Args(1, 1),
 	}
-	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), forceFlag(cmd)
+	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), ForceFlag(cmd)
 	adopt := adoptFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if args[0] == "" {
 			return fault.New(fault.Invalid, "the prefix is empty").WithHint("to place the whole namespace, use `supercluster namespace federate NAME --home REGION`")
 		}
-		return a.place(cmd, &pb.Placement{Prefix: args[0], Home: *home}, *force, *adopt)
+		return putPlacement(a, cmd, &pb.Placement{Prefix: args[0], Home: *home}, *force, *adopt)
 	}
 	return cmd
 }
 
-func (a *App) placementListCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the placements of all tenants, or of the tenant in --tenant", Example: "  supercluster placement ls\n  supercluster placement ls -t shop", Args: args(0, 0)}
-	watch := watchFlag(cmd)
+func placementListCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List the placements of all tenants, or of the tenant in --tenant", Example: "  supercluster placement ls\n  supercluster placement ls -t shop", Args: Args(0, 0)}
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			r, err := c.federation.ListPlacements(ctx, &pb.ListPlacementsRequest{Tenant: c.tenant})
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			r, err := c.Federation.ListPlacements(ctx, &pb.ListPlacementsRequest{Tenant: c.Tenant})
 			if err != nil {
 				return nil, err
 			}
-			return nil, printList(a, r.GetPlacements(), func(t *table) {
-				t.header = []string{"TENANT", "NAMESPACE", "PREFIX", "HOME", "EPOCH"}
+			return nil, PrintList(a, r.GetPlacements(), func(t *Table) {
+				t.Header = []string{"TENANT", "NAMESPACE", "PREFIX", "HOME", "EPOCH"}
 				for _, p := range r.GetPlacements() {
-					t.add(p.GetTenant(), p.GetNamespace(), first(p.GetPrefix(), "(all)"), p.GetHome(), utoa(p.GetEpoch()))
+					t.Add(p.GetTenant(), p.GetNamespace(), cmp.Or(p.GetPrefix(), "(all)"), p.GetHome(), fmt.Sprint(p.GetEpoch()))
 				}
 				if len(r.GetPlacements()) == 0 {
-					t.note("no namespace is federated; federate one with `supercluster namespace federate NAME --home REGION`")
+					t.Note("no namespace is federated; federate one with `supercluster namespace federate NAME --home REGION`")
 				}
 			})
 		})
@@ -116,33 +115,34 @@ func (a *App) placementListCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *App) placementDeleteCommand() *cobra.Command {
+func placementDeleteCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete PREFIX", Short: "Delete the placement of a prefix, so that the next shorter prefix applies", Long: `Delete the placement of a prefix. Names that start with it then belong to the home of the next shorter prefix.
 
 ` + movedHelp,
-		Example: "  supercluster placement delete app/eu/", Args: args(1, 1),
+		Example: "  supercluster placement delete app/eu/", Args: Args(1, 1),
 	}
-	force := forceFlag(cmd)
+	force := ForceFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			r, err := c.federation.DeletePlacement(ctx, &pb.DeletePlacementRequest{Tenant: c.tenant, Namespace: c.namespace, Prefix: args[0], Force: *force})
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			r, err := c.Federation.DeletePlacement(ctx, &pb.DeletePlacementRequest{Tenant: c.Tenant, Namespace: c.Namespace, Prefix: args[0], Force: *force})
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) { t.note("the placement of %s is deleted; delete it in the other regions too", args[0]) })
+			return a.Print(r, func(t *Table) { t.Note("the placement of %s is deleted; delete it in the other regions too", args[0]) })
 		})
 	}
 	return cmd
 }
 
-func (a *App) tenantLinkCommand() *cobra.Command {
+// TenantLinkCommand returns the `tenant link` command.
+func TenantLinkCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "link NAME --region REGION --as TENANT", Short: "Link a tenant of another region to a local tenant",
 		Long: `Make the records of tenant NAME in another region visible in the local tenant specified by --as. The other region
 resolves the name, so the link to it must be up. A tenant UID (32 hex digits) also works while the link is down.
 --remove unlinks the tenant specified by --as.`,
-		Example: "  supercluster tenant link shop --region dc2 --as shop\n  supercluster tenant link shop --region dc2 --as shop --remove", Args: args(1, 1),
+		Example: "  supercluster tenant link shop --region dc2 --as shop\n  supercluster tenant link shop --region dc2 --as shop --remove", Args: Args(1, 1),
 	}
 	f := cmd.Flags()
 	region := f.String("region", "", "region of the remote tenant, by name or ID")
@@ -160,14 +160,14 @@ resolves the name, so the link to it must be up. A tenant UID (32 hex digits) al
 		if *remove {
 			request.Remote, said = "", fmt.Sprintf("region %s is no longer linked to tenant %s", *region, *as)
 		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			r, err := c.federation.LinkTenant(ctx, request)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			r, err := c.Federation.LinkTenant(ctx, request)
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) {
-				t.note("%s", said)
-				t.notes = append(t.notes, r.GetWarnings()...)
+			return a.Print(r, func(t *Table) {
+				t.Note("%s", said)
+				t.Notes = append(t.Notes, r.GetWarnings()...)
 			})
 		})
 	}

@@ -27,7 +27,7 @@ func (x *applied) space() (registry.NamespaceKey, bool) {
 }
 
 // checkPlaces refuses documents for tenants and namespaces that neither the documents nor the server have.
-func (a *App) checkPlaces(ctx context.Context, c *Client, all []applied, dry bool) error {
+func checkPlaces(ctx context.Context, a *App, c *Client, all []applied, dry bool) error {
 	missing := map[registry.NamespaceKey]string{} // why, by namespace; empty: it is there
 	for _, x := range all {
 		switch m := x.message.(type) {
@@ -46,8 +46,8 @@ func (a *App) checkPlaces(ctx context.Context, c *Client, all []applied, dry boo
 		why, known := missing[k]
 		if !known {
 			var err error
-			if why, err = a.lacks(ctx, c, k); err != nil && dry {
-				a.remark("warning: cannot check whether the tenants and namespaces exist: %s", errorText(err))
+			if why, err = missingNamespace(ctx, a, c, k); err != nil && dry {
+				a.Remark("warning: cannot check whether the tenants and namespaces exist: %s", ErrorText(err))
 				return nil
 			} else if err != nil {
 				return stopped(err, 0, len(all), x)
@@ -64,11 +64,12 @@ func (a *App) checkPlaces(ctx context.Context, c *Client, all []applied, dry boo
 	return nil
 }
 
-// lacks asks the server for a namespace and says why it is not there. Who may not ask is told by the write.
-func (a *App) lacks(ctx context.Context, c *Client, k registry.NamespaceKey) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+// missingNamespace returns the reason why a namespace does not exist, or the empty string. A
+// caller without read permission gets the error from the write.
+func missingNamespace(ctx context.Context, a *App, c *Client, k registry.NamespaceKey) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
-	_, err := c.registry.ListRoutes(ctx, &pb.ListRoutesRequest{
+	_, err := c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{
 		Read:   &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEARIZABLE},
 		Tenant: k.Tenant, Namespace: k.Namespace, PageSize: 1,
 	})

@@ -38,7 +38,7 @@ func childText(n *yaml.Node, key string) string {
 }
 
 // printed gives the documents that a document stands for, each with its kind: `service get` prints a service with its instances.
-func (a *App) printed(d document) []document {
+func printed(a *App, d document) []document {
 	if child(d.node, "kind") != nil {
 		return []document{d}
 	}
@@ -50,7 +50,7 @@ func (a *App) printed(d document) []document {
 		here := childText(child(d.node, "header"), "region")
 		for _, in := range instances.Content {
 			if region := childText(in, "region"); region != here {
-				a.remark("%s:%d: instance %s is skipped: it belongs to region %s", d.file, in.Line, childText(in, "id"), region)
+				a.Remark("%s:%d: instance %s is skipped: it belongs to region %s", d.file, in.Line, childText(in, "id"), region)
 				continue
 			}
 			all = append(all, d.of("instance", in))

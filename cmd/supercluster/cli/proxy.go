@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -14,10 +15,11 @@ import (
 	"supercluster/xds/resources"
 )
 
-func (a *App) proxyCommand() *cobra.Command {
-	return group("proxy", "Bootstrap and inspect Envoy proxies and gRPC clients that use xDS",
+// ProxyCommand returns the `proxy` command.
+func ProxyCommand(a *App) *cobra.Command {
+	return Group("proxy", "Bootstrap and inspect Envoy proxies and gRPC clients that use xDS",
 		"  supercluster proxy bootstrap edge-1 --listen 127.0.0.1:10000 > envoy.yaml && envoy -c envoy.yaml\n  supercluster proxy status",
-		a.bootstrapCommand(), a.proxyListCommand(), a.proxyStatusCommand())
+		bootstrapCommand(a), proxyListCommand(a), proxyStatusCommand(a))
 }
 
 // bootstrapFlags are the flags of `proxy bootstrap`.
@@ -31,7 +33,7 @@ type bootstrapFlags struct {
 	files resources.TLS
 }
 
-func (a *App) bootstrapCommand() *cobra.Command {
+func bootstrapCommand(a *App) *cobra.Command {
 	var b bootstrapFlags
 	cmd := &cobra.Command{
 		Use: "bootstrap ID", Short: "Generate a bootstrap configuration for Envoy or, with --grpc, for a gRPC client",
@@ -45,7 +47,7 @@ machine. Without these flags, the bootstrap uses the paths in --cert, --key and 
   supercluster proxy bootstrap edge-1 --gateway edge > envoy.yaml && envoy -c envoy.yaml
   supercluster proxy bootstrap --grpc my-client > xds.json && GRPC_XDS_BOOTSTRAP=xds.json my-client xds:///web
   supercluster proxy bootstrap --grpc my-client --connect supercluster.example:8502 > xds.json`,
-		Args: args(1, 1),
+		Args: Args(1, 1),
 	}
 	f := cmd.Flags()
 	f.BoolVar(&b.grpc, "grpc", false, "generate JSON for a gRPC client (GRPC_XDS_BOOTSTRAP)")
@@ -70,28 +72,28 @@ machine. Without these flags, the bootstrap uses the paths in --cert, --key and 
 		if _, _, err := net.SplitHostPort(b.connect); b.connect != "" && err != nil {
 			return fault.Field("--connect", "%q is not host:port", b.connect)
 		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			r, err := c.proxies.MakeBootstrap(ctx, &pb.MakeBootstrapRequest{})
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			r, err := c.Proxies.MakeBootstrap(ctx, &pb.MakeBootstrapRequest{})
 			if err != nil {
 				return err
 			}
-			data, err := a.bootstrap(args[0], c, &b, r)
+			data, err := renderBootstrap(a, args[0], c, &b, r)
 			if err != nil {
 				return err
 			}
 			_, err = a.Out.Write(data)
-			return writeError(err)
+			return WriteError(err)
 		})
 	}
 	return cmd
 }
 
-func (a *App) bootstrap(id string, c *Client, b *bootstrapFlags, r *pb.MakeBootstrapResponse) ([]byte, error) {
-	s, err := a.settings()
+func renderBootstrap(a *App, id string, c *Client, b *bootstrapFlags, r *pb.MakeBootstrapResponse) ([]byte, error) {
+	s, err := a.Settings()
 	if err != nil {
 		return nil, err
 	}
-	files, remark, err := b.tls(s.tls, r)
+	files, remark, err := b.tls(s.TLS, r)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +103,7 @@ func (a *App) bootstrap(id string, c *Client, b *bootstrapFlags, r *pb.MakeBoots
 	if b.connect != "" {
 		r.Servers = []string{b.connect}
 	}
-	tenant, namespace := first(c.tenant, "default"), first(c.namespace, "default")
+	tenant, namespace := cmp.Or(c.Tenant, "default"), cmp.Or(c.Namespace, "default")
 	if b.grpc {
 		return resources.GRPCBootstrap(resources.GRPCBootstrapOptions{
 			ID: id, Servers: r.GetServers(), Region: r.GetRegion(), Zone: b.zone, Tenant: tenant, Namespace: namespace, TLS: files,
@@ -125,7 +127,7 @@ func (b *bootstrapFlags) tls(own tlsfiles.Files, r *pb.MakeBootstrapResponse) (f
 		}
 		return nil, "", nil
 	}
-	files = &resources.TLS{CA: first(b.files.CA, own.CA), Cert: first(b.files.Cert, own.Cert), Key: first(b.files.Key, own.Key)}
+	files = &resources.TLS{CA: cmp.Or(b.files.CA, own.CA), Cert: cmp.Or(b.files.Cert, own.Cert), Key: cmp.Or(b.files.Key, own.Key)}
 	if files.CA == "" || files.Cert == "" || files.Key == "" {
 		return nil, "", fault.New(fault.Invalid, "the servers require TLS").
 			WithHint("specify the client's files with --proxy-ca, --proxy-cert and --proxy-key")
@@ -136,26 +138,19 @@ func (b *bootstrapFlags) tls(own tlsfiles.Files, r *pb.MakeBootstrapResponse) (f
 	return files, remark, nil
 }
 
-func (c *Client) listProxies(ctx context.Context) ([]*pb.Proxy, error) {
-	return pages(func(token string) ([]*pb.Proxy, string, error) {
-		r, err := c.proxies.ListProxies(ctx, &pb.ListProxiesRequest{PageSize: pageSize, PageToken: token})
-		return r.GetProxies(), r.GetNextPageToken(), err
-	})
-}
-
-func (a *App) proxyListCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the clients connected to any node", Example: "  supercluster proxy ls", Args: args(0, 0)}
-	watch := watchFlag(cmd)
+func proxyListCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List the clients connected to any node", Example: "  supercluster proxy ls", Args: Args(0, 0)}
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			all, err := c.listProxies(ctx)
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			all, err := c.ListProxies(ctx)
 			if err != nil {
 				return nil, err
 			}
-			return nil, printList(a, all, func(t *table) {
-				t.header = []string{"PROXY", "CLIENT", "ROLE", "PROTOCOL", "NODE", "ADDRESS", "CONNECTED", "STATE"}
+			return nil, PrintList(a, all, func(t *Table) {
+				t.Header = []string{"PROXY", "CLIENT", "ROLE", "PROTOCOL", "NODE", "ADDRESS", "CONNECTED", "STATE"}
 				for _, p := range all {
-					t.add(p.GetId(), p.GetClient(), p.GetRole(), p.GetProtocol(), p.GetNode(), p.GetAddress(), timeText(p.GetConnected()), proxyState(p))
+					t.Add(p.GetId(), p.GetClient(), p.GetRole(), p.GetProtocol(), p.GetNode(), p.GetAddress(), TimeText(p.GetConnected()), proxyState(p))
 				}
 			})
 		})
@@ -190,59 +185,59 @@ func typeState(t *pb.ProxyType) string {
 	}
 }
 
-func (a *App) proxyStatusCommand() *cobra.Command {
+func proxyStatusCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [ID]", Short: "Show the versions sent to, acknowledged by and rejected by each client, by resource type",
-		Example: "  supercluster proxy status\n  supercluster proxy status edge-1 -o json", Args: args(0, 1),
+		Example: "  supercluster proxy status\n  supercluster proxy status edge-1 -o json", Args: Args(0, 1),
 	}
-	watch := watchFlag(cmd)
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			all, err := c.listOrGet(ctx, args)
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			all, err := listOrGet(ctx, c, args)
 			if err != nil {
 				return nil, err
 			}
-			return nil, printList(a, all, func(t *table) { proxyTable(t, all) })
+			return nil, PrintList(a, all, func(t *Table) { proxyTable(t, all) })
 		})
 	}
 	return cmd
 }
 
-func (c *Client) listOrGet(ctx context.Context, args []string) ([]*pb.Proxy, error) {
+func listOrGet(ctx context.Context, c *Client, args []string) ([]*pb.Proxy, error) {
 	if len(args) == 0 {
-		return c.listProxies(ctx)
+		return c.ListProxies(ctx)
 	}
-	r, err := c.proxies.GetProxy(ctx, &pb.GetProxyRequest{Id: args[0]})
+	r, err := c.Proxies.GetProxy(ctx, &pb.GetProxyRequest{Id: args[0]})
 	return r.GetProxies(), err
 }
 
-func proxyTable(t *table, all []*pb.Proxy) {
-	t.header = []string{"PROXY", "NODE", "TYPE", "NAMES", "STATE", "SENT", "ACKED", "AGE", "NACKS"}
+func proxyTable(t *Table, all []*pb.Proxy) {
+	t.Header = []string{"PROXY", "NODE", "TYPE", "NAMES", "STATE", "SENT", "ACKED", "AGE", "NACKS"}
 	said := map[string]bool{} // what is held back is so for many proxies
 	for _, p := range all {
 		for _, x := range p.GetTypes() {
-			names := utoa(x.GetSubscribed())
+			names := fmt.Sprint(x.GetSubscribed())
 			if x.GetWildcard() {
 				names = "*"
 			}
-			t.add(p.GetId(), p.GetNode(), x.GetType(), names, typeState(x), orDash(x.GetVersionSent()), orDash(x.GetVersionAcked()),
-				ageText(x.GetAckedAge()), utoa(x.GetNacks()))
+			t.Add(p.GetId(), p.GetNode(), x.GetType(), names, typeState(x), OrDash(x.GetVersionSent()), OrDash(x.GetVersionAcked()),
+				AgeText(x.GetAckedAge()), fmt.Sprint(x.GetNacks()))
 			if x.GetNack() != "" {
-				t.note("%s rejected %s at %s: %s", p.GetId(), x.GetType(), timeText(x.GetNackTime()), strings.Join(strings.Fields(x.GetNack()), " "))
+				t.Note("%s rejected %s at %s: %s", p.GetId(), x.GetType(), TimeText(x.GetNackTime()), strings.Join(strings.Fields(x.GetNack()), " "))
 			}
 			for _, h := range x.GetHeldBack() {
 				if text := heldBackText(h); !said[text] {
 					said[text] = true
-					t.note("%s", text)
+					t.Note("%s", text)
 				}
 			}
 		}
 		for _, warning := range p.GetWarnings() {
-			t.note("%s: %s", proxyText(p), warning)
+			t.Note("%s: %s", proxyText(p), warning)
 		}
 	}
 	if len(all) == 0 {
-		t.note("no clients are connected")
+		t.Note("no clients are connected")
 	}
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -13,8 +14,8 @@ import (
 	"supercluster/registry"
 )
 
-// place fills in the tenant and namespace of the flags where a message has none.
-func (c *Client) place(m proto.Message) {
+// setScope fills in the tenant and namespace of the flags where a message has none.
+func setScope(c *Client, m proto.Message) {
 	fields := m.ProtoReflect().Descriptor().Fields()
 	tenant, namespace := fields.ByName("tenant"), fields.ByName("namespace")
 	fill := func(f protoreflect.FieldDescriptor, text string) {
@@ -23,14 +24,14 @@ func (c *Client) place(m proto.Message) {
 		}
 	}
 	if namespace == nil { // the namespace itself, which is called by the name of its tenant too
-		fill(tenant, first(c.tenant, registry.DefaultTenant))
+		fill(tenant, cmp.Or(c.Tenant, registry.DefaultTenant))
 	}
-	fill(tenant, c.tenant)
-	fill(namespace, c.namespace)
+	fill(tenant, c.Tenant)
+	fill(namespace, c.Namespace)
 }
 
-// put makes the call that writes a message: its request has a field of that type, or a resource that has. It gives the answer.
-func (c *Client) put(ctx context.Context, d registry.Document, m proto.Message, o *pb.WriteOptions) (proto.Message, error) {
+// putDocument writes a message with the RPC for its kind and returns the response.
+func putDocument(ctx context.Context, c *Client, d registry.Document, m proto.Message, o *pb.WriteOptions) (proto.Message, error) {
 	in, out, err := callOf(d.Method())
 	if err != nil {
 		return nil, err
@@ -38,9 +39,9 @@ func (c *Client) put(ctx context.Context, d registry.Document, m proto.Message, 
 	fill(in, m.ProtoReflect())
 	fill(in, o.ProtoReflect())
 	if r, ok := in.Interface().(*pb.PutResourceRequest); ok {
-		r.AtOnce = c.atOnce
+		r.AtOnce = c.AtOnce
 	}
-	return out.Interface(), c.writes.Invoke(ctx, "/"+apiPackage+d.Method(), in.Interface(), out.Interface())
+	return out.Interface(), c.Writes.Invoke(ctx, "/"+apiPackage+d.Method(), in.Interface(), out.Interface())
 }
 
 // fill sets the field of a message that is of the type of a part.

@@ -15,26 +15,26 @@ func reachText(g *pb.RegionReach) string {
 }
 
 // reachTable adds how regions are reached: each as this one sees it, and the rows of the others.
-func reachTable(t *table, r *pb.Reachability) {
+func reachTable(t *Table, r *pb.Reachability) {
 	for _, g := range r.GetRegions() {
-		t.add("reach "+g.GetRegion(), fmt.Sprintf("%s for %s, cost %s, probe %s ago, link %s ago, feed %s ago", reachText(g), ageText(g.GetFor()),
-			costText(g), ageText(g.GetProbed()), ageText(g.GetHeard()), ageText(g.GetFeed())))
+		t.Add("reach "+g.GetRegion(), fmt.Sprintf("%s for %s, cost %s, probe %s ago, link %s ago, feed %s ago", reachText(g), AgeText(g.GetFor()),
+			costText(g), AgeText(g.GetProbed()), AgeText(g.GetHeard()), AgeText(g.GetFeed())))
 		if g.GetWhy() != "" {
-			t.note("%s is %s: %s", g.GetRegion(), reachText(g), g.GetWhy())
+			t.Note("%s is %s: %s", g.GetRegion(), reachText(g), g.GetWhy())
 		}
 		if g.GetFalls() > 1 && g.GetFell().AsDuration() < forgetAfter {
-			t.note("%s went down %d times, each within ten minutes of the last, so it must stay reachable for longer before it is considered up", g.GetRegion(), g.GetFalls())
+			t.Note("%s went down %d times, each within ten minutes of the last, so it must stay reachable for longer before it is considered up", g.GetRegion(), g.GetFalls())
 		}
 		if g.GetProbeError() != "" {
-			t.note("%s was not probed: %s", g.GetRegion(), g.GetProbeError())
+			t.Note("%s was not probed: %s", g.GetRegion(), g.GetProbeError())
 		}
 	}
 	clockNotes(t, r)
 	for _, row := range r.GetRows() {
-		t.add(row.GetRegion()+" reaches", fmt.Sprintf("%s (%s ago)", rowText(row), ageText(row.GetAge())))
+		t.Add(row.GetRegion()+" reaches", fmt.Sprintf("%s (%s ago)", rowText(row), AgeText(row.GetAge())))
 	}
 	if r.GetIsland() {
-		t.note("This region has not reached any other region for %s: it keeps their last known state and continues to serve it to clients.", ageText(r.GetFor()))
+		t.Note("This region has not reached any other region for %s: it keeps their last known state and continues to serve it to clients.", AgeText(r.GetFor()))
 	}
 }
 
@@ -45,14 +45,14 @@ const forgetAfter = 10 * time.Minute
 const clockOff = time.Minute
 
 // clockNotes names the clocks that are wrong.
-func clockNotes(t *table, r *pb.Reachability) {
+func clockNotes(t *Table, r *pb.Reachability) {
 	note := func(whose, than string, d *durationpb.Duration) {
 		off, where := d.AsDuration(), "ahead of"
 		if off < 0 {
 			off, where = -off, "behind"
 		}
 		if d != nil && off >= clockOff {
-			t.note("The clock of %s is %s %s the clock of %s: synchronize the clocks. Certificates, invitations and displayed times depend on them; plans and ages do not.",
+			t.Note("The clock of %s is %s %s the clock of %s: synchronize the clocks. Certificates, invitations and displayed times depend on them; plans and ages do not.",
 				whose, off.Round(time.Second), where, than)
 		}
 	}
@@ -66,9 +66,9 @@ func clockNotes(t *table, r *pb.Reachability) {
 
 func costText(g *pb.RegionReach) string {
 	if g.GetCostSet() {
-		return ageText(g.GetCost()) + " (set)"
+		return AgeText(g.GetCost()) + " (set)"
 	}
-	return ageText(g.GetCost())
+	return AgeText(g.GetCost())
 }
 
 // rowText shows one row of the matrix.
@@ -81,8 +81,8 @@ func rowText(row *pb.ReachRow) string {
 		case s.GetRoundTrip() == nil:
 			cells = append(cells, s.GetRegion())
 		default:
-			cells = append(cells, s.GetRegion()+" in "+ageText(s.GetRoundTrip()))
+			cells = append(cells, s.GetRegion()+" in "+AgeText(s.GetRoundTrip()))
 		}
 	}
-	return orDash(strings.Join(cells, ", "))
+	return OrDash(strings.Join(cells, ", "))
 }

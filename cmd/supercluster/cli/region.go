@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"path/filepath"
 	"time"
 
@@ -13,13 +14,14 @@ import (
 	"supercluster/secrets/ca"
 )
 
-func (a *App) regionCommand() *cobra.Command {
-	return group("region", "Manage a region's identity and its peers",
+// RegionCommand returns the `region` command.
+func RegionCommand(a *App) *cobra.Command {
+	return Group("region", "Manage a region's identity and its peers",
 		"  supercluster region init --out ./identity --name dc1\n  supercluster region peer ls",
-		a.regionInitCommand(), a.peerCommand(), a.costCommand(), a.regionRenameCommand(), a.regionUnfenceCommand())
+		regionInitCommand(a), peerCommand(a), costCommand(a), regionRenameCommand(a), regionUnfenceCommand(a))
 }
 
-func (a *App) regionInitCommand() *cobra.Command {
+func regionInitCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "init --out DIR", Short: "Create the identity of a region (ID, feed key and CA) without contacting a server",
 		Long: `Create the identity of a region and write it to a directory: ` + ca.RegionFile + `, ` + ca.CACertFile + `, and the private keys
@@ -32,20 +34,20 @@ channel. Backups do not contain the keys, so keep a copy.
 Existing files are never overwritten. With --region-id, the command creates a new feed key and CA for an existing region.`,
 		Example: `  supercluster region init --out /etc/supercluster/identity --name dc1
   supercluster region init --out ./dc2 --name dc2 --trust-domain mesh.example.org -o json`,
-		Args: args(0, 0),
+		Args: Args(0, 0),
 	}
 	out := cmd.Flags().String("out", "", "directory for the files; created if missing")
 	name := cmd.Flags().String("name", "", "name of the region (default dc1)")
 	domain := cmd.Flags().String("trust-domain", "", "trust domain of the servers' SPIFFE IDs (default "+ca.DefaultTrustDomain+")")
 	id := cmd.Flags().String("region-id", "", "ID of an existing region, 32 hex digits; omit it for a new region")
 	cmd.RunE = func(*cobra.Command, []string) error {
-		if err := checkOutput(a.flags.output); err != nil {
+		if err := a.CheckOutput(); err != nil {
 			return err
 		}
 		if *out == "" {
 			return fault.Field("--out", "is required: specify a directory for the files")
 		}
-		options := ca.Options{Name: first(*name, "dc1"), TrustDomain: *domain, Now: time.Now()}
+		options := ca.Options{Name: cmp.Or(*name, "dc1"), TrustDomain: *domain, Now: time.Now()}
 		if err := registry.RegionName("--name", options.Name); err != nil {
 			return err
 		}
@@ -55,7 +57,7 @@ Existing files are never overwritten. With --region-id, the command creates a ne
 				return fault.Field("--region-id", "%v", err)
 			}
 		}
-		return a.initRegion(*out, options)
+		return initRegion(a, *out, options)
 	}
 	return cmd
 }
@@ -71,7 +73,7 @@ type madeRegion struct {
 	Configuration map[string]any    `json:"configuration"`
 }
 
-func (a *App) initRegion(out string, options ca.Options) error {
+func initRegion(a *App, out string, options ca.Options) error {
 	dir, err := filepath.Abs(out)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "%s is not a directory", out)
@@ -90,17 +92,17 @@ func (a *App) initRegion(out string, options ca.Options) error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "cannot print the configuration")
 	}
-	var t table
-	t.add("region", made.Name+" ("+made.RegionID+")")
-	t.add("trust domain", made.TrustDomain)
-	t.add("CA fingerprint", made.CAFingerprint)
-	t.add("feed public key", made.FeedKey)
+	var t Table
+	t.Add("region", made.Name+" ("+made.RegionID+")")
+	t.Add("trust domain", made.TrustDomain)
+	t.Add("CA fingerprint", made.CAFingerprint)
+	t.Add("feed public key", made.FeedKey)
 	for _, path := range []string{p.Region, p.CACert} {
-		t.add("written", path)
+		t.Add("written", path)
 	}
 	for _, path := range []string{p.FeedKey, p.CAKey} {
-		t.add("written", path+" (secret: mode 0600, not included in backups)")
+		t.Add("written", path+" (secret: mode 0600, not included in backups)")
 	}
-	t.note("\nAdd this to the configuration of every server in the region:\n\n%s", bytes.TrimSpace(lines))
-	return a.printPlain(made, &t)
+	t.Note("\nAdd this to the configuration of every server in the region:\n\n%s", bytes.TrimSpace(lines))
+	return a.PrintPlain(made, &t)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,7 +21,7 @@ func Report(w io.Writer, err error) int {
 	if err == nil {
 		return 0
 	}
-	kind, text := fault.KindOf(err), strings.TrimRight(errorText(err), "\n")
+	kind, text := fault.KindOf(err), strings.TrimRight(ErrorText(err), "\n")
 	problems := []string{fault.Visible(text)}
 	if e, ok := fault.As(err); ok {
 		problems = e.Lines(text)
@@ -33,9 +32,9 @@ func Report(w io.Writer, err error) int {
 	return status.ExitCode(kind)
 }
 
-// errorText is the text for people: that of the fault with the context that was wrapped around it, without the
-// cause of faults that came over the wire, which says the same in gRPC's words.
-func errorText(err error) string {
+// ErrorText formats an error for the user. It omits the cause of an error from a server, which
+// repeats the message in the words of gRPC.
+func ErrorText(err error) string {
 	e, ok := fault.As(err)
 	switch {
 	case !ok && errors.Is(err, context.Canceled):
@@ -79,5 +78,3 @@ func flagNames(cmd *cobra.Command) []string {
 	cmd.InheritedFlags().VisitAll(collect)
 	return names
 }
-
-func itoa(n int) string { return strconv.Itoa(n) }

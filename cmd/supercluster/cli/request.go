@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -15,8 +16,8 @@ import (
 	"supercluster/internal/fault"
 )
 
-// requestFlag is the flag by which a write is sent again by hand; messageFlag adds it to every command that writes.
-const requestFlag = "request-id"
+// RequestIDFlag is the name of the flag with which a user repeats a write.
+const RequestIDFlag = "request-id"
 
 // writeID makes the write of a command exactly-once: servers apply an id once, however often and through whichever region it comes.
 type writeID struct {
@@ -32,9 +33,21 @@ type writeID struct {
 // make have none, and count as first sent now.
 var minted = regexp.MustCompile(`^[A-Z2-7]{26}-([1-9][0-9]{0,19})$`)
 
+// UseRequestID reads --request-id from a command. App.Call does this automatically.
+func (c *Client) UseRequestID(cmd *cobra.Command) { c.request = idOf(cmd) }
+
+// UseOptions takes the request ID and the seen revision from options in a file, unless
+// --request-id provides them.
+func (c *Client) UseOptions(o *pb.WriteOptions) {
+	if id := o.GetRequestId(); id != "" && !c.request.given {
+		c.request = writeID{id: id, given: true}
+	}
+	c.request.seen = cmp.Or(c.request.seen, o.GetSeenRevision())
+}
+
 // idOf reads --request-id of a command.
 func idOf(cmd *cobra.Command) (w writeID) {
-	f := cmd.Flags().Lookup(requestFlag)
+	f := cmd.Flags().Lookup(RequestIDFlag)
 	if f == nil || f.Value.String() == "" {
 		return w
 	}
@@ -45,11 +58,11 @@ func idOf(cmd *cobra.Command) (w writeID) {
 	return w
 }
 
-// write makes the options of the one write of a command.
-func (c *Client) write(ctx context.Context, message string) (*pb.WriteOptions, error) {
+// WriteOptions returns the options for the only write of a command.
+func (c *Client) WriteOptions(ctx context.Context, message string) (*pb.WriteOptions, error) {
 	w := &c.request
 	options := &pb.WriteOptions{RequestId: w.id, SeenRevision: w.seen, Message: message}
-	if err := c.conn.PrepareWrite(ctx, options); err != nil {
+	if err := c.Conn.PrepareWrite(ctx, options); err != nil {
 		return nil, err
 	}
 	if w.seen = options.GetSeenRevision(); w.id == "" {
@@ -59,10 +72,11 @@ func (c *Client) write(ctx context.Context, message string) (*pb.WriteOptions, e
 	return options, nil
 }
 
-// writePart makes the options of one of several writes. Its id follows from that of the command and from what is written, so that a retry
-// skips what was applied, also from a file that was changed meanwhile.
-func (c *Client) writePart(ctx context.Context, message string, part proto.Message) (*pb.WriteOptions, error) {
-	o, err := c.write(ctx, message)
+// PartOptions returns the options for one of several writes. The request ID is derived from the ID
+// of the command and from part, so a retry skips the parts that were applied, even if the file has
+// changed.
+func (c *Client) PartOptions(ctx context.Context, message string, part proto.Message) (*pb.WriteOptions, error) {
+	o, err := c.WriteOptions(ctx, message)
 	if err != nil {
 		return nil, err
 	}
@@ -78,11 +92,11 @@ func (c *Client) writePart(ctx context.Context, message string, part proto.Messa
 	return o, nil
 }
 
-// retryable says how to send a write again whose outcome is not known.
-func (c *Client) retryable(err error) error {
+// WithRetryHint adds a hint to an unknown outcome that explains how to repeat the write.
+func (c *Client) WithRetryHint(err error) error {
 	e, ok := fault.As(err)
 	if !ok || e.Kind != fault.OutcomeUnknown || c.request.id == "" {
 		return err
 	}
-	return e.WithHint("repeat the command with --%s %s: changes that were already applied are not applied twice", requestFlag, c.request.id)
+	return e.WithHint("repeat the command with --%s %s: changes that were already applied are not applied twice", RequestIDFlag, c.request.id)
 }

@@ -12,10 +12,10 @@ import (
 	"supercluster/registry"
 )
 
-func (c *Client) resourceHistory(ctx context.Context, kind, name string, limit uint32) (all []*pb.ResourceVersion, h *pb.ReadHeader, err error) {
+func resourceHistory(ctx context.Context, c *Client, kind, name string, limit uint32) (all []*pb.ResourceVersion, h *pb.ReadHeader, err error) {
 	all, err = historyPages(limit, func(limit uint32, token string) ([]*pb.ResourceVersion, string, error) {
-		r, err := c.resources.ListResourceHistory(ctx, &pb.ListResourceHistoryRequest{
-			Kind: kind, Tenant: c.tenant, Namespace: c.namespace, Name: name, Limit: limit, Read: c.read, PageSize: historyPage, PageToken: token,
+		r, err := c.Resources.ListResourceHistory(ctx, &pb.ListResourceHistoryRequest{
+			Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Limit: limit, Read: c.Read, PageSize: historyPage, PageToken: token,
 		})
 		h = r.GetHeader()
 		return r.GetVersions(), r.GetNextPageToken(), err
@@ -23,27 +23,27 @@ func (c *Client) resourceHistory(ctx context.Context, kind, name string, limit u
 	return all, h, err
 }
 
-func (a *App) resourceHistoryCommand() *cobra.Command {
+func resourceHistoryCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "history KIND NAME", Short: "List the retained versions of a resource with author, time and message",
 		Long:    "List the retained versions of a resource, newest first, with author, time and message. The last 32 versions are retained." + kindHelp(),
-		Example: "  supercluster history route shop\n  supercluster history service web -o yaml", Args: args(2, 2),
+		Example: "  supercluster history route shop\n  supercluster history service web -o yaml", Args: Args(2, 2),
 	}
 	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			all, _, err := c.resourceHistory(ctx, args[0], args[1], *limit)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			all, _, err := resourceHistory(ctx, c, args[0], args[1], *limit)
 			if err != nil {
 				return err
 			}
-			return printList(a, all, func(t *table) {
-				t.header = []string{"REVISION", "VERSION", "CHANGE", "TIME", "AUTHOR", "MESSAGE"}
+			return PrintList(a, all, func(t *Table) {
+				t.Header = []string{"REVISION", "VERSION", "CHANGE", "TIME", "AUTHOR", "MESSAGE"}
 				for _, v := range all {
 					row, change := resourceRow(v.GetResource()), "put"
 					if v.GetDeleted() {
 						change = "delete"
 					}
-					t.add(row[1], row[2], change, row[3], row[4], row[5])
+					t.Add(row[1], row[2], change, row[3], row[4], row[5])
 				}
 			})
 		})
@@ -51,11 +51,11 @@ func (a *App) resourceHistoryCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *App) resourceDiffCommand() *cobra.Command {
+func resourceDiffCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use: "diff KIND NAME [FROM [TO]]", Short: "Show the changes between two revisions of a resource (by default, the last write)",
 		Long:    "Show the changes between two revisions of a resource. Without revisions, show the changes made by the last write." + kindHelp(),
-		Example: "  supercluster diff route shop\n  supercluster diff route shop 12 15", Args: args(2, 4),
+		Example: "  supercluster diff route shop\n  supercluster diff route shop 12 15", Args: Args(2, 4),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var revisions [2]uint64
 			for i, text := range args[2:] {
@@ -64,8 +64,8 @@ func (a *App) resourceDiffCommand() *cobra.Command {
 					return err
 				}
 			}
-			return a.call(cmd, func(ctx context.Context, c *Client) error {
-				versions, h, err := c.resourceHistory(ctx, args[0], args[1], diffLimit(revisions))
+			return a.Call(cmd, func(ctx context.Context, c *Client) error {
+				versions, h, err := resourceHistory(ctx, c, args[0], args[1], diffLimit(revisions))
 				if err == nil && len(versions) > 0 {
 					if newest := registry.ResourceRecord(versions[0].GetResource()); newest != nil {
 						err = checkPast(h, newest.GetSource().GetRegion(), revisions)
@@ -74,17 +74,17 @@ func (a *App) resourceDiffCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return a.diffResource(calledKind(args[0])+" "+args[1], versions, revisions[0], revisions[1])
+				return diffResource(a, KindName(args[0])+" "+args[1], versions, revisions[0], revisions[1])
 			})
 		},
 	}
 }
 
 // diffResource prints what changed from one version to another; 0 stands for the one before the newest, and the newest.
-func (a *App) diffResource(name string, versions []*pb.ResourceVersion, from, to uint64) error {
+func diffResource(a *App, name string, versions []*pb.ResourceVersion, from, to uint64) error {
 	at := func(revision uint64) (int, error) {
 		for i, v := range versions {
-			if _, _, _, is := unwrapped(v.GetResource()); revision == 0 || is <= revision {
+			if _, _, _, is := Unwrap(v.GetResource()); revision == 0 || is <= revision {
 				return i, nil
 			}
 		}
@@ -101,56 +101,56 @@ func (a *App) diffResource(name string, versions []*pb.ResourceVersion, from, to
 			return err
 		}
 	}
-	oldName, oldText, err := a.versionText(name, versions, before)
+	oldName, oldText, err := versionText(a, name, versions, before)
 	if err != nil {
 		return err
 	}
-	newName, newText, err := a.versionText(name, versions, after)
+	newName, newText, err := versionText(a, name, versions, after)
 	if err != nil {
 		return err
 	}
-	return a.printDiff(oldName, newName, diff.Diff(oldName, oldText, newName, newText))
+	return printDiff(a, oldName, newName, diff.Diff(oldName, oldText, newName, newText))
 }
 
 // versionText gives a version with the name that a diff shows; one behind the last is nothing.
-func (a *App) versionText(name string, versions []*pb.ResourceVersion, i int) (string, []byte, error) {
+func versionText(a *App, name string, versions []*pb.ResourceVersion, i int) (string, []byte, error) {
 	if i >= len(versions) {
 		return "/dev/null", nil, nil
 	}
-	kind, m, _, revision := unwrapped(versions[i].GetResource())
+	kind, m, _, revision := Unwrap(versions[i].GetResource())
 	if versions[i].GetDeleted() {
 		return fmt.Sprintf("%s@%d (deleted)", name, revision), nil, nil
 	}
-	text, err := described(kind, m)
+	text, err := Describe(kind, m)
 	return fmt.Sprintf("%s@%d", name, revision), text, err
 }
 
-func (a *App) resourceRollbackCommand() *cobra.Command {
+func resourceRollbackCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollback KIND NAME REVISION", Short: "Restore an earlier revision of a resource as a new revision",
 		Long:    "Restore an earlier revision of a resource as a new revision, even if the resource has since been deleted. `history`\nlists the revisions." + kindHelp(),
-		Example: "  supercluster rollback route shop 12 -m 'the new host was wrong'", Args: args(3, 3),
+		Example: "  supercluster rollback route shop 12 -m 'the new host was wrong'", Args: Args(3, 3),
 	}
-	expect, message, force := revisionFlag(cmd), messageFlag(cmd), forceFlag(cmd)
+	expect, message, force := RevisionFlag(cmd), MessageFlag(cmd), ForceFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		to, err := parseRevision(args[2])
 		if err != nil {
 			return err
 		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			options, err := c.write(ctx, *message)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
-			r, err := c.resources.RollbackResource(ctx, &pb.RollbackResourceRequest{
-				Kind: args[0], Tenant: c.tenant, Namespace: c.namespace, Name: args[1], ToRevision: to, ExpectRevision: *expect, Options: options, Force: *force,
+			r, err := c.Resources.RollbackResource(ctx, &pb.RollbackResourceRequest{
+				Kind: args[0], Tenant: c.Tenant, Namespace: c.Namespace, Name: args[1], ToRevision: to, ExpectRevision: *expect, Options: options, Force: *force,
 			})
 			if err != nil {
 				return err
 			}
-			a.warn(calledKind(args[0]), args[1], r.GetWarnings())
-			return a.print(r, func(t *table) {
-				t.note("%s %s: rolled back to revision %d as revision %s", calledKind(args[0]), args[1], to, writtenAt(r.GetHeader()))
+			a.Warn(KindName(args[0]), args[1], r.GetWarnings())
+			return a.Print(r, func(t *Table) {
+				t.Note("%s %s: rolled back to revision %d as revision %s", KindName(args[0]), args[1], to, WrittenAt(r.GetHeader()))
 			})
 		})
 	}

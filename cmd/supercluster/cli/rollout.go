@@ -16,39 +16,40 @@ import (
 	"supercluster/internal/retry"
 )
 
-func (a *App) rolloutCommand() *cobra.Command {
-	return group("rollout", "Monitor and control gradual rollouts of policies",
-		"  supercluster rollout status\n  supercluster rollout stop waf shop", a.rolloutStatusCommand(),
-		a.rolloutControlCommand("stop", pb.RolloutAction_ROLLOUT_ACTION_STOP, "Stop a rollout and return all proxies to the previous version of the policy", "all proxies receive the old version"),
-		a.rolloutControlCommand("promote", pb.RolloutAction_ROLLOUT_ACTION_PROMOTE, "Apply the new version of a policy to all proxies and regions immediately", "all proxies receive the new version"),
-		a.rolloutControlCommand("retry", pb.RolloutAction_ROLLOUT_ACTION_RETRY, "Retry a rollout that was rolled back or stopped", "the new version is rolling out"),
-		a.rolloutControlCommand("discard", pb.RolloutAction_ROLLOUT_ACTION_DISCARD, "Delete a rollout and its new version, leaving the policy unchanged", "the rollout is deleted"))
+// RolloutCommand returns the `rollout` command.
+func RolloutCommand(a *App) *cobra.Command {
+	return Group("rollout", "Monitor and control gradual rollouts of policies",
+		"  supercluster rollout status\n  supercluster rollout stop waf shop", rolloutStatusCommand(a),
+		rolloutControlCommand(a, "stop", pb.RolloutAction_ROLLOUT_ACTION_STOP, "Stop a rollout and return all proxies to the previous version of the policy", "all proxies receive the old version"),
+		rolloutControlCommand(a, "promote", pb.RolloutAction_ROLLOUT_ACTION_PROMOTE, "Apply the new version of a policy to all proxies and regions immediately", "all proxies receive the new version"),
+		rolloutControlCommand(a, "retry", pb.RolloutAction_ROLLOUT_ACTION_RETRY, "Retry a rollout that was rolled back or stopped", "the new version is rolling out"),
+		rolloutControlCommand(a, "discard", pb.RolloutAction_ROLLOUT_ACTION_DISCARD, "Delete a rollout and its new version, leaving the policy unchanged", "the rollout is deleted"))
 }
 
-func (a *App) rolloutControlCommand(verb string, action pb.RolloutAction, short, result string) *cobra.Command {
+func rolloutControlCommand(a *App, verb string, action pb.RolloutAction, short, result string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: verb + " KIND NAME", Short: short, Example: "  supercluster rollout " + verb + " waf shop -m 'ticket 4711'", Args: args(2, 2),
+		Use: verb + " KIND NAME", Short: short, Example: "  supercluster rollout " + verb + " waf shop -m 'ticket 4711'", Args: Args(2, 2),
 	}
-	message := messageFlag(cmd)
+	message := MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			options, err := c.write(ctx, *message)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
-			r, err := c.rollouts.ControlRollout(ctx, &pb.ControlRolloutRequest{
-				Tenant: c.tenant, Namespace: c.namespace, Kind: args[0], Name: args[1], Action: action, Options: options,
+			r, err := c.Rollouts.ControlRollout(ctx, &pb.ControlRolloutRequest{
+				Tenant: c.Tenant, Namespace: c.Namespace, Kind: args[0], Name: args[1], Action: action, Options: options,
 			})
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) { t.note("%s %s: %s", calledKind(args[0]), args[1], result) })
+			return a.Print(r, func(t *Table) { t.Note("%s %s: %s", KindName(args[0]), args[1], result) })
 		})
 	}
 	return cmd
 }
 
-func (a *App) rolloutStatusCommand() *cobra.Command {
+func rolloutStatusCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [KIND [NAME]]", Short: "Show the latest rollout of each policy",
 		Long: `Show the latest rollout of each policy. A rollout starts when a policy with "rollout:" is written. The states are:
@@ -62,9 +63,9 @@ func (a *App) rolloutStatusCommand() *cobra.Command {
 With --wait, the command succeeds once all rollouts are promoted. It fails if a rollout is rolled back, stopped or
 replaced, or does not finish in time. With a name or --wait, the command queries the home of the policies; otherwise it
 lists the rollouts of this region.`,
-		Example: "  supercluster rollout status\n  supercluster apply -f waf.yaml && supercluster rollout status waf shop --wait 10m", Args: args(0, 2),
+		Example: "  supercluster rollout status\n  supercluster apply -f waf.yaml && supercluster rollout status waf shop --wait 10m", Args: Args(0, 2),
 	}
-	watch := watchFlag(cmd)
+	watch := WatchFlag(cmd)
 	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait for the new version to be promoted; exits with 0 on promotion")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		args = append(slices.Clone(args), "", "")
@@ -74,35 +75,35 @@ lists the rollouts of this region.`,
 			req.Read = &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME}
 		}
 		if waits {
-			return a.connect(func(c *Client) error { return a.waitPromoted(cmd.Context(), c, req, *wait) })
+			return a.Connect(func(c *Client) error { return waitPromoted(cmd.Context(), a, c, req, *wait) })
 		}
-		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			all, err := c.listRollouts(ctx, req)
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			all, err := listRollouts(ctx, c, req)
 			if err != nil {
 				return nil, err
 			}
-			return nil, a.printRollouts(all)
+			return nil, printRollouts(a, all)
 		})
 	}
 	return cmd
 }
 
-func (c *Client) listRollouts(ctx context.Context, req *pb.ListRolloutsRequest) ([]*pb.RolloutStatus, error) {
-	req.Tenant, req.Namespace, req.PageSize = c.tenant, c.namespace, pageSize
-	return pages(func(token string) ([]*pb.RolloutStatus, string, error) {
+func listRollouts(ctx context.Context, c *Client, req *pb.ListRolloutsRequest) ([]*pb.RolloutStatus, error) {
+	req.Tenant, req.Namespace, req.PageSize = c.Tenant, c.Namespace, PageSize
+	return Pages(func(token string) ([]*pb.RolloutStatus, string, error) {
 		req.PageToken = token
-		r, err := c.rollouts.ListRollouts(ctx, req)
+		r, err := c.Rollouts.ListRollouts(ctx, req)
 		return r.GetRollouts(), r.GetNextPageToken(), err
 	})
 }
 
 // waitPromoted asks until no rollout runs, and prints the last answer. A rollout outlasts the restart of a server, and so does the wait.
-func (a *App) waitPromoted(ctx context.Context, c *Client, req *pb.ListRolloutsRequest, limit time.Duration) error {
+func waitPromoted(ctx context.Context, a *App, c *Client, req *pb.ListRolloutsRequest, limit time.Duration) error {
 	var running map[string]uint64
-	o := outage{app: a, c: c}
+	o := a.NewOutage(c)
 	for end := time.Now().Add(limit); ; {
-		one, cancel := context.WithTimeout(ctx, a.flags.timeout)
-		all, err := c.listRollouts(one, req)
+		one, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
+		all, err := listRollouts(one, c, req)
 		cancel()
 		late := !time.Now().Before(end)
 		if err == nil {
@@ -111,9 +112,9 @@ func (a *App) waitPromoted(ctx context.Context, c *Client, req *pb.ListRolloutsR
 					WithHint("the rollout continues; end it with `supercluster rollout stop` or `promote`")
 			}
 			if err != nil || len(running) == 0 {
-				return cmp.Or(a.printRollouts(all), err)
+				return cmp.Or(printRollouts(a, all), err)
 			}
-		} else if running == nil || !o.outlasts(ctx, err, end) {
+		} else if running == nil || !o.Retry(ctx, err, end) {
 			return err
 		}
 		if !retry.Sleep(ctx, min(waitEvery, time.Until(end))) {
@@ -148,31 +149,26 @@ func rolledBack(what, reason string) error {
 		WithHint("change the policy, or retry: supercluster rollout retry %s", what)
 }
 
-// rollingOut is what a command says of a policy that it did not write at once.
-func rollingOut(kind, name string) string {
-	return fmt.Sprintf("is rolling out: supercluster rollout status %s %s", kind, name)
-}
-
-func (a *App) printRollouts(all []*pb.RolloutStatus) error {
-	return printList(a, all, func(t *table) {
-		t.header = []string{"KIND", "NAME", "STATE", "STEP", "PROXIES", "ERRORS NEW", "ERRORS OLD", "SINCE"}
+func printRollouts(a *App, all []*pb.RolloutStatus) error {
+	return PrintList(a, all, func(t *Table) {
+		t.Header = []string{"KIND", "NAME", "STATE", "STEP", "PROXIES", "ERRORS NEW", "ERRORS OLD", "SINCE"}
 		for _, x := range all {
 			p, what := x.GetProgress(), x.GetKind()+" "+x.GetName()
 			state := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(x.GetState().String(), "ROLLOUT_STATE_")), "_", "-")
-			t.add(x.GetKind(), x.GetName(), state, fmt.Sprintf("%d of %d", x.GetStep(), len(x.GetSteps())), fmt.Sprintf("%d of %d", p.GetCanaries(), p.GetProxies()),
-				errorShare(p.GetNewVersion()), errorShare(p.GetOldVersion()), timeText(x.GetSince()))
+			t.Add(x.GetKind(), x.GetName(), state, fmt.Sprintf("%d of %d", x.GetStep(), len(x.GetSteps())), fmt.Sprintf("%d of %d", p.GetCanaries(), p.GetProxies()),
+				errorShare(p.GetNewVersion()), errorShare(p.GetOldVersion()), TimeText(x.GetSince()))
 			if x.GetReason() != "" {
-				t.note("%s: %s", what, x.GetReason())
+				t.Note("%s: %s", what, x.GetReason())
 			}
 			if ids := p.GetCanaryIds(); len(ids) > 0 && x.GetState() != pb.RolloutState_ROLLOUT_STATE_PROMOTED {
 				if more := int(p.GetCanaries()) - len(ids); more > 0 {
 					ids = append(slices.Clone(ids), fmt.Sprintf("and %d more", more))
 				}
-				t.note("%s: canaries: %s", what, strings.Join(ids, ", "))
+				t.Note("%s: canaries: %s", what, strings.Join(ids, ", "))
 			}
 		}
 		if len(all) == 0 {
-			t.note("no rollouts")
+			t.Note("no rollouts")
 		}
 	})
 }

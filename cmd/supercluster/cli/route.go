@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,16 +12,17 @@ import (
 	"supercluster/xds/ir"
 )
 
-func (a *App) routeCommand() *cobra.Command {
-	return group("route", "Manage routes, which map hosts and paths to services",
+// RouteCommand returns the `route` command.
+func RouteCommand(a *App) *cobra.Command {
+	return Group("route", "Manage routes, which map hosts and paths to services",
 		"  supercluster route put shop --host shop.example --prefix / --service web\n  supercluster route ls",
-		a.routePutCommand(), a.routeListCommand(), a.routeDeleteCommand())
+		routePutCommand(a), routeListCommand(a), routeDeleteCommand(a))
 }
 
-func (a *App) routePutCommand() *cobra.Command {
+func routePutCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put NAME", Short: "Create or replace a route",
-		Example: "  supercluster route put shop --host shop.example --prefix / --service web", Args: args(1, 1),
+		Example: "  supercluster route put shop --host shop.example --prefix / --service web", Args: Args(1, 1),
 	}
 	var route pb.Route
 	f := cmd.Flags()
@@ -28,47 +30,47 @@ func (a *App) routePutCommand() *cobra.Command {
 	f.StringVar(&route.Prefix, "prefix", "/", "path prefix; the longest match wins")
 	f.StringVar(&route.Service, "service", "", "service that receives the requests")
 	f.StringVar(&route.Port, "port-name", "", "named port of the service; empty for the default port")
-	expect, message := revisionFlag(cmd), messageFlag(cmd)
+	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			options, err := c.write(ctx, *message)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
-			route.Tenant, route.Namespace, route.Name = c.tenant, c.namespace, args[0]
-			r, err := c.registry.PutRoute(ctx, &pb.PutRouteRequest{Route: &route, ExpectRevision: *expect, Options: options})
+			route.Tenant, route.Namespace, route.Name = c.Tenant, c.Namespace, args[0]
+			r, err := c.Registry.PutRoute(ctx, &pb.PutRouteRequest{Route: &route, ExpectRevision: *expect, Options: options})
 			if err != nil {
 				return err
 			}
-			if a.flags.output == outputTable {
-				a.warnRoute(args[0], r.GetWarnings())
+			if a.Flags.Output == OutputTable {
+				a.WarnRoute(args[0], r.GetWarnings())
 			}
-			return a.print(r, func(t *table) {
-				t.note("route %s: %s%s to %s, revision %d", args[0], strings.Join(route.Hosts, ","), route.Prefix, route.Service, r.GetHeader().GetRevision())
+			return a.Print(r, func(t *Table) {
+				t.Note("route %s: %s%s to %s, revision %d", args[0], strings.Join(route.Hosts, ","), route.Prefix, route.Service, r.GetHeader().GetRevision())
 			})
 		})
 	}
 	return cmd
 }
 
-func (a *App) routeListCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List routes", Example: "  supercluster route ls", Args: args(0, 0)}
-	watch := watchFlag(cmd)
+func routeListCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List routes", Example: "  supercluster route ls", Args: Args(0, 0)}
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.show(cmd, *watch, pb.Kind_KIND_ROUTE, "", func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Show(cmd, *watch, pb.Kind_KIND_ROUTE, "", func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			var revision *pb.ReadHeader
-			all, err := pages(func(token string) ([]*pb.Route, string, error) {
-				r, err := c.registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.read, Tenant: c.tenant, Namespace: c.namespace, PageSize: pageSize, PageToken: token})
+			all, err := Pages(func(token string) ([]*pb.Route, string, error) {
+				r, err := c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, PageSize: PageSize, PageToken: token})
 				revision = cmp.Or(revision, r.GetHeader()) // later pages may be newer
 				return r.GetRoutes(), r.GetNextPageToken(), err
 			})
 			if err != nil {
 				return nil, err
 			}
-			return revision, printList(a, all, func(t *table) {
-				t.header = []string{"ROUTE", "HOSTS", "PREFIX", "SERVICE", "PORT", "REVISION"}
+			return revision, PrintList(a, all, func(t *Table) {
+				t.Header = []string{"ROUTE", "HOSTS", "PREFIX", "SERVICE", "PORT", "REVISION"}
 				for _, r := range all {
-					t.add(r.GetName(), strings.Join(r.GetHosts(), ","), ir.Matched(r), goesTo(r), orDash(r.GetPort()), utoa(homeRevision(r)))
+					t.Add(r.GetName(), strings.Join(r.GetHosts(), ","), ir.Matched(r), goesTo(r), OrDash(r.GetPort()), fmt.Sprint(HomeRevision(r)))
 				}
 			})
 		})
@@ -84,23 +86,23 @@ func goesTo(r *pb.Route) string {
 	return ir.GoesTo(r)
 }
 
-func (a *App) routeDeleteCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a route", Example: "  supercluster route delete shop", Args: args(1, 1)}
-	expect, message := revisionFlag(cmd), messageFlag(cmd)
+func routeDeleteCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a route", Example: "  supercluster route delete shop", Args: Args(1, 1)}
+	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			options, err := c.write(ctx, *message)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
-			r, err := c.registry.DeleteRoute(ctx, &pb.DeleteRouteRequest{
-				Tenant: c.tenant, Namespace: c.namespace, Name: args[0], ExpectRevision: *expect, Options: options,
+			r, err := c.Registry.DeleteRoute(ctx, &pb.DeleteRouteRequest{
+				Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: *expect, Options: options,
 			})
 			if err != nil {
 				return err
 			}
-			a.warnRoute(args[0], r.GetWarnings())
-			return a.print(r, func(t *table) { t.note("route %s deleted", args[0]) })
+			a.WarnRoute(args[0], r.GetWarnings())
+			return a.Print(r, func(t *Table) { t.Note("route %s deleted", args[0]) })
 		})
 	}
 	return cmd

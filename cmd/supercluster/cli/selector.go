@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -60,4 +61,15 @@ func selectorText(terms []*pb.Term) string {
 		all = append(all, text)
 	}
 	return strings.Join(all, " ")
+}
+
+// warnOfSelector warns of the namespaces of a selector that this region does not have.
+func warnOfSelector(ctx context.Context, a *App, c *Client, terms []*pb.Term) {
+	seen := map[string]bool{"": true}
+	for _, t := range terms {
+		if name := t.GetNamespace(); !seen[name] && c.CheckNamespace(ctx, "", name) != nil {
+			a.Remark("warning: --select: this region has no namespace %q", name)
+		}
+		seen[t.GetNamespace()] = true
+	}
 }

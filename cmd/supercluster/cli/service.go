@@ -16,15 +16,16 @@ import (
 	"supercluster/registry"
 )
 
-func (a *App) serviceCommand() *cobra.Command {
+// ServiceCommand returns the `service` command.
+func ServiceCommand(a *App) *cobra.Command {
 	watched := []pb.Kind{pb.Kind_KIND_SERVICE, pb.Kind_KIND_INSTANCE, pb.Kind_KIND_CHECK, pb.Kind_KIND_CHECK_STATUS, pb.Kind_KIND_SUMMARY}
-	watch := a.watchCommand("watch [SERVICE]", "Watch services, instances, health and summaries for changes",
+	watch := a.WatchCommand("watch [SERVICE]", "Watch services, instances, health and summaries for changes",
 		"  supercluster service watch web\n  supercluster service watch -o json --from-revision 100", watched,
 		func(name, service string) bool { return name == service || strings.HasPrefix(name, service+"/") })
-	return group("service", "Manage services and their instances",
+	return Group("service", "Manage services and their instances",
 		"  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz\n  supercluster service ls",
-		a.registerCommand(), a.deregisterCommand(), a.heartbeatCommand(), a.servicePutCommand(), a.serviceDeleteCommand(),
-		a.serviceListCommand(), a.serviceGetCommand(), watch)
+		registerCommand(a), deregisterCommand(a), heartbeatCommand(a), servicePutCommand(a), serviceDeleteCommand(a),
+		serviceListCommand(a), serviceGetCommand(a), watch)
 }
 
 // registration holds the flags of `service register`.
@@ -38,13 +39,13 @@ type registration struct {
 	message  *string
 }
 
-func (a *App) registerCommand() *cobra.Command {
+func registerCommand(a *App) *cobra.Command {
 	var r registration
 	cmd := &cobra.Command{
 		Use: "register SERVICE", Short: "Register or replace an instance of a service",
 		Example: `  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz
   supercluster service register db --id db-1 --address 10.0.0.7 --port 5432 --zone a --tag primary --meta version=17 --check tcp`,
-		Args: args(1, 1),
+		Args: Args(1, 1),
 	}
 	f := cmd.Flags()
 	f.StringVar(&r.instance.Address, "address", "", "IP address of the instance")
@@ -54,7 +55,7 @@ func (a *App) registerCommand() *cobra.Command {
 	f.StringVar(&r.instance.Zone, "zone", "", "zone")
 	f.Uint32Var(&r.instance.Weight, "weight", 0, "relative traffic weight, 1 to 65535 (default 100)")
 	f.StringArrayVar(&r.instance.Tags, "tag", nil, "tag; can be repeated")
-	f.Var(pairsFlag{&r.instance.Metadata}, "meta", "metadata as KEY=VALUE; can be repeated")
+	f.Var(PairsFlag(&r.instance.Metadata), "meta", "metadata as KEY=VALUE; can be repeated")
 	f.StringArrayVar(&r.checks, "check", nil, checkHelp)
 	f.DurationVar(&r.options.interval, "check-interval", 0, "interval between probes (default 2s)")
 	f.DurationVar(&r.options.timeout, "check-timeout", 0, "timeout of each probe (default 1s)")
@@ -62,12 +63,12 @@ func (a *App) registerCommand() *cobra.Command {
 	f.Uint32Var(&r.options.fall, "check-fall", 0, "consecutive failures before a check is critical (default 3)")
 	r.probes.add(f)
 	f.DurationVar(&r.after, "deregister-after", 0, "deregister the instance after it has been critical for this long (default never)")
-	r.message = messageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error { return a.register(cmd, args[0], &r) }
+	r.message = MessageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return registerInstance(a, cmd, args[0], &r) }
 	return cmd
 }
 
-func (a *App) register(cmd *cobra.Command, service string, r *registration) error {
+func registerInstance(a *App, cmd *cobra.Command, service string, r *registration) error {
 	checks, err := parseChecks(r.instance.GetAddress(), r.checks, r.options)
 	if err != nil {
 		return err
@@ -76,7 +77,7 @@ func (a *App) register(cmd *cobra.Command, service string, r *registration) erro
 		return err
 	}
 	if r.after != 0 && len(checks) == 0 {
-		a.remark("warning: --deregister-after has no effect: an instance without --check is never critical")
+		a.Remark("warning: --deregister-after has no effect: an instance without --check is never critical")
 	}
 	for name, port := range r.ports {
 		if port < 1 || port > 65535 {
@@ -87,76 +88,76 @@ func (a *App) register(cmd *cobra.Command, service string, r *registration) erro
 		}
 		r.instance.Ports[name] = uint32(port)
 	}
-	a.warnOfLists(r.instance.GetTags(), r.instance.GetMetadata())
-	return a.call(cmd, func(ctx context.Context, c *Client) error {
-		options, err := c.write(ctx, *r.message)
+	warnOfLists(a, r.instance.GetTags(), r.instance.GetMetadata())
+	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		options, err := c.WriteOptions(ctx, *r.message)
 		if err != nil {
 			return err
 		}
 		in := &r.instance
-		in.Tenant, in.Namespace, in.Service, in.Checks = c.tenant, c.namespace, service, checks
-		in.DeregisterAfter = durationOf(r.after)
-		answer, err := c.registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: in, Options: options})
+		in.Tenant, in.Namespace, in.Service, in.Checks = c.Tenant, c.Namespace, service, checks
+		in.DeregisterAfter = OptionalDuration(r.after)
+		answer, err := c.Registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: in, Options: options})
 		if err != nil {
 			return err
 		}
-		return a.print(answer, func(t *table) {
+		return a.Print(answer, func(t *Table) {
 			got := answer.GetInstance()
-			t.note("registered %s/%s at %s, revision %d", service, got.GetId(), hostPort(got.GetAddress(), got.GetPort()), answer.GetHeader().GetRevision())
+			t.Note("registered %s/%s at %s, revision %d", service, got.GetId(), hostPort(got.GetAddress(), got.GetPort()), answer.GetHeader().GetRevision())
 		})
 	})
 }
 
-func (a *App) deregisterCommand() *cobra.Command {
+func deregisterCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "deregister SERVICE ID", Short: "Deregister an instance, optionally draining it first",
-		Example: "  supercluster service deregister web 127.0.0.1-9001 --drain 30s", Args: args(2, 2),
+		Example: "  supercluster service deregister web 127.0.0.1-9001 --drain 30s", Args: Args(2, 2),
 	}
 	drain := cmd.Flags().Duration("drain", 0, "send the instance no new requests for this long before removing it")
-	message := messageFlag(cmd)
+	message := MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			options, err := c.write(ctx, *message)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
-			r, err := c.registry.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{
-				Tenant: c.tenant, Namespace: c.namespace, Service: args[0], Id: args[1], Drain: durationOf(*drain), Options: options,
+			r, err := c.Registry.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{
+				Tenant: c.Tenant, Namespace: c.Namespace, Service: args[0], Id: args[1], Drain: OptionalDuration(*drain), Options: options,
 			})
 			if err != nil {
 				return err
 			}
-			return a.print(r, func(t *table) {
+			return a.Print(r, func(t *Table) {
 				if *drain > 0 {
-					t.note("%s/%s is draining and will be removed in %v", args[0], args[1], *drain)
+					t.Note("%s/%s is draining and will be removed in %v", args[0], args[1], *drain)
 					return
 				}
-				t.note("deregistered %s/%s", args[0], args[1])
+				t.Note("deregistered %s/%s", args[0], args[1])
 			})
 		})
 	}
 	return cmd
 }
 
-func (a *App) servicePutCommand() *cobra.Command {
+func servicePutCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put SERVICE", Short: "Define a service's protocol, named ports and metadata (optional: services have defaults)",
-		Example: "  supercluster service put api --protocol grpc --named-port admin=9090/http --meta team=core", Args: args(1, 1),
+		Example: "  supercluster service put api --protocol grpc --named-port admin=9090/http --meta team=core", Args: Args(1, 1),
 	}
 	protocol := cmd.Flags().String("protocol", "http", "http, http2, grpc or tcp")
 	ports := cmd.Flags().StringArray("named-port", nil, "additional port as NAME=PORT[/PROTOCOL]; can be repeated")
 	var meta map[string]string
-	cmd.Flags().Var(pairsFlag{&meta}, "meta", "metadata as KEY=VALUE; can be repeated")
+	cmd.Flags().Var(PairsFlag(&meta), "meta", "metadata as KEY=VALUE; can be repeated")
 	closed := cmd.Flags().Bool("fail-closed", false, "if no instance in any region is healthy, return no endpoints instead of the last known endpoints")
 	var tls tlsFlags
 	tls.add(cmd.Flags(), "tls-", "upstream TLS")
 	cmd.Flags().StringVar(&tls.tls.Certificate, "tls-certificate", "", "upstream TLS: path of the PEM client certificate on each proxy's machine")
 	cmd.Flags().StringVar(&tls.tls.Key, "tls-key", "", "upstream TLS: path of that certificate's PEM private key on each proxy's machine")
-	expect := revisionFlag(cmd)
-	message := messageFlag(cmd)
+	expect := RevisionFlag(cmd)
+	message := MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		s := &pb.Service{Name: args[0], Metadata: meta, FailClosed: *closed}
-		a.warnOfLists(nil, meta)
+		warnOfLists(a, nil, meta)
 		var err error
 		if s.Tls, err = tls.message(a); err != nil {
 			return err
@@ -171,31 +172,26 @@ func (a *App) servicePutCommand() *cobra.Command {
 			}
 			s.Ports = append(s.Ports, p)
 		}
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			options, err := c.write(ctx, *message)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
-			s.Tenant, s.Namespace = c.tenant, c.namespace
-			r, err := c.registry.PutService(ctx, &pb.PutServiceRequest{Service: s, ExpectRevision: *expect, Options: options})
+			s.Tenant, s.Namespace = c.Tenant, c.Namespace
+			r, err := c.Registry.PutService(ctx, &pb.PutServiceRequest{Service: s, ExpectRevision: *expect, Options: options})
 			if err != nil {
 				return err
 			}
 			for _, w := range r.GetWarnings() {
-				a.remark("warning: service %s: %s", args[0], w)
+				a.Remark("warning: service %s: %s", args[0], w)
 			}
-			return a.print(r, func(t *table) {
-				t.note("service %s defined, revision %s", args[0], writtenAt(r.GetHeader()))
-				t.version("service "+args[0], r.GetService().GetMeta())
+			return a.Print(r, func(t *Table) {
+				t.Note("service %s defined, revision %s", args[0], WrittenAt(r.GetHeader()))
+				t.Version("service "+args[0], r.GetService().GetMeta())
 			})
 		})
 	}
 	return cmd
-}
-
-// revisionFlag adds the compare of a write.
-func revisionFlag(cmd *cobra.Command) *uint64 {
-	return cmd.Flags().Uint64("if-revision", 0, "fail unless the record is at this revision")
 }
 
 func parseProtocol(flag, text string) (pb.Protocol, error) {
@@ -208,7 +204,7 @@ func parseProtocol(flag, text string) (pb.Protocol, error) {
 func parsePort(spec string) (*pb.Port, error) {
 	name, rest, ok := strings.Cut(spec, "=")
 	number, protocol, _ := strings.Cut(rest, "/")
-	port, err := strconv.ParseUint(decimal(number), 0, 16)
+	port, err := strconv.ParseUint(Decimal(number), 0, 16)
 	if !ok || err != nil || port == 0 {
 		return nil, fault.Field("--named-port", "%q is not NAME=PORT[/PROTOCOL] with a port between 1 and 65535", spec)
 	}
@@ -220,39 +216,39 @@ func parsePort(spec string) (*pb.Port, error) {
 	return p, err
 }
 
-func (a *App) serviceDeleteCommand() *cobra.Command {
+func serviceDeleteCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete SERVICE", Short: "Delete the definition of a service and keep its instances", Example: "  supercluster service delete api", Args: args(1, 1),
+		Use: "delete SERVICE", Short: "Delete the definition of a service and keep its instances", Example: "  supercluster service delete api", Args: Args(1, 1),
 	}
-	expect, message := revisionFlag(cmd), messageFlag(cmd)
+	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			options, err := c.write(ctx, *message)
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
-			r, err := c.registry.DeleteService(ctx, &pb.DeleteServiceRequest{
-				Tenant: c.tenant, Namespace: c.namespace, Name: args[0], ExpectRevision: *expect, Options: options,
+			r, err := c.Registry.DeleteService(ctx, &pb.DeleteServiceRequest{
+				Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: *expect, Options: options,
 			})
 			if err != nil {
 				return err
 			}
-			a.warn("service", args[0], r.GetWarnings())
-			return a.print(r, func(t *table) { t.note("definition of service %s deleted", args[0]) })
+			a.Warn("service", args[0], r.GetWarnings())
+			return a.Print(r, func(t *Table) { t.Note("definition of service %s deleted", args[0]) })
 		})
 	}
 	return cmd
 }
 
-func (a *App) serviceListCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List services with the health of their instances", Example: "  supercluster service ls --tag v1 --watch", Args: args(0, 0)}
-	tag, watch := cmd.Flags().String("tag", "", "list only services that have an instance with this tag"), watchFlag(cmd)
+func serviceListCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List services with the health of their instances", Example: "  supercluster service ls --tag v1 --watch", Args: Args(0, 0)}
+	tag, watch := cmd.Flags().String("tag", "", "list only services that have an instance with this tag"), WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, "", func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, "", func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 			var revision *pb.ReadHeader
-			all, err := pages(func(token string) ([]*pb.ServiceSummary, string, error) {
-				r, err := c.registry.ListServices(ctx, &pb.ListServicesRequest{
-					Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Tag: *tag, PageSize: pageSize, PageToken: token,
+			all, err := Pages(func(token string) ([]*pb.ServiceSummary, string, error) {
+				r, err := c.Registry.ListServices(ctx, &pb.ListServicesRequest{
+					Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Tag: *tag, PageSize: PageSize, PageToken: token,
 				})
 				revision = cmp.Or(revision, r.GetHeader()) // later pages may be newer
 				return r.GetServices(), r.GetNextPageToken(), err
@@ -261,13 +257,13 @@ func (a *App) serviceListCommand() *cobra.Command {
 				return nil, err
 			}
 			if len(all) == 0 && *tag != "" {
-				a.remark("warning: no instance has the tag %q", *tag)
+				a.Remark("warning: no instance has the tag %q", *tag)
 			}
-			return revision, printList(a, all, func(t *table) {
-				t.header = []string{"SERVICE", "PROTOCOL", "INSTANCES", "PASSING", "WARNING", "CRITICAL", "DRAINING", "REGIONS", "ZONES", "TAGS"}
+			return revision, PrintList(a, all, func(t *Table) {
+				t.Header = []string{"SERVICE", "PROTOCOL", "INSTANCES", "PASSING", "WARNING", "CRITICAL", "DRAINING", "REGIONS", "ZONES", "TAGS"}
 				for _, s := range all {
-					t.add(s.GetName(), protocolText(s.GetProtocol()), utoa(s.GetInstances()), utoa(s.GetPassing()), utoa(s.GetWarning()),
-						utoa(s.GetCritical()), utoa(s.GetDraining()), regionsText(s), joined(s.GetZones()), joined(s.GetTags()))
+					t.Add(s.GetName(), ProtocolText(s.GetProtocol()), fmt.Sprint(s.GetInstances()), fmt.Sprint(s.GetPassing()), fmt.Sprint(s.GetWarning()),
+						fmt.Sprint(s.GetCritical()), fmt.Sprint(s.GetDraining()), regionsText(s), joined(s.GetZones()), joined(s.GetTags()))
 				}
 			})
 		})
@@ -275,16 +271,16 @@ func (a *App) serviceListCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *App) serviceGetCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "get SERVICE", Short: "Show a service, its instances and the summaries from other regions", Example: "  supercluster service get web -o yaml --watch", Args: args(1, 1)}
-	watch := watchFlag(cmd)
+func serviceGetCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{Use: "get SERVICE", Short: "Show a service, its instances and the summaries from other regions", Example: "  supercluster service get web -o yaml --watch", Args: Args(1, 1)}
+	watch := WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			r, err := c.getService(ctx, args[0])
+		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			r, err := getService(ctx, c, args[0])
 			if err != nil {
 				return nil, err
 			}
-			return r.GetHeader(), a.printService(r)
+			return r.GetHeader(), printService(a, r)
 		})
 	}
 	return cmd
@@ -292,11 +288,11 @@ func (a *App) serviceGetCommand() *cobra.Command {
 
 // getService reads a service with all pages of its instances. The header is that of the first page,
 // so that a watch from there misses nothing.
-func (c *Client) getService(ctx context.Context, name string) (*pb.GetServiceResponse, error) {
+func getService(ctx context.Context, c *Client, name string) (*pb.GetServiceResponse, error) {
 	var whole *pb.GetServiceResponse
-	instances, err := pages(func(token string) ([]*pb.Instance, string, error) {
-		r, err := c.registry.GetService(ctx, &pb.GetServiceRequest{
-			Read: c.read, Tenant: c.tenant, Namespace: c.namespace, Name: name, PageSize: 5000, PageToken: token,
+	instances, err := Pages(func(token string) ([]*pb.Instance, string, error) {
+		r, err := c.Registry.GetService(ctx, &pb.GetServiceRequest{
+			Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, PageSize: 5000, PageToken: token,
 		})
 		whole = cmp.Or(whole, r)
 		return r.GetInstances(), r.GetNextPageToken(), err
@@ -308,38 +304,38 @@ func (c *Client) getService(ctx context.Context, name string) (*pb.GetServiceRes
 	return whole, nil
 }
 
-func serviceTable(t *table, r *pb.GetServiceResponse) {
-	t.header = []string{"INSTANCE", "ADDRESS", "REGION", "ZONE", "WEIGHT", "HEALTH", "TAGS", "METADATA", "CHECKS"}
+func serviceTable(t *Table, r *pb.GetServiceResponse) {
+	t.Header = []string{"INSTANCE", "ADDRESS", "REGION", "ZONE", "WEIGHT", "HEALTH", "TAGS", "METADATA", "CHECKS"}
 	for _, in := range r.GetInstances() {
-		t.add(in.GetId(), hostPort(in.GetAddress(), in.GetPort()), in.GetRegion(), orDash(in.GetZone()), utoa(in.GetWeight()), instanceHealth(in),
-			orDash(strings.Join(in.GetTags(), ",")), orDash(mapText(in.GetMetadata())), orDash(checksText(in)))
+		t.Add(in.GetId(), hostPort(in.GetAddress(), in.GetPort()), in.GetRegion(), OrDash(in.GetZone()), fmt.Sprint(in.GetWeight()), instanceHealth(in),
+			OrDash(strings.Join(in.GetTags(), ",")), OrDash(MapText(in.GetMetadata())), OrDash(checksText(in)))
 	}
 	s := r.GetService()
-	t.note("")
+	t.Note("")
 	if r.GetDefined() {
-		t.note("service %s, protocol %s, defined at revision %d", s.GetName(), protocolText(s.GetProtocol()), homeRevision(s))
+		t.Note("service %s, protocol %s, defined at revision %d", s.GetName(), ProtocolText(s.GetProtocol()), HomeRevision(s))
 	} else {
-		t.note("service %s, protocol %s (not defined: using defaults)", s.GetName(), protocolText(s.GetProtocol()))
+		t.Note("service %s, protocol %s (not defined: using defaults)", s.GetName(), ProtocolText(s.GetProtocol()))
 	}
 	if s.GetFailClosed() {
-		t.note("fail-closed: clients receive no endpoints when no instance is healthy")
+		t.Note("fail-closed: clients receive no endpoints when no instance is healthy")
 	}
 	if s.GetTls() != nil {
-		t.note("%s", registry.TLSText(s.GetTls()))
+		t.Note("%s", registry.TLSText(s.GetTls()))
 	}
 	for _, p := range s.GetPorts() {
-		t.note("port %s %d, protocol %s", p.GetName(), p.GetPort(), protocolText(p.GetProtocol()))
+		t.Note("port %s %d, protocol %s", p.GetName(), p.GetPort(), ProtocolText(p.GetProtocol()))
 	}
 }
 
 // joined shows a list in one cell.
-func joined(list []string) string { return orDash(strings.Join(list, ",")) }
+func joined(list []string) string { return OrDash(strings.Join(list, ",")) }
 
 func instanceHealth(in *pb.Instance) string {
 	if in.GetDraining() {
 		return "draining"
 	}
-	return healthText(in.GetHealth())
+	return HealthText(in.GetHealth())
 }
 
 // checksText shows each check with its health, and why it is not passing.
@@ -350,7 +346,7 @@ func checksText(in *pb.Instance) string {
 		i := slices.IndexFunc(in.GetCheckStatus(), func(s *pb.CheckStatus) bool { return s.GetCheckId() == c.GetId() })
 		if i >= 0 {
 			s := in.GetCheckStatus()[i]
-			text += " " + healthText(s.GetHealth())
+			text += " " + HealthText(s.GetHealth())
 			if s.GetHealth() != pb.Health_HEALTH_PASSING && s.GetOutput() != "" {
 				text += " (" + strings.Join(strings.Fields(s.GetOutput()), " ") + ")"
 			}

@@ -8,27 +8,27 @@ import (
 )
 
 // printService shows a service; as tables, its instances, and below them what other regions say in summaries.
-func (a *App) printService(r *pb.GetServiceResponse) error {
-	if err := a.print(r, func(t *table) { serviceTable(t, r) }); err != nil {
+func printService(a *App, r *pb.GetServiceResponse) error {
+	if err := a.Print(r, func(t *Table) { serviceTable(t, r) }); err != nil {
 		return err
 	}
-	if a.flags.output != outputTable || len(r.GetSummaries()) == 0 {
+	if a.Flags.Output != OutputTable || len(r.GetSummaries()) == 0 {
 		return nil
 	}
 	if _, err := io.WriteString(a.Out, "\n"); err != nil {
-		return writeError(err)
+		return WriteError(err)
 	}
 	t := summaryTable(r.GetSummaries())
-	return t.write(a.Out, a.colour)
+	return a.WriteTable(&t)
 }
 
 // summaryTable has a row for each zone of each region.
-func summaryTable(all []*pb.RegionSummary) table {
-	t := table{header: []string{"SUMMARY OF", "ZONE", "INSTANCES", "SERVING", "WEIGHT", "SOURCE", "AGE"}}
+func summaryTable(all []*pb.RegionSummary) Table {
+	t := Table{Header: []string{"SUMMARY OF", "ZONE", "INSTANCES", "SERVING", "WEIGHT", "SOURCE", "AGE"}}
 	for _, s := range all {
 		from := s.GetSource()
 		for _, z := range s.GetZones() {
-			t.add(from.GetRegion(), orDash(z.GetZone()), utoa(z.GetInstances()), utoa(z.GetServing()), utoa(z.GetWeight()), sourceText(from), ageText(from.GetAge()))
+			t.Add(from.GetRegion(), OrDash(z.GetZone()), fmt.Sprint(z.GetInstances()), fmt.Sprint(z.GetServing()), fmt.Sprint(z.GetWeight()), sourceText(from), AgeText(from.GetAge()))
 		}
 	}
 	return t
@@ -41,13 +41,4 @@ func regionsText(s *pb.ServiceSummary) string {
 		all = append(all, region+" (summary)")
 	}
 	return joined(all)
-}
-
-// capacityText says how many instances serve, of all zones together.
-func capacityText(c *pb.CapacitySummary) string {
-	var instances, serving uint32
-	for _, z := range c.GetZones() {
-		instances, serving = instances+z.GetInstances(), serving+z.GetServing()
-	}
-	return fmt.Sprintf("%d of %d serving", serving, instances)
 }

@@ -21,7 +21,8 @@ import (
 	"supercluster/internal/fault"
 )
 
-func (a *App) supportBundleCommand() *cobra.Command {
+// SupportBundleCommand returns the `support-bundle` command.
+func SupportBundleCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "support-bundle", Short: "Collect diagnostics into one file, without secrets",
 		Long: `Write a gzipped tar archive of text files: the doctor findings, the version, status and metrics of every node, and the
@@ -33,14 +34,14 @@ The bundle contains no stored values, key files or environment variables. Recogn
 and logs. It does contain addresses and the names of nodes, tenants and services, so review it before you share it.`,
 		Example: `  supercluster support-bundle
   journalctl -u supercluster | supercluster support-bundle --config /etc/supercluster/server.yaml --log -`,
-		Args: args(0, 0),
+		Args: Args(0, 0),
 	}
 	e := examinationFlags(cmd)
 	out := cmd.Flags().String("out", "", "new file to write, or - for standard output (default supercluster-support-TIME.tar.gz)")
 	log := cmd.Flags().String("log", "", "log file whose last 16 MiB are included, or - for standard input")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *out == standardStream {
-			if err := a.checkBinaryOutput(); err != nil {
+			if err := a.CheckBinaryOutput(); err != nil {
 				return err
 			}
 		}
@@ -48,26 +49,26 @@ and logs. It does contain addresses and the names of nodes, tenants and services
 			return err
 		}
 		b := doctor.Bundle{}
-		if err := a.bundleLog(b, *log); err != nil {
+		if err := bundleLog(a, b, *log); err != nil {
 			return fault.Wrap(fault.Invalid, err, "cannot read --log")
 		}
-		if err := a.examine(cmd, e); err != nil {
+		if err := examine(a, cmd, e); err != nil {
 			return err
 		}
-		for name, value := range map[string]any{"doctor.json": e.findings, "version.json": a.build()} {
+		for name, value := range map[string]any{"doctor.json": e.findings, "version.json": a.BuildInfo()} {
 			data, err := json.MarshalIndent(value, "", "  ")
 			b.Add(name, data, err)
 		}
-		a.bundleLocal(cmd.Context(), b, e.local)
+		bundleLocal(cmd.Context(), a, b, e.local)
 		if e.survey != nil {
 			bundleRegion(b, e.survey)
 		}
-		return a.writeBundle(b, first(*out, time.Now().UTC().Format("supercluster-support-20060102T150405Z.tar.gz")))
+		return writeBundle(a, b, cmp.Or(*out, time.Now().UTC().Format("supercluster-support-20060102T150405Z.tar.gz")))
 	}
 	return cmd
 }
 
-func (a *App) bundleLog(b doctor.Bundle, path string) (err error) {
+func bundleLog(a *App, b doctor.Bundle, path string) (err error) {
 	in := a.In
 	if path == "" {
 		return nil
@@ -86,7 +87,7 @@ func (a *App) bundleLog(b doctor.Bundle, path string) (err error) {
 	return err
 }
 
-func (a *App) bundleLocal(ctx context.Context, b doctor.Bundle, l doctor.Local) {
+func bundleLocal(ctx context.Context, a *App, b doctor.Bundle, l doctor.Local) {
 	if l.Config == nil {
 		return
 	}
@@ -96,7 +97,7 @@ func (a *App) bundleLocal(ctx context.Context, b doctor.Bundle, l doctor.Local) 
 		b.Add("local profiles", nil, errors.New("no server is running with this configuration"))
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	for _, profile := range []string{"goroutine", "heap"} {
 		// debug=2 would print the arguments of calls.
@@ -113,7 +114,7 @@ func bundleRegion(b doctor.Bundle, s *doctor.Survey) {
 	add := func(name string, m proto.Message, err error) {
 		var data []byte
 		if err == nil {
-			data, err = apiJSON(m)
+			data, err = APIJSON(m)
 		}
 		if !fault.Is(err, fault.Unsupported) {
 			b.Add(name, data, err)
@@ -147,19 +148,19 @@ func saveBundle(b doctor.Bundle, path string) error {
 	return nil
 }
 
-func (a *App) writeBundle(b doctor.Bundle, path string) (err error) {
+func writeBundle(a *App, b doctor.Bundle, path string) (err error) {
 	if path == standardStream {
-		err, a = writeError(b.Write(a.Out, time.Now())), a.reportingOnStderr()
+		err, a = WriteError(b.Write(a.Out, time.Now())), a.ReportingOnStderr()
 	} else {
 		err = saveBundle(b, path)
 	}
 	if err != nil {
 		return err
 	}
-	t := table{}
+	t := Table{}
 	for line := range strings.Lines(string(b[doctor.Missing])) {
-		t.note("missing: %s", strings.TrimSpace(line))
+		t.Note("missing: %s", strings.TrimSpace(line))
 	}
-	t.note("wrote %s with %d files. It contains host and service names: review it before you share it.", path, len(b))
-	return a.printPlain(map[string]any{"file": path, "contents": slices.Sorted(maps.Keys(b))}, &t)
+	t.Note("wrote %s with %d files. It contains host and service names: review it before you share it.", path, len(b))
+	return a.PrintPlain(map[string]any{"file": path, "contents": slices.Sorted(maps.Keys(b))}, &t)
 }

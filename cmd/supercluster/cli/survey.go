@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,35 +19,35 @@ import (
 
 // surveyRegion asks a server about its region, and then every living member about itself. Those calls run concurrently, each with a
 // connection and a time limit of its own, so that one that hangs does not cost the other answers.
-func (a *App) surveyRegion(cmd *cobra.Command) *doctor.Survey {
+func surveyRegion(a *App, cmd *cobra.Command) *doctor.Survey {
 	s := &doctor.Survey{Now: time.Now()}
 	ask := func(server string, fn func(context.Context, *Client) error) error {
 		one := *a
-		one.Err, one.flags.server = io.Discard, first(server, a.flags.server)
-		ctx, cancel := context.WithTimeout(cmd.Context(), a.flags.timeout)
+		one.Err, one.Flags.Server = io.Discard, cmp.Or(server, a.Flags.Server)
+		ctx, cancel := context.WithTimeout(cmd.Context(), a.Flags.Timeout)
 		defer cancel()
-		return one.connect(func(c *Client) error { return fn(ctx, c) })
+		return one.Connect(func(c *Client) error { return fn(ctx, c) })
 	}
 	var members *pb.ListMembersResponse
 	if err := ask("", func(ctx context.Context, c *Client) (err error) {
-		if s.Status, err = c.cluster.GetStatus(ctx, &pb.GetStatusRequest{}); err == nil {
-			members, err = c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+		if s.Status, err = c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{}); err == nil {
+			members, err = c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 		}
 		return err
 	}); err != nil {
-		s.Err = errors.New(errorText(err))
+		s.Err = errors.New(ErrorText(err))
 		return s
 	}
 	var calls sync.WaitGroup
 	calls.Go(func() {
 		s.FederationErr = ask("", func(ctx context.Context, c *Client) (err error) {
-			s.Federation, err = c.federation.GetFederation(ctx, &pb.GetFederationRequest{})
+			s.Federation, err = c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			return err
 		})
 	})
 	calls.Go(func() {
 		s.SchedulesErr = ask("", func(ctx context.Context, c *Client) (err error) {
-			s.Schedules, err = pb.NewBackupServiceClient(c.conn).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
+			s.Schedules, err = pb.NewBackupServiceClient(c.Conn).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
 			return err
 		})
 	})
@@ -59,7 +60,7 @@ func (a *App) surveyRegion(cmd *cobra.Command) *doctor.Survey {
 		}
 		if m.GetAlive() {
 			calls.Go(func() {
-				n.Err = ask(m.GetNode().GetGrpcAddress(), func(ctx context.Context, c *Client) error { return a.surveyNode(ctx, c, s.Status.GetRegionId(), n) })
+				n.Err = ask(m.GetNode().GetGrpcAddress(), func(ctx context.Context, c *Client) error { return surveyNode(ctx, a, c, s.Status.GetRegionId(), n) })
 			})
 		}
 	}
@@ -67,23 +68,23 @@ func (a *App) surveyRegion(cmd *cobra.Command) *doctor.Survey {
 	return s
 }
 
-func (a *App) surveyNode(ctx context.Context, c *Client, regionID string, n *doctor.Node) error {
-	status, err := c.cluster.GetStatus(ctx, &pb.GetStatusRequest{})
+func surveyNode(ctx context.Context, a *App, c *Client, regionID string, n *doctor.Node) error {
+	status, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{})
 	if err != nil {
-		return errors.New(errorText(err))
+		return errors.New(ErrorText(err))
 	}
 	if status.GetNode() != n.Name() || status.GetRegionId() != regionID {
 		return fmt.Errorf("its address belongs to node %s of region %s", status.GetNode(), status.GetRegion())
 	}
 	n.Status = status
-	s, err := a.settings()
+	s, err := a.Settings()
 	if err != nil {
 		return err
 	}
 	scheme, transport := "http://", &http.Transport{}
-	if !s.tls.Empty() {
+	if !s.TLS.Empty() {
 		scheme = "https://"
-		if transport.TLSClientConfig, err = tlsfiles.ClientConfig(s.tls, time.Now()); err != nil {
+		if transport.TLSClientConfig, err = tlsfiles.ClientConfig(s.TLS, time.Now()); err != nil {
 			return err
 		}
 		transport.ForceAttemptHTTP2 = true

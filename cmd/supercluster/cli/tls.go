@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -21,24 +22,25 @@ const (
 	leafLifetime = 365 * day
 )
 
-func (a *App) tlsCommand() *cobra.Command {
-	return group("tls", "Create a CA and issue certificates for nodes, operators and proxies, without contacting a server",
+// TLSCommand returns the `tls` command.
+func TLSCommand(a *App) *cobra.Command {
+	return Group("tls", "Create a CA and issue certificates for nodes, operators and proxies, without contacting a server",
 		"  supercluster tls ca --out ./tls\n  supercluster tls issue n1 --host 10.0.0.1 --out ./tls",
-		a.tlsCACommand(), a.tlsIssueCommand())
+		tlsCACommand(a), tlsIssueCommand(a))
 }
 
-func (a *App) tlsCACommand() *cobra.Command {
+func tlsCACommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ca", Short: "Create a CA: the public ca.pem and the signing key ca.key",
 		Long: `Create a CA for the nodes and clients of a region and write it to a directory. Use ca.pem for tls.client-ca and --ca.
 ca.key is readable only by its owner. Anyone who has ca.key can issue a certificate for any identity, and no server
 needs it, so store it elsewhere. Regions can share a CA. Existing files are never overwritten.`,
-		Example: "  supercluster tls ca --out ./tls", Args: args(0, 0),
+		Example: "  supercluster tls ca --out ./tls", Args: Args(0, 0),
 	}
 	out := outFlag(cmd)
 	lifetime := cmd.Flags().Duration("lifetime", caLifetime, "validity period of the CA")
 	cmd.RunE = func(*cobra.Command, []string) error {
-		if err := a.checkMaking(*lifetime); err != nil {
+		if err := checkMaking(a, *lifetime); err != nil {
 			return err
 		}
 		pair, err := tlsfiles.NewAuthority(*lifetime, time.Now())
@@ -49,7 +51,7 @@ needs it, so store it elsewhere. Regions can share a CA. Existing files are neve
 		if err := pair.Write(made.Cert, made.Key, false); err != nil {
 			return orHint(err, "a CA is created only once: use `supercluster tls issue` to issue certificates from it")
 		}
-		return a.printMade(pair, madeFiles{Cert: made.Cert, Key: made.Key})
+		return printMade(a, pair, madeFiles{Cert: made.Cert, Key: made.Key})
 	}
 	return cmd
 }
@@ -62,7 +64,7 @@ type issueFlags struct {
 	renew     bool
 }
 
-func (a *App) tlsIssueCommand() *cobra.Command {
+func tlsIssueCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "issue NAME", Short: "Issue a certificate for a node, an operator, a reader or a proxy",
 		Long: `Issue a certificate and write it to NAME.pem. Its key is written to NAME.key, readable only by its owner.
@@ -76,7 +78,7 @@ the new files within a minute, or immediately on SIGHUP.`,
 		Example: `  supercluster tls issue n1 --host 10.0.0.1 --host n1.example.org --out ./tls   # a node
   supercluster tls issue ops.example.org --out ./tls                            # operators: [ops.example.org]
   supercluster tls issue n1 --out ./tls --renew`,
-		Args: args(1, 1),
+		Args: Args(1, 1),
 	}
 	var f issueFlags
 	f.out = outFlag(cmd)
@@ -84,19 +86,19 @@ the new files within a minute, or immediately on SIGHUP.`,
 	cmd.Flags().StringSliceVar(&f.hosts, "host", nil, "additional host name or IP address for the certificate; can be repeated")
 	cmd.Flags().DurationVar(&f.lifetime, "lifetime", leafLifetime, "validity period of the certificate, limited by the CA's expiry")
 	cmd.Flags().BoolVar(&f.renew, "renew", false, "replace the existing files of NAME")
-	cmd.RunE = func(_ *cobra.Command, args []string) error { return a.issue(args[0], &f) }
+	cmd.RunE = func(_ *cobra.Command, args []string) error { return issueCertificate(a, args[0], &f) }
 	return cmd
 }
 
-func (a *App) issue(name string, f *issueFlags) error {
-	if err := a.checkMaking(f.lifetime); err != nil {
+func issueCertificate(a *App, name string, f *issueFlags) error {
+	if err := checkMaking(a, f.lifetime); err != nil {
 		return err
 	}
 	if name == "" || strings.EqualFold(name, "ca") { // some file systems take CA.key for ca.key
 		return fault.New(fault.Invalid, "%q cannot be used as a certificate name", name).WithHint("ca.pem and ca.key are reserved for the CA")
 	}
 	now := time.Now()
-	from := filesIn(first(*f.from, *f.out), "ca")
+	from := filesIn(cmp.Or(*f.from, *f.out), "ca")
 	ca, err := tlsfiles.LoadAuthority(from.Cert, from.Key, now)
 	if err != nil {
 		return err
@@ -120,20 +122,20 @@ func (a *App) issue(name string, f *issueFlags) error {
 		return orHint(err, "use --renew to replace it")
 	}
 	if now.Add(f.lifetime).Sub(pair.Leaf.NotAfter) > time.Second { // certificates know no fractions
-		a.remark("warning: the certificate expires when its CA does; replace the CA before then")
+		a.Remark("warning: the certificate expires when its CA does; replace the CA before then")
 	}
-	return a.printMade(pair, madeFiles{Cert: made.Cert, Key: made.Key, CA: from.Cert})
+	return printMade(a, pair, madeFiles{Cert: made.Cert, Key: made.Key, CA: from.Cert})
 }
 
 func outFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().String("out", ".", "directory for the files; created if missing")
 }
 
-func (a *App) checkMaking(lifetime time.Duration) error {
+func checkMaking(a *App, lifetime time.Duration) error {
 	if lifetime <= 0 {
 		return fault.Field("--lifetime", "must be positive, got %v: use a duration such as 8760h (one year)", lifetime)
 	}
-	return checkOutput(a.flags.output)
+	return a.CheckOutput()
 }
 
 func filesIn(dir, name string) tlsfiles.Files {
@@ -160,22 +162,22 @@ type madeCertificate struct {
 	Files       madeFiles `json:"files"`
 }
 
-func (a *App) printMade(pair tlsfiles.Pair, files madeFiles) error {
+func printMade(a *App, pair tlsfiles.Pair, files madeFiles) error {
 	sum := sha256.Sum256(pair.Leaf.Raw)
 	made := madeCertificate{
 		Names: tlsfiles.Names(pair.Leaf), NotAfter: pair.Leaf.NotAfter.UTC(), Fingerprint: hex.EncodeToString(sum[:]), Files: files,
 	}
-	var t table
+	var t Table
 	if pair.Leaf.IsCA {
 		made.Names = []string{}
-		t.add("CA", pair.Leaf.Subject.CommonName)
+		t.Add("CA", pair.Leaf.Subject.CommonName)
 	} else {
-		t.add("names", strings.Join(made.Names, ", "))
+		t.Add("names", strings.Join(made.Names, ", "))
 	}
-	t.add("until", made.NotAfter.Format(time.RFC3339))
-	t.add("written", files.Cert)
-	t.add("written", files.Key+" (secret)")
-	return a.printPlain(made, &t)
+	t.Add("until", made.NotAfter.Format(time.RFC3339))
+	t.Add("written", files.Cert)
+	t.Add("written", files.Key+" (secret)")
+	return a.PrintPlain(made, &t)
 }
 
 // orHint adds what to do to an error that does not say it.

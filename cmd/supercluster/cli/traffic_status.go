@@ -16,7 +16,7 @@ import (
 // waitEvery is how often --wait asks.
 const waitEvery = 250 * time.Millisecond
 
-func (a *App) trafficStatusCommand() *cobra.Command {
+func trafficStatusCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [KIND [NAME]]", Short: "Show whether routes, gateways and policies have reached all proxies and gRPC clients",
 		Long: `Show whether routes, gateways, certificates, service definitions and policies have reached all connected proxies and
@@ -35,9 +35,9 @@ gRPC clients. The states are:
 With --wait, the command succeeds once nothing is pending. It fails if a resource is rejected, rolled back or in
 conflict, or is not applied in time.`,
 		Example: "  supercluster traffic status\n  supercluster traffic status resilience web\n" +
-			"  supercluster apply -f shop.yaml && supercluster traffic status route shop --wait 30s", Args: args(0, 2),
+			"  supercluster apply -f shop.yaml && supercluster traffic status route shop --wait 30s", Args: Args(0, 2),
 	}
-	watch := watchFlag(cmd)
+	watch := WatchFlag(cmd)
 	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait until every client is up to date; exits with 0 when they are")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		req := &pb.ListTrafficStatusRequest{}
@@ -48,27 +48,27 @@ conflict, or is not applied in time.`,
 			req.Name = args[1]
 		}
 		if *wait > 0 {
-			return a.waitApplied(cmd.Context(), req, *wait)
+			return waitApplied(cmd.Context(), a, req, *wait)
 		}
-		return a.poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-			r, err := c.trafficStatus(ctx, req)
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			r, err := trafficStatus(ctx, c, req)
 			if err != nil {
 				return nil, err
 			}
-			return nil, a.printStatuses(r, req.GetName() != "")
+			return nil, printStatuses(a, r, req.GetName() != "")
 		})
 	}
 	return cmd
 }
 
 // trafficStatus asks for all pages.
-func (c *Client) trafficStatus(ctx context.Context, req *pb.ListTrafficStatusRequest) (*pb.ListTrafficStatusResponse, error) {
+func trafficStatus(ctx context.Context, c *Client, req *pb.ListTrafficStatusRequest) (*pb.ListTrafficStatusResponse, error) {
 	all := &pb.ListTrafficStatusResponse{}
-	req.Tenant, req.Namespace, req.PageSize = c.tenant, c.namespace, pageSize
+	req.Tenant, req.Namespace, req.PageSize = c.Tenant, c.Namespace, PageSize
 	var err error
-	all.Statuses, err = pages(func(token string) ([]*pb.TrafficStatus, string, error) {
+	all.Statuses, err = Pages(func(token string) ([]*pb.TrafficStatus, string, error) {
 		req.PageToken = token
-		r, err := c.proxies.ListTrafficStatus(ctx, req)
+		r, err := c.Proxies.ListTrafficStatus(ctx, req)
 		all.SilentNodes = r.GetSilentNodes()
 		return r.GetStatuses(), r.GetNextPageToken(), err
 	})
@@ -76,15 +76,15 @@ func (c *Client) trafficStatus(ctx context.Context, req *pb.ListTrafficStatusReq
 }
 
 // waitApplied asks until nothing is pending, and prints the last answer.
-func (a *App) waitApplied(ctx context.Context, req *pb.ListTrafficStatusRequest, limit time.Duration) error {
-	return a.connect(func(c *Client) error {
-		o, answered := outage{app: a, c: c}, false
+func waitApplied(ctx context.Context, a *App, req *pb.ListTrafficStatusRequest, limit time.Duration) error {
+	return a.Connect(func(c *Client) error {
+		o, answered := a.NewOutage(c), false
 		for end := time.Now().Add(limit); ; {
-			one, cancel := context.WithTimeout(ctx, a.flags.timeout)
-			r, err := c.trafficStatus(one, req)
+			one, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
+			r, err := trafficStatus(one, c, req)
 			cancel()
 			if err != nil {
-				if answered && o.outlasts(ctx, err, end) {
+				if answered && o.Retry(ctx, err, end) {
 					continue
 				}
 				return err
@@ -100,7 +100,7 @@ func (a *App) waitApplied(ctx context.Context, req *pb.ListTrafficStatusRequest,
 				}
 				err = fault.New(fault.Deadline, "after %s %s", limit, pending)
 			}
-			if printed := a.printStatuses(r, req.GetName() != ""); printed != nil {
+			if printed := printStatuses(a, r, req.GetName() != ""); printed != nil {
 				return printed
 			}
 			return err
@@ -136,35 +136,35 @@ func waitingFor(r *pb.ListTrafficStatusResponse, named bool) (pending string, er
 	return pending, nil
 }
 
-func (a *App) printStatuses(r *pb.ListTrafficStatusResponse, named bool) error {
-	return printList(a, r.GetStatuses(), func(t *table) {
-		t.header = []string{"KIND", "NAME", "STATE", "APPLIED"}
+func printStatuses(a *App, r *pb.ListTrafficStatusResponse, named bool) error {
+	return PrintList(a, r.GetStatuses(), func(t *Table) {
+		t.Header = []string{"KIND", "NAME", "STATE", "APPLIED"}
 		for _, x := range r.GetStatuses() {
 			what := x.GetKind() + " " + x.GetName()
-			t.add(x.GetKind(), x.GetName(), stateText(x.GetState()), fmt.Sprintf("%d of %d", x.GetApplied(), x.GetClients()))
+			t.Add(x.GetKind(), x.GetName(), stateText(x.GetState()), fmt.Sprintf("%d of %d", x.GetApplied(), x.GetClients()))
 			if x.GetRollout() != "" {
-				t.note("%s: %s", what, x.GetRollout())
+				t.Note("%s: %s", what, x.GetRollout())
 			}
 			if len(x.GetConflicts()) > 0 {
-				t.note("%s: another policy has the same target, and the first by name takes precedence: %s", what, strings.Join(x.GetConflicts(), ", "))
+				t.Note("%s: another policy has the same target, and the first by name takes precedence: %s", what, strings.Join(x.GetConflicts(), ", "))
 			}
 			for _, w := range x.GetRejections() {
-				t.note("%s: %s has been rejecting %s since %s: %s", what, w.GetProxy(), strings.TrimSpace(w.GetType()+" "+w.GetResource()), timeText(w.GetTime()), strings.Join(strings.Fields(w.GetReason()), " "))
+				t.Note("%s: %s has been rejecting %s since %s: %s", what, w.GetProxy(), strings.TrimSpace(w.GetType()+" "+w.GetResource()), TimeText(w.GetTime()), strings.Join(strings.Fields(w.GetReason()), " "))
 				if w.GetHeldBack() {
-					t.note("%s", heldBackText(w))
+					t.Note("%s", heldBackText(w))
 				}
 			}
 			if named {
 				for _, w := range x.GetWarnings() {
-					t.note("%s: %s", what, w)
+					t.Note("%s: %s", what, w)
 				}
 			}
 		}
 		for _, node := range r.GetSilentNodes() {
-			t.note("node %s is not responding: its clients are not counted", node)
+			t.Note("node %s is not responding: its clients are not counted", node)
 		}
 		if len(r.GetStatuses()) == 0 {
-			t.note("no resources that configure proxies")
+			t.Note("no resources that configure proxies")
 		}
 	})
 }

@@ -10,7 +10,8 @@ import (
 	"supercluster/internal/fault"
 )
 
-func (a *App) txnCommand() *cobra.Command {
+// TxnCommand returns the `txn` command.
+func TxnCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "txn [FILE|-]", Short: "Run an atomic compare-then-else transaction on config entries",
 		Long: `Evaluate comparisons, then run one of two lists of operations on config entries, all atomically. The file (standard
@@ -25,15 +26,15 @@ The targets are modify_revision, create_revision (0 if the entry does not exist)
 If a comparison is false, the transaction runs "else"; this is not an error.`,
 		Example: `  supercluster txn swap.json
   echo '{"compare": [{"name": "lock", "target": "version", "number": 0}], "then": [{"put": {"name": "lock", "value": "me"}}]}' | supercluster txn`,
-		Args: args(0, 1),
+		Args: Args(0, 1),
 	}
-	message := messageFlag(cmd)
+	message := MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		file := "-"
 		if len(args) == 1 {
 			file = args[0]
 		}
-		data, err := a.read(file)
+		data, err := a.ReadFile(file)
 		if err != nil {
 			return err
 		}
@@ -48,59 +49,72 @@ If a comparison is false, the transaction runs "else"; this is not an error.`,
 		if err := docs[0].message(&request); err != nil {
 			return err
 		}
-		return a.txn(cmd, &request, *message)
+		return runTxn(a, cmd, &request, *message)
 	}
 	return cmd
 }
 
-func (a *App) txn(cmd *cobra.Command, request *pb.TxnRequest, message string) error {
-	if err := cmp.Or(checkFilePlace(cmd, request.GetTenant(), request.GetNamespace()), agrees(cmd, requestFlag, request.GetOptions().GetRequestId())); err != nil {
+func runTxn(a *App, cmd *cobra.Command, request *pb.TxnRequest, message string) error {
+	if err := cmp.Or(checkFilePlace(cmd, request.GetTenant(), request.GetNamespace()), agrees(cmd, RequestIDFlag, request.GetOptions().GetRequestId())); err != nil {
 		return err
 	}
-	return a.call(cmd, func(ctx context.Context, c *Client) error {
-		if id := request.GetOptions().GetRequestId(); id != "" && !c.request.given {
-			c.request = writeID{id: id, given: true}
-		}
-		c.request.seen = cmp.Or(c.request.seen, request.GetOptions().GetSeenRevision())
-		options, err := c.write(ctx, first(message, request.GetOptions().GetMessage()))
+	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		c.UseOptions(request.GetOptions())
+		options, err := c.WriteOptions(ctx, cmp.Or(message, request.GetOptions().GetMessage()))
 		if err != nil {
 			return err
 		}
-		request.Tenant, request.Namespace = first(request.Tenant, c.tenant), first(request.Namespace, c.namespace)
+		request.Tenant, request.Namespace = cmp.Or(request.Tenant, c.Tenant), cmp.Or(request.Namespace, c.Namespace)
 		request.Options = options
-		r, err := c.configs.Txn(ctx, request)
+		r, err := c.Configs.Txn(ctx, request)
 		if err != nil {
 			return err
 		}
 		for _, w := range r.GetWarnings() {
-			a.remark("warning: %s", w)
+			a.Remark("warning: %s", w)
 		}
-		return a.print(r, func(t *table) { txnTable(t, request, r) })
+		return a.Print(r, func(t *Table) { txnTable(t, request, r) })
 	})
 }
 
-func txnTable(t *table, request *pb.TxnRequest, r *pb.TxnResponse) {
+func txnTable(t *Table, request *pb.TxnRequest, r *pb.TxnResponse) {
 	ran, ops := "then", request.GetThen()
 	if !r.GetSucceeded() {
 		ran, ops = "else", request.GetElse()
 	}
-	t.note("%s ran, revision %d", ran, r.GetHeader().GetRevision())
+	t.Note("%s ran, revision %d", ran, r.GetHeader().GetRevision())
 	for i, result := range r.GetResults() {
 		if i >= len(ops) {
 			break
 		}
 		switch op := ops[i].GetOp().(type) {
 		case *pb.TxnOp_Put_:
-			t.note("put %s", op.Put.GetName())
-			t.version(op.Put.GetName(), result.GetConfig().GetMeta())
+			t.Note("put %s", op.Put.GetName())
+			t.Version(op.Put.GetName(), result.GetConfig().GetMeta())
 		case *pb.TxnOp_Delete_:
-			t.note("delete %s: %d", op.Delete.GetName(), result.GetDeleted())
+			t.Note("delete %s: %d", op.Delete.GetName(), result.GetDeleted())
 		case *pb.TxnOp_Get_:
 			if result.GetConfig() == nil {
-				t.note("get %s: does not exist", op.Get.GetName())
+				t.Note("get %s: does not exist", op.Get.GetName())
 				continue
 			}
-			t.note("get %s, revision %d: %s", op.Get.GetName(), homeRevision(result.GetConfig()), result.GetConfig().GetValue())
+			t.Note("get %s, revision %d: %s", op.Get.GetName(), HomeRevision(result.GetConfig()), result.GetConfig().GetValue())
 		}
 	}
+}
+
+// checkFilePlace rejects a --tenant or --namespace that a file contradicts.
+func checkFilePlace(cmd *cobra.Command, tenant, namespace string) error {
+	if err := agrees(cmd, "tenant", tenant); err != nil {
+		return err
+	}
+	return agrees(cmd, "namespace", namespace)
+}
+
+// agrees fails if a flag was given and a file has another value for it.
+func agrees(cmd *cobra.Command, name, inFile string) error {
+	if f := cmd.Flag(name); f.Changed && inFile != "" && f.Value.String() != inFile {
+		return fault.Field("--"+name, "is %q, but the file specifies %q", f.Value.String(), inFile).WithHint("omit one of the flags")
+	}
+	return nil
 }

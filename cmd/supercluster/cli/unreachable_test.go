@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"supercluster/api/status"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -65,7 +66,7 @@ func TestInvoke_LeavesAServerThatHangs(t *testing.T) {
 			}
 			began := time.Now()
 			_, errOut, code := runCLI(t, env, args...)
-			if took := time.Since(began); code != 0 || took > connectTime+3*time.Second {
+			if took := time.Since(began); code != 0 || took > cli.ConnectTimeout+3*time.Second {
 				t.Errorf("exit code %d after %v: %s", code, took, errOut)
 			}
 			if n := len(good.got()); n != i+1 {

@@ -17,24 +17,25 @@ import (
 	"supercluster/region/roster"
 )
 
-func (a *App) upgradeCommand() *cobra.Command {
-	return group("upgrade", "Perform a rolling upgrade of a region", "  supercluster upgrade check\n  supercluster upgrade finish",
-		a.upgradeCheckCommand(), a.upgradeFinishCommand())
+// UpgradeCommand returns the `upgrade` command.
+func UpgradeCommand(a *App) *cobra.Command {
+	return Group("upgrade", "Perform a rolling upgrade of a region", "  supercluster upgrade check\n  supercluster upgrade finish",
+		upgradeCheckCommand(a), upgradeFinishCommand(a))
 }
 
-func (a *App) upgradeFinishCommand() *cobra.Command {
+func upgradeFinishCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "finish", Short: "Raise the feature level manually; the previous version cannot run afterwards", Args: args(0, 0),
+		Use: "finish", Short: "Raise the feature level manually; the previous version cannot run afterwards", Args: Args(0, 0),
 		Example: "  supercluster upgrade finish\n  supercluster upgrade finish --without n2",
 	}
 	without := cmd.Flags().StringSlice("without", nil, "dead node whose version is ignored, so that it can be replaced")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			resp, err := pb.NewMemberServiceClient(c.conn).FinishUpgrade(ctx, &pb.FinishUpgradeRequest{Without: *without})
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			resp, err := pb.NewMemberServiceClient(c.Conn).FinishUpgrade(ctx, &pb.FinishUpgradeRequest{Without: *without})
 			if err != nil {
 				return err
 			}
-			return a.print(resp, func(t *table) { t.note("the region is at feature level %d", resp.GetFeatureLevel()) })
+			return a.Print(resp, func(t *Table) { t.Note("the region is at feature level %d", resp.GetFeatureLevel()) })
 		})
 	}
 	return cmd
@@ -62,9 +63,9 @@ type upgradeVerdict struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-func (a *App) upgradeCheckCommand() *cobra.Command {
+func upgradeCheckCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "check [NODE]", Short: "Show which node to upgrade next and whether it is safe to stop", Args: args(0, 1),
+		Use: "check [NODE]", Short: "Show which node to upgrade next and whether it is safe to stop", Args: Args(0, 1),
 		Long: `Show which node to upgrade next and whether it is safe to stop. The next node is one that does not run the version of
 this binary; the leader comes last. It is safe to stop, and the exit code is 0, if all other nodes are up to date and
 form a majority, and no member is joining or leaving.
@@ -80,7 +81,7 @@ procedure.`,
 			return fault.Field("NODE", "is empty").WithHint("specify a node, or omit the argument")
 		}
 		for until := time.Now().Add(*wait); ; {
-			v, err := a.checkUpgrade(cmd, strings.Join(args, ""), cmp.Or(*to, a.Version))
+			v, err := checkUpgrade(a, cmd, strings.Join(args, ""), cmp.Or(*to, a.Version))
 			// A server that starts may reset a connection, which looks like a failed handshake.
 			final := v.OK || fault.Is(err, fault.Invalid) || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Denied)
 			if !final && time.Now().Before(until) && retry.Sleep(cmd.Context(), memberPause) {
@@ -89,37 +90,37 @@ procedure.`,
 			if err != nil {
 				return err
 			}
-			return a.printVerdict(&v)
+			return printVerdict(a, &v)
 		}
 	}
 	return cmd
 }
 
-func (a *App) printVerdict(v *upgradeVerdict) error {
-	t := table{header: []string{"NODE", "ROLE", "VERSION", "STATE"}}
+func printVerdict(a *App, v *upgradeVerdict) error {
+	t := Table{Header: []string{"NODE", "ROLE", "VERSION", "STATE"}}
 	for _, n := range v.Nodes {
 		role := string(n.Role)
 		if n.Leader {
 			role = "leader"
 		}
-		t.add(n.Name, role, orDash(n.Version), cmp.Or(n.Problem, "up to date"))
+		t.Add(n.Name, role, OrDash(n.Version), cmp.Or(n.Problem, "up to date"))
 	}
 	for _, w := range v.Warnings {
-		a.remark("warning: %s", w)
+		a.Remark("warning: %s", w)
 	}
 	if v.OK {
-		t.note("%s", v.Verdict)
+		t.Note("%s", v.Verdict)
 	}
-	if err := a.printPlain(v, &t); err != nil || v.OK {
+	if err := a.PrintPlain(v, &t); err != nil || v.OK {
 		return err
 	}
 	return fault.New(fault.Conflict, "%s", v.Verdict).WithHint("use --wait to retry until the check passes")
 }
 
-func (a *App) checkUpgrade(cmd *cobra.Command, node, version string) (v upgradeVerdict, err error) {
+func checkUpgrade(a *App, cmd *cobra.Command, node, version string) (v upgradeVerdict, err error) {
 	var members []*pb.Member
-	if err := a.call(cmd, func(ctx context.Context, c *Client) error {
-		list, err := c.cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+	if err := a.Call(cmd, func(ctx context.Context, c *Client) error {
+		list, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 		members = list.GetMembers()
 		return err
 	}); err != nil {
@@ -130,12 +131,12 @@ func (a *App) checkUpgrade(cmd *cobra.Command, node, version string) (v upgradeV
 	}
 	// A node is up to date when it has applied, a moment later, what any had applied at the first look.
 	var newest uint64
-	for _, s := range a.statuses(cmd.Context(), members) {
+	for _, s := range memberStatuses(cmd.Context(), a, members) {
 		newest = max(newest, s.GetAppliedIndex())
 	}
 	retry.Sleep(cmd.Context(), memberPause)
 	manual, possible := false, uint32(0)
-	for i, s := range a.statuses(cmd.Context(), members) {
+	for i, s := range memberStatuses(cmd.Context(), a, members) {
 		m := members[i]
 		v.Nodes = append(v.Nodes, upgradeNode{m.GetNode().GetName(), roleOf(m), m.GetLeader(), s.GetVersion(), problemOf(m, s, newest)})
 		v.Warnings = append(v.Warnings, secretWarnings(s)...)
@@ -148,17 +149,18 @@ func (a *App) checkUpgrade(cmd *cobra.Command, node, version string) (v upgradeV
 	return v, nil
 }
 
-// statuses asks each member itself; nil for one that does not answer.
-func (a *App) statuses(ctx context.Context, members []*pb.Member) []*pb.GetStatusResponse {
-	ctx, cancel := context.WithTimeout(ctx, min(a.flags.timeout, 2*connectTime))
+// memberStatuses requests the status from each member directly. The entry of a member that does
+// not respond is nil.
+func memberStatuses(ctx context.Context, a *App, members []*pb.Member) []*pb.GetStatusResponse {
+	ctx, cancel := context.WithTimeout(ctx, min(a.Flags.Timeout, 2*ConnectTimeout))
 	defer cancel()
 	all := make([]*pb.GetStatusResponse, len(members))
 	var asked sync.WaitGroup
 	for i, m := range members {
 		if n := m.GetNode(); m.GetAlive() && n.GetGrpcAddress() != "" {
 			asked.Go(func() {
-				_ = a.atServers(n.GetGrpcAddress()).connect(func(c *Client) error {
-					s, err := c.cluster.GetStatus(ctx, &pb.GetStatusRequest{})
+				_ = a.AtServers(n.GetGrpcAddress()).Connect(func(c *Client) error {
+					s, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{})
 					if s.GetNode() == n.GetName() {
 						all[i] = s
 					}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,7 +20,7 @@ func TestUpgradeCheck_Order(t *testing.T) {
 	} {
 		var v upgradeVerdict
 		for i, version := range strings.Fields(tt.versions) {
-			v.Nodes = append(v.Nodes, upgradeNode{Name: "n" + itoa(i+1), Role: roster.Voter, Leader: i == 0, Version: version})
+			v.Nodes = append(v.Nodes, upgradeNode{Name: "n" + strconv.Itoa(i+1), Role: roster.Voter, Leader: i == 0, Version: version})
 		}
 		v.Nodes[2].Problem = tt.problem
 		if v.judge(tt.asked, "new"); !strings.HasPrefix(v.Verdict, tt.want) || v.OK == strings.HasPrefix(tt.want, "no ") {

@@ -16,11 +16,11 @@ func lines(format string, args ...any) string {
 		}
 		shown = append(shown, arg)
 	}
-	return visibleLines(fmt.Sprintf(format, shown...))
+	return VisibleLines(fmt.Sprintf(format, shown...))
 }
 
-// visibleLines escapes what moves a terminal, but for tabs and the ends of lines.
-func visibleLines(text string) string {
+// VisibleLines escapes control characters except for tabs and newlines.
+func VisibleLines(text string) string {
 	var b strings.Builder
 	for i, line := range strings.Split(text, "\n") {
 		if i > 0 {

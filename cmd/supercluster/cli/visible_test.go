@@ -12,15 +12,15 @@ func TestTextOfUsers(t *testing.T) {
 	const name = "web\nsecond \x1b[31mred"
 	var out bytes.Buffer
 	a := App{Out: &out, Err: &out}
-	a.flags.output = outputTable
-	tb := table{header: []string{"NAME"}}
-	tb.add(name)
-	tb.note("note %s:\n%s", name, []byte("1\n\t2\x1b"))
+	a.Flags.Output = OutputTable
+	tb := Table{Header: []string{"NAME"}}
+	tb.Add(name)
+	tb.Note("note %s:\n%s", name, []byte("1\n\t2\x1b"))
 	if err := tb.write(&out, false); err != nil {
 		t.Fatal(err)
 	}
-	a.say("said %s", name)
-	a.remark("remark %s", name)
+	a.Say("said %s", name)
+	a.Remark("remark %s", name)
 	Report(&out, fault.New(fault.Invalid, "%s", name))
 	Report(&out, fault.List(fault.Invalid, []string{name, "two"}))
 	const shown = `web\nsecond \x1b[31mred`

@@ -20,16 +20,17 @@ import (
 	"supercluster/waf/rules"
 )
 
-// firewall is what the flags of `supercluster waf` say.
+// firewall holds the flags of `supercluster waf`.
 type firewall struct {
-	beside
+	calloutServer
 	rules     map[string]string
 	ruleNames namesGiven
 	atOnce    int
 }
 
-func (a *App) wafCommand() *cobra.Command {
-	f := firewall{beside: beside{name: "waf", title: "the firewall", maxRequest: 2 << 20}}
+// WAFCommand returns the `waf` command.
+func WAFCommand(a *App) *cobra.Command {
+	f := firewall{calloutServer: calloutServer{name: "waf", title: "the firewall", maxRequest: 2 << 20}}
 	cmd := &cobra.Command{
 		Use: "waf", Short: "Run the web application firewall, which inspects requests for proxies",
 		Long: `Run the web application firewall, which inspects requests for proxies.
@@ -45,8 +46,8 @@ SIGHUP reloads --rules and the certificates in --tls-cert, --tls-key and --tls-c
   supercluster waf --listen 10.0.0.7:8510 --tls-cert waf.pem --tls-key waf.key --tls-ca ca.pem
   supercluster waf --rules shop=/etc/waf/shop.conf
   supercluster waf events --refused`,
-		Args: unknownCommand,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.runFirewall(cmd, &f) },
+		Args: UnknownCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runFirewall(a, cmd, &f) },
 	}
 	flags := cmd.Flags()
 	f.addFlags(flags, 8510)
@@ -55,25 +56,25 @@ SIGHUP reloads --rules and the certificates in --tls-cert, --tls-key and --tls-c
 	f.ruleNames.Value, flags.Lookup("rules").Value = flags.Lookup("rules").Value, &f.ruleNames
 	flags.IntVar(&f.atOnce, "at-once", 0, "number of requests to inspect concurrently (default one per core)")
 	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register as a service instance or report events to the servers")
-	cmd.AddCommand(a.wafEventsCommand())
+	cmd.AddCommand(WAFEventsCommand(a))
 	return cmd
 }
 
-func (a *App) runFirewall(cmd *cobra.Command, f *firewall) error {
+func runFirewall(a *App, cmd *cobra.Command, f *firewall) error {
 	if err := f.check(cmd); err != nil {
 		return err
 	}
 	defer f.catchHangups()()
-	files, err := a.ruleSets(f.rules)
+	files, err := ruleSets(a, f.rules)
 	if err != nil {
 		return err
 	}
-	t, err := a.telemetryOf(&f.beside)
+	t, err := calloutTelemetry(a, &f.calloutServer)
 	if err != nil {
 		return err
 	}
-	return a.connect(func(c *Client) error {
-		reporter := waf.NewReporter(c.reportFindings)
+	return a.Connect(func(c *Client) error {
+		reporter := waf.NewReporter(func(ctx context.Context, events []*pb.FirewallEvent) error { return reportFindings(ctx, c, events) })
 		server, err := waf.New(waf.Config{
 			Files: files, AtOnce: f.atOnce, Log: t.Log(), Meter: t.Meter("waf"),
 			Event: func(e waf.Event) { logFinding(t.Log(), &e); reporter.Take(e) },
@@ -82,13 +83,13 @@ func (a *App) runFirewall(cmd *cobra.Command, f *firewall) error {
 			t.Log().Warn("waf: cannot create a metric", "error", err)
 		}
 		reload := func() error {
-			files, err := a.ruleSets(f.rules)
+			files, err := ruleSets(a, f.rules)
 			if err == nil {
 				server.SetRuleSets(files)
 			}
 			return err
 		}
-		return a.runBeside(cmd.Context(), &f.beside, t, besideWork{server.Register, func(ctx context.Context, ready func()) {
+		return runCallout(cmd.Context(), a, &f.calloutServer, t, calloutService{server.Register, func(ctx context.Context, ready func()) {
 			ready()
 			if !f.unregistered {
 				reporter.Run(ctx)
@@ -122,17 +123,17 @@ func (f *firewall) check(cmd *cobra.Command) error {
 			return fault.Field("--rules", "%q is specified twice", name).WithHint("use another name, a pattern such as *.conf, or Include")
 		}
 	}
-	if f.unregistered && flagSet(cmd, "service") {
+	if f.unregistered && FlagIsSet(cmd, "service") {
 		return fault.Field("--service", "has no effect with --unregistered").WithHint("omit one of the flags")
 	}
 	return registry.Label("--service", f.service)
 }
 
 // ruleSets reads the files of --rules.
-func (a *App) ruleSets(paths map[string]string) (map[string]*rules.Set, error) {
+func ruleSets(a *App, paths map[string]string) (map[string]*rules.Set, error) {
 	all := map[string]*rules.Set{}
 	for name, path := range paths {
-		if err := cmp.Or(registry.Label("--rules", name), localPath("--rules", path)); err != nil {
+		if err := cmp.Or(registry.Label("--rules", name), CheckLocalPath("--rules", path)); err != nil {
 			return nil, err
 		}
 		set, err := waf.ReadRuleSet(path)
@@ -146,10 +147,10 @@ func (a *App) ruleSets(paths map[string]string) (map[string]*rules.Set, error) {
 	return all, nil
 }
 
-func (c *Client) reportFindings(ctx context.Context, events []*pb.FirewallEvent) error {
+func reportFindings(ctx context.Context, c *Client, events []*pb.FirewallEvent) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	_, err := c.firewall.ReportFirewallEvents(ctx, &pb.ReportFirewallEventsRequest{Events: events})
+	_, err := c.Firewall.ReportFirewallEvents(ctx, &pb.ReportFirewallEventsRequest{Events: events})
 	return err
 }
 
@@ -161,51 +162,4 @@ func logFinding(log *slog.Logger, e *waf.Event) {
 	}
 	log.Info("waf: request matched a rule", "refused", e.Refused, "status", e.Status, "policy", e.Tenant+"/"+e.Namespace+"/"+e.Policy, "client", e.Client,
 		"method", e.Method, "host", e.Host, "path", e.Path, "request", e.RequestID, "rules", strings.Join(matched, "; "))
-}
-
-func (a *App) wafEventsCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "events", Short: "Show recent requests that matched firewall rules",
-		Example: "  supercluster waf events\n  supercluster waf events --refused --policy shop\n  supercluster waf events --rule 942100 -o json", Args: args(0, 0),
-	}
-	req := &pb.ListFirewallEventsRequest{}
-	f := cmd.Flags()
-	f.StringVar(&req.Policy, "policy", "", "show only events of this policy")
-	f.Uint32Var(&req.Rule, "rule", 0, "show only requests that matched this rule")
-	f.BoolVar(&req.Refused, "refused", false, "show only blocked requests")
-	f.Uint32Var(&req.Limit, "limit", 0, "maximum number of events, up to 1000 (default 100)")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
-			req.Tenant, req.Namespace = c.tenant, c.namespace
-			r, err := c.firewall.ListFirewallEvents(ctx, req)
-			if err != nil {
-				return err
-			}
-			return printList(a, r.GetEvents(), func(t *table) {
-				t.header = []string{"TIME", "POLICY", "ANSWER", "CLIENT", "REQUEST", "RULES"}
-				for _, e := range r.GetEvents() {
-					t.add(findingCells(e)...)
-				}
-				if len(r.GetEvents()) == 0 {
-					t.note("no request has matched a rule since the servers started")
-				}
-			})
-		})
-	}
-	return cmd
-}
-
-func findingCells(e *pb.FirewallEvent) []string {
-	answer := "passed"
-	if e.GetRefused() {
-		answer = utoa(e.GetStatus())
-	}
-	var matched []string
-	for _, m := range e.GetMatches() {
-		matched = append(matched, fmt.Sprintf("%d %s", m.GetRule(), m.GetWhere()))
-	}
-	return []string{
-		e.GetTime().AsTime().Local().Format(time.DateTime), e.GetPolicy(), answer, e.GetClient(),
-		e.GetMethod() + " " + e.GetHost() + e.GetPath(), strings.Join(matched, ", "),
-	}
 }

@@ -22,34 +22,36 @@ import (
 // pollEvery is how often --watch asks for what has no events.
 const pollEvery = time.Second
 
-// view is what an `ls` or `get` shows. It gives the header of the answer; nil of what has no events.
-type view func(ctx context.Context, c *Client) (*pb.ReadHeader, error)
+// View reads and prints the result of a get or list command. It returns the response header, or
+// nil if the records have no watch events.
+type View func(ctx context.Context, c *Client) (*pb.ReadHeader, error)
 
-// watchFlag adds --watch to a command.
-func watchFlag(cmd *cobra.Command) *bool {
+// WatchFlag adds --watch to a command.
+func WatchFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().BoolP("watch", "w", false, "print again after every change, until interrupted")
 }
 
-// show shows a view once, or with watch again whenever records of its kind change.
-func (a *App) show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, v view) error {
+// Show runs a view once. With watch, it runs the view again whenever a record of the kind and with
+// the name prefix changes.
+func (a *App) Show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, v View) error {
 	if !watch {
-		return a.call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
 			_, err := v(ctx, c)
 			return err
 		})
 	}
-	return a.connect(func(c *Client) error {
+	return a.Connect(func(c *Client) error {
 		ctx, r := cmd.Context(), a.redrawAtChanges(v)
-		return r.repeat(ctx, c, func(at *pb.ReadHeader, o *outage) error {
+		return r.repeat(ctx, c, func(at *pb.ReadHeader, o *Outage) error {
 			request := &pb.WatchRequest{
-				Tenant: c.tenant, Namespace: c.namespace, Kind: kind, Prefix: prefix,
+				Tenant: c.Tenant, Namespace: c.Namespace, Kind: kind, Prefix: prefix,
 				FromRevision: at.GetRevision() + 1, FromIncarnation: at.GetIncarnation(),
 			}
 			if a.readsAway() {
 				request.FromRevision, request.FromIncarnation = 0, 0 // the answer may have the revision of another region
 			}
-			return c.conn.WatchOnce(ctx, request, func(metadata.MD) error {
-				if o.over(); request.GetFromRevision() == 0 {
+			return c.Conn.WatchOnce(ctx, request, func(metadata.MD) error {
+				if o.Reset(); request.GetFromRevision() == 0 {
 					return r.catchUp(ctx, c, 0)
 				}
 				return nil
@@ -68,18 +70,18 @@ func (a *App) show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, 
 
 // readsAway reports whether another region may answer the reads of this command.
 func (a *App) readsAway() bool {
-	return !a.flags.noForward && (strings.EqualFold(a.flags.level, "home") || a.flags.maxAge != 0)
+	return !a.Flags.noForward && (strings.EqualFold(a.Flags.level, "home") || a.Flags.MaxAge != 0)
 }
 
-// poll is show for what has no events.
-func (a *App) poll(cmd *cobra.Command, watch bool, v view) error {
+// Poll is like Show for data without watch events: with watch, it runs the view every second.
+func (a *App) Poll(cmd *cobra.Command, watch bool, v View) error {
 	if !watch {
-		return a.show(cmd, false, 0, "", v)
+		return a.Show(cmd, false, 0, "", v)
 	}
-	return a.connect(func(c *Client) error {
+	return a.Connect(func(c *Client) error {
 		r := &redraw{app: a, view: v}
-		return r.repeat(cmd.Context(), c, func(_ *pb.ReadHeader, o *outage) error {
-			o.over()
+		return r.repeat(cmd.Context(), c, func(_ *pb.ReadHeader, o *Outage) error {
+			o.Reset()
 			retry.Sleep(cmd.Context(), pollEvery)
 			return nil
 		})
@@ -88,8 +90,8 @@ func (a *App) poll(cmd *cobra.Command, watch bool, v view) error {
 
 // repeat draws the view and calls between, again and again until ctx ends. After the first success
 // it outlasts servers that are away, history that is gone and the deletion of what is shown.
-func (r *redraw) repeat(ctx context.Context, c *Client, between func(*pb.ReadHeader, *outage) error) error {
-	o := &outage{app: r.app, c: c}
+func (r *redraw) repeat(ctx context.Context, c *Client, between func(*pb.ReadHeader, *Outage) error) error {
+	o := r.app.NewOutage(c)
 	for ctx.Err() == nil {
 		at, err := r.draw(ctx, c)
 		if err == nil {
@@ -105,7 +107,7 @@ func (r *redraw) repeat(ctx context.Context, c *Client, between func(*pb.ReadHea
 		case kind != fault.Compacted && kind != fault.FutureRevision && !client.Temporary(err):
 			return err
 		}
-		if err := o.wait(ctx, err); err != nil {
+		if err := o.Wait(ctx, err); err != nil {
 			return err
 		}
 	}
@@ -115,7 +117,7 @@ func (r *redraw) repeat(ctx context.Context, c *Client, between func(*pb.ReadHea
 // redraw prints a view again when it looks different.
 type redraw struct {
 	app  *App
-	view view
+	view View
 	// ageless: other ages alone do not look different. A view that is drawn at changes would be shown for changes of anything else.
 	ageless bool
 	drawn   bool
@@ -125,8 +127,8 @@ type redraw struct {
 }
 
 // redrawAtChanges makes the redraw of a view that is drawn when a record changed. A table may be a value as it is.
-func (a *App) redrawAtChanges(v view) *redraw {
-	return &redraw{app: a, view: v, ageless: a.flags.output != outputTable}
+func (a *App) redrawAtChanges(v View) *redraw {
+	return &redraw{app: a, view: v, ageless: a.Flags.Output != OutputTable}
 }
 
 // agesShown are the ages in an answer in JSON or YAML.
@@ -147,7 +149,7 @@ func (r *redraw) catchUp(ctx context.Context, c *Client, want uint64) error {
 }
 
 func (r *redraw) draw(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
-	ctx, cancel := context.WithTimeout(ctx, r.app.flags.timeout)
+	ctx, cancel := context.WithTimeout(ctx, r.app.Flags.Timeout)
 	defer cancel()
 	out, errOut := r.app.Out, r.app.Err
 	var now, remarks bytes.Buffer
@@ -168,15 +170,15 @@ func (r *redraw) draw(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
 	r.drawn, r.gone, r.last = true, false, bytes.Clone(look)
 	_, err = out.Write(text)
 	_, _ = remarks.WriteTo(errOut)
-	return at, writeError(err)
+	return at, WriteError(err)
 }
 
 // separator is what stands between two drawings.
 func (r *redraw) separator() string {
 	switch {
-	case r.app.flags.output == outputYAML:
+	case r.app.Flags.Output == outputYAML:
 		return "---\n"
-	case r.app.flags.output == outputJSON:
+	case r.app.Flags.Output == outputJSON:
 		return ""
 	case r.app.terminal:
 		return "\x1b[H\x1b[2J"
@@ -185,9 +187,10 @@ func (r *redraw) separator() string {
 	}
 }
 
-// watchCommand makes a command that prints the events of kinds whose names match its argument, as they happen.
-func (a *App) watchCommand(use, short, example string, kinds []pb.Kind, match func(name, arg string) bool) *cobra.Command {
-	cmd := &cobra.Command{Use: use, Short: short, Example: example, Args: args(0, 1)}
+// WatchCommand returns a command that prints the events of some kinds as they happen. match
+// compares the name in an event with the argument of the command.
+func (a *App) WatchCommand(use, short, example string, kinds []pb.Kind, match func(name, arg string) bool) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short, Example: example, Args: Args(0, 1)}
 	from := cmd.Flags().Uint64("from-revision", 0, "first revision to show; 0 starts after the latest")
 	incarnation := cmd.Flags().Uint64("from-incarnation", 0, "region incarnation that --from-revision belongs to, from the last event or response; 0 skips the check")
 	progress := cmd.Flags().Bool("progress", false, "also show progress events, which report the watch's position in this region and each other region")
@@ -196,8 +199,8 @@ func (a *App) watchCommand(use, short, example string, kinds []pb.Kind, match fu
 		wanted := func(e *pb.Event) bool {
 			return slices.Contains(kinds, e.GetKind()) && (arg == "" || match(e.GetName(), arg))
 		}
-		return a.connect(func(c *Client) error {
-			request := &pb.WatchRequest{Tenant: c.tenant, Namespace: c.namespace, Prefix: arg, FromRevision: *from, FromIncarnation: *incarnation}
+		return a.Connect(func(c *Client) error {
+			request := &pb.WatchRequest{Tenant: c.Tenant, Namespace: c.Namespace, Prefix: arg, FromRevision: *from, FromIncarnation: *incarnation}
 			if len(kinds) == 1 {
 				request.Kind = kinds[0]
 			}
@@ -216,12 +219,12 @@ func (a *App) watchCommand(use, short, example string, kinds []pb.Kind, match fu
 
 // warnNoService warns of a watch for a service that does not exist. It may be registered later.
 func (a *App) warnNoService(ctx context.Context, c *Client, name string) {
-	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
 	service, _, _ := strings.Cut(name, "/")
-	_, err := c.registry.GetService(ctx, &pb.GetServiceRequest{Tenant: c.tenant, Namespace: c.namespace, Name: service, PageSize: 1})
+	_, err := c.Registry.GetService(ctx, &pb.GetServiceRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: service, PageSize: 1})
 	if fault.Is(err, fault.NotFound) {
-		a.remark("warning: service %q does not exist yet; its changes are shown once it is registered", service)
+		a.Remark("warning: service %q does not exist yet; its changes are shown once it is registered", service)
 	}
 }
 
@@ -231,18 +234,18 @@ func (a *App) printEvents(w *pb.WatchResponse, wanted func(*pb.Event) bool, prog
 	if len(events) == 0 && (!progress || !w.GetProgress()) {
 		return nil
 	}
-	if a.flags.output != outputTable {
+	if a.Flags.Output != OutputTable {
 		return a.printLine(w)
 	}
 	for _, e := range events {
 		_, err := fmt.Fprintln(a.Out, lines("%d  %-6s  %-12s  %s%s", w.GetRevision(), eventText(e), kindText(e.GetKind()), e.GetName(), eventDetail(e)))
 		if err != nil {
-			return writeError(err)
+			return WriteError(err)
 		}
 	}
 	if len(events) == 0 {
 		_, err := fmt.Fprintf(a.Out, "%d  progress%s\n", w.GetRevision(), marksText(w.GetSources()))
-		return writeError(err)
+		return WriteError(err)
 	}
 	return nil
 }
@@ -255,7 +258,7 @@ func marksText(all []*pb.SourcePosition) string {
 		if s.GetRevision() > 0 {
 			at = strconv.FormatUint(s.GetRevision(), 10)
 		}
-		fmt.Fprintf(&b, "  %s@%s %s", s.GetRegion(), at, ageText(s.GetAge()))
+		fmt.Fprintf(&b, "  %s@%s %s", s.GetRegion(), at, AgeText(s.GetAge()))
 	}
 	return b.String()
 }
@@ -273,14 +276,23 @@ func eventDetail(e *pb.Event) string {
 	case *pb.Event_Instance:
 		return fmt.Sprintf("  %s:%d", v.Instance.GetAddress(), v.Instance.GetPort())
 	case *pb.Event_CheckStatus:
-		return fmt.Sprintf("  %s  %s", healthText(v.CheckStatus.GetHealth()), v.CheckStatus.GetOutput())
+		return fmt.Sprintf("  %s  %s", HealthText(v.CheckStatus.GetHealth()), v.CheckStatus.GetOutput())
 	case *pb.Event_Route:
 		return "  to " + v.Route.GetService()
 	case *pb.Event_Config:
-		return fmt.Sprintf("  %s, %d bytes", formatText(v.Config.GetFormat()), len(v.Config.GetValue()))
+		return fmt.Sprintf("  %s, %d bytes", FormatText(v.Config.GetFormat()), len(v.Config.GetValue()))
 	case *pb.Event_Summary:
 		return fmt.Sprintf("  %s: %s", e.GetMeta().GetRegion(), capacityText(v.Summary))
 	default:
 		return ""
 	}
+}
+
+// capacityText says how many instances serve, of all zones together.
+func capacityText(c *pb.CapacitySummary) string {
+	var instances, serving uint32
+	for _, z := range c.GetZones() {
+		instances, serving = instances+z.GetInstances(), serving+z.GetServing()
+	}
+	return fmt.Sprintf("%d of %d serving", serving, instances)
 }

@@ -23,19 +23,19 @@ func TestPrintEvents_Marks(t *testing.T) {
 		t.Helper()
 		var out bytes.Buffer
 		a := &App{Out: &out}
-		a.flags.output = output
+		a.Flags.Output = output
 		if err := a.printEvents(mark, func(*pb.Event) bool { return true }, progress); err != nil {
 			t.Fatal(err)
 		}
 		return out.String()
 	}
-	if got, want := text(outputTable, true), "8  progress  dc1@12 704ms  dc3@? -\n"; got != want {
+	if got, want := text(OutputTable, true), "8  progress  dc1@12 704ms  dc3@? -\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	if got := text(outputJSON, true); !strings.Contains(got, `"sources":[{"region":"dc1","revision":"12","age":"0.704s","incarnation":"1","channels":[{"class":"config"`) {
 		t.Errorf("in JSON: %s", got)
 	}
-	if got := text(outputTable, false); got != "" {
+	if got := text(OutputTable, false); got != "" {
 		t.Errorf("without --progress: %q", got)
 	}
 }
@@ -46,18 +46,18 @@ func TestRedraw_Ages(t *testing.T) {
 	for _, tt := range []struct {
 		output string
 		want   int
-	}{{outputJSON, 2}, {outputYAML, 2}, {outputTable, 4}} {
+	}{{outputJSON, 2}, {outputYAML, 2}, {OutputTable, 4}} {
 		var out bytes.Buffer
 		a := &App{Out: &out}
-		a.flags.output, a.flags.timeout = tt.output, time.Second
+		a.Flags.Output, a.Flags.Timeout = tt.output, time.Second
 		age, revision, drawn := time.Duration(0), uint64(7), 0
 		r := a.redrawAtChanges(func(context.Context, *Client) (*pb.ReadHeader, error) {
 			age += time.Second
-			if tt.output == outputTable {
+			if tt.output == OutputTable {
 				_, err := fmt.Fprintf(a.Out, "age: %v\n", age)
 				return nil, err
 			}
-			return nil, printList(a, []*pb.Route{{Name: "shop", Source: &pb.Source{Revision: revision, Age: durationpb.New(age)}}}, nil)
+			return nil, PrintList(a, []*pb.Route{{Name: "shop", Source: &pb.Source{Revision: revision, Age: durationpb.New(age)}}}, nil)
 		})
 		for _, revision = range []uint64{7, 7, 7, 8} {
 			before := out.Len()

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"bytes"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -12,52 +10,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 )
-
-func TestParseChecks(t *testing.T) {
-	tests := []struct {
-		specs []string
-		want  string // the checks as JSON, one a line, or the error
-	}{
-		{[]string{"http:/healthz"}, `{"id":"http","type":"CHECK_TYPE_HTTP","path":"/healthz","interval":"2s","rise":1}`},
-		{[]string{"http"}, `{"id":"http","type":"CHECK_TYPE_HTTP","path":"/","interval":"2s","rise":1}`},
-		{[]string{"http://127.0.0.1:9001/a?b=c"}, `{"id":"http","type":"CHECK_TYPE_HTTP","path":"/a?b=c","port":9001,"interval":"2s","rise":1}`},
-		{[]string{"http://10.0.0.1/"}, "a check must use the instance's own address, 127.0.0.1"},
-		{[]string{"http:healthz"}, `path "healthz" must start with /`},
-		{[]string{"http://127.0.0.1:70000/"}, "is not between 1 and 65535"},
-		{[]string{"tcp"}, `{"id":"tcp","type":"CHECK_TYPE_TCP","interval":"2s","rise":1}`},
-		{[]string{"tcp:9002", "tcp:9003"}, `{"id":"tcp","type":"CHECK_TYPE_TCP","port":9002,"interval":"2s","rise":1}
-{"id":"tcp-2","type":"CHECK_TYPE_TCP","port":9003,"interval":"2s","rise":1}`},
-		{[]string{"https:/healthz"}, `{"id":"https","type":"CHECK_TYPE_HTTPS","path":"/healthz","interval":"2s","rise":1}`},
-		{[]string{"https://127.0.0.1:9443/a"}, `{"id":"https","type":"CHECK_TYPE_HTTPS","path":"/a","port":9443,"interval":"2s","rise":1}`},
-		{[]string{"tls", "udp:53"}, `{"id":"tls","type":"CHECK_TYPE_TLS","interval":"2s","rise":1}
-{"id":"udp","type":"CHECK_TYPE_UDP","port":53,"interval":"2s","rise":1}`},
-		{[]string{"udp:x"}, "is not between 1 and 65535"},
-		{[]string{"tcp:0"}, "is not between 1 and 65535"},
-		{[]string{"tcp:70000"}, "is not between 1 and 65535"},
-		{[]string{"grpc"}, `{"id":"grpc","type":"CHECK_TYPE_GRPC","interval":"2s","rise":1}`},
-		{[]string{"grpc:my.Service"}, `{"id":"grpc","type":"CHECK_TYPE_GRPC","path":"my.Service","interval":"2s","rise":1}`},
-		{[]string{"ttl:15s"}, `{"id":"ttl","type":"CHECK_TYPE_TTL","ttl":"15s"}`},
-		{[]string{"ttl"}, "is not a duration such as 15s"},
-		{[]string{"icmp"}, "is not one of http, https, tcp, tls, udp, grpc, ttl"},
-		{[]string{""}, "is not one of http, https, tcp, tls, udp, grpc, ttl"},
-	}
-	for _, tt := range tests {
-		checks, err := parseChecks("127.0.0.1", tt.specs, checkOptions{interval: 2 * time.Second, rise: 1})
-		if err != nil {
-			if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("%q: error = %v, want %q", tt.specs, err, tt.want)
-			}
-			continue
-		}
-		var lines []string
-		for _, c := range checks {
-			lines = append(lines, compact(t, c))
-		}
-		if got := strings.Join(lines, "\n"); got != tt.want {
-			t.Errorf("%q:\n%s\nwant\n%s", tt.specs, got, tt.want)
-		}
-	}
-}
 
 func compact(t *testing.T, m proto.Message) string {
 	t.Helper()
@@ -102,7 +54,7 @@ func TestDocuments_Errors(t *testing.T) {
 		{"port: many", `f:1: port: "many" is not an integer from 0 to 4294967295`},
 		{"port: 4294967296", "f:1: "},
 		{"\nports: {admin: 81}\nportz: 1", `f:3: unknown field "portz"; did you mean "port"?`},
-		{"checks: [{kind: x}]", `f:1: unknown field "kind"; check has id, type, path`},
+		{"checks: [{kind: x}]", `f:1: unknown field "kind"; the fields of check are id, type, path`},
 		{"checks: [{type: x}]", `f:1: "x" is not one of http, tcp, grpc, ttl`},
 		{"checks: [{type: ttl, ttl: [1]}]", `f:1: ttl must be a single value`},
 		{"checks: ttl", `f:1: checks must be a list`},
@@ -154,21 +106,6 @@ func TestDocuments_NumbersAreDecimal(t *testing.T) {
 	}
 }
 
-func TestParsePort(t *testing.T) {
-	for spec, want := range map[string]uint32{"a=0443": 443, "a=0x50/http": 80, "a=80x": 0, "a=": 0, "80": 0, "a=70000": 0} {
-		if p, err := parsePort(spec); p.GetPort() != want || (err == nil) != (want != 0) {
-			t.Errorf("%q: %v, %v", spec, p, err)
-		}
-	}
-}
-
-func TestInvitation_AsToolsWriteIt(t *testing.T) {
-	a := App{In: strings.NewReader("\ufeff{\"region\": \"dc1\", \"region_id\": \"\\/x\"}")}
-	if inv, err := a.readInvitation("-"); err != nil || inv.GetRegionId() != "/x" {
-		t.Errorf("read as %v, %v", inv, err)
-	}
-}
-
 func FuzzDocuments(f *testing.F) {
 	f.Add([]byte("kind: instance\nservice: web\nchecks: [{type: http}]\n---\nkind: config\nvalue: x\n"))
 	f.Add([]byte("{\n\t\"kind\": \"route\"\n}"))
@@ -186,41 +123,6 @@ func FuzzDocuments(f *testing.F) {
 			_ = d.message(&pb.TxnRequest{})
 		}
 	})
-}
-
-func TestTable(t *testing.T) {
-	tb := table{header: []string{"NAME", "HEALTH", "X"}}
-	tb.add("é", "passing", "1")
-	tb.add("longer", "critical", "")
-	tb.note("note")
-	var plain, colored bytes.Buffer
-	if err := tb.write(&plain, false); err != nil {
-		t.Fatal(err)
-	}
-	if want := "NAME    HEALTH    X\né       passing   1\nlonger  critical\nnote\n"; plain.String() != want {
-		t.Errorf("got\n%s\nwant\n%s", plain.String(), want)
-	}
-	if err := tb.write(&colored, true); err != nil {
-		t.Fatal(err)
-	}
-	if want := "é       \x1b[32mpassing\x1b[0m   1\n"; !strings.Contains(colored.String(), want) {
-		t.Errorf("colour: %q", colored.String())
-	}
-}
-
-func TestColor_OnlyOnTerminals(t *testing.T) {
-	if isTerminal(&bytes.Buffer{}) {
-		t.Error("a buffer is taken for a terminal")
-	}
-}
-
-func TestExitCodes_ListEveryKind(t *testing.T) {
-	text := exitCodes()
-	for _, k := range fault.Kinds() {
-		if !strings.Contains(text, k.String()) {
-			t.Errorf("the help does not list %v", k)
-		}
-	}
 }
 
 // What breaks a rule of the API is said by apply as by the server.

@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+func channelPutCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "put NAME --class CLASS", Short: "Create a channel, or change its selectors and audience",
+		Long: `Create a channel in this region, or update the channel with this name and class: which records it selects and which
+regions can import it. A channel cannot be deleted; to retire one, give it a selector that matches nothing.
+
+For each class, a region starts with a channel ` + "`all`" + ` that exports everything to every peer.
+
+Classes: control, config, services, endpoints, summaries.
+Kinds in selectors: service, instance, check, check-status, route, config, summary.`,
+		Example: `  supercluster federation channel put all --class config --select config:shared/
+  supercluster federation channel put partner --class services --select service:api- --select service=web --audience dc3`,
+		Args: Args(1, 1),
+	}
+	channel := &pb.Channel{}
+	f := cmd.Flags()
+	f.StringVar(&channel.Class, "class", "", "control, config, services, endpoints or summaries")
+	f.StringVar(&channel.Projection, "form", "", "full or summary (default full, or summary for the class summaries)")
+	f.StringSliceVar(&channel.Audience, "audience", nil, "regions that can import the channel, by name or ID (default every peer)")
+	selects := selectFlag(cmd, "by default everything is selected")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if channel.Class == "" {
+			return fault.Field("--class", "is required").WithHint("use one of control, config, services, endpoints, summaries")
+		}
+		if channel.Selector, err = selectorOf(*selects); err != nil {
+			return err
+		}
+		channel.Name = args[0]
+		if channel.Projection == "" && channel.Class == "summaries" {
+			channel.Projection = "summary"
+		}
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			if err := findChannel(ctx, c, channel); err != nil {
+				return err
+			}
+			r, err := c.Federation.PutChannel(ctx, &pb.PutChannelRequest{Channel: channel})
+			if err != nil {
+				return err
+			}
+			warnOfSelector(ctx, a, c, channel.GetSelector())
+			a.Warn("channel", channel.GetName(), r.GetWarnings())
+			return a.Print(r, func(t *Table) {
+				x := r.GetChannel()
+				t.Note("channel %d, %s of class %s: selects %s, for %s", x.GetId(), x.GetName(), x.GetClass(),
+					selectorText(x.GetSelector()), cmp.Or(strings.Join(x.GetAudience(), ", "), "every peer"))
+			})
+		})
+	}
+	return cmd
+}
+
+// findChannel gives a channel the id of the one that has its name and class, if there is one.
+func findChannel(ctx context.Context, c *Client, channel *pb.Channel) error {
+	r, err := c.Federation.ListChannels(ctx, &pb.ListChannelsRequest{})
+	for _, s := range r.GetChannels() {
+		if s.GetOwn() && s.GetChannel().GetName() == channel.GetName() && s.GetChannel().GetClass() == channel.GetClass() {
+			channel.Id = s.GetChannel().GetId()
+		}
+	}
+	return err
+}
+
+func importCommand(a *App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "import REGION", Short: "Select which of a region's records are visible in this region",
+		Long: `Select which of a region's records are visible in this region. Everything that the region exports is stored regardless
+of the selection, so a change takes effect without contacting that region. Without --select, all records are visible.`,
+		Example: "  supercluster federation import dc2 --select service --select instance --select config:shared/\n  supercluster federation import dc2", Args: Args(1, 1),
+	}
+	selects := selectFlag(cmd, "by default everything is visible")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		terms, err := selectorOf(*selects)
+		if err != nil {
+			return err
+		}
+		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			r, err := c.Federation.PutImport(ctx, &pb.PutImportRequest{Region: args[0], Selector: terms})
+			if err != nil {
+				return err
+			}
+			a.Warn("region", args[0], r.GetWarnings())
+			return a.Print(r, func(t *Table) { t.Note("visible from region %s: %s", args[0], selectorText(terms)) })
+		})
+	}
+	return cmd
+}

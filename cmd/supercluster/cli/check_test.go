@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"supercluster/internal/fault"
+)
+
+func TestParseChecks(t *testing.T) {
+	tests := []struct {
+		specs []string
+		want  string // the checks as JSON, one a line, or the error
+	}{
+		{[]string{"http:/healthz"}, `{"id":"http","type":"CHECK_TYPE_HTTP","path":"/healthz","interval":"2s","rise":1}`},
+		{[]string{"http"}, `{"id":"http","type":"CHECK_TYPE_HTTP","path":"/","interval":"2s","rise":1}`},
+		{[]string{"http://127.0.0.1:9001/a?b=c"}, `{"id":"http","type":"CHECK_TYPE_HTTP","path":"/a?b=c","port":9001,"interval":"2s","rise":1}`},
+		{[]string{"http://10.0.0.1/"}, "a check must use the instance's own address, 127.0.0.1"},
+		{[]string{"http:healthz"}, `path "healthz" must start with /`},
+		{[]string{"http://127.0.0.1:70000/"}, "is not between 1 and 65535"},
+		{[]string{"tcp"}, `{"id":"tcp","type":"CHECK_TYPE_TCP","interval":"2s","rise":1}`},
+		{[]string{"tcp:9002", "tcp:9003"}, `{"id":"tcp","type":"CHECK_TYPE_TCP","port":9002,"interval":"2s","rise":1}
+{"id":"tcp-2","type":"CHECK_TYPE_TCP","port":9003,"interval":"2s","rise":1}`},
+		{[]string{"https:/healthz"}, `{"id":"https","type":"CHECK_TYPE_HTTPS","path":"/healthz","interval":"2s","rise":1}`},
+		{[]string{"https://127.0.0.1:9443/a"}, `{"id":"https","type":"CHECK_TYPE_HTTPS","path":"/a","port":9443,"interval":"2s","rise":1}`},
+		{[]string{"tls", "udp:53"}, `{"id":"tls","type":"CHECK_TYPE_TLS","interval":"2s","rise":1}
+{"id":"udp","type":"CHECK_TYPE_UDP","port":53,"interval":"2s","rise":1}`},
+		{[]string{"udp:x"}, "is not between 1 and 65535"},
+		{[]string{"tcp:0"}, "is not between 1 and 65535"},
+		{[]string{"tcp:70000"}, "is not between 1 and 65535"},
+		{[]string{"grpc"}, `{"id":"grpc","type":"CHECK_TYPE_GRPC","interval":"2s","rise":1}`},
+		{[]string{"grpc:my.Service"}, `{"id":"grpc","type":"CHECK_TYPE_GRPC","path":"my.Service","interval":"2s","rise":1}`},
+		{[]string{"ttl:15s"}, `{"id":"ttl","type":"CHECK_TYPE_TTL","ttl":"15s"}`},
+		{[]string{"ttl"}, "is not a duration such as 15s"},
+		{[]string{"icmp"}, "is not one of http, https, tcp, tls, udp, grpc, ttl"},
+		{[]string{""}, "is not one of http, https, tcp, tls, udp, grpc, ttl"},
+	}
+	for _, tt := range tests {
+		checks, err := parseChecks("127.0.0.1", tt.specs, checkOptions{interval: 2 * time.Second, rise: 1})
+		if err != nil {
+			if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), tt.want) {
+				t.Errorf("%q: error = %v, want %q", tt.specs, err, tt.want)
+			}
+			continue
+		}
+		var lines []string
+		for _, c := range checks {
+			lines = append(lines, strings.ReplaceAll(protojson.MarshalOptions{}.Format(c), " ", ""))
+		}
+		if got := strings.Join(lines, "\n"); got != tt.want {
+			t.Errorf("%q:\n%s\nwant\n%s", tt.specs, got, tt.want)
+		}
+	}
+}
+
+func TestParsePort(t *testing.T) {
+	for spec, want := range map[string]uint32{"a=0443": 443, "a=0x50/http": 80, "a=80x": 0, "a=": 0, "80": 0, "a=70000": 0} {
+		if p, err := parsePort(spec); p.GetPort() != want || (err == nil) != (want != 0) {
+			t.Errorf("%q: %v, %v", spec, p, err)
+		}
+	}
+}

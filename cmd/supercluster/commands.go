@@ -1,0 +1,31 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"supercluster/cmd/supercluster/cli"
+)
+
+// rootCommand assembles the command tree.
+func rootCommand(a *cli.App) *cobra.Command {
+	backup := cli.BackupCommand(a)
+	backup.AddCommand(restoreCommand())
+	return cli.New(a, cli.Commands{
+		Run: []*cobra.Command{devCommand(), serverCommand(), joinCommand(), cli.RegionCommand(a), cli.TLSCommand(a)},
+		Registry: []*cobra.Command{
+			cli.ServiceCommand(a), cli.LookupCommand(a), cli.ExplainCommand(a),
+			cli.RouteCommand(a), cli.ProxyCommand(a), cli.TrafficCommand(a),
+			cli.RolloutCommand(a), cli.ConsumerCommand(a),
+			cli.WAFCommand(a), cli.AuthCommand(a),
+		},
+		Resources: append(cli.KindCommands(a), cli.ApplyCommand(a)),
+		Config: []*cobra.Command{
+			cli.ConfigCommand(a), cli.SchemaCommand(a), cli.TxnCommand(a),
+			cli.TenantCommand(a), cli.NamespaceCommand(a), cli.PlacementCommand(a),
+		},
+		Operate: []*cobra.Command{
+			cli.StatusCommand(a), cli.MembersCommand(a), cli.UpgradeCommand(a), backup,
+			cli.DoctorCommand(a), cli.SupportBundleCommand(a), cli.FederationCommand(a),
+		},
+	})
+}
