@@ -16,7 +16,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 			cli.ServiceCommand(a), cli.LookupCommand(a), cli.ExplainCommand(a),
 			cli.RouteCommand(a), cli.ProxyCommand(a), cli.TrafficCommand(a),
 			cli.RolloutCommand(a), cli.ConsumerCommand(a),
-			cli.WAFCommand(a), cli.AuthCommand(a),
+			wafCommand(a), authCommand(a),
 		},
 		Resources: append(cli.KindCommands(a), cli.ApplyCommand(a)),
 		Config: []*cobra.Command{

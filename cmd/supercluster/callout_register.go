@@ -1,4 +1,4 @@
-package cli
+package main
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
 	"supercluster/registry"
@@ -24,7 +25,7 @@ const (
 )
 
 // instance returns the instance that the server registers.
-func (b *calloutServer) instance(c *Client, l net.Listener) (*pb.Instance, error) {
+func (b *calloutServer) instance(c *cli.Client, l net.Listener) (*pb.Instance, error) {
 	at := l.Addr().(*net.TCPAddr)
 	address := cmp.Or(b.advertise, at.IP.String())
 	check := &pb.Check{Id: "grpc", Type: pb.CheckType_CHECK_TYPE_GRPC}
@@ -45,7 +46,7 @@ func (b *calloutServer) instance(c *Client, l net.Listener) (*pb.Instance, error
 // selfRegistration keeps an instance in the registry of its own region, which needs no other region.
 type selfRegistration struct {
 	name string // begins log lines
-	c    *Client
+	c    *cli.Client
 	in   *pb.Instance
 	log  *slog.Logger
 	// region is where it was registered; empty: it was not, or its certificate may not list instances.
@@ -101,7 +102,7 @@ func (r *selfRegistration) missing(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
-	all, err := Pages(func(token string) ([]*pb.Instance, string, error) {
+	all, err := cli.Pages(func(token string) ([]*pb.Instance, string, error) {
 		list, err := r.c.Registry.ListInstances(ctx, &pb.ListInstancesRequest{
 			Tenant: r.in.GetTenant(), Namespace: r.in.GetNamespace(), Service: r.in.GetService(), Region: r.region, PageToken: token,
 		})

@@ -1,4 +1,4 @@
-package cli
+package main
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/waf"
@@ -28,8 +29,7 @@ type firewall struct {
 	atOnce    int
 }
 
-// WAFCommand returns the `waf` command.
-func WAFCommand(a *App) *cobra.Command {
+func wafCommand(a *cli.App) *cobra.Command {
 	f := firewall{calloutServer: calloutServer{name: "waf", title: "the firewall", maxRequest: 2 << 20}}
 	cmd := &cobra.Command{
 		Use: "waf", Short: "Run the web application firewall, which inspects requests for proxies",
@@ -46,7 +46,7 @@ SIGHUP reloads --rules and the certificates in --tls-cert, --tls-key and --tls-c
   supercluster waf --listen 10.0.0.7:8510 --tls-cert waf.pem --tls-key waf.key --tls-ca ca.pem
   supercluster waf --rules shop=/etc/waf/shop.conf
   supercluster waf events --refused`,
-		Args: UnknownCommand,
+		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runFirewall(a, cmd, &f) },
 	}
 	flags := cmd.Flags()
@@ -56,11 +56,11 @@ SIGHUP reloads --rules and the certificates in --tls-cert, --tls-key and --tls-c
 	f.ruleNames.Value, flags.Lookup("rules").Value = flags.Lookup("rules").Value, &f.ruleNames
 	flags.IntVar(&f.atOnce, "at-once", 0, "number of requests to inspect concurrently (default one per core)")
 	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register as a service instance or report events to the servers")
-	cmd.AddCommand(WAFEventsCommand(a))
+	cmd.AddCommand(cli.WAFEventsCommand(a))
 	return cmd
 }
 
-func runFirewall(a *App, cmd *cobra.Command, f *firewall) error {
+func runFirewall(a *cli.App, cmd *cobra.Command, f *firewall) error {
 	if err := f.check(cmd); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func runFirewall(a *App, cmd *cobra.Command, f *firewall) error {
 	if err != nil {
 		return err
 	}
-	return a.Connect(func(c *Client) error {
+	return a.Connect(func(c *cli.Client) error {
 		reporter := waf.NewReporter(func(ctx context.Context, events []*pb.FirewallEvent) error { return reportFindings(ctx, c, events) })
 		server, err := waf.New(waf.Config{
 			Files: files, AtOnce: f.atOnce, Log: t.Log(), Meter: t.Meter("waf"),
@@ -123,17 +123,17 @@ func (f *firewall) check(cmd *cobra.Command) error {
 			return fault.Field("--rules", "%q is specified twice", name).WithHint("use another name, a pattern such as *.conf, or Include")
 		}
 	}
-	if f.unregistered && FlagIsSet(cmd, "service") {
+	if f.unregistered && cli.FlagIsSet(cmd, "service") {
 		return fault.Field("--service", "has no effect with --unregistered").WithHint("omit one of the flags")
 	}
 	return registry.Label("--service", f.service)
 }
 
 // ruleSets reads the files of --rules.
-func ruleSets(a *App, paths map[string]string) (map[string]*rules.Set, error) {
+func ruleSets(a *cli.App, paths map[string]string) (map[string]*rules.Set, error) {
 	all := map[string]*rules.Set{}
 	for name, path := range paths {
-		if err := cmp.Or(registry.Label("--rules", name), CheckLocalPath("--rules", path)); err != nil {
+		if err := cmp.Or(registry.Label("--rules", name), cli.CheckLocalPath("--rules", path)); err != nil {
 			return nil, err
 		}
 		set, err := waf.ReadRuleSet(path)
@@ -147,7 +147,7 @@ func ruleSets(a *App, paths map[string]string) (map[string]*rules.Set, error) {
 	return all, nil
 }
 
-func reportFindings(ctx context.Context, c *Client, events []*pb.FirewallEvent) error {
+func reportFindings(ctx context.Context, c *cli.Client, events []*pb.FirewallEvent) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, err := c.Firewall.ReportFirewallEvents(ctx, &pb.ReportFirewallEventsRequest{Events: events})

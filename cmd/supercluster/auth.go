@@ -1,4 +1,4 @@
-package cli
+package main
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/health"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
@@ -25,8 +26,7 @@ type authenticator struct {
 	atOnce            int
 }
 
-// AuthCommand returns the `auth` command.
-func AuthCommand(a *App) *cobra.Command {
+func authCommand(a *cli.App) *cobra.Command {
 	f := authenticator{calloutServer: calloutServer{name: "auth", title: "the authenticator", service: registry.AuthService, namespace: registry.DefaultNamespace, maxRequest: 256 << 10}}
 	cmd := &cobra.Command{
 		Use: "auth", Short: "Run the authenticator, which verifies API keys, passwords, tokens and logins for proxies",
@@ -40,9 +40,9 @@ SIGHUP reloads --secrets and the certificates in --tls-cert, --tls-key and --tls
 		Example: `  supercluster auth
   supercluster auth --secrets /etc/supercluster/login.yaml
   supercluster auth --listen 10.0.0.7:8512 --tls-cert auth.pem --tls-key auth.key --tls-ca ca.pem`,
-		Args: Args(0, 0),
+		Args: cli.Args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if FlagIsSet(cmd, "namespace") && a.Flags.Namespace != registry.DefaultNamespace {
+			if cli.FlagIsSet(cmd, "namespace") && a.Flags.Namespace != registry.DefaultNamespace {
 				return fault.Field("--namespace", "has no effect: the authenticator serves all namespaces of its tenant").WithHint("omit the flag")
 			}
 			return runAuthenticator(cmd.Context(), a, &f)
@@ -57,7 +57,7 @@ SIGHUP reloads --secrets and the certificates in --tls-cert, --tls-key and --tls
 	return cmd
 }
 
-func runAuthenticator(ctx context.Context, a *App, f *authenticator) error {
+func runAuthenticator(ctx context.Context, a *cli.App, f *authenticator) error {
 	defer f.catchHangups()()
 	t, err := calloutTelemetry(a, &f.calloutServer)
 	if err != nil {
@@ -85,14 +85,14 @@ func runAuthenticator(ctx context.Context, a *App, f *authenticator) error {
 		}
 		return err
 	}
-	return a.Connect(func(c *Client) error {
+	return a.Connect(func(c *cli.Client) error {
 		follow := func(ctx context.Context, ready func()) { followConsumers(ctx, c, server, ready, t.Log()) }
 		return runCallout(ctx, a, &f.calloutServer, t, calloutService{server.Register, follow, reload})
 	})
 }
 
 // loginSecrets reads the file of --secrets; nil if there is none.
-func loginSecrets(a *App, file string) (*auth.Secrets, error) {
+func loginSecrets(a *cli.App, file string) (*auth.Secrets, error) {
 	if file == "" {
 		return nil, nil
 	}
@@ -105,7 +105,7 @@ func loginSecrets(a *App, file string) (*auth.Secrets, error) {
 
 // issuerTransport returns the transport for token issuers. Tenants specify their addresses, so it
 // rejects the same addresses as health checks do.
-func issuerTransport(a *App, caFile string) (*http.Transport, error) {
+func issuerTransport(a *cli.App, caFile string) (*http.Transport, error) {
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()
@@ -129,7 +129,7 @@ func issuerTransport(a *App, caFile string) (*http.Transport, error) {
 
 // followConsumers keeps the consumers of the authenticator up to date until ctx ends, failing over
 // between servers.
-func followConsumers(ctx context.Context, c *Client, server *auth.Server, ready func(), log *slog.Logger) {
+func followConsumers(ctx context.Context, c *cli.Client, server *auth.Server, ready func(), log *slog.Logger) {
 	req := &pb.FollowConsumersRequest{}
 	var warned time.Time
 	for pause := retry.FirstPause; ; pause = min(2*pause, retry.MaxPause) {

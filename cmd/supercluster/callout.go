@@ -1,4 +1,4 @@
-package cli
+package main
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/telemetry"
@@ -67,13 +68,13 @@ func (b *calloutServer) addFlags(flags *pflag.FlagSet, port int) {
 	flags.StringVar(&b.tls.CA, "tls-ca", "", "CA that verifies the client certificates of proxies")
 }
 
-func calloutTelemetry(a *App, b *calloutServer) (*telemetry.Telemetry, error) {
+func calloutTelemetry(a *cli.App, b *calloutServer) (*telemetry.Telemetry, error) {
 	return telemetry.New(telemetry.Config{Level: "info", Format: b.logFormat, Output: a.Err, Version: a.Version})
 }
 
 // runCallout serves until ctx ends. It deregisters the instance before it stops, so that no
 // request fails.
-func runCallout(ctx context.Context, a *App, b *calloutServer, t *telemetry.Telemetry, work calloutService) error {
+func runCallout(ctx context.Context, a *cli.App, b *calloutServer, t *telemetry.Telemetry, work calloutService) error {
 	id, err := b.identity()
 	if err != nil {
 		return err
@@ -88,7 +89,7 @@ func runCallout(ctx context.Context, a *App, b *calloutServer, t *telemetry.Tele
 		return err
 	}
 	defer stopMetrics()
-	return a.Connect(func(c *Client) error { // not that of work: a client belongs to one goroutine
+	return a.Connect(func(c *cli.Client) error { // not that of work: a client belongs to one goroutine
 		in, err := b.instance(c, l)
 		if err != nil {
 			return err
