@@ -4,14 +4,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/operate"
 )
 
 // rootCommand assembles the command tree.
 func rootCommand(a *cli.App) *cobra.Command {
-	backup := cli.BackupCommand(a)
+	backup := operate.BackupCommand(a)
 	backup.AddCommand(restoreCommand())
 	return cli.New(a, cli.Commands{
-		Run: []*cobra.Command{devCommand(), serverCommand(), joinCommand(), cli.RegionCommand(a), cli.TLSCommand(a)},
+		Run: []*cobra.Command{devCommand(), serverCommand(), joinCommand(), cli.RegionCommand(a), operate.TLSCommand(a)},
 		Registry: []*cobra.Command{
 			cli.ServiceCommand(a), cli.LookupCommand(a), cli.ExplainCommand(a),
 			cli.RouteCommand(a), cli.ProxyCommand(a), cli.TrafficCommand(a),
@@ -24,8 +25,8 @@ func rootCommand(a *cli.App) *cobra.Command {
 			cli.TenantCommand(a), cli.NamespaceCommand(a), cli.PlacementCommand(a),
 		},
 		Operate: []*cobra.Command{
-			cli.StatusCommand(a), cli.MembersCommand(a), cli.UpgradeCommand(a), backup,
-			cli.DoctorCommand(a), cli.SupportBundleCommand(a), cli.FederationCommand(a),
+			operate.StatusCommand(a), operate.MembersCommand(a), operate.UpgradeCommand(a), backup,
+			operate.DoctorCommand(a), operate.SupportBundleCommand(a), cli.FederationCommand(a),
 		},
 	})
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/region"
@@ -52,7 +52,7 @@ from its peers the records that it exported after the backup, and then starts a 
 		if form != "table" && form != "json" {
 			return fault.Field("--output", "%q is not one of table, json", form)
 		}
-		if err := cli.CheckConfigPath(*file); err != nil {
+		if err := operate.CheckConfigPath(*file); err != nil {
 			return err
 		}
 		c, err := loadConfig(cmd, *file)

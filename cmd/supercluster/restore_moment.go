@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/internal/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
@@ -22,13 +22,13 @@ const maxAhead = time.Minute
 
 // restoreChoice has the flags that choose the state to restore.
 type restoreChoice struct {
-	source    *cli.BackupSource
+	source    *operate.BackupSource
 	at, chain string
 	revision  uint64
 }
 
 func restoreChoiceFlags(cmd *cobra.Command) *restoreChoice {
-	c := &restoreChoice{source: cli.BackupSourceFlags(cmd, os.Getenv, true)}
+	c := &restoreChoice{source: operate.BackupSourceFlags(cmd, os.Getenv, true)}
 	cmd.Flags().StringVar(&c.at, "at", "", "restore the state at this time, such as 2026-05-01T10:00:00Z")
 	cmd.Flags().Uint64Var(&c.revision, "revision", 0, "restore the state at this revision")
 	cmd.Flags().StringVar(&c.chain, "chain", "", "use only this backup chain, as listed by backup ls")

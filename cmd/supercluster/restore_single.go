@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/internal/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
@@ -16,13 +16,13 @@ const chooseByName = "specify the file to restore, or select scheduled backups w
 
 // candidate is a backup that was made by hand.
 type candidate struct {
-	file cli.SingleBackup
+	file operate.SingleBackup
 	backup.Header
 }
 
 // newestSingle returns the backup made by hand that holds the newest state of a location, or nil if
 // the scheduled backups hold it. It fails rather than settle for an older state.
-func newestSingle(at *cli.BackupLocation, cfg *region.RestoreConfig) (*cli.SingleBackup, error) {
+func newestSingle(at *operate.BackupLocation, cfg *region.RestoreConfig) (*operate.SingleBackup, error) {
 	if files := at.Backups(); len(files) == 1 && len(at.Scheduled) == 0 {
 		return &files[0], nil
 	}
@@ -58,7 +58,7 @@ func ambiguous(newest candidate, other string) error {
 
 // candidates reads the headers of files and returns those of the configured region. A file that
 // cannot be read may be the newest: that is an error, or a warning alongside scheduled backups.
-func candidates(files []cli.SingleBackup, cfg *region.RestoreConfig, scheduled bool) (all []candidate, err error) {
+func candidates(files []operate.SingleBackup, cfg *region.RestoreConfig, scheduled bool) (all []candidate, err error) {
 	for _, f := range files {
 		h, err := readBackupHeader(f)
 		switch {
@@ -73,7 +73,7 @@ func candidates(files []cli.SingleBackup, cfg *region.RestoreConfig, scheduled b
 	return all, nil
 }
 
-func readBackupHeader(f cli.SingleBackup) (backup.Header, error) {
+func readBackupHeader(f operate.SingleBackup) (backup.Header, error) {
 	r, err := f.Open()
 	if err != nil {
 		return backup.Header{}, err
@@ -82,7 +82,7 @@ func readBackupHeader(f cli.SingleBackup) (backup.Header, error) {
 	return backup.ReadHeader(r)
 }
 
-func restoreSingle(ctx context.Context, f *cli.SingleBackup, cfg region.RestoreConfig) (region.Restored, error) {
+func restoreSingle(ctx context.Context, f *operate.SingleBackup, cfg region.RestoreConfig) (region.Restored, error) {
 	cfg.Open = f.Open
 	cfg.Progress("reading " + f.Path)
 	if f.Stream {

@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -16,13 +16,14 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 )
 
 // SupportBundleCommand returns the `support-bundle` command.
-func SupportBundleCommand(a *App) *cobra.Command {
+func SupportBundleCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "support-bundle", Short: "Collect diagnostics into one file, without secrets",
 		Long: `Write a gzipped tar archive of text files: the doctor findings, the version, status and metrics of every node, and the
@@ -34,7 +35,7 @@ The bundle contains no stored values, key files or environment variables. Recogn
 and logs. It does contain addresses and the names of nodes, tenants and services, so review it before you share it.`,
 		Example: `  supercluster support-bundle
   journalctl -u supercluster | supercluster support-bundle --config /etc/supercluster/server.yaml --log -`,
-		Args: Args(0, 0),
+		Args: cli.Args(0, 0),
 	}
 	e := examinationFlags(cmd)
 	out := cmd.Flags().String("out", "", "new file to write, or - for standard output (default supercluster-support-TIME.tar.gz)")
@@ -68,7 +69,7 @@ and logs. It does contain addresses and the names of nodes, tenants and services
 	return cmd
 }
 
-func bundleLog(a *App, b doctor.Bundle, path string) (err error) {
+func bundleLog(a *cli.App, b doctor.Bundle, path string) (err error) {
 	in := a.In
 	if path == "" {
 		return nil
@@ -87,7 +88,7 @@ func bundleLog(a *App, b doctor.Bundle, path string) (err error) {
 	return err
 }
 
-func bundleLocal(ctx context.Context, a *App, b doctor.Bundle, l doctor.Local) {
+func bundleLocal(ctx context.Context, a *cli.App, b doctor.Bundle, l doctor.Local) {
 	if l.Config == nil {
 		return
 	}
@@ -114,7 +115,7 @@ func bundleRegion(b doctor.Bundle, s *doctor.Survey) {
 	add := func(name string, m proto.Message, err error) {
 		var data []byte
 		if err == nil {
-			data, err = APIJSON(m)
+			data, err = cli.APIJSON(m)
 		}
 		if !fault.Is(err, fault.Unsupported) {
 			b.Add(name, data, err)
@@ -148,16 +149,16 @@ func saveBundle(b doctor.Bundle, path string) error {
 	return nil
 }
 
-func writeBundle(a *App, b doctor.Bundle, path string) (err error) {
+func writeBundle(a *cli.App, b doctor.Bundle, path string) (err error) {
 	if path == standardStream {
-		err, a = WriteError(b.Write(a.Out, time.Now())), a.ReportingOnStderr()
+		err, a = cli.WriteError(b.Write(a.Out, time.Now())), a.ReportingOnStderr()
 	} else {
 		err = saveBundle(b, path)
 	}
 	if err != nil {
 		return err
 	}
-	t := Table{}
+	t := cli.Table{}
 	for line := range strings.Lines(string(b[doctor.Missing])) {
 		t.Note("missing: %s", strings.TrimSpace(line))
 	}

@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/tlsfiles"
 )
@@ -23,19 +24,19 @@ const (
 )
 
 // TLSCommand returns the `tls` command.
-func TLSCommand(a *App) *cobra.Command {
-	return Group("tls", "Create a CA and issue certificates for nodes, operators and proxies, without contacting a server",
+func TLSCommand(a *cli.App) *cobra.Command {
+	return cli.Group("tls", "Create a CA and issue certificates for nodes, operators and proxies, without contacting a server",
 		"  supercluster tls ca --out ./tls\n  supercluster tls issue n1 --host 10.0.0.1 --out ./tls",
 		tlsCACommand(a), tlsIssueCommand(a))
 }
 
-func tlsCACommand(a *App) *cobra.Command {
+func tlsCACommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ca", Short: "Create a CA: the public ca.pem and the signing key ca.key",
 		Long: `Create a CA for the nodes and clients of a region and write it to a directory. Use ca.pem for tls.client-ca and --ca.
 ca.key is readable only by its owner. Anyone who has ca.key can issue a certificate for any identity, and no server
 needs it, so store it elsewhere. Regions can share a CA. Existing files are never overwritten.`,
-		Example: "  supercluster tls ca --out ./tls", Args: Args(0, 0),
+		Example: "  supercluster tls ca --out ./tls", Args: cli.Args(0, 0),
 	}
 	out := outFlag(cmd)
 	lifetime := cmd.Flags().Duration("lifetime", caLifetime, "validity period of the CA")
@@ -64,7 +65,7 @@ type issueFlags struct {
 	renew     bool
 }
 
-func tlsIssueCommand(a *App) *cobra.Command {
+func tlsIssueCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "issue NAME", Short: "Issue a certificate for a node, an operator, a reader or a proxy",
 		Long: `Issue a certificate and write it to NAME.pem. Its key is written to NAME.key, readable only by its owner.
@@ -78,7 +79,7 @@ the new files within a minute, or immediately on SIGHUP.`,
 		Example: `  supercluster tls issue n1 --host 10.0.0.1 --host n1.example.org --out ./tls   # a node
   supercluster tls issue ops.example.org --out ./tls                            # operators: [ops.example.org]
   supercluster tls issue n1 --out ./tls --renew`,
-		Args: Args(1, 1),
+		Args: cli.Args(1, 1),
 	}
 	var f issueFlags
 	f.out = outFlag(cmd)
@@ -90,7 +91,7 @@ the new files within a minute, or immediately on SIGHUP.`,
 	return cmd
 }
 
-func issueCertificate(a *App, name string, f *issueFlags) error {
+func issueCertificate(a *cli.App, name string, f *issueFlags) error {
 	if err := checkMaking(a, f.lifetime); err != nil {
 		return err
 	}
@@ -131,7 +132,7 @@ func outFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().String("out", ".", "directory for the files; created if missing")
 }
 
-func checkMaking(a *App, lifetime time.Duration) error {
+func checkMaking(a *cli.App, lifetime time.Duration) error {
 	if lifetime <= 0 {
 		return fault.Field("--lifetime", "must be positive, got %v: use a duration such as 8760h (one year)", lifetime)
 	}
@@ -162,12 +163,12 @@ type madeCertificate struct {
 	Files       madeFiles `json:"files"`
 }
 
-func printMade(a *App, pair tlsfiles.Pair, files madeFiles) error {
+func printMade(a *cli.App, pair tlsfiles.Pair, files madeFiles) error {
 	sum := sha256.Sum256(pair.Leaf.Raw)
 	made := madeCertificate{
 		Names: tlsfiles.Names(pair.Leaf), NotAfter: pair.Leaf.NotAfter.UTC(), Fingerprint: hex.EncodeToString(sum[:]), Files: files,
 	}
-	var t Table
+	var t cli.Table
 	if pair.Leaf.IsCA {
 		made.Names = []string{}
 		t.Add("CA", pair.Leaf.Subject.CommonName)

@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"supercluster/internal/fault"

@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -10,27 +10,28 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/region/roster"
 )
 
 // StatusCommand returns the `status` command.
-func StatusCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "status", Short: "Show the status of the server and its region", Example: "  supercluster status\n  supercluster status -o json", Args: Args(0, 0)}
-	watch := WatchFlag(cmd)
+func StatusCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "status", Short: "Show the status of the server and its region", Example: "  supercluster status\n  supercluster status -o json", Args: cli.Args(0, 0)}
+	watch := cli.WatchFlag(cmd)
 	hash := cmd.Flags().Bool("state-hash", false, "also compute the state and content hashes, which reads the entire state")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			s, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{StateHash: *hash})
 			if err != nil {
 				return nil, err
 			}
-			return nil, a.Print(s, func(t *Table) { statusTable(t, s) })
+			return nil, a.Print(s, func(t *cli.Table) { statusTable(t, s) })
 		})
 	}
 	return cmd
 }
 
-func statusTable(t *Table, s *pb.GetStatusResponse) {
+func statusTable(t *cli.Table, s *pb.GetStatusResponse) {
 	alarms := "none"
 	if len(s.GetAlarms()) > 0 {
 		alarms = strings.Join(s.GetAlarms(), ", ")
@@ -39,7 +40,7 @@ func statusTable(t *Table, s *pb.GetStatusResponse) {
 	t.Add("node", s.GetNode())
 	leader := cmp.Or(s.GetLeader(), "unknown")
 	if s.GetLeaderless() != nil {
-		leader = "none for " + AgeText(s.GetLeaderless()) + ": the region cannot accept writes"
+		leader = "none for " + cli.AgeText(s.GetLeaderless()) + ": the region cannot accept writes"
 	}
 	t.Add("leader", leader)
 	t.Add("dead nodes", cmp.Or(strings.Join(s.GetDeadNodes(), ", "), "none"))
@@ -49,7 +50,7 @@ func statusTable(t *Table, s *pb.GetStatusResponse) {
 		t.Add("state hash", s.GetStateHash())
 		t.Add("content hash", s.GetContentHash())
 	}
-	t.Add("age", AgeText(s.GetAge()))
+	t.Add("age", cli.AgeText(s.GetAge()))
 	t.Add("keys, bytes", fmt.Sprintf("%d, %d", s.GetKeys(), s.GetBytes()))
 	t.Add("alarms", alarms)
 	t.Add("backup", backupStatusText(s.GetBackup()))
@@ -63,7 +64,7 @@ func statusTable(t *Table, s *pb.GetStatusResponse) {
 		t.Note("warning: %s", warning)
 	}
 	t.Add("proxies", fmt.Sprint(s.GetProxies()))
-	t.Add("started", TimeText(s.GetStarted()))
+	t.Add("started", cli.TimeText(s.GetStarted()))
 	t.Add("version", fmt.Sprintf("%s, feature level %d", s.GetVersion(), s.GetFeatureLevel()))
 	if s.GetFeatureLevel() < s.GetVersionLevel() {
 		t.Add("next level", fmt.Sprintf("%d, %s", s.GetVersionLevel(), levelText(s)))
@@ -91,37 +92,37 @@ func certificateText(c *pb.Certificate) string {
 	case c.GetNotAfter() == nil:
 		return "-"
 	case c.GetNotAfter().AsTime().Before(time.Now()):
-		return "expired " + TimeText(c.GetNotAfter()) + ": renew it"
+		return "expired " + cli.TimeText(c.GetNotAfter()) + ": renew it"
 	case c.GetEndsSoon():
-		return "until " + TimeText(c.GetNotAfter()) + ": renew it"
+		return "until " + cli.TimeText(c.GetNotAfter()) + ": renew it"
 	default:
-		return "until " + TimeText(c.GetNotAfter())
+		return "until " + cli.TimeText(c.GetNotAfter())
 	}
 }
 
 func backupStatusText(b *pb.BackupStatus) string {
 	text := "none on this node since it started"
 	if b.GetLast() != nil {
-		text = fmt.Sprintf("%s, %s in %s", TimeText(b.GetLast()), sizeText(b.GetSize()), AgeText(b.GetTook()))
+		text = fmt.Sprintf("%s, %s in %s", cli.TimeText(b.GetLast()), sizeText(b.GetSize()), cli.AgeText(b.GetTook()))
 	}
 	if b.GetFailures() > 0 {
-		text += fmt.Sprintf("; %d failed, most recently at %s: %s", b.GetFailures(), TimeText(b.GetFailed()), b.GetFailure())
+		text += fmt.Sprintf("; %d failed, most recently at %s: %s", b.GetFailures(), cli.TimeText(b.GetFailed()), b.GetFailure())
 	}
 	return text
 }
 
 // MembersCommand returns the `members` command.
-func MembersCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "members", Short: "List, add, replace and remove the nodes of the region", Example: "  supercluster members", Args: UnknownCommand}
+func MembersCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "members", Short: "List, add, replace and remove the nodes of the region", Example: "  supercluster members", Args: cli.UnknownCommand}
 	cmd.AddCommand(memberAddCommand(a), memberReplaceCommand(a), memberPromoteCommand(a), memberRemoveCommand(a))
-	watch := WatchFlag(cmd)
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			r, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 			if err != nil {
 				return nil, err
 			}
-			return nil, PrintList(a, r.GetMembers(), func(t *Table) {
+			return nil, cli.PrintList(a, r.GetMembers(), func(t *cli.Table) {
 				t.Header = []string{"NODE", "STATE", "ROLE", "HEARD", "GRPC", "HTTP", "RAFT", "PROXIES", "LEVEL", "CERTIFICATE"}
 				for _, m := range r.GetMembers() {
 					t.Add(memberRow(m)...)
@@ -136,7 +137,7 @@ func MembersCommand(a *App) *cobra.Command {
 }
 
 func memberRow(m *pb.Member) []string {
-	state, role, heard := "dead", "-", AgeText(m.GetLastHeard())
+	state, role, heard := "dead", "-", cli.AgeText(m.GetLastHeard())
 	if m.GetAlive() {
 		state, role = "alive", "follower"
 	}
@@ -157,5 +158,5 @@ func memberRow(m *pb.Member) []string {
 	if n.GetFeatureLevel() > 0 {
 		level = fmt.Sprint(n.GetFeatureLevel())
 	}
-	return []string{n.GetName(), state, role, heard, OrDash(n.GetGrpcAddress()), OrDash(n.GetHttpAddress()), OrDash(n.GetRaftAddress()), fmt.Sprint(m.GetProxies()), level, certificateText(m.GetCertificate())}
+	return []string{n.GetName(), state, role, heard, cli.OrDash(n.GetGrpcAddress()), cli.OrDash(n.GetHttpAddress()), cli.OrDash(n.GetRaftAddress()), fmt.Sprint(m.GetProxies()), level, certificateText(m.GetCertificate())}
 }

@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/internal/fileowner"
@@ -23,7 +24,7 @@ import (
 // backupProducer makes a backup and calls read with its bytes.
 type backupProducer func(ctx context.Context, read func(io.Reader) error) error
 
-func backupCreateCommand(a *App) *cobra.Command {
+func backupCreateCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create --out DIR|s3://BUCKET/PREFIX|-", Short: "Back up the complete state of the region at one revision",
 		Long: `Back up the complete state of the region at one revision, which includes every write acknowledged before the backup.
@@ -39,7 +40,7 @@ copies elsewhere.`,
 		Example: `  supercluster backup create --out /backups
   supercluster backup create --out s3://backups/dc1 --credentials s3.ini -o json
   supercluster backup create --out /backups --level local --data-dir /var/lib/supercluster`,
-		Args: Args(0, 0),
+		Args: cli.Args(0, 0),
 	}
 	out := cmd.Flags().String("out", "", "directory (created if missing) or bucket for the backup, or - for standard output")
 	dataDir := cmd.Flags().String("data-dir", "", "read this data directory of a stopped node; requires --level local")
@@ -60,7 +61,7 @@ copies elsewhere.`,
 			}
 			return save(from)
 		}
-		return a.Connect(func(c *Client) error {
+		return a.Connect(func(c *cli.Client) error {
 			var silence time.Duration
 			if cmd.Flags().Changed("timeout") {
 				silence = a.Flags.Timeout
@@ -79,7 +80,7 @@ copies elsewhere.`,
 }
 
 // backupIsLocal reads the flags that choose the level of a read.
-func backupIsLocal(a *App) (bool, error) {
+func backupIsLocal(a *cli.App) (bool, error) {
 	read, err := a.ReadOptions()
 	level := read.GetConsistency()
 	switch {
@@ -93,7 +94,7 @@ func backupIsLocal(a *App) (bool, error) {
 }
 
 // serverBackup asks a server. Unless silence is 0, it gives up when nothing arrives for so long.
-func serverBackup(c *Client, local bool, silence time.Duration) backupProducer {
+func serverBackup(c *cli.Client, local bool, silence time.Duration) backupProducer {
 	return func(ctx context.Context, read func(io.Reader) error) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
@@ -112,7 +113,7 @@ func serverBackup(c *Client, local bool, silence time.Duration) backupProducer {
 }
 
 // stoppedNodeBackup reads a data directory.
-func stoppedNodeBackup(a *App, dir string, local bool) (backupProducer, error) {
+func stoppedNodeBackup(a *cli.App, dir string, local bool) (backupProducer, error) {
 	switch {
 	case !local:
 		return nil, fault.Field("--data-dir", "requires --level local, because a single node may be missing the latest writes")
@@ -136,7 +137,7 @@ func stoppedNodeBackup(a *App, dir string, local bool) (backupProducer, error) {
 
 // warnOfSecrets reports the secrets that the server cannot decrypt: its secrets.key is then not the
 // one to keep with the backup.
-func warnOfSecrets(ctx context.Context, a *App, c *Client) {
+func warnOfSecrets(ctx context.Context, a *cli.App, c *cli.Client) {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	s, _ := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{}) // the backup is made in any case

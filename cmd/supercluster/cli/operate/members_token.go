@@ -1,16 +1,17 @@
-package cli
+package operate
 
 import (
 	"crypto/rand"
 	"os"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/region/roster"
 )
 
 // newTokenFile makes a file beside path that keepAs moves there. An earlier token may be overwritten, so that the command can be run
 // again; nothing else may.
-func newTokenFile(path string) (*SecretFile, error) {
+func newTokenFile(path string) (*cli.SecretFile, error) {
 	if err := notURL("--out", path); err != nil {
 		return nil, err
 	}
@@ -23,5 +24,5 @@ func newTokenFile(path string) (*SecretFile, error) {
 			return nil, fault.Field("--out", "%s already exists and is not a join token", path).WithHint("specify a new file")
 		}
 	}
-	return NewSecretFile(path + "." + rand.Text()[:8])
+	return cli.NewSecretFile(path + "." + rand.Text()[:8])
 }

@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
 	"supercluster/region/roster"
@@ -28,9 +29,9 @@ func (f *inviteFlags) add(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&f.wait, "wait", 0, "maximum time to wait for the node to join, showing its progress")
 }
 
-func memberAddCommand(a *App) *cobra.Command {
+func memberAddCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add NODE", Short: "Create a join token for a new node", Args: Args(1, 1),
+		Use: "add NODE", Short: "Create a join token for a new node", Args: cli.Args(1, 1),
 		Long: `Create a join token for a new node. Pass it to ` + "`supercluster join`" + ` on the new machine within ten minutes.
 The node joins as a non-voter, catches up and is promoted automatically. A token can be used once, and a new token for
 the same name revokes it. See docs/operations/members.md for the full procedure.`,
@@ -48,9 +49,9 @@ the same name revokes it. See docs/operations/members.md for the full procedure.
 	return cmd
 }
 
-func memberReplaceCommand(a *App) *cobra.Command {
+func memberReplaceCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "replace NODE", Short: "Create a join token for a machine that replaces a dead node", Args: Args(1, 1),
+		Use: "replace NODE", Short: "Create a join token for a machine that replaces a dead node", Args: cli.Args(1, 1),
 		Long: `Create a join token with which a new machine, or the same machine with an empty data directory, replaces a dead node.
 After you run ` + "`supercluster join`" + ` on that machine, the rest is automatic: the new node catches up as a non-voter, the
 dead node is removed, and the new node is promoted. Both commands are safe to repeat after an interruption.
@@ -70,8 +71,8 @@ See docs/operations/members.md for the full procedure.`,
 }
 
 // inviteMember prints the token alone on standard output, so that scripts can take it.
-func inviteMember(a *App, cmd *cobra.Command, req *pb.AddMemberRequest, flags inviteFlags) (err error) {
-	var file *SecretFile
+func inviteMember(a *cli.App, cmd *cobra.Command, req *pb.AddMemberRequest, flags inviteFlags) (err error) {
+	var file *cli.SecretFile
 	if flags.out != "" && flags.out != standardStream {
 		if file, err = newTokenFile(flags.out); err != nil {
 			return err
@@ -79,7 +80,7 @@ func inviteMember(a *App, cmd *cobra.Command, req *pb.AddMemberRequest, flags in
 		defer file.Close()
 	}
 	var resp *pb.AddMemberResponse
-	err = a.Call(cmd, func(ctx context.Context, c *Client) (err error) {
+	err = a.Call(cmd, func(ctx context.Context, c *cli.Client) (err error) {
 		resp, err = pb.NewMemberServiceClient(c.Conn).AddMember(ctx, req)
 		return err
 	})
@@ -93,7 +94,7 @@ func inviteMember(a *App, cmd *cobra.Command, req *pb.AddMemberRequest, flags in
 		}
 		resp.Token, how = "", "--token-file "+flags.out
 	}
-	err = a.Print(resp, func(t *Table) {
+	err = a.Print(resp, func(t *cli.Table) {
 		if resp.GetToken() != "" {
 			t.Note("%s", resp.GetToken())
 		}
@@ -101,7 +102,7 @@ func inviteMember(a *App, cmd *cobra.Command, req *pb.AddMemberRequest, flags in
 	if resp.GetExpires() == nil {
 		a.Remark("the new node %s has already joined and is alive, so no token is needed; see `supercluster members` for its status", req.GetName())
 	} else {
-		a.Remark("the token can be used once, until %s; on the new machine run: supercluster join %s --config %s.yaml", TimeText(resp.GetExpires()), how, req.GetName())
+		a.Remark("the token can be used once, until %s; on the new machine run: supercluster join %s --config %s.yaml", cli.TimeText(resp.GetExpires()), how, req.GetName())
 	}
 	if req.GetReplaces() != "" && resp.GetExpires() != nil {
 		a.Remark("a proxy whose bootstrap lists only %s needs a new bootstrap, unless the new node has the same gRPC address", req.GetReplaces())
@@ -114,16 +115,16 @@ func inviteMember(a *App, cmd *cobra.Command, req *pb.AddMemberRequest, flags in
 	})
 }
 
-func memberPromoteCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "promote NODE", Short: "Promote a standby to a voter", Example: "  supercluster members promote n4", Args: Args(1, 1)}
+func memberPromoteCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "promote NODE", Short: "Promote a standby to a voter", Example: "  supercluster members promote n4", Args: cli.Args(1, 1)}
 	wait := cmd.Flags().Duration("wait", time.Minute, "maximum time to wait for the promotion, which continues if the command exits")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		err := a.Call(cmd, func(ctx context.Context, c *Client) error {
+		err := a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			resp, err := pb.NewMemberServiceClient(c.Conn).PromoteMember(ctx, &pb.PromoteMemberRequest{Name: args[0]})
 			if err != nil {
 				return err
 			}
-			return a.Print(resp, func(*Table) {})
+			return a.Print(resp, func(*cli.Table) {})
 		})
 		if err != nil || *wait <= 0 {
 			return err
@@ -133,9 +134,9 @@ func memberPromoteCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func memberRemoveCommand(a *App) *cobra.Command {
+func memberRemoveCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove NODE", Short: "Permanently remove a node from the region", Example: "  supercluster members remove n3", Args: Args(1, 1),
+		Use: "remove NODE", Short: "Permanently remove a node from the region", Example: "  supercluster members remove n3", Args: cli.Args(1, 1),
 		Long: `Permanently remove a live or dead node from the region. A leader transfers leadership first. The node shuts itself
 down, and its data directory cannot be reused. Do not stop a live node before removing it: the region may need its vote
 for the change. A removal that would lose the quorum is rejected. For a node that has not joined yet, the command
@@ -149,10 +150,10 @@ bootstrap.`,
 	return cmd
 }
 
-func removeMember(a *App, cmd *cobra.Command, name string, wait time.Duration) error {
+func removeMember(a *cli.App, cmd *cobra.Command, name string, wait time.Duration) error {
 	var others []string // the server that is asked may be the one that ends
 	var proxies []*pb.Proxy
-	err := a.Call(cmd, func(ctx context.Context, c *Client) error {
+	err := a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		list, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 		if err != nil {
 			return err
@@ -175,7 +176,7 @@ func removeMember(a *App, cmd *cobra.Command, name string, wait time.Duration) e
 		if member != nil && !member.GetAlive() && member.GetNode().GetGrpcAddress() != "" {
 			a.Remark("%s is dead, so its proxies cannot be listed: a proxy whose bootstrap lists only %s needs a new bootstrap", name, name)
 		}
-		return a.Print(resp, func(*Table) {})
+		return a.Print(resp, func(*cli.Table) {})
 	})
 	if err != nil {
 		return err
@@ -192,14 +193,14 @@ func removeMember(a *App, cmd *cobra.Command, name string, wait time.Duration) e
 }
 
 // awaitMember shows the progress of a member until done, which gets nil when there is none of the name.
-func awaitMember(a *App, cmd *cobra.Command, name string, limit time.Duration, further []string, done func(*pb.Member) bool) error {
+func awaitMember(a *cli.App, cmd *cobra.Command, name string, limit time.Duration, further []string, done func(*pb.Member) bool) error {
 	s, err := a.Settings()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 	defer cancel()
-	return a.AtServers(append(s.Servers, further...)...).Connect(func(c *Client) error {
+	return a.AtServers(append(s.Servers, further...)...).Connect(func(c *cli.Client) error {
 		for said := "has not joined"; ; {
 			list, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 			m := memberNamed(list.GetMembers(), name)
@@ -208,7 +209,7 @@ func awaitMember(a *App, cmd *cobra.Command, name string, limit time.Duration, f
 				sayMember(a, name, m, list.GetMembers())
 				return nil
 			case err != nil && ctx.Err() == nil:
-				said = "has an unknown status: " + ErrorText(err)
+				said = "has an unknown status: " + cli.ErrorText(err)
 			case m.GetProgress() != "" && m.GetProgress() != said:
 				said = m.GetProgress()
 				a.Remark("%s %s", name, said)
@@ -221,7 +222,7 @@ func awaitMember(a *App, cmd *cobra.Command, name string, limit time.Duration, f
 	})
 }
 
-func sayMember(a *App, name string, m *pb.Member, all []*pb.Member) {
+func sayMember(a *cli.App, name string, m *pb.Member, all []*pb.Member) {
 	is := "no longer a member"
 	if m != nil {
 		is = "a " + string(roleOf(m))

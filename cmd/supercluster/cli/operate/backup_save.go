@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -11,12 +11,13 @@ import (
 	"path/filepath"
 	"strings"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 )
 
 // saveBackup stores a backup where --out says, and prints what it is of.
-func saveBackup(ctx context.Context, a *App, from backupProducer, out string, access archive.Access) (err error) {
+func saveBackup(ctx context.Context, a *cli.App, from backupProducer, out string, access archive.Access) (err error) {
 	var made backupText
 	report := a
 	switch {
@@ -24,7 +25,7 @@ func saveBackup(ctx context.Context, a *App, from backupProducer, out string, ac
 		if err := a.CheckBinaryOutput(); err != nil {
 			return err
 		}
-		made, err = copyBackup(ctx, a, from, a.Out, WriteError)
+		made, err = copyBackup(ctx, a, from, a.Out, cli.WriteError)
 		made.File, report = out, a.ReportingOnStderr()
 	case archive.IsBucket(out):
 		made, err = backupToBucket(ctx, a, from, out, access)
@@ -37,13 +38,13 @@ func saveBackup(ctx context.Context, a *App, from backupProducer, out string, ac
 	if made.Backup.Local {
 		a.Remark("warning: this backup contains the state of node %s only and may be missing the latest writes", made.Backup.Node)
 	}
-	var t Table
+	var t cli.Table
 	backupTable(&t, made)
 	return report.PrintPlain(made, &t)
 }
 
 // copyBackup writes a backup to w and checks it on the way. explain converts the errors of w.
-func copyBackup(ctx context.Context, a *App, from backupProducer, w io.Writer, explain func(error) error) (made backupText, err error) {
+func copyBackup(ctx context.Context, a *cli.App, from backupProducer, w io.Writer, explain func(error) error) (made backupText, err error) {
 	out := &countingWriter{w: w}
 	err = from(ctx, func(r io.Reader) error {
 		in, err := backup.NewReader(io.TeeReader(r, out))
@@ -67,7 +68,7 @@ func backupName(h *backup.Header) string {
 }
 
 // backupToFolder writes a backup under a name that says that it is not finished, and gives it its name at the end.
-func backupToFolder(ctx context.Context, a *App, from backupProducer, dir string) (made backupText, err error) {
+func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, dir string) (made backupText, err error) {
 	// The folder comes first: the server begins at once when it is asked, and pins its state.
 	_, missing := os.Stat(dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -114,7 +115,7 @@ func renameDurably(file *os.File, path string) error {
 
 // backupToBucket goes through a temporary file, because the server drops a client that pauses for
 // as long as the upload of one part may take.
-func backupToBucket(ctx context.Context, a *App, from backupProducer, target string, access archive.Access) (made backupText, err error) {
+func backupToBucket(ctx context.Context, a *cli.App, from backupProducer, target string, access archive.Access) (made backupText, err error) {
 	bucket, err := archive.Open(target, access)
 	if err != nil {
 		return made, err

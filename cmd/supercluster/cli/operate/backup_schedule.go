@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -12,22 +12,23 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
-func backupStatusCommand(a *App) *cobra.Command {
+func backupStatusCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the status of each backup schedule, and fail if any has a problem",
-		Example: "  supercluster backup status\n  supercluster backup status --wait 5m", Args: Args(0, 0),
+		Example: "  supercluster backup status\n  supercluster backup status --wait 5m", Args: cli.Args(0, 0),
 	}
 	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait until every active schedule has backed up the current revision")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Connect(func(c *Client) error {
+		return a.Connect(func(c *cli.Client) error {
 			r, late, err := awaitSchedules(cmd.Context(), a, c, *wait)
 			if err != nil {
 				return err
 			}
-			if err := a.Print(r, func(t *Table) { scheduleTable(t, r) }); err != nil {
+			if err := a.Print(r, func(t *cli.Table) { scheduleTable(t, r) }); err != nil {
 				return err
 			}
 			return scheduleFault(r, late, *wait)
@@ -37,7 +38,7 @@ func backupStatusCommand(a *App) *cobra.Command {
 }
 
 // awaitSchedules returns the status once all schedules have the present revision, or after wait with late set.
-func awaitSchedules(ctx context.Context, a *App, c *Client, wait time.Duration) (r *pb.ListScheduleStatusResponse, late bool, err error) {
+func awaitSchedules(ctx context.Context, a *cli.App, c *cli.Client, wait time.Duration) (r *pb.ListScheduleStatusResponse, late bool, err error) {
 	end := time.Now().Add(wait)
 	ctx, cancel := context.WithTimeout(ctx, wait+a.Flags.Timeout)
 	defer cancel()
@@ -80,21 +81,21 @@ func scheduleFault(r *pb.ListScheduleStatusResponse, late bool, wait time.Durati
 	return nil
 }
 
-func scheduleTable(t *Table, r *pb.ListScheduleStatusResponse) {
+func scheduleTable(t *cli.Table, r *pb.ListScheduleStatusResponse) {
 	t.Header = []string{"SCHEDULE", "STATE", "LAST FULL", "SIZE", "COVERED UNTIL", "REVISION", "NODE", "TO"}
 	for _, s := range r.GetSchedules() {
-		t.Add(s.GetName(), s.GetState(), TimeText(s.GetLastFull()), sizeText(s.GetSize()), TimeText(s.GetCoveredUntil()), fmt.Sprint(s.GetRevision()), r.GetNode(), s.GetTo())
+		t.Add(s.GetName(), s.GetState(), cli.TimeText(s.GetLastFull()), sizeText(s.GetSize()), cli.TimeText(s.GetCoveredUntil()), fmt.Sprint(s.GetRevision()), r.GetNode(), s.GetTo())
 		for _, warning := range s.GetWarnings() {
 			t.Note("warning: schedule %s: %s", s.GetName(), warning)
 		}
 	}
 }
 
-func backupKeygenCommand(a *App) *cobra.Command {
+func backupKeygenCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "keygen FILE", Short: "Generate an age private key and print its recipient for a backup schedule",
 		Long:    "Write an age private key to a new file and print its recipient for use in a backup schedule. Do not store the file on\nthe servers: only a restore needs it. Encrypted backups cannot be restored without it.",
-		Example: "  supercluster backup keygen backup.key", Args: Args(1, 1),
+		Example: "  supercluster backup keygen backup.key", Args: cli.Args(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if args[0] == standardStream {
 				return fault.Field("FILE", "must be a path, not -: the recipient is printed to standard output").WithHint("use ./- for a file with that name")
@@ -116,7 +117,7 @@ func backupKeygenCommand(a *App) *cobra.Command {
 			if err != nil {
 				return fault.Wrap(fault.Invalid, err, "cannot write the key").WithHint("specify a file that does not exist yet")
 			}
-			var t Table
+			var t cli.Table
 			t.Add(key.Recipient().String())
 			return a.PrintPlain(map[string]string{"recipient": key.Recipient().String()}, &t)
 		},

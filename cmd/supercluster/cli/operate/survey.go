@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -13,40 +13,41 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
 	"supercluster/internal/tlsfiles"
 )
 
 // surveyRegion asks a server about its region, and then every living member about itself. Those calls run concurrently, each with a
 // connection and a time limit of its own, so that one that hangs does not cost the other answers.
-func surveyRegion(a *App, cmd *cobra.Command) *doctor.Survey {
+func surveyRegion(a *cli.App, cmd *cobra.Command) *doctor.Survey {
 	s := &doctor.Survey{Now: time.Now()}
-	ask := func(server string, fn func(context.Context, *Client) error) error {
+	ask := func(server string, fn func(context.Context, *cli.Client) error) error {
 		one := *a
 		one.Err, one.Flags.Server = io.Discard, cmp.Or(server, a.Flags.Server)
 		ctx, cancel := context.WithTimeout(cmd.Context(), a.Flags.Timeout)
 		defer cancel()
-		return one.Connect(func(c *Client) error { return fn(ctx, c) })
+		return one.Connect(func(c *cli.Client) error { return fn(ctx, c) })
 	}
 	var members *pb.ListMembersResponse
-	if err := ask("", func(ctx context.Context, c *Client) (err error) {
+	if err := ask("", func(ctx context.Context, c *cli.Client) (err error) {
 		if s.Status, err = c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{}); err == nil {
 			members, err = c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 		}
 		return err
 	}); err != nil {
-		s.Err = errors.New(ErrorText(err))
+		s.Err = errors.New(cli.ErrorText(err))
 		return s
 	}
 	var calls sync.WaitGroup
 	calls.Go(func() {
-		s.FederationErr = ask("", func(ctx context.Context, c *Client) (err error) {
+		s.FederationErr = ask("", func(ctx context.Context, c *cli.Client) (err error) {
 			s.Federation, err = c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			return err
 		})
 	})
 	calls.Go(func() {
-		s.SchedulesErr = ask("", func(ctx context.Context, c *Client) (err error) {
+		s.SchedulesErr = ask("", func(ctx context.Context, c *cli.Client) (err error) {
 			s.Schedules, err = pb.NewBackupServiceClient(c.Conn).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
 			return err
 		})
@@ -60,7 +61,9 @@ func surveyRegion(a *App, cmd *cobra.Command) *doctor.Survey {
 		}
 		if m.GetAlive() {
 			calls.Go(func() {
-				n.Err = ask(m.GetNode().GetGrpcAddress(), func(ctx context.Context, c *Client) error { return surveyNode(ctx, a, c, s.Status.GetRegionId(), n) })
+				n.Err = ask(m.GetNode().GetGrpcAddress(), func(ctx context.Context, c *cli.Client) error {
+					return surveyNode(ctx, a, c, s.Status.GetRegionId(), n)
+				})
 			})
 		}
 	}
@@ -68,10 +71,10 @@ func surveyRegion(a *App, cmd *cobra.Command) *doctor.Survey {
 	return s
 }
 
-func surveyNode(ctx context.Context, a *App, c *Client, regionID string, n *doctor.Node) error {
+func surveyNode(ctx context.Context, a *cli.App, c *cli.Client, regionID string, n *doctor.Node) error {
 	status, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{})
 	if err != nil {
-		return errors.New(ErrorText(err))
+		return errors.New(cli.ErrorText(err))
 	}
 	if status.GetNode() != n.Name() || status.GetRegionId() != regionID {
 		return fmt.Errorf("its address belongs to node %s of region %s", status.GetNode(), status.GetRegion())

@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"encoding/hex"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/region/backup"
 	"supercluster/region/state"
@@ -19,8 +20,8 @@ import (
 const unfinished = ".partial"
 
 // BackupCommand returns the `backup` command. Package main adds `restore`, which needs no server.
-func BackupCommand(a *App) *cobra.Command {
-	return Group("backup", "Create, verify and restore backups, and monitor backup schedules",
+func BackupCommand(a *cli.App) *cobra.Command {
+	return cli.Group("backup", "Create, verify and restore backups, and monitor backup schedules",
 		"  supercluster backup create --out /backups\n  supercluster backup verify /backups",
 		backupCreateCommand(a), backupListCommand(a), backupVerifyCommand(a), backupStatusCommand(a), backupKeygenCommand(a))
 }
@@ -47,7 +48,7 @@ func (b *backupText) finish(t *backup.Trailer) {
 }
 
 // checkRows reads a backup to its end, compares the hash of its state, and gives that of its content.
-func checkRows(a *App, in *backup.Reader) (content [32]byte, err error) {
+func checkRows(a *cli.App, in *backup.Reader) (content [32]byte, err error) {
 	rows, bytes, h, c := uint64(0), uint64(0), state.NewHasher(), state.NewContentHasher()
 	p := newProgress(a)
 	if err := state.ReadSnapshot(in, func(key, value []byte) error {
@@ -70,11 +71,11 @@ func checkRows(a *App, in *backup.Reader) (content [32]byte, err error) {
 
 // progress tells on the error output how far long work is, once a second.
 type progress struct {
-	app  *App
+	app  *cli.App
 	last time.Time
 }
 
-func newProgress(a *App) *progress { return &progress{app: a, last: time.Now()} }
+func newProgress(a *cli.App) *progress { return &progress{app: a, last: time.Now()} }
 
 func (p *progress) tell(rows, bytes uint64) {
 	if rows%1024 != 0 || time.Since(p.last) < time.Second {
@@ -92,7 +93,7 @@ func sizeText(n uint64) string {
 	return fmt.Sprintf("%.1f MiB", float64(n)/mega)
 }
 
-func backupTable(t *Table, b backupText) {
+func backupTable(t *cli.Table, b backupText) {
 	t.Add("file", b.File)
 	if h := b.Backup; h != nil {
 		t.Add("region", fmt.Sprintf("%s (%s), incarnation %d", h.Region, h.RegionID, h.Incarnation))
@@ -103,7 +104,7 @@ func backupTable(t *Table, b backupText) {
 		}
 	}
 	t.Add("rows, bytes", fmt.Sprintf("%d, %s in a file of %s", b.Rows, sizeText(b.Bytes), sizeText(uint64(b.Size))))
-	t.Add("state hash", OrDash(b.Hash))
-	t.Add("content hash", OrDash(b.ContentHash))
+	t.Add("state hash", cli.OrDash(b.Hash))
+	t.Add("content hash", cli.OrDash(b.ContentHash))
 	t.Add("state", strings.TrimSuffix(b.State+": "+b.Error, ": "))
 }

@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
 	"supercluster/internal/fault"
 )
@@ -27,7 +28,7 @@ func examinationFlags(cmd *cobra.Command) *examination {
 	return e
 }
 
-func examine(a *App, cmd *cobra.Command, e *examination) error {
+func examine(a *cli.App, cmd *cobra.Command, e *examination) error {
 	if err := a.CheckOutput(); err != nil {
 		return err
 	}
@@ -53,7 +54,7 @@ func examine(a *App, cmd *cobra.Command, e *examination) error {
 	if err != nil {
 		return err
 	}
-	if c := e.local.Config; c != nil && a.Flags.Server == "" && len(s.Servers) == 1 && s.Servers[0] == DefaultServer {
+	if c := e.local.Config; c != nil && a.Flags.Server == "" && len(s.Servers) == 1 && s.Servers[0] == cli.DefaultServer {
 		a.Flags.Server = cmp.Or(c.Advertise.GRPC, c.Listen.GRPC)
 	}
 	e.survey = surveyRegion(a, cmd)
@@ -63,7 +64,7 @@ func examine(a *App, cmd *cobra.Command, e *examination) error {
 }
 
 // DoctorCommand returns the `doctor` command.
-func DoctorCommand(a *App) *cobra.Command {
+func DoctorCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Diagnose a region and a node's machine, and suggest fixes",
 		Long: `Check the members, ports, clocks, disk space, file limits, certificates, secrets, peers, backups and versions of a
@@ -77,7 +78,7 @@ The exit code is 1 if a check fails or, with --strict, if there is a warning.`,
 		Example: `  supercluster doctor
   supercluster doctor --config /etc/supercluster/server.yaml --offline   # before the first start
   supercluster doctor --strict -o json`,
-		Args: Args(0, 0),
+		Args: cli.Args(0, 0),
 	}
 	e := examinationFlags(cmd)
 	strict := cmd.Flags().Bool("strict", false, "treat warnings as failures")
@@ -86,7 +87,7 @@ The exit code is 1 if a check fails or, with --strict, if there is a warning.`,
 			return err
 		}
 		marks := map[doctor.Result]string{doctor.OK: "✓", doctor.Warning: "!", doctor.Failed: "✗", doctor.Skipped: "-"}
-		count, t := map[doctor.Result]int{}, Table{}
+		count, t := map[doctor.Result]int{}, cli.Table{}
 		for _, f := range e.findings {
 			count[f.Result]++
 			t.Add(marks[f.Result]+" "+f.Check, f.Detail)

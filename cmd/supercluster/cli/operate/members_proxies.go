@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/retry"
 )
 
@@ -26,7 +27,7 @@ const (
 // awaitProxies waits until the proxies of a removed node are connected to the other members, and
 // names those that are not. The servers do not know the addresses in a bootstrap, nor what its DNS
 // names resolve to, so only observation tells.
-func awaitProxies(ctx context.Context, a *App, node string, others []string, before []*pb.Proxy, limit time.Duration) {
+func awaitProxies(ctx context.Context, a *cli.App, node string, others []string, before []*pb.Proxy, limit time.Duration) {
 	left := proxiesLeftOn(node, before, before)
 	if len(left) == 0 {
 		return
@@ -37,7 +38,7 @@ func awaitProxies(ctx context.Context, a *App, node string, others []string, bef
 	s, _ := a.Settings() // the removal has read them already
 	quiet := a.AtServers(slices.Concat(others, s.Servers)...)
 	quiet.Err = io.Discard
-	_ = quiet.Connect(func(c *Client) error { // after a failure, left errs on the side of a warning
+	_ = quiet.Connect(func(c *cli.Client) error { // after a failure, left errs on the side of a warning
 		for {
 			if now, err := c.ListProxies(ctx); err == nil {
 				left = proxiesLeftOn(node, before, now)

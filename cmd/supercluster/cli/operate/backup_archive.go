@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
@@ -35,15 +36,15 @@ func describeSpan(s archive.Span, files []archive.File) backupText {
 		b.Size += f.Size
 	}
 	if err := s.Gap(files); err != nil {
-		b.State, b.Error = "later changes lost", ErrorText(err)
+		b.State, b.Error = "later changes lost", cli.ErrorText(err)
 	}
 	return b
 }
 
 // spanTable lists scheduled backups.
-func spanTable(all []backupText) *Table {
+func spanTable(all []backupText) *cli.Table {
 	const layout = "2006-01-02T15:04:05.000Z"
-	t := &Table{Header: []string{"REGION", "SCHEDULE", "CHAIN", "FROM", "UNTIL", "REVISIONS", "FILES", "SIZE", "STATE"}}
+	t := &cli.Table{Header: []string{"REGION", "SCHEDULE", "CHAIN", "FROM", "UNTIL", "REVISIONS", "FILES", "SIZE", "STATE"}}
 	for _, b := range all {
 		s := b.Span
 		t.Add(s.Region, s.Schedule, s.Chain, s.From.Format(layout), s.Until.Format(layout), fmt.Sprintf("%d-%d", s.FromRevision, s.UntilRevision),
@@ -53,8 +54,8 @@ func spanTable(all []backupText) *Table {
 }
 
 // printBackups prints scheduled backups and single files, the latter as rows of t.
-func printBackups(a *App, scheduled, single []backupText, t *Table) error {
-	if a.Flags.Output == OutputTable && len(scheduled) > 0 {
+func printBackups(a *cli.App, scheduled, single []backupText, t *cli.Table) error {
+	if a.Flags.Output == cli.OutputTable && len(scheduled) > 0 {
 		if err := a.PrintPlain(scheduled, spanTable(scheduled)); err != nil || len(single) == 0 {
 			return err
 		}
@@ -63,7 +64,7 @@ func printBackups(a *App, scheduled, single []backupText, t *Table) error {
 }
 
 // verifySpans replays every full backup of an archive with its changes.
-func verifySpans(ctx context.Context, a *App, source *BackupSource, from *archive.Archive, files []archive.File) (all []backupText, wrong error) {
+func verifySpans(ctx context.Context, a *cli.App, source *BackupSource, from *archive.Archive, files []archive.File) (all []backupText, wrong error) {
 	spans := archive.Spans(files)
 	if len(spans) == 0 {
 		return nil, fault.New(fault.NotFound, "no full backup found").WithHint("specify the location in the schedule's `to` field")
@@ -78,9 +79,9 @@ func verifySpans(ctx context.Context, a *App, source *BackupSource, from *archiv
 		b := describeSpan(s, files)
 		switch {
 		case fault.Is(err, fault.Corrupt):
-			b.State, b.Error = "damaged", ErrorText(err)
+			b.State, b.Error = "damaged", cli.ErrorText(err)
 		case fault.Is(err, fault.Denied): // newer ones may be for this key
-			b.State, b.Error = "not readable", ErrorText(err)
+			b.State, b.Error = "not readable", cli.ErrorText(err)
 		case err != nil:
 			return all, err
 		case b.Error == "":

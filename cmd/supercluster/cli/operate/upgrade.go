@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -12,30 +12,31 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
 	"supercluster/region/roster"
 )
 
 // UpgradeCommand returns the `upgrade` command.
-func UpgradeCommand(a *App) *cobra.Command {
-	return Group("upgrade", "Perform a rolling upgrade of a region", "  supercluster upgrade check\n  supercluster upgrade finish",
+func UpgradeCommand(a *cli.App) *cobra.Command {
+	return cli.Group("upgrade", "Perform a rolling upgrade of a region", "  supercluster upgrade check\n  supercluster upgrade finish",
 		upgradeCheckCommand(a), upgradeFinishCommand(a))
 }
 
-func upgradeFinishCommand(a *App) *cobra.Command {
+func upgradeFinishCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "finish", Short: "Raise the feature level manually; the previous version cannot run afterwards", Args: Args(0, 0),
+		Use: "finish", Short: "Raise the feature level manually; the previous version cannot run afterwards", Args: cli.Args(0, 0),
 		Example: "  supercluster upgrade finish\n  supercluster upgrade finish --without n2",
 	}
 	without := cmd.Flags().StringSlice("without", nil, "dead node whose version is ignored, so that it can be replaced")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			resp, err := pb.NewMemberServiceClient(c.Conn).FinishUpgrade(ctx, &pb.FinishUpgradeRequest{Without: *without})
 			if err != nil {
 				return err
 			}
-			return a.Print(resp, func(t *Table) { t.Note("the region is at feature level %d", resp.GetFeatureLevel()) })
+			return a.Print(resp, func(t *cli.Table) { t.Note("the region is at feature level %d", resp.GetFeatureLevel()) })
 		})
 	}
 	return cmd
@@ -63,9 +64,9 @@ type upgradeVerdict struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-func upgradeCheckCommand(a *App) *cobra.Command {
+func upgradeCheckCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "check [NODE]", Short: "Show which node to upgrade next and whether it is safe to stop", Args: Args(0, 1),
+		Use: "check [NODE]", Short: "Show which node to upgrade next and whether it is safe to stop", Args: cli.Args(0, 1),
 		Long: `Show which node to upgrade next and whether it is safe to stop. The next node is one that does not run the version of
 this binary; the leader comes last. It is safe to stop, and the exit code is 0, if all other nodes are up to date and
 form a majority, and no member is joining or leaving.
@@ -96,14 +97,14 @@ procedure.`,
 	return cmd
 }
 
-func printVerdict(a *App, v *upgradeVerdict) error {
-	t := Table{Header: []string{"NODE", "ROLE", "VERSION", "STATE"}}
+func printVerdict(a *cli.App, v *upgradeVerdict) error {
+	t := cli.Table{Header: []string{"NODE", "ROLE", "VERSION", "STATE"}}
 	for _, n := range v.Nodes {
 		role := string(n.Role)
 		if n.Leader {
 			role = "leader"
 		}
-		t.Add(n.Name, role, OrDash(n.Version), cmp.Or(n.Problem, "up to date"))
+		t.Add(n.Name, role, cli.OrDash(n.Version), cmp.Or(n.Problem, "up to date"))
 	}
 	for _, w := range v.Warnings {
 		a.Remark("warning: %s", w)
@@ -117,9 +118,9 @@ func printVerdict(a *App, v *upgradeVerdict) error {
 	return fault.New(fault.Conflict, "%s", v.Verdict).WithHint("use --wait to retry until the check passes")
 }
 
-func checkUpgrade(a *App, cmd *cobra.Command, node, version string) (v upgradeVerdict, err error) {
+func checkUpgrade(a *cli.App, cmd *cobra.Command, node, version string) (v upgradeVerdict, err error) {
 	var members []*pb.Member
-	if err := a.Call(cmd, func(ctx context.Context, c *Client) error {
+	if err := a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		list, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
 		members = list.GetMembers()
 		return err
@@ -151,15 +152,15 @@ func checkUpgrade(a *App, cmd *cobra.Command, node, version string) (v upgradeVe
 
 // memberStatuses requests the status from each member directly. The entry of a member that does
 // not respond is nil.
-func memberStatuses(ctx context.Context, a *App, members []*pb.Member) []*pb.GetStatusResponse {
-	ctx, cancel := context.WithTimeout(ctx, min(a.Flags.Timeout, 2*ConnectTimeout))
+func memberStatuses(ctx context.Context, a *cli.App, members []*pb.Member) []*pb.GetStatusResponse {
+	ctx, cancel := context.WithTimeout(ctx, min(a.Flags.Timeout, 2*cli.ConnectTimeout))
 	defer cancel()
 	all := make([]*pb.GetStatusResponse, len(members))
 	var asked sync.WaitGroup
 	for i, m := range members {
 		if n := m.GetNode(); m.GetAlive() && n.GetGrpcAddress() != "" {
 			asked.Go(func() {
-				_ = a.AtServers(n.GetGrpcAddress()).Connect(func(c *Client) error {
+				_ = a.AtServers(n.GetGrpcAddress()).Connect(func(c *cli.Client) error {
 					s, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{})
 					if s.GetNode() == n.GetName() {
 						all[i] = s

@@ -1,4 +1,4 @@
-package cli
+package operate
 
 import (
 	"cmp"
@@ -16,16 +16,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 )
 
-func backupListCommand(a *App) *cobra.Command {
+func backupListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls FILE|DIR|s3://BUCKET/PREFIX", Short: "List backups and their restore points, without verifying their contents",
-		Example: "  supercluster backup ls /backups\n  supercluster backup ls s3://backups/dc1 -o json", Args: Args(1, 1),
+		Example: "  supercluster backup ls /backups\n  supercluster backup ls s3://backups/dc1 -o json", Args: cli.Args(1, 1),
 	}
 	source := BackupSourceFlags(cmd, a.Getenv, false)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -64,8 +65,8 @@ func notListable(f SingleBackup, cause error) error {
 	return fmt.Errorf("%s: %w", f.Path, cause)
 }
 
-func singleTable(all []backupText) *Table {
-	t := &Table{Header: []string{"FILE", "REGION", "INCARNATION", "REVISION", "TIME", "SIZE", "STATE"}}
+func singleTable(all []backupText) *cli.Table {
+	t := &cli.Table{Header: []string{"FILE", "REGION", "INCARNATION", "REVISION", "TIME", "SIZE", "STATE"}}
 	for _, b := range all {
 		h, name := b.Backup, filepath.Base(b.File)
 		if h == nil {
@@ -102,7 +103,7 @@ func lookAt(f SingleBackup) (b backupText, err error) {
 		b.State = "not readable"
 	}
 	if err != nil {
-		b.Error = ErrorText(err)
+		b.Error = cli.ErrorText(err)
 	}
 	return b, err
 }
@@ -124,7 +125,7 @@ func (b *backupText) readEnds(file *io.SectionReader) error {
 	return err
 }
 
-func backupVerifyCommand(a *App) *cobra.Command {
+func backupVerifyCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "verify FILE|DIR|s3://BUCKET/PREFIX...", Short: "Verify the checksums of backups and the state that they restore",
 		Long: `Verify each block of a backup against its checksum and the whole file against its digest, then restore it into a
@@ -133,7 +134,7 @@ temporary store and compare the state hash. The temporary directory (TMPDIR) mus
 In a directory or bucket, the command verifies every file that ends in ` + backup.Suffix + `. Scheduled backups are replayed
 together with their changes. The command fails if a file is damaged or missing, or if it finds no backup. Use - to read
 one backup from standard input.`,
-		Example: "  supercluster backup verify /backups\n  supercluster backup verify /backups/dc1-20261128T020000.000Z-r1200" + backup.Suffix, Args: Args(1, -1),
+		Example: "  supercluster backup verify /backups\n  supercluster backup verify /backups/dc1-20261128T020000.000Z-r1200" + backup.Suffix, Args: cli.Args(1, -1),
 	}
 	source := BackupSourceFlags(cmd, a.Getenv, true)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -145,7 +146,7 @@ one backup from standard input.`,
 	return cmd
 }
 
-func verifyBackups(ctx context.Context, a *App, source *BackupSource, targets []string) (wrong error) {
+func verifyBackups(ctx context.Context, a *cli.App, source *BackupSource, targets []string) (wrong error) {
 	var scheduled, single []backupText
 	var files []SingleBackup
 	for _, target := range targets {
@@ -164,7 +165,7 @@ func verifyBackups(ctx context.Context, a *App, source *BackupSource, targets []
 		}
 		files = append(files, at.Backups()...)
 	}
-	var t Table
+	var t cli.Table
 	for i, f := range files {
 		a.Remark("checking %s (%d of %d)", f.Path, i+1, len(files))
 		b, err := verifyBackup(ctx, f)
@@ -201,9 +202,9 @@ func verifyBackup(ctx context.Context, f SingleBackup) (b backupText, err error)
 	defer func() {
 		switch b.State, b.Error = "verified", ""; {
 		case fault.Is(err, fault.Corrupt):
-			b.State, b.Error = "damaged", ErrorText(err)
+			b.State, b.Error = "damaged", cli.ErrorText(err)
 		case err != nil:
-			b.State, b.Error = "not readable", ErrorText(err)
+			b.State, b.Error = "not readable", cli.ErrorText(err)
 		}
 	}()
 	file, err := f.Open()
