@@ -5,6 +5,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/operate"
+	"supercluster/cmd/supercluster/cli/traffic"
 )
 
 // rootCommand assembles the command tree.
@@ -15,8 +16,8 @@ func rootCommand(a *cli.App) *cobra.Command {
 		Run: []*cobra.Command{devCommand(), serverCommand(), joinCommand(), cli.RegionCommand(a), operate.TLSCommand(a)},
 		Registry: []*cobra.Command{
 			cli.ServiceCommand(a), cli.LookupCommand(a), cli.ExplainCommand(a),
-			cli.RouteCommand(a), cli.ProxyCommand(a), cli.TrafficCommand(a),
-			cli.RolloutCommand(a), cli.ConsumerCommand(a),
+			traffic.RouteCommand(a), traffic.ProxyCommand(a), traffic.TrafficCommand(a),
+			traffic.RolloutCommand(a), traffic.ConsumerCommand(a),
 			wafCommand(a), authCommand(a),
 		},
 		Resources: append(cli.KindCommands(a), cli.ApplyCommand(a)),

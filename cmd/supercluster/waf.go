@@ -15,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/traffic"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/waf"
@@ -56,7 +57,7 @@ SIGHUP reloads --rules and the certificates in --tls-cert, --tls-key and --tls-c
 	f.ruleNames.Value, flags.Lookup("rules").Value = flags.Lookup("rules").Value, &f.ruleNames
 	flags.IntVar(&f.atOnce, "at-once", 0, "number of requests to inspect concurrently (default one per core)")
 	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register as a service instance or report events to the servers")
-	cmd.AddCommand(cli.WAFEventsCommand(a))
+	cmd.AddCommand(traffic.WAFEventsCommand(a))
 	return cmd
 }
 

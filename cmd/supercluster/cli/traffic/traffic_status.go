@@ -1,4 +1,4 @@
-package cli
+package traffic
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
 )
@@ -16,7 +17,7 @@ import (
 // waitEvery is how often --wait asks.
 const waitEvery = 250 * time.Millisecond
 
-func trafficStatusCommand(a *App) *cobra.Command {
+func trafficStatusCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [KIND [NAME]]", Short: "Show whether routes, gateways and policies have reached all proxies and gRPC clients",
 		Long: `Show whether routes, gateways, certificates, service definitions and policies have reached all connected proxies and
@@ -35,9 +36,9 @@ gRPC clients. The states are:
 With --wait, the command succeeds once nothing is pending. It fails if a resource is rejected, rolled back or in
 conflict, or is not applied in time.`,
 		Example: "  supercluster traffic status\n  supercluster traffic status resilience web\n" +
-			"  supercluster apply -f shop.yaml && supercluster traffic status route shop --wait 30s", Args: Args(0, 2),
+			"  supercluster apply -f shop.yaml && supercluster traffic status route shop --wait 30s", Args: cli.Args(0, 2),
 	}
-	watch := WatchFlag(cmd)
+	watch := cli.WatchFlag(cmd)
 	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait until every client is up to date; exits with 0 when they are")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		req := &pb.ListTrafficStatusRequest{}
@@ -50,7 +51,7 @@ conflict, or is not applied in time.`,
 		if *wait > 0 {
 			return waitApplied(cmd.Context(), a, req, *wait)
 		}
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			r, err := trafficStatus(ctx, c, req)
 			if err != nil {
 				return nil, err
@@ -62,11 +63,11 @@ conflict, or is not applied in time.`,
 }
 
 // trafficStatus asks for all pages.
-func trafficStatus(ctx context.Context, c *Client, req *pb.ListTrafficStatusRequest) (*pb.ListTrafficStatusResponse, error) {
+func trafficStatus(ctx context.Context, c *cli.Client, req *pb.ListTrafficStatusRequest) (*pb.ListTrafficStatusResponse, error) {
 	all := &pb.ListTrafficStatusResponse{}
-	req.Tenant, req.Namespace, req.PageSize = c.Tenant, c.Namespace, PageSize
+	req.Tenant, req.Namespace, req.PageSize = c.Tenant, c.Namespace, cli.PageSize
 	var err error
-	all.Statuses, err = Pages(func(token string) ([]*pb.TrafficStatus, string, error) {
+	all.Statuses, err = cli.Pages(func(token string) ([]*pb.TrafficStatus, string, error) {
 		req.PageToken = token
 		r, err := c.Proxies.ListTrafficStatus(ctx, req)
 		all.SilentNodes = r.GetSilentNodes()
@@ -76,8 +77,8 @@ func trafficStatus(ctx context.Context, c *Client, req *pb.ListTrafficStatusRequ
 }
 
 // waitApplied asks until nothing is pending, and prints the last answer.
-func waitApplied(ctx context.Context, a *App, req *pb.ListTrafficStatusRequest, limit time.Duration) error {
-	return a.Connect(func(c *Client) error {
+func waitApplied(ctx context.Context, a *cli.App, req *pb.ListTrafficStatusRequest, limit time.Duration) error {
+	return a.Connect(func(c *cli.Client) error {
 		o, answered := a.NewOutage(c), false
 		for end := time.Now().Add(limit); ; {
 			one, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
@@ -136,8 +137,8 @@ func waitingFor(r *pb.ListTrafficStatusResponse, named bool) (pending string, er
 	return pending, nil
 }
 
-func printStatuses(a *App, r *pb.ListTrafficStatusResponse, named bool) error {
-	return PrintList(a, r.GetStatuses(), func(t *Table) {
+func printStatuses(a *cli.App, r *pb.ListTrafficStatusResponse, named bool) error {
+	return cli.PrintList(a, r.GetStatuses(), func(t *cli.Table) {
 		t.Header = []string{"KIND", "NAME", "STATE", "APPLIED"}
 		for _, x := range r.GetStatuses() {
 			what := x.GetKind() + " " + x.GetName()
@@ -149,7 +150,7 @@ func printStatuses(a *App, r *pb.ListTrafficStatusResponse, named bool) error {
 				t.Note("%s: another policy has the same target, and the first by name takes precedence: %s", what, strings.Join(x.GetConflicts(), ", "))
 			}
 			for _, w := range x.GetRejections() {
-				t.Note("%s: %s has been rejecting %s since %s: %s", what, w.GetProxy(), strings.TrimSpace(w.GetType()+" "+w.GetResource()), TimeText(w.GetTime()), strings.Join(strings.Fields(w.GetReason()), " "))
+				t.Note("%s: %s has been rejecting %s since %s: %s", what, w.GetProxy(), strings.TrimSpace(w.GetType()+" "+w.GetResource()), cli.TimeText(w.GetTime()), strings.Join(strings.Fields(w.GetReason()), " "))
 				if w.GetHeldBack() {
 					t.Note("%s", heldBackText(w))
 				}

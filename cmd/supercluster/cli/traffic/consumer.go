@@ -1,4 +1,4 @@
-package cli
+package traffic
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
@@ -26,16 +27,16 @@ const (
 )
 
 // ConsumerCommand returns the `consumer` command.
-func ConsumerCommand(a *App) *cobra.Command {
-	keys := Group("key", "Manage the API keys of a consumer", "  supercluster consumer key add alice\n  supercluster consumer key delete alice key-1",
+func ConsumerCommand(a *cli.App) *cobra.Command {
+	keys := cli.Group("key", "Manage the API keys of a consumer", "  supercluster consumer key add alice\n  supercluster consumer key delete alice key-1",
 		keyAddCommand(a), keyDeleteCommand(a))
-	return Group("consumer", "Manage API consumers and their keys, passwords and plans",
+	return cli.Group("consumer", "Manage API consumers and their keys, passwords and plans",
 		"  supercluster consumer key add alice --plan gold\n  supercluster get consumer alice -o yaml\n  supercluster delete consumer alice",
 		keys, consumerSetCommand(a), passwordCommand(a), consumerImportCommand(a))
 }
 
 // changeConsumer reads a consumer, or with create begins a new one, and writes what change makes of it unless it was written meanwhile.
-func changeConsumer(ctx context.Context, c *Client, name, message string, create bool, change func(*pb.Consumer) error) (*pb.PutResourceResponse, error) {
+func changeConsumer(ctx context.Context, c *cli.Client, name, message string, create bool, change func(*pb.Consumer) error) (*pb.PutResourceResponse, error) {
 	got, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{
 		Kind: "consumer", Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME, Forward: true},
 	})
@@ -56,25 +57,25 @@ func changeConsumer(ctx context.Context, c *Client, name, message string, create
 }
 
 // editConsumer runs a command that changes one consumer.
-func editConsumer(a *App, cmd *cobra.Command, name, message string, create bool, change func(*pb.Consumer) error) error {
-	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+func editConsumer(a *cli.App, cmd *cobra.Command, name, message string, create bool, change func(*pb.Consumer) error) error {
+	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		r, err := changeConsumer(ctx, c, name, message, create, change)
 		if err != nil {
 			return err
 		}
-		return a.Print(r, func(t *Table) { t.Note("consumer %s: revision %s", name, WrittenAt(r.GetHeader())) })
+		return a.Print(r, func(t *cli.Table) { t.Note("consumer %s: revision %s", name, cli.WrittenAt(r.GetHeader())) })
 	})
 }
 
-func keyAddCommand(a *App) *cobra.Command {
+func keyAddCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add CONSUMER", Short: "Generate an API key and print it once, creating the consumer if needed",
 		Long: "Generate an API key and print it once. Only its hash is sent to the server. The consumer is created if needed, and its\nother keys remain valid.",
 		Example: "  supercluster consumer key add alice --plan gold\n  supercluster consumer key add alice --name ci --lifetime 2160h\n" +
 			"  supercluster consumer key add alice -f old-key.txt",
-		Args: Args(1, 1),
+		Args: cli.Args(1, 1),
 	}
-	k, f, message := &pb.ConsumerKey{}, cmd.Flags(), MessageFlag(cmd)
+	k, f, message := &pb.ConsumerKey{}, cmd.Flags(), cli.MessageFlag(cmd)
 	f.StringVar(&k.Name, "name", "", "name of the key (default key-1, key-2 and so on)")
 	plan := f.String("plan", "", "also set the consumer's plan; empty for no plan")
 	life := f.Duration("lifetime", 0, "validity period of the key (by default it never expires)")
@@ -110,14 +111,14 @@ func keyAddCommand(a *App) *cobra.Command {
 }
 
 // addNewKey prints the key alone to the standard output, for scripts.
-func addNewKey(a *App, cmd *cobra.Command, name, message string, k *pb.ConsumerKey, add func(*pb.Consumer) error) error {
+func addNewKey(a *cli.App, cmd *cobra.Command, name, message string, k *pb.ConsumerKey, add func(*pb.Consumer) error) error {
 	key := keyPrefix + rand.Text() + rand.Text()
 	k.Hash = registry.HashKey(key)
-	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		if _, err := changeConsumer(ctx, c, name, message, true, add); err != nil {
 			return err
 		}
-		t := &Table{}
+		t := &cli.Table{}
 		t.Note("%s", key)
 		if err := a.PrintPlain(map[string]string{"consumer": name, "name": k.GetName(), "key": key}, t); err != nil {
 			a.Remark("the key was stored but could not be printed; revoke it with: supercluster consumer key delete %s %s", name, k.GetName())
@@ -139,9 +140,9 @@ func nextKeyName(m *pb.Consumer) string {
 	return fmt.Sprintf("key-%d", last+1)
 }
 
-func keyDeleteCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "delete CONSUMER NAME", Short: "Revoke an API key", Example: "  supercluster consumer key delete alice key-1", Args: Args(2, 2)}
-	message := MessageFlag(cmd)
+func keyDeleteCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "delete CONSUMER NAME", Short: "Revoke an API key", Example: "  supercluster consumer key delete alice key-1", Args: cli.Args(2, 2)}
+	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return editConsumer(a, cmd, args[0], *message, false, func(m *pb.Consumer) error {
 			at := slices.IndexFunc(m.GetKeys(), func(k *pb.ConsumerKey) bool { return k.GetName() == args[1] })
@@ -155,12 +156,12 @@ func keyDeleteCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func consumerSetCommand(a *App) *cobra.Command {
+func consumerSetCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set CONSUMER", Short: "Change a consumer's plan or disable the consumer, keeping its credentials",
-		Example: "  supercluster consumer set alice --plan free\n  supercluster consumer set alice --disabled", Args: Args(1, 1),
+		Example: "  supercluster consumer set alice --plan free\n  supercluster consumer set alice --disabled", Args: cli.Args(1, 1),
 	}
-	f, message := cmd.Flags(), MessageFlag(cmd)
+	f, message := cmd.Flags(), cli.MessageFlag(cmd)
 	plan, disabled := f.String("plan", "", "the consumer's plan; empty for no plan"), f.Bool("disabled", false, "reject the consumer's keys and password; --disabled=false enables them again")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !f.Changed("plan") && !f.Changed("disabled") {
@@ -179,12 +180,12 @@ func consumerSetCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func passwordCommand(a *App) *cobra.Command {
+func passwordCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "password CONSUMER -f FILE", Short: "Set the password for basic authentication, creating the consumer if needed",
-		Example: "  supercluster consumer password alice -f password.txt\n  supercluster consumer password alice --username alice@shop.example -f -", Args: Args(1, 1),
+		Example: "  supercluster consumer password alice -f password.txt\n  supercluster consumer password alice --username alice@shop.example -f -", Args: cli.Args(1, 1),
 	}
-	f, message := cmd.Flags(), MessageFlag(cmd)
+	f, message := cmd.Flags(), cli.MessageFlag(cmd)
 	file := f.StringP("file", "f", "", "file that contains the password, or - for standard input")
 	username := f.String("username", "", "user name for basic authentication (defaults to the consumer's name)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -207,15 +208,15 @@ func passwordCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func consumerImportCommand(a *App) *cobra.Command {
+func consumerImportCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "Import consumers from an htpasswd file with bcrypt hashes",
 		Long: `Create a consumer for each user in an htpasswd file with bcrypt hashes (htpasswd -B). If the file contains any other
 type of hash, nothing is imported. The user Ann.Lee becomes the consumer ann-lee with the username Ann.Lee. Existing
 consumers keep their keys and plans.`,
-		Example: "  supercluster consumer import /etc/nginx/htpasswd", Args: Args(1, 1),
+		Example: "  supercluster consumer import /etc/nginx/htpasswd", Args: cli.Args(1, 1),
 	}
-	message := MessageFlag(cmd)
+	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		text, err := a.ReadLines(args[0])
 		if err != nil {

@@ -1,4 +1,4 @@
-package cli
+package traffic
 
 import (
 	"cmp"
@@ -12,13 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
 )
 
 // RolloutCommand returns the `rollout` command.
-func RolloutCommand(a *App) *cobra.Command {
-	return Group("rollout", "Monitor and control gradual rollouts of policies",
+func RolloutCommand(a *cli.App) *cobra.Command {
+	return cli.Group("rollout", "Monitor and control gradual rollouts of policies",
 		"  supercluster rollout status\n  supercluster rollout stop waf shop", rolloutStatusCommand(a),
 		rolloutControlCommand(a, "stop", pb.RolloutAction_ROLLOUT_ACTION_STOP, "Stop a rollout and return all proxies to the previous version of the policy", "all proxies receive the old version"),
 		rolloutControlCommand(a, "promote", pb.RolloutAction_ROLLOUT_ACTION_PROMOTE, "Apply the new version of a policy to all proxies and regions immediately", "all proxies receive the new version"),
@@ -26,13 +27,13 @@ func RolloutCommand(a *App) *cobra.Command {
 		rolloutControlCommand(a, "discard", pb.RolloutAction_ROLLOUT_ACTION_DISCARD, "Delete a rollout and its new version, leaving the policy unchanged", "the rollout is deleted"))
 }
 
-func rolloutControlCommand(a *App, verb string, action pb.RolloutAction, short, result string) *cobra.Command {
+func rolloutControlCommand(a *cli.App, verb string, action pb.RolloutAction, short, result string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: verb + " KIND NAME", Short: short, Example: "  supercluster rollout " + verb + " waf shop -m 'ticket 4711'", Args: Args(2, 2),
+		Use: verb + " KIND NAME", Short: short, Example: "  supercluster rollout " + verb + " waf shop -m 'ticket 4711'", Args: cli.Args(2, 2),
 	}
-	message := MessageFlag(cmd)
+	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -43,13 +44,13 @@ func rolloutControlCommand(a *App, verb string, action pb.RolloutAction, short, 
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *Table) { t.Note("%s %s: %s", KindName(args[0]), args[1], result) })
+			return a.Print(r, func(t *cli.Table) { t.Note("%s %s: %s", cli.KindName(args[0]), args[1], result) })
 		})
 	}
 	return cmd
 }
 
-func rolloutStatusCommand(a *App) *cobra.Command {
+func rolloutStatusCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [KIND [NAME]]", Short: "Show the latest rollout of each policy",
 		Long: `Show the latest rollout of each policy. A rollout starts when a policy with "rollout:" is written. The states are:
@@ -63,9 +64,9 @@ func rolloutStatusCommand(a *App) *cobra.Command {
 With --wait, the command succeeds once all rollouts are promoted. It fails if a rollout is rolled back, stopped or
 replaced, or does not finish in time. With a name or --wait, the command queries the home of the policies; otherwise it
 lists the rollouts of this region.`,
-		Example: "  supercluster rollout status\n  supercluster apply -f waf.yaml && supercluster rollout status waf shop --wait 10m", Args: Args(0, 2),
+		Example: "  supercluster rollout status\n  supercluster apply -f waf.yaml && supercluster rollout status waf shop --wait 10m", Args: cli.Args(0, 2),
 	}
-	watch := WatchFlag(cmd)
+	watch := cli.WatchFlag(cmd)
 	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait for the new version to be promoted; exits with 0 on promotion")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		args = append(slices.Clone(args), "", "")
@@ -75,9 +76,9 @@ lists the rollouts of this region.`,
 			req.Read = &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME}
 		}
 		if waits {
-			return a.Connect(func(c *Client) error { return waitPromoted(cmd.Context(), a, c, req, *wait) })
+			return a.Connect(func(c *cli.Client) error { return waitPromoted(cmd.Context(), a, c, req, *wait) })
 		}
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			all, err := listRollouts(ctx, c, req)
 			if err != nil {
 				return nil, err
@@ -88,9 +89,9 @@ lists the rollouts of this region.`,
 	return cmd
 }
 
-func listRollouts(ctx context.Context, c *Client, req *pb.ListRolloutsRequest) ([]*pb.RolloutStatus, error) {
-	req.Tenant, req.Namespace, req.PageSize = c.Tenant, c.Namespace, PageSize
-	return Pages(func(token string) ([]*pb.RolloutStatus, string, error) {
+func listRollouts(ctx context.Context, c *cli.Client, req *pb.ListRolloutsRequest) ([]*pb.RolloutStatus, error) {
+	req.Tenant, req.Namespace, req.PageSize = c.Tenant, c.Namespace, cli.PageSize
+	return cli.Pages(func(token string) ([]*pb.RolloutStatus, string, error) {
 		req.PageToken = token
 		r, err := c.Rollouts.ListRollouts(ctx, req)
 		return r.GetRollouts(), r.GetNextPageToken(), err
@@ -98,7 +99,7 @@ func listRollouts(ctx context.Context, c *Client, req *pb.ListRolloutsRequest) (
 }
 
 // waitPromoted asks until no rollout runs, and prints the last answer. A rollout outlasts the restart of a server, and so does the wait.
-func waitPromoted(ctx context.Context, a *App, c *Client, req *pb.ListRolloutsRequest, limit time.Duration) error {
+func waitPromoted(ctx context.Context, a *cli.App, c *cli.Client, req *pb.ListRolloutsRequest, limit time.Duration) error {
 	var running map[string]uint64
 	o := a.NewOutage(c)
 	for end := time.Now().Add(limit); ; {
@@ -149,14 +150,14 @@ func rolledBack(what, reason string) error {
 		WithHint("change the policy, or retry: supercluster rollout retry %s", what)
 }
 
-func printRollouts(a *App, all []*pb.RolloutStatus) error {
-	return PrintList(a, all, func(t *Table) {
+func printRollouts(a *cli.App, all []*pb.RolloutStatus) error {
+	return cli.PrintList(a, all, func(t *cli.Table) {
 		t.Header = []string{"KIND", "NAME", "STATE", "STEP", "PROXIES", "ERRORS NEW", "ERRORS OLD", "SINCE"}
 		for _, x := range all {
 			p, what := x.GetProgress(), x.GetKind()+" "+x.GetName()
 			state := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(x.GetState().String(), "ROLLOUT_STATE_")), "_", "-")
 			t.Add(x.GetKind(), x.GetName(), state, fmt.Sprintf("%d of %d", x.GetStep(), len(x.GetSteps())), fmt.Sprintf("%d of %d", p.GetCanaries(), p.GetProxies()),
-				errorShare(p.GetNewVersion()), errorShare(p.GetOldVersion()), TimeText(x.GetSince()))
+				errorShare(p.GetNewVersion()), errorShare(p.GetOldVersion()), cli.TimeText(x.GetSince()))
 			if x.GetReason() != "" {
 				t.Note("%s: %s", what, x.GetReason())
 			}

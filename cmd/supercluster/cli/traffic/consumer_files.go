@@ -1,16 +1,17 @@
-package cli
+package traffic
 
 import (
 	"regexp"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
 // readSecret reads a file with one line.
-func readSecret(a *App, file string) (string, error) {
+func readSecret(a *cli.App, file string) (string, error) {
 	text, err := a.ReadLines(file)
 	if text = strings.TrimRight(text, "\n"); err == nil && (text == "" || strings.Contains(text, "\n")) {
 		return "", fault.Field("--file", "must contain exactly one line").WithHint("put only the secret in the file")

@@ -1,4 +1,4 @@
-package cli
+package traffic
 
 import (
 	"cmp"
@@ -9,20 +9,21 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/xds/ir"
 )
 
 // RouteCommand returns the `route` command.
-func RouteCommand(a *App) *cobra.Command {
-	return Group("route", "Manage routes, which map hosts and paths to services",
+func RouteCommand(a *cli.App) *cobra.Command {
+	return cli.Group("route", "Manage routes, which map hosts and paths to services",
 		"  supercluster route put shop --host shop.example --prefix / --service web\n  supercluster route ls",
 		routePutCommand(a), routeListCommand(a), routeDeleteCommand(a))
 }
 
-func routePutCommand(a *App) *cobra.Command {
+func routePutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put NAME", Short: "Create or replace a route",
-		Example: "  supercluster route put shop --host shop.example --prefix / --service web", Args: Args(1, 1),
+		Example: "  supercluster route put shop --host shop.example --prefix / --service web", Args: cli.Args(1, 1),
 	}
 	var route pb.Route
 	f := cmd.Flags()
@@ -30,9 +31,9 @@ func routePutCommand(a *App) *cobra.Command {
 	f.StringVar(&route.Prefix, "prefix", "/", "path prefix; the longest match wins")
 	f.StringVar(&route.Service, "service", "", "service that receives the requests")
 	f.StringVar(&route.Port, "port-name", "", "named port of the service; empty for the default port")
-	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
+	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -42,10 +43,10 @@ func routePutCommand(a *App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if a.Flags.Output == OutputTable {
+			if a.Flags.Output == cli.OutputTable {
 				a.WarnRoute(args[0], r.GetWarnings())
 			}
-			return a.Print(r, func(t *Table) {
+			return a.Print(r, func(t *cli.Table) {
 				t.Note("route %s: %s%s to %s, revision %d", args[0], strings.Join(route.Hosts, ","), route.Prefix, route.Service, r.GetHeader().GetRevision())
 			})
 		})
@@ -53,24 +54,24 @@ func routePutCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func routeListCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List routes", Example: "  supercluster route ls", Args: Args(0, 0)}
-	watch := WatchFlag(cmd)
+func routeListCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List routes", Example: "  supercluster route ls", Args: cli.Args(0, 0)}
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Show(cmd, *watch, pb.Kind_KIND_ROUTE, "", func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Show(cmd, *watch, pb.Kind_KIND_ROUTE, "", func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			var revision *pb.ReadHeader
-			all, err := Pages(func(token string) ([]*pb.Route, string, error) {
-				r, err := c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, PageSize: PageSize, PageToken: token})
+			all, err := cli.Pages(func(token string) ([]*pb.Route, string, error) {
+				r, err := c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, PageSize: cli.PageSize, PageToken: token})
 				revision = cmp.Or(revision, r.GetHeader()) // later pages may be newer
 				return r.GetRoutes(), r.GetNextPageToken(), err
 			})
 			if err != nil {
 				return nil, err
 			}
-			return revision, PrintList(a, all, func(t *Table) {
+			return revision, cli.PrintList(a, all, func(t *cli.Table) {
 				t.Header = []string{"ROUTE", "HOSTS", "PREFIX", "SERVICE", "PORT", "REVISION"}
 				for _, r := range all {
-					t.Add(r.GetName(), strings.Join(r.GetHosts(), ","), ir.Matched(r), goesTo(r), OrDash(r.GetPort()), fmt.Sprint(HomeRevision(r)))
+					t.Add(r.GetName(), strings.Join(r.GetHosts(), ","), ir.Matched(r), goesTo(r), cli.OrDash(r.GetPort()), fmt.Sprint(cli.HomeRevision(r)))
 				}
 			})
 		})
@@ -86,11 +87,11 @@ func goesTo(r *pb.Route) string {
 	return ir.GoesTo(r)
 }
 
-func routeDeleteCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a route", Example: "  supercluster route delete shop", Args: Args(1, 1)}
-	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
+func routeDeleteCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a route", Example: "  supercluster route delete shop", Args: cli.Args(1, 1)}
+	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -102,7 +103,7 @@ func routeDeleteCommand(a *App) *cobra.Command {
 				return err
 			}
 			a.WarnRoute(args[0], r.GetWarnings())
-			return a.Print(r, func(t *Table) { t.Note("route %s deleted", args[0]) })
+			return a.Print(r, func(t *cli.Table) { t.Note("route %s deleted", args[0]) })
 		})
 	}
 	return cmd

@@ -1,4 +1,4 @@
-package cli
+package traffic
 
 import (
 	"cmp"
@@ -10,14 +10,15 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/tlsfiles"
 	"supercluster/xds/resources"
 )
 
 // ProxyCommand returns the `proxy` command.
-func ProxyCommand(a *App) *cobra.Command {
-	return Group("proxy", "Bootstrap and inspect Envoy proxies and gRPC clients that use xDS",
+func ProxyCommand(a *cli.App) *cobra.Command {
+	return cli.Group("proxy", "Bootstrap and inspect Envoy proxies and gRPC clients that use xDS",
 		"  supercluster proxy bootstrap edge-1 --listen 127.0.0.1:10000 > envoy.yaml && envoy -c envoy.yaml\n  supercluster proxy status",
 		bootstrapCommand(a), proxyListCommand(a), proxyStatusCommand(a))
 }
@@ -33,7 +34,7 @@ type bootstrapFlags struct {
 	files resources.TLS
 }
 
-func bootstrapCommand(a *App) *cobra.Command {
+func bootstrapCommand(a *cli.App) *cobra.Command {
 	var b bootstrapFlags
 	cmd := &cobra.Command{
 		Use: "bootstrap ID", Short: "Generate a bootstrap configuration for Envoy or, with --grpc, for a gRPC client",
@@ -47,7 +48,7 @@ machine. Without these flags, the bootstrap uses the paths in --cert, --key and 
   supercluster proxy bootstrap edge-1 --gateway edge > envoy.yaml && envoy -c envoy.yaml
   supercluster proxy bootstrap --grpc my-client > xds.json && GRPC_XDS_BOOTSTRAP=xds.json my-client xds:///web
   supercluster proxy bootstrap --grpc my-client --connect supercluster.example:8502 > xds.json`,
-		Args: Args(1, 1),
+		Args: cli.Args(1, 1),
 	}
 	f := cmd.Flags()
 	f.BoolVar(&b.grpc, "grpc", false, "generate JSON for a gRPC client (GRPC_XDS_BOOTSTRAP)")
@@ -72,7 +73,7 @@ machine. Without these flags, the bootstrap uses the paths in --cert, --key and 
 		if _, _, err := net.SplitHostPort(b.connect); b.connect != "" && err != nil {
 			return fault.Field("--connect", "%q is not host:port", b.connect)
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Proxies.MakeBootstrap(ctx, &pb.MakeBootstrapRequest{})
 			if err != nil {
 				return err
@@ -82,13 +83,13 @@ machine. Without these flags, the bootstrap uses the paths in --cert, --key and 
 				return err
 			}
 			_, err = a.Out.Write(data)
-			return WriteError(err)
+			return cli.WriteError(err)
 		})
 	}
 	return cmd
 }
 
-func renderBootstrap(a *App, id string, c *Client, b *bootstrapFlags, r *pb.MakeBootstrapResponse) ([]byte, error) {
+func renderBootstrap(a *cli.App, id string, c *cli.Client, b *bootstrapFlags, r *pb.MakeBootstrapResponse) ([]byte, error) {
 	s, err := a.Settings()
 	if err != nil {
 		return nil, err
@@ -138,19 +139,19 @@ func (b *bootstrapFlags) tls(own tlsfiles.Files, r *pb.MakeBootstrapResponse) (f
 	return files, remark, nil
 }
 
-func proxyListCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the clients connected to any node", Example: "  supercluster proxy ls", Args: Args(0, 0)}
-	watch := WatchFlag(cmd)
+func proxyListCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List the clients connected to any node", Example: "  supercluster proxy ls", Args: cli.Args(0, 0)}
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			all, err := c.ListProxies(ctx)
 			if err != nil {
 				return nil, err
 			}
-			return nil, PrintList(a, all, func(t *Table) {
+			return nil, cli.PrintList(a, all, func(t *cli.Table) {
 				t.Header = []string{"PROXY", "CLIENT", "ROLE", "PROTOCOL", "NODE", "ADDRESS", "CONNECTED", "STATE"}
 				for _, p := range all {
-					t.Add(p.GetId(), p.GetClient(), p.GetRole(), p.GetProtocol(), p.GetNode(), p.GetAddress(), TimeText(p.GetConnected()), proxyState(p))
+					t.Add(p.GetId(), p.GetClient(), p.GetRole(), p.GetProtocol(), p.GetNode(), p.GetAddress(), cli.TimeText(p.GetConnected()), proxyState(p))
 				}
 			})
 		})
@@ -185,25 +186,25 @@ func typeState(t *pb.ProxyType) string {
 	}
 }
 
-func proxyStatusCommand(a *App) *cobra.Command {
+func proxyStatusCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [ID]", Short: "Show the versions sent to, acknowledged by and rejected by each client, by resource type",
-		Example: "  supercluster proxy status\n  supercluster proxy status edge-1 -o json", Args: Args(0, 1),
+		Example: "  supercluster proxy status\n  supercluster proxy status edge-1 -o json", Args: cli.Args(0, 1),
 	}
-	watch := WatchFlag(cmd)
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			all, err := listOrGet(ctx, c, args)
 			if err != nil {
 				return nil, err
 			}
-			return nil, PrintList(a, all, func(t *Table) { proxyTable(t, all) })
+			return nil, cli.PrintList(a, all, func(t *cli.Table) { proxyTable(t, all) })
 		})
 	}
 	return cmd
 }
 
-func listOrGet(ctx context.Context, c *Client, args []string) ([]*pb.Proxy, error) {
+func listOrGet(ctx context.Context, c *cli.Client, args []string) ([]*pb.Proxy, error) {
 	if len(args) == 0 {
 		return c.ListProxies(ctx)
 	}
@@ -211,7 +212,7 @@ func listOrGet(ctx context.Context, c *Client, args []string) ([]*pb.Proxy, erro
 	return r.GetProxies(), err
 }
 
-func proxyTable(t *Table, all []*pb.Proxy) {
+func proxyTable(t *cli.Table, all []*pb.Proxy) {
 	t.Header = []string{"PROXY", "NODE", "TYPE", "NAMES", "STATE", "SENT", "ACKED", "AGE", "NACKS"}
 	said := map[string]bool{} // what is held back is so for many proxies
 	for _, p := range all {
@@ -220,10 +221,10 @@ func proxyTable(t *Table, all []*pb.Proxy) {
 			if x.GetWildcard() {
 				names = "*"
 			}
-			t.Add(p.GetId(), p.GetNode(), x.GetType(), names, typeState(x), OrDash(x.GetVersionSent()), OrDash(x.GetVersionAcked()),
-				AgeText(x.GetAckedAge()), fmt.Sprint(x.GetNacks()))
+			t.Add(p.GetId(), p.GetNode(), x.GetType(), names, typeState(x), cli.OrDash(x.GetVersionSent()), cli.OrDash(x.GetVersionAcked()),
+				cli.AgeText(x.GetAckedAge()), fmt.Sprint(x.GetNacks()))
 			if x.GetNack() != "" {
-				t.Note("%s rejected %s at %s: %s", p.GetId(), x.GetType(), TimeText(x.GetNackTime()), strings.Join(strings.Fields(x.GetNack()), " "))
+				t.Note("%s rejected %s at %s: %s", p.GetId(), x.GetType(), cli.TimeText(x.GetNackTime()), strings.Join(strings.Fields(x.GetNack()), " "))
 			}
 			for _, h := range x.GetHeldBack() {
 				if text := heldBackText(h); !said[text] {

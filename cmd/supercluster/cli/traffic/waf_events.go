@@ -1,4 +1,4 @@
-package cli
+package traffic
 
 import (
 	"context"
@@ -9,13 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 )
 
 // WAFEventsCommand returns the `waf events` command.
-func WAFEventsCommand(a *App) *cobra.Command {
+func WAFEventsCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "events", Short: "Show recent requests that matched firewall rules",
-		Example: "  supercluster waf events\n  supercluster waf events --refused --policy shop\n  supercluster waf events --rule 942100 -o json", Args: Args(0, 0),
+		Example: "  supercluster waf events\n  supercluster waf events --refused --policy shop\n  supercluster waf events --rule 942100 -o json", Args: cli.Args(0, 0),
 	}
 	req := &pb.ListFirewallEventsRequest{}
 	f := cmd.Flags()
@@ -24,13 +25,13 @@ func WAFEventsCommand(a *App) *cobra.Command {
 	f.BoolVar(&req.Refused, "refused", false, "show only blocked requests")
 	f.Uint32Var(&req.Limit, "limit", 0, "maximum number of events, up to 1000 (default 100)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			req.Tenant, req.Namespace = c.Tenant, c.Namespace
 			r, err := c.Firewall.ListFirewallEvents(ctx, req)
 			if err != nil {
 				return err
 			}
-			return PrintList(a, r.GetEvents(), func(t *Table) {
+			return cli.PrintList(a, r.GetEvents(), func(t *cli.Table) {
 				t.Header = []string{"TIME", "POLICY", "ANSWER", "CLIENT", "REQUEST", "RULES"}
 				for _, e := range r.GetEvents() {
 					t.Add(findingCells(e)...)
