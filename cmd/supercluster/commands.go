@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/catalog"
 	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/cmd/supercluster/cli/traffic"
 )
@@ -15,7 +16,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	return cli.New(a, cli.Commands{
 		Run: []*cobra.Command{devCommand(), serverCommand(), joinCommand(), cli.RegionCommand(a), operate.TLSCommand(a)},
 		Registry: []*cobra.Command{
-			cli.ServiceCommand(a), cli.LookupCommand(a), cli.ExplainCommand(a),
+			catalog.ServiceCommand(a), catalog.LookupCommand(a), catalog.ExplainCommand(a),
 			traffic.RouteCommand(a), traffic.ProxyCommand(a), traffic.TrafficCommand(a),
 			traffic.RolloutCommand(a), traffic.ConsumerCommand(a),
 			wafCommand(a), authCommand(a),
@@ -23,7 +24,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		Resources: append(cli.KindCommands(a), cli.ApplyCommand(a)),
 		Config: []*cobra.Command{
 			cli.ConfigCommand(a), cli.SchemaCommand(a), cli.TxnCommand(a),
-			cli.TenantCommand(a), cli.NamespaceCommand(a), cli.PlacementCommand(a),
+			catalog.TenantCommand(a), catalog.NamespaceCommand(a), cli.PlacementCommand(a),
 		},
 		Operate: []*cobra.Command{
 			operate.StatusCommand(a), operate.MembersCommand(a), operate.UpgradeCommand(a), backup,

@@ -1,4 +1,4 @@
-package cli
+package catalog
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -33,7 +34,7 @@ func (q *requestQuery) given(f *pflag.FlagSet) bool {
 	return f.Changed("host") || f.Changed("path") || f.Changed("method") || f.Changed("header") || f.Changed("gateway")
 }
 
-func explainRequest(a *App, cmd *cobra.Command, q *requestQuery) error {
+func explainRequest(a *cli.App, cmd *cobra.Command, q *requestQuery) error {
 	if q.host == "" {
 		return fault.Field("host", "is required").WithHint("for example, --host shop.example")
 	}
@@ -49,18 +50,18 @@ func explainRequest(a *App, cmd *cobra.Command, q *requestQuery) error {
 		}
 		headers[name] = value
 	}
-	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		r, err := c.Registry.ExplainRoute(ctx, &pb.ExplainRouteRequest{
 			Tenant: c.Tenant, Namespace: c.Namespace, Host: q.host, Path: q.path, Method: q.method, Headers: headers, Gateway: q.gateway, Read: c.Read,
 		})
 		if err != nil {
 			return err
 		}
-		if a.Flags.Output != OutputTable {
+		if a.Flags.Output != cli.OutputTable {
 			return a.Print(r, nil)
 		}
 		a.WarnRoute(r.GetRoute().GetRecord().GetName(), r.GetWarnings())
-		return writeTables(a, requestHead(q, r), []Table{matchingRoutes(r), explainedSettings(r)})
+		return writeTables(a, requestHead(q, r), []cli.Table{matchingRoutes(r), explainedSettings(r)})
 	})
 }
 
@@ -80,11 +81,11 @@ func requestHead(q *requestQuery, r *pb.ExplainRouteResponse) string {
 }
 
 // matchingRoutes lists the routes that match, the one that counts first.
-func matchingRoutes(r *pb.ExplainRouteResponse) Table {
-	t := Table{Header: []string{"ROUTE", "HOST", "MATCHES", "GOES TO", "SOURCE", "AGE"}}
+func matchingRoutes(r *pb.ExplainRouteResponse) cli.Table {
+	t := cli.Table{Header: []string{"ROUTE", "HOST", "MATCHES", "GOES TO", "SOURCE", "AGE"}}
 	add := func(m *pb.MatchingRoute) {
 		source := m.GetRecord().GetSource()
-		t.Add(m.GetRecord().GetName(), m.GetHost(), m.GetMatches(), m.GetGoesTo(), sourceText(source), AgeText(source.GetAge()))
+		t.Add(m.GetRecord().GetName(), m.GetHost(), m.GetMatches(), m.GetGoesTo(), sourceText(source), cli.AgeText(source.GetAge()))
 	}
 	if r.GetRoute() != nil {
 		add(r.GetRoute())
@@ -95,11 +96,11 @@ func matchingRoutes(r *pb.ExplainRouteResponse) Table {
 	return t
 }
 
-func explainedSettings(r *pb.ExplainRouteResponse) Table {
-	t := Table{Header: []string{"SETTING", "VALUE", "POLICY", "FOR", "SOURCE", "AGE"}}
+func explainedSettings(r *pb.ExplainRouteResponse) cli.Table {
+	t := cli.Table{Header: []string{"SETTING", "VALUE", "POLICY", "FOR", "SOURCE", "AGE"}}
 	for _, s := range r.GetSettings() {
 		source := s.GetPolicy().GetSource()
-		t.Add(s.GetField(), s.GetValue(), s.GetPolicy().GetKind()+" "+s.GetPolicy().GetName(), s.GetTarget(), sourceText(source), AgeText(source.GetAge()))
+		t.Add(s.GetField(), s.GetValue(), s.GetPolicy().GetKind()+" "+s.GetPolicy().GetName(), s.GetTarget(), sourceText(source), cli.AgeText(source.GetAge()))
 	}
 	return t
 }

@@ -1,34 +1,35 @@
-package cli
+package catalog
 
 import (
 	"fmt"
 	"io"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 )
 
 // printService shows a service; as tables, its instances, and below them what other regions say in summaries.
-func printService(a *App, r *pb.GetServiceResponse) error {
-	if err := a.Print(r, func(t *Table) { serviceTable(t, r) }); err != nil {
+func printService(a *cli.App, r *pb.GetServiceResponse) error {
+	if err := a.Print(r, func(t *cli.Table) { serviceTable(t, r) }); err != nil {
 		return err
 	}
-	if a.Flags.Output != OutputTable || len(r.GetSummaries()) == 0 {
+	if a.Flags.Output != cli.OutputTable || len(r.GetSummaries()) == 0 {
 		return nil
 	}
 	if _, err := io.WriteString(a.Out, "\n"); err != nil {
-		return WriteError(err)
+		return cli.WriteError(err)
 	}
 	t := summaryTable(r.GetSummaries())
 	return a.WriteTable(&t)
 }
 
 // summaryTable has a row for each zone of each region.
-func summaryTable(all []*pb.RegionSummary) Table {
-	t := Table{Header: []string{"SUMMARY OF", "ZONE", "INSTANCES", "SERVING", "WEIGHT", "SOURCE", "AGE"}}
+func summaryTable(all []*pb.RegionSummary) cli.Table {
+	t := cli.Table{Header: []string{"SUMMARY OF", "ZONE", "INSTANCES", "SERVING", "WEIGHT", "SOURCE", "AGE"}}
 	for _, s := range all {
 		from := s.GetSource()
 		for _, z := range s.GetZones() {
-			t.Add(from.GetRegion(), OrDash(z.GetZone()), fmt.Sprint(z.GetInstances()), fmt.Sprint(z.GetServing()), fmt.Sprint(z.GetWeight()), sourceText(from), AgeText(from.GetAge()))
+			t.Add(from.GetRegion(), cli.OrDash(z.GetZone()), fmt.Sprint(z.GetInstances()), fmt.Sprint(z.GetServing()), fmt.Sprint(z.GetWeight()), sourceText(from), cli.AgeText(from.GetAge()))
 		}
 	}
 	return t

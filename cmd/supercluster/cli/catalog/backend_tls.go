@@ -1,4 +1,4 @@
-package cli
+package catalog
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
@@ -25,7 +26,7 @@ func (t *tlsFlags) add(f *pflag.FlagSet, prefix, of string) {
 }
 
 // message returns what the flags say; nil if none was given.
-func (t *tlsFlags) message(a *App) (*pb.BackendTLS, error) {
+func (t *tlsFlags) message(a *cli.App) (*pb.BackendTLS, error) {
 	m := proto.CloneOf(&t.tls)
 	if t.ca != "" && t.ca != registry.SystemCA {
 		pem, err := a.ReadFile(t.ca)
@@ -57,7 +58,7 @@ func (p *probeFlags) add(f *pflag.FlagSet) {
 }
 
 // apply gives the flags to the checks that they are for.
-func (p *probeFlags) apply(a *App, checks []*pb.Check) error {
+func (p *probeFlags) apply(a *cli.App, checks []*pb.Check) error {
 	tls, err := p.tls.message(a)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package cli
+package catalog
 
 import (
 	"cmp"
@@ -10,16 +10,17 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
 )
 
-func heartbeatCommand(a *App) *cobra.Command {
+func heartbeatCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "heartbeat SERVICE ID [CHECK]", Short: "Send a heartbeat for an instance with TTL checks",
 		Example: `  supercluster service heartbeat web 127.0.0.1-9001
   supercluster service heartbeat web 127.0.0.1-9001 --every 5s`,
-		Args: Args(2, 3),
+		Args: cli.Args(2, 3),
 	}
 	health := cmd.Flags().String("health", "passing", "health to report: passing, warning or critical")
 	output := cmd.Flags().String("output-text", "", "text to show with the health status")
@@ -31,16 +32,16 @@ func heartbeatCommand(a *App) *cobra.Command {
 		}
 		target := &pb.HeartbeatTarget{Service: args[0], Instance: args[1], Check: cmp.Or(args[2:]...), Health: pb.Health(h), Output: *output}
 		if *every == 0 {
-			return a.Call(cmd, func(ctx context.Context, c *Client) error { return sendHeartbeat(ctx, a, c, target) })
+			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error { return sendHeartbeat(ctx, a, c, target) })
 		}
-		return a.Connect(func(c *Client) error { return sendHeartbeats(cmd.Context(), a, c, target, *every) })
+		return a.Connect(func(c *cli.Client) error { return sendHeartbeats(cmd.Context(), a, c, target, *every) })
 	}
 	return cmd
 }
 
 // sendHeartbeats sends heartbeats until ctx ends. Only a target that was never found, or an error that
 // waiting does not mend, ends it before.
-func sendHeartbeats(ctx context.Context, a *App, c *Client, target *pb.HeartbeatTarget, every time.Duration) error {
+func sendHeartbeats(ctx context.Context, a *cli.App, c *cli.Client, target *pb.HeartbeatTarget, every time.Duration) error {
 	o, heard := a.NewOutage(c), false
 	limit := a.Flags.Timeout
 	if c.ServerCount > 1 { // a server that hangs must not use up the TTL
@@ -66,7 +67,7 @@ func sendHeartbeats(ctx context.Context, a *App, c *Client, target *pb.Heartbeat
 	}
 }
 
-func sendHeartbeat(ctx context.Context, a *App, c *Client, target *pb.HeartbeatTarget) error {
+func sendHeartbeat(ctx context.Context, a *cli.App, c *cli.Client, target *pb.HeartbeatTarget) error {
 	target.Tenant, target.Namespace = c.Tenant, c.Namespace
 	r, err := c.Registry.Heartbeat(ctx, &pb.HeartbeatRequest{Targets: []*pb.HeartbeatTarget{target}})
 	if err != nil {
@@ -76,5 +77,5 @@ func sendHeartbeat(ctx context.Context, a *App, c *Client, target *pb.HeartbeatT
 		return fault.New(fault.NotFound, "%s/%s has no such TTL check", target.GetService(), target.GetInstance()).
 			WithHint("register it with --check ttl:15s")
 	}
-	return a.Print(r, func(t *Table) { t.Note("heard") })
+	return a.Print(r, func(t *cli.Table) { t.Note("heard") })
 }

@@ -1,4 +1,4 @@
-package cli
+package catalog
 
 import (
 	"cmp"
@@ -12,17 +12,18 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
 // ServiceCommand returns the `service` command.
-func ServiceCommand(a *App) *cobra.Command {
+func ServiceCommand(a *cli.App) *cobra.Command {
 	watched := []pb.Kind{pb.Kind_KIND_SERVICE, pb.Kind_KIND_INSTANCE, pb.Kind_KIND_CHECK, pb.Kind_KIND_CHECK_STATUS, pb.Kind_KIND_SUMMARY}
 	watch := a.WatchCommand("watch [SERVICE]", "Watch services, instances, health and summaries for changes",
 		"  supercluster service watch web\n  supercluster service watch -o json --from-revision 100", watched,
 		func(name, service string) bool { return name == service || strings.HasPrefix(name, service+"/") })
-	return Group("service", "Manage services and their instances",
+	return cli.Group("service", "Manage services and their instances",
 		"  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz\n  supercluster service ls",
 		registerCommand(a), deregisterCommand(a), heartbeatCommand(a), servicePutCommand(a), serviceDeleteCommand(a),
 		serviceListCommand(a), serviceGetCommand(a), watch)
@@ -39,13 +40,13 @@ type registration struct {
 	message  *string
 }
 
-func registerCommand(a *App) *cobra.Command {
+func registerCommand(a *cli.App) *cobra.Command {
 	var r registration
 	cmd := &cobra.Command{
 		Use: "register SERVICE", Short: "Register or replace an instance of a service",
 		Example: `  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz
   supercluster service register db --id db-1 --address 10.0.0.7 --port 5432 --zone a --tag primary --meta version=17 --check tcp`,
-		Args: Args(1, 1),
+		Args: cli.Args(1, 1),
 	}
 	f := cmd.Flags()
 	f.StringVar(&r.instance.Address, "address", "", "IP address of the instance")
@@ -55,7 +56,7 @@ func registerCommand(a *App) *cobra.Command {
 	f.StringVar(&r.instance.Zone, "zone", "", "zone")
 	f.Uint32Var(&r.instance.Weight, "weight", 0, "relative traffic weight, 1 to 65535 (default 100)")
 	f.StringArrayVar(&r.instance.Tags, "tag", nil, "tag; can be repeated")
-	f.Var(PairsFlag(&r.instance.Metadata), "meta", "metadata as KEY=VALUE; can be repeated")
+	f.Var(cli.PairsFlag(&r.instance.Metadata), "meta", "metadata as KEY=VALUE; can be repeated")
 	f.StringArrayVar(&r.checks, "check", nil, checkHelp)
 	f.DurationVar(&r.options.interval, "check-interval", 0, "interval between probes (default 2s)")
 	f.DurationVar(&r.options.timeout, "check-timeout", 0, "timeout of each probe (default 1s)")
@@ -63,12 +64,12 @@ func registerCommand(a *App) *cobra.Command {
 	f.Uint32Var(&r.options.fall, "check-fall", 0, "consecutive failures before a check is critical (default 3)")
 	r.probes.add(f)
 	f.DurationVar(&r.after, "deregister-after", 0, "deregister the instance after it has been critical for this long (default never)")
-	r.message = MessageFlag(cmd)
+	r.message = cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return registerInstance(a, cmd, args[0], &r) }
 	return cmd
 }
 
-func registerInstance(a *App, cmd *cobra.Command, service string, r *registration) error {
+func registerInstance(a *cli.App, cmd *cobra.Command, service string, r *registration) error {
 	checks, err := parseChecks(r.instance.GetAddress(), r.checks, r.options)
 	if err != nil {
 		return err
@@ -89,45 +90,45 @@ func registerInstance(a *App, cmd *cobra.Command, service string, r *registratio
 		r.instance.Ports[name] = uint32(port)
 	}
 	warnOfLists(a, r.instance.GetTags(), r.instance.GetMetadata())
-	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		options, err := c.WriteOptions(ctx, *r.message)
 		if err != nil {
 			return err
 		}
 		in := &r.instance
 		in.Tenant, in.Namespace, in.Service, in.Checks = c.Tenant, c.Namespace, service, checks
-		in.DeregisterAfter = OptionalDuration(r.after)
+		in.DeregisterAfter = cli.OptionalDuration(r.after)
 		answer, err := c.Registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: in, Options: options})
 		if err != nil {
 			return err
 		}
-		return a.Print(answer, func(t *Table) {
+		return a.Print(answer, func(t *cli.Table) {
 			got := answer.GetInstance()
 			t.Note("registered %s/%s at %s, revision %d", service, got.GetId(), hostPort(got.GetAddress(), got.GetPort()), answer.GetHeader().GetRevision())
 		})
 	})
 }
 
-func deregisterCommand(a *App) *cobra.Command {
+func deregisterCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "deregister SERVICE ID", Short: "Deregister an instance, optionally draining it first",
-		Example: "  supercluster service deregister web 127.0.0.1-9001 --drain 30s", Args: Args(2, 2),
+		Example: "  supercluster service deregister web 127.0.0.1-9001 --drain 30s", Args: cli.Args(2, 2),
 	}
 	drain := cmd.Flags().Duration("drain", 0, "send the instance no new requests for this long before removing it")
-	message := MessageFlag(cmd)
+	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
 			}
 			r, err := c.Registry.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{
-				Tenant: c.Tenant, Namespace: c.Namespace, Service: args[0], Id: args[1], Drain: OptionalDuration(*drain), Options: options,
+				Tenant: c.Tenant, Namespace: c.Namespace, Service: args[0], Id: args[1], Drain: cli.OptionalDuration(*drain), Options: options,
 			})
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *Table) {
+			return a.Print(r, func(t *cli.Table) {
 				if *drain > 0 {
 					t.Note("%s/%s is draining and will be removed in %v", args[0], args[1], *drain)
 					return
@@ -139,22 +140,22 @@ func deregisterCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func servicePutCommand(a *App) *cobra.Command {
+func servicePutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put SERVICE", Short: "Define a service's protocol, named ports and metadata (optional: services have defaults)",
-		Example: "  supercluster service put api --protocol grpc --named-port admin=9090/http --meta team=core", Args: Args(1, 1),
+		Example: "  supercluster service put api --protocol grpc --named-port admin=9090/http --meta team=core", Args: cli.Args(1, 1),
 	}
 	protocol := cmd.Flags().String("protocol", "http", "http, http2, grpc or tcp")
 	ports := cmd.Flags().StringArray("named-port", nil, "additional port as NAME=PORT[/PROTOCOL]; can be repeated")
 	var meta map[string]string
-	cmd.Flags().Var(PairsFlag(&meta), "meta", "metadata as KEY=VALUE; can be repeated")
+	cmd.Flags().Var(cli.PairsFlag(&meta), "meta", "metadata as KEY=VALUE; can be repeated")
 	closed := cmd.Flags().Bool("fail-closed", false, "if no instance in any region is healthy, return no endpoints instead of the last known endpoints")
 	var tls tlsFlags
 	tls.add(cmd.Flags(), "tls-", "upstream TLS")
 	cmd.Flags().StringVar(&tls.tls.Certificate, "tls-certificate", "", "upstream TLS: path of the PEM client certificate on each proxy's machine")
 	cmd.Flags().StringVar(&tls.tls.Key, "tls-key", "", "upstream TLS: path of that certificate's PEM private key on each proxy's machine")
-	expect := RevisionFlag(cmd)
-	message := MessageFlag(cmd)
+	expect := cli.RevisionFlag(cmd)
+	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		s := &pb.Service{Name: args[0], Metadata: meta, FailClosed: *closed}
 		warnOfLists(a, nil, meta)
@@ -172,7 +173,7 @@ func servicePutCommand(a *App) *cobra.Command {
 			}
 			s.Ports = append(s.Ports, p)
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -185,8 +186,8 @@ func servicePutCommand(a *App) *cobra.Command {
 			for _, w := range r.GetWarnings() {
 				a.Remark("warning: service %s: %s", args[0], w)
 			}
-			return a.Print(r, func(t *Table) {
-				t.Note("service %s defined, revision %s", args[0], WrittenAt(r.GetHeader()))
+			return a.Print(r, func(t *cli.Table) {
+				t.Note("service %s defined, revision %s", args[0], cli.WrittenAt(r.GetHeader()))
 				t.Version("service "+args[0], r.GetService().GetMeta())
 			})
 		})
@@ -204,7 +205,7 @@ func parseProtocol(flag, text string) (pb.Protocol, error) {
 func parsePort(spec string) (*pb.Port, error) {
 	name, rest, ok := strings.Cut(spec, "=")
 	number, protocol, _ := strings.Cut(rest, "/")
-	port, err := strconv.ParseUint(Decimal(number), 0, 16)
+	port, err := strconv.ParseUint(cli.Decimal(number), 0, 16)
 	if !ok || err != nil || port == 0 {
 		return nil, fault.Field("--named-port", "%q is not NAME=PORT[/PROTOCOL] with a port between 1 and 65535", spec)
 	}
@@ -216,13 +217,13 @@ func parsePort(spec string) (*pb.Port, error) {
 	return p, err
 }
 
-func serviceDeleteCommand(a *App) *cobra.Command {
+func serviceDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete SERVICE", Short: "Delete the definition of a service and keep its instances", Example: "  supercluster service delete api", Args: Args(1, 1),
+		Use: "delete SERVICE", Short: "Delete the definition of a service and keep its instances", Example: "  supercluster service delete api", Args: cli.Args(1, 1),
 	}
-	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
+	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -234,21 +235,21 @@ func serviceDeleteCommand(a *App) *cobra.Command {
 				return err
 			}
 			a.Warn("service", args[0], r.GetWarnings())
-			return a.Print(r, func(t *Table) { t.Note("definition of service %s deleted", args[0]) })
+			return a.Print(r, func(t *cli.Table) { t.Note("definition of service %s deleted", args[0]) })
 		})
 	}
 	return cmd
 }
 
-func serviceListCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List services with the health of their instances", Example: "  supercluster service ls --tag v1 --watch", Args: Args(0, 0)}
-	tag, watch := cmd.Flags().String("tag", "", "list only services that have an instance with this tag"), WatchFlag(cmd)
+func serviceListCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List services with the health of their instances", Example: "  supercluster service ls --tag v1 --watch", Args: cli.Args(0, 0)}
+	tag, watch := cmd.Flags().String("tag", "", "list only services that have an instance with this tag"), cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, "", func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, "", func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			var revision *pb.ReadHeader
-			all, err := Pages(func(token string) ([]*pb.ServiceSummary, string, error) {
+			all, err := cli.Pages(func(token string) ([]*pb.ServiceSummary, string, error) {
 				r, err := c.Registry.ListServices(ctx, &pb.ListServicesRequest{
-					Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Tag: *tag, PageSize: PageSize, PageToken: token,
+					Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Tag: *tag, PageSize: cli.PageSize, PageToken: token,
 				})
 				revision = cmp.Or(revision, r.GetHeader()) // later pages may be newer
 				return r.GetServices(), r.GetNextPageToken(), err
@@ -259,10 +260,10 @@ func serviceListCommand(a *App) *cobra.Command {
 			if len(all) == 0 && *tag != "" {
 				a.Remark("warning: no instance has the tag %q", *tag)
 			}
-			return revision, PrintList(a, all, func(t *Table) {
+			return revision, cli.PrintList(a, all, func(t *cli.Table) {
 				t.Header = []string{"SERVICE", "PROTOCOL", "INSTANCES", "PASSING", "WARNING", "CRITICAL", "DRAINING", "REGIONS", "ZONES", "TAGS"}
 				for _, s := range all {
-					t.Add(s.GetName(), ProtocolText(s.GetProtocol()), fmt.Sprint(s.GetInstances()), fmt.Sprint(s.GetPassing()), fmt.Sprint(s.GetWarning()),
+					t.Add(s.GetName(), cli.ProtocolText(s.GetProtocol()), fmt.Sprint(s.GetInstances()), fmt.Sprint(s.GetPassing()), fmt.Sprint(s.GetWarning()),
 						fmt.Sprint(s.GetCritical()), fmt.Sprint(s.GetDraining()), regionsText(s), joined(s.GetZones()), joined(s.GetTags()))
 				}
 			})
@@ -271,11 +272,11 @@ func serviceListCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func serviceGetCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "get SERVICE", Short: "Show a service, its instances and the summaries from other regions", Example: "  supercluster service get web -o yaml --watch", Args: Args(1, 1)}
-	watch := WatchFlag(cmd)
+func serviceGetCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "get SERVICE", Short: "Show a service, its instances and the summaries from other regions", Example: "  supercluster service get web -o yaml --watch", Args: cli.Args(1, 1)}
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			r, err := getService(ctx, c, args[0])
 			if err != nil {
 				return nil, err
@@ -288,9 +289,9 @@ func serviceGetCommand(a *App) *cobra.Command {
 
 // getService reads a service with all pages of its instances. The header is that of the first page,
 // so that a watch from there misses nothing.
-func getService(ctx context.Context, c *Client, name string) (*pb.GetServiceResponse, error) {
+func getService(ctx context.Context, c *cli.Client, name string) (*pb.GetServiceResponse, error) {
 	var whole *pb.GetServiceResponse
-	instances, err := Pages(func(token string) ([]*pb.Instance, string, error) {
+	instances, err := cli.Pages(func(token string) ([]*pb.Instance, string, error) {
 		r, err := c.Registry.GetService(ctx, &pb.GetServiceRequest{
 			Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, PageSize: 5000, PageToken: token,
 		})
@@ -304,18 +305,18 @@ func getService(ctx context.Context, c *Client, name string) (*pb.GetServiceResp
 	return whole, nil
 }
 
-func serviceTable(t *Table, r *pb.GetServiceResponse) {
+func serviceTable(t *cli.Table, r *pb.GetServiceResponse) {
 	t.Header = []string{"INSTANCE", "ADDRESS", "REGION", "ZONE", "WEIGHT", "HEALTH", "TAGS", "METADATA", "CHECKS"}
 	for _, in := range r.GetInstances() {
-		t.Add(in.GetId(), hostPort(in.GetAddress(), in.GetPort()), in.GetRegion(), OrDash(in.GetZone()), fmt.Sprint(in.GetWeight()), instanceHealth(in),
-			OrDash(strings.Join(in.GetTags(), ",")), OrDash(MapText(in.GetMetadata())), OrDash(checksText(in)))
+		t.Add(in.GetId(), hostPort(in.GetAddress(), in.GetPort()), in.GetRegion(), cli.OrDash(in.GetZone()), fmt.Sprint(in.GetWeight()), instanceHealth(in),
+			cli.OrDash(strings.Join(in.GetTags(), ",")), cli.OrDash(cli.MapText(in.GetMetadata())), cli.OrDash(checksText(in)))
 	}
 	s := r.GetService()
 	t.Note("")
 	if r.GetDefined() {
-		t.Note("service %s, protocol %s, defined at revision %d", s.GetName(), ProtocolText(s.GetProtocol()), HomeRevision(s))
+		t.Note("service %s, protocol %s, defined at revision %d", s.GetName(), cli.ProtocolText(s.GetProtocol()), cli.HomeRevision(s))
 	} else {
-		t.Note("service %s, protocol %s (not defined: using defaults)", s.GetName(), ProtocolText(s.GetProtocol()))
+		t.Note("service %s, protocol %s (not defined: using defaults)", s.GetName(), cli.ProtocolText(s.GetProtocol()))
 	}
 	if s.GetFailClosed() {
 		t.Note("fail-closed: clients receive no endpoints when no instance is healthy")
@@ -324,18 +325,18 @@ func serviceTable(t *Table, r *pb.GetServiceResponse) {
 		t.Note("%s", registry.TLSText(s.GetTls()))
 	}
 	for _, p := range s.GetPorts() {
-		t.Note("port %s %d, protocol %s", p.GetName(), p.GetPort(), ProtocolText(p.GetProtocol()))
+		t.Note("port %s %d, protocol %s", p.GetName(), p.GetPort(), cli.ProtocolText(p.GetProtocol()))
 	}
 }
 
 // joined shows a list in one cell.
-func joined(list []string) string { return OrDash(strings.Join(list, ",")) }
+func joined(list []string) string { return cli.OrDash(strings.Join(list, ",")) }
 
 func instanceHealth(in *pb.Instance) string {
 	if in.GetDraining() {
 		return "draining"
 	}
-	return HealthText(in.GetHealth())
+	return cli.HealthText(in.GetHealth())
 }
 
 // checksText shows each check with its health, and why it is not passing.
@@ -346,7 +347,7 @@ func checksText(in *pb.Instance) string {
 		i := slices.IndexFunc(in.GetCheckStatus(), func(s *pb.CheckStatus) bool { return s.GetCheckId() == c.GetId() })
 		if i >= 0 {
 			s := in.GetCheckStatus()[i]
-			text += " " + HealthText(s.GetHealth())
+			text += " " + cli.HealthText(s.GetHealth())
 			if s.GetHealth() != pb.Health_HEALTH_PASSING && s.GetOutput() != "" {
 				text += " (" + strings.Join(strings.Fields(s.GetOutput()), " ") + ")"
 			}

@@ -1,9 +1,11 @@
-package cli
+package catalog
 
 import (
 	"maps"
 	"regexp"
 	"slices"
+
+	"supercluster/cmd/supercluster/cli"
 )
 
 // What looks like several values in one flag. Commas belong to the value, but scripts of earlier versions mean a list.
@@ -13,7 +15,7 @@ var (
 )
 
 // warnOfLists says of tags and metadata with commas that each is one value.
-func warnOfLists(a *App, tags []string, meta map[string]string) {
+func warnOfLists(a *cli.App, tags []string, meta map[string]string) {
 	for _, tag := range tags {
 		if severalTags.MatchString(tag) {
 			a.Remark("warning: %q is treated as one tag: repeat --tag to set multiple tags", tag)

@@ -1,4 +1,4 @@
-package cli
+package catalog
 
 import (
 	"context"
@@ -7,14 +7,15 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 )
 
 // LookupCommand returns the `lookup` command.
-func LookupCommand(a *App) *cobra.Command {
+func LookupCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "lookup SERVICE", Short: "Show the endpoints that a client in this region receives for a service, and why",
 		Example: "  supercluster lookup web\n  supercluster lookup web --zone a --tag v1 -o json\n" +
-			"  supercluster lookup web --region dc2\n  supercluster lookup web --all-regions\n  supercluster lookup web --explain", Args: Args(1, 1),
+			"  supercluster lookup web --region dc2\n  supercluster lookup web --all-regions\n  supercluster lookup web --explain", Args: cli.Args(1, 1),
 	}
 	var q pb.LookupRequest
 	f := cmd.Flags()
@@ -24,16 +25,16 @@ func LookupCommand(a *App) *cobra.Command {
 	f.StringVar(&q.Region, "region", "", "show only the endpoints in this region")
 	f.BoolVar(&q.AllRegions, "all-regions", false, "show the endpoints of all regions, nearest first")
 	why := f.Bool("explain", false, "explain the result: region order, traffic shares and the records of each endpoint")
-	watch := WatchFlag(cmd)
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *why {
 			return runExplain(a, cmd, &pb.ExplainRequest{
 				Port: q.Port, Tag: q.Tag, Zone: q.Zone, Region: q.Region, AllRegions: q.AllRegions,
-			}, args[0], func(r *pb.ExplainResponse) []Table {
-				return []Table{explainedRegions(r), explainedTiers(r), explainedEndpoints(r)}
+			}, args[0], func(r *pb.ExplainResponse) []cli.Table {
+				return []cli.Table{explainedRegions(r), explainedTiers(r), explainedEndpoints(r)}
 			})
 		}
-		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			q.Tenant, q.Namespace, q.Service, q.Read = c.Tenant, c.Namespace, args[0], c.Read
 			r, err := c.Registry.Lookup(ctx, &q)
 			if err != nil {
@@ -42,22 +43,22 @@ func LookupCommand(a *App) *cobra.Command {
 			if q.GetTag() != "" && len(r.GetEndpoints()) == 0 {
 				a.Remark("warning: no instance of %s that can receive traffic has the tag %q", args[0], q.GetTag())
 			}
-			return r.GetHeader(), a.Print(r, func(t *Table) { lookupTable(t, r) })
+			return r.GetHeader(), a.Print(r, func(t *cli.Table) { lookupTable(t, r) })
 		})
 	}
 	return cmd
 }
 
-func lookupTable(t *Table, r *pb.LookupResponse) {
+func lookupTable(t *cli.Table, r *pb.LookupResponse) {
 	t.Header = []string{"TIER", "INSTANCE", "ADDRESS", "WEIGHT", "HEALTH", "REGION", "ZONE", "SOURCE", "AGE", "EXCLUDED"}
 	row := func(e *pb.Endpoint, tier, why string) {
-		health := HealthText(e.GetHealth())
+		health := cli.HealthText(e.GetHealth())
 		if e.GetDraining() {
 			health = "draining"
 		}
 		source := e.GetSource()
 		t.Add(tier, e.GetInstance(), hostPort(e.GetAddress(), e.GetPort()), fmt.Sprint(e.GetWeight()), health, e.GetRegion(),
-			OrDash(e.GetZone()), sourceText(source), AgeText(source.GetAge()), why)
+			cli.OrDash(e.GetZone()), sourceText(source), cli.AgeText(source.GetAge()), why)
 	}
 	for _, e := range r.GetEndpoints() {
 		row(e, fmt.Sprint(e.GetPriority()), "")
@@ -71,5 +72,5 @@ func lookupTable(t *Table, r *pb.LookupResponse) {
 		t.Note("no instance is healthy: these are the last known endpoints")
 	}
 	h := r.GetHeader()
-	t.Note("from %s/%s at revision %d, age %s", h.GetRegion(), h.GetNode(), h.GetRevision(), AgeText(h.GetAge()))
+	t.Note("from %s/%s at revision %d, age %s", h.GetRegion(), h.GetNode(), h.GetRevision(), cli.AgeText(h.GetAge()))
 }

@@ -1,4 +1,4 @@
-package cli
+package catalog
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -39,7 +40,7 @@ func parseChecks(address string, specs []string, o checkOptions) ([]*pb.Check, e
 			c.Id += "-" + strconv.Itoa(used[c.Id])
 		}
 		if c.Type != pb.CheckType_CHECK_TYPE_TTL {
-			c.Interval, c.Timeout = OptionalDuration(o.interval), OptionalDuration(o.timeout)
+			c.Interval, c.Timeout = cli.OptionalDuration(o.interval), cli.OptionalDuration(o.timeout)
 			c.Rise, c.Fall = o.rise, o.fall
 		}
 		checks = append(checks, c)

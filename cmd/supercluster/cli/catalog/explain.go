@@ -1,4 +1,4 @@
-package cli
+package catalog
 
 import (
 	"context"
@@ -10,22 +10,23 @@ import (
 	"github.com/spf13/pflag"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
 // ExplainCommand returns the `explain` command.
-func ExplainCommand(a *App) *cobra.Command {
-	return Group("explain", "Explain how a request is routed and why an endpoint is or is not used",
+func ExplainCommand(a *cli.App) *cobra.Command {
+	return cli.Group("explain", "Explain how a request is routed and why an endpoint is or is not used",
 		"  supercluster explain route web\n  supercluster explain endpoint web\n  supercluster explain endpoint web web-1 -o json",
 		explainRouteCommand(a), explainEndpointCommand(a))
 }
 
-func explainRouteCommand(a *App) *cobra.Command {
+func explainRouteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "route SERVICE | --host HOST [--path PATH]", Short: "Show how proxies handle a request, or which routes lead to a service and where their requests go",
 		Example: "  supercluster explain route --host shop.example --path '/api/users?page=2' --header 'x-beta: 1'\n" +
 			"  supercluster explain route web\n  supercluster explain route web --zone a -o json",
-		Args: Args(0, 1),
+		Args: cli.Args(0, 1),
 	}
 	var q pb.ExplainRequest
 	explainFlags(cmd.Flags(), &q)
@@ -35,27 +36,27 @@ func explainRouteCommand(a *App) *cobra.Command {
 		case asks && len(args) > 0:
 			return fault.New(fault.Invalid, "cannot explain a service and a request together").WithHint("omit either %q or the request flags", args[0])
 		case asks:
-			if err := RejectFlags(cmd, "applies to a service, not to a request", "port-name", "tag", "zone"); err != nil {
+			if err := cli.RejectFlags(cmd, "applies to a service, not to a request", "port-name", "tag", "zone"); err != nil {
 				return err
 			}
 			return explainRequest(a, cmd, request)
 		case len(args) == 0:
 			return fault.New(fault.Invalid, "specify a service or a request").WithHint("supercluster explain route --host shop.example --path /")
 		}
-		return runExplain(a, cmd, &q, args[0], func(r *pb.ExplainResponse) []Table {
+		return runExplain(a, cmd, &q, args[0], func(r *pb.ExplainResponse) []cli.Table {
 			for _, route := range r.GetRoutes() {
 				a.WarnRoute(route.GetName(), route.GetWarnings())
 			}
-			return []Table{explainedRoutes(r), explainedRegions(r), explainedTiers(r)}
+			return []cli.Table{explainedRoutes(r), explainedRegions(r), explainedTiers(r)}
 		})
 	}
 	return cmd
 }
 
-func explainEndpointCommand(a *App) *cobra.Command {
+func explainEndpointCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "endpoint SERVICE [INSTANCE]", Short: "Show each endpoint's tier, traffic share and records, or why it receives no traffic",
-		Example: "  supercluster explain endpoint web\n  supercluster explain endpoint web web-1", Args: Args(1, 2),
+		Example: "  supercluster explain endpoint web\n  supercluster explain endpoint web web-1", Args: cli.Args(1, 2),
 	}
 	var q pb.ExplainRequest
 	explainFlags(cmd.Flags(), &q)
@@ -63,8 +64,8 @@ func explainEndpointCommand(a *App) *cobra.Command {
 		if len(args) > 1 {
 			q.Instance = args[1]
 		}
-		return runExplain(a, cmd, &q, args[0], func(r *pb.ExplainResponse) []Table {
-			return []Table{explainedRegions(r), explainedEndpoints(r)}
+		return runExplain(a, cmd, &q, args[0], func(r *pb.ExplainResponse) []cli.Table {
+			return []cli.Table{explainedRegions(r), explainedEndpoints(r)}
 		})
 	}
 	return cmd
@@ -78,8 +79,8 @@ func explainFlags(f *pflag.FlagSet, q *pb.ExplainRequest) {
 }
 
 // runExplain asks for an explanation and shows it as some tables.
-func runExplain(a *App, cmd *cobra.Command, q *pb.ExplainRequest, service string, show func(r *pb.ExplainResponse) []Table) error {
-	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+func runExplain(a *cli.App, cmd *cobra.Command, q *pb.ExplainRequest, service string, show func(r *pb.ExplainResponse) []cli.Table) error {
+	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		q.Tenant, q.Namespace, q.Service, q.Read = c.Tenant, c.Namespace, service, c.Read
 		r, err := c.Registry.Explain(ctx, q)
 		if err == nil {
@@ -88,7 +89,7 @@ func runExplain(a *App, cmd *cobra.Command, q *pb.ExplainRequest, service string
 		if err != nil {
 			return err
 		}
-		if a.Flags.Output != OutputTable {
+		if a.Flags.Output != cli.OutputTable {
 			return a.Print(r, nil)
 		}
 		return writeTables(a, explainedHead(service, r), show(r))
@@ -96,16 +97,16 @@ func runExplain(a *App, cmd *cobra.Command, q *pb.ExplainRequest, service string
 }
 
 // writeTables writes tables below each other; those without rows are left out.
-func writeTables(a *App, head string, tables []Table) error {
-	if _, err := io.WriteString(a.Out, VisibleLines(head)); err != nil {
-		return WriteError(err)
+func writeTables(a *cli.App, head string, tables []cli.Table) error {
+	if _, err := io.WriteString(a.Out, cli.VisibleLines(head)); err != nil {
+		return cli.WriteError(err)
 	}
 	for _, t := range tables {
 		if len(t.Rows) == 0 {
 			continue
 		}
 		if _, err := io.WriteString(a.Out, "\n"); err != nil {
-			return WriteError(err)
+			return cli.WriteError(err)
 		}
 		if err := a.WriteTable(&t); err != nil {
 			return err
@@ -118,21 +119,21 @@ func writeTables(a *App, head string, tables []Table) error {
 func explainedHead(service string, r *pb.ExplainResponse) string {
 	var b strings.Builder
 	h := r.GetHeader()
-	fmt.Fprintf(&b, "service %s, protocol %s, as seen by %s/%s at revision %d, age %s\n", service, ProtocolText(r.GetProtocol()),
-		h.GetRegion(), h.GetNode(), h.GetRevision(), AgeText(h.GetAge()))
+	fmt.Fprintf(&b, "service %s, protocol %s, as seen by %s/%s at revision %d, age %s\n", service, cli.ProtocolText(r.GetProtocol()),
+		h.GetRegion(), h.GetNode(), h.GetRevision(), cli.AgeText(h.GetAge()))
 	if d := r.GetDefinition(); d != nil {
-		fmt.Fprintf(&b, "definition: %s, age %s: %s\n", sourceText(d.GetSource()), AgeText(d.GetSource().GetAge()), d.GetSays())
+		fmt.Fprintf(&b, "definition: %s, age %s: %s\n", sourceText(d.GetSource()), cli.AgeText(d.GetSource().GetAge()), d.GetSays())
 	}
 	fmt.Fprintf(&b, "rule: %s\n", r.GetRule())
 	return b.String()
 }
 
-func explainedRoutes(r *pb.ExplainResponse) Table {
-	t := Table{Header: []string{"ROUTE", "HOSTS", "PREFIX", "CLUSTER", "SOURCE", "AGE", "HIDDEN"}}
+func explainedRoutes(r *pb.ExplainResponse) cli.Table {
+	t := cli.Table{Header: []string{"ROUTE", "HOSTS", "PREFIX", "CLUSTER", "SOURCE", "AGE", "HIDDEN"}}
 	for _, x := range r.GetRoutes() {
 		source := x.GetRecord().GetSource()
-		t.Add(x.GetName(), strings.Join(x.GetHosts(), ","), x.GetPrefix(), x.GetCluster(), sourceText(source), AgeText(source.GetAge()),
-			OrDash(strings.Join(x.GetHidden(), ",")))
+		t.Add(x.GetName(), strings.Join(x.GetHosts(), ","), x.GetPrefix(), x.GetCluster(), sourceText(source), cli.AgeText(source.GetAge()),
+			cli.OrDash(strings.Join(x.GetHidden(), ",")))
 	}
 	if len(t.Rows) == 0 {
 		t.Add("-", "-", "-", "-", "-", "-", "-")
@@ -141,31 +142,31 @@ func explainedRoutes(r *pb.ExplainResponse) Table {
 	return t
 }
 
-func explainedRegions(r *pb.ExplainResponse) Table {
-	t := Table{Header: []string{"REGION", "STATE", "COST", "AGE", "SERVING", "WHY"}}
+func explainedRegions(r *pb.ExplainResponse) cli.Table {
+	t := cli.Table{Header: []string{"REGION", "STATE", "COST", "AGE", "SERVING", "WHY"}}
 	for _, x := range r.GetRegions() {
-		t.Add(x.GetRegion(), regionStateText(x.GetState()), AgeText(x.GetCost()), AgeText(x.GetAge()),
+		t.Add(x.GetRegion(), regionStateText(x.GetState()), cli.AgeText(x.GetCost()), cli.AgeText(x.GetAge()),
 			fmt.Sprintf("%d of %d", x.GetServing(), x.GetInstances()), x.GetWhy())
 	}
 	return t
 }
 
-func explainedTiers(r *pb.ExplainResponse) Table {
-	t := Table{Header: []string{"TIER", "REGION", "ZONE", "ENDPOINTS", "WEIGHT", "SHARE"}}
+func explainedTiers(r *pb.ExplainResponse) cli.Table {
+	t := cli.Table{Header: []string{"TIER", "REGION", "ZONE", "ENDPOINTS", "WEIGHT", "SHARE"}}
 	for _, tier := range r.GetTiers() {
 		for _, l := range tier.GetLocalities() {
-			t.Add(fmt.Sprint(tier.GetPriority()), tier.GetRegion(), OrDash(l.GetZone()), fmt.Sprint(l.GetEndpoints()), fmt.Sprint(l.GetWeight()), shareText(l.GetShare()))
+			t.Add(fmt.Sprint(tier.GetPriority()), tier.GetRegion(), cli.OrDash(l.GetZone()), fmt.Sprint(l.GetEndpoints()), fmt.Sprint(l.GetWeight()), shareText(l.GetShare()))
 		}
 	}
 	return t
 }
 
 // explainedEndpoints has a row for each record; what is said of the endpoint stands in its first one.
-func explainedEndpoints(r *pb.ExplainResponse) Table {
-	t := Table{Header: []string{"TIER", "INSTANCE", "ADDRESS", "WEIGHT", "SHARE", "HEALTH", "RECORD", "NAME", "SOURCE", "AGE", "SAYS"}}
+func explainedEndpoints(r *pb.ExplainResponse) cli.Table {
+	t := cli.Table{Header: []string{"TIER", "INSTANCE", "ADDRESS", "WEIGHT", "SHARE", "HEALTH", "RECORD", "NAME", "SOURCE", "AGE", "SAYS"}}
 	for _, x := range r.GetEndpoints() {
 		e := x.GetEndpoint()
-		tier, share, health := fmt.Sprint(e.GetPriority()), shareText(x.GetShare()), HealthText(e.GetHealth())
+		tier, share, health := fmt.Sprint(e.GetPriority()), shareText(x.GetShare()), cli.HealthText(e.GetHealth())
 		if x.GetExcluded() != "" {
 			tier, share = "-", "-"
 		}
@@ -174,7 +175,7 @@ func explainedEndpoints(r *pb.ExplainResponse) Table {
 		}
 		row := []string{tier, e.GetInstance(), hostPort(e.GetAddress(), e.GetPort()), fmt.Sprint(e.GetWeight()), share, health}
 		for _, rec := range x.GetRecords() {
-			t.Add(append(row, rec.GetKind(), rec.GetName(), sourceText(rec.GetSource()), AgeText(rec.GetSource().GetAge()), rec.GetSays())...)
+			t.Add(append(row, rec.GetKind(), rec.GetName(), sourceText(rec.GetSource()), cli.AgeText(rec.GetSource().GetAge()), rec.GetSays())...)
 			row = make([]string, 6)
 		}
 		if x.GetExcluded() != "" {
@@ -196,7 +197,7 @@ func regionStateText(s pb.RegionState) string {
 }
 
 // checkExplained reports an instance or tag that an explanation has no endpoint for.
-func checkExplained(a *App, q *pb.ExplainRequest, r *pb.ExplainResponse) error {
+func checkExplained(a *cli.App, q *pb.ExplainRequest, r *pb.ExplainResponse) error {
 	if q.GetInstance() != "" && len(r.GetEndpoints()) == 0 {
 		return fault.New(fault.NotFound, "service %q has no endpoint %q", q.GetService(), q.GetInstance()).
 			WithHint("list its instances: supercluster service get %s", q.GetService())

@@ -1,0 +1,161 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+)
+
+// TenantCommand returns the `tenant` command.
+func TenantCommand(a *cli.App) *cobra.Command {
+	return cli.Group("tenant", "Manage tenants, the unit of isolation", "  supercluster tenant create shop\n  supercluster tenant ls",
+		tenantCreateCommand(a), tenantListCommand(a), tenantDeleteCommand(a), cli.TenantLinkCommand(a))
+}
+
+func tenantCreateCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "create NAME", Short: "Create a tenant and its `default` namespace",
+		Example: "  supercluster tenant create shop --description 'the web shop'", Args: cli.Args(1, 1),
+	}
+	description, message := cmd.Flags().String("description", "", "free-form description"), cli.MessageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			options, err := c.WriteOptions(ctx, *message)
+			if err != nil {
+				return err
+			}
+			r, err := c.Tenants.CreateTenant(ctx, &pb.CreateTenantRequest{
+				Tenant: &pb.Tenant{Name: args[0], Description: *description}, Options: options,
+			})
+			if err != nil {
+				return err
+			}
+			return a.Print(r, func(t *cli.Table) { t.Note("tenant %s created", args[0]) })
+		})
+	}
+	return cmd
+}
+
+func tenantListCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List tenants", Example: "  supercluster tenant ls -o json", Args: cli.Args(0, 0)}
+	watch := cli.WatchFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
+			all, err := cli.Pages(func(token string) ([]*pb.Tenant, string, error) {
+				r, err := c.Tenants.ListTenants(ctx, &pb.ListTenantsRequest{Read: c.Read, PageSize: cli.PageSize, PageToken: token})
+				return r.GetTenants(), r.GetNextPageToken(), err
+			})
+			if err != nil {
+				return nil, err
+			}
+			return nil, cli.PrintList(a, all, func(t *cli.Table) {
+				t.Header = []string{"NAME", "ID", "DESCRIPTION"}
+				for _, x := range all {
+					t.Add(x.GetName(), fmt.Sprint(x.GetId()), x.GetDescription())
+				}
+			})
+		})
+	}
+	return cmd
+}
+
+func tenantDeleteCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "delete NAME", Short: "Delete an empty tenant", Example: "  supercluster tenant delete shop", Args: cli.Args(1, 1),
+	}
+	message := cli.MessageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			options, err := c.WriteOptions(ctx, *message)
+			if err != nil {
+				return err
+			}
+			r, err := c.Tenants.DeleteTenant(ctx, &pb.DeleteTenantRequest{Name: args[0], Options: options})
+			if err != nil {
+				return err
+			}
+			return a.Print(r, func(t *cli.Table) { t.Note("tenant %s deleted", args[0]) })
+		})
+	}
+	return cmd
+}
+
+// NamespaceCommand returns the `namespace` command.
+func NamespaceCommand(a *cli.App) *cobra.Command {
+	return cli.Group("namespace", "Manage the namespaces of a tenant", "  supercluster namespace create staging -t shop\n  supercluster namespace ls -t shop",
+		namespaceCreateCommand(a), namespaceListCommand(a), namespaceDeleteCommand(a), cli.NamespaceFederateCommand(a))
+}
+
+func namespaceCreateCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "create NAME", Short: "Create a namespace in the tenant specified by --tenant",
+		Example: "  supercluster namespace create staging -t shop", Args: cli.Args(1, 1),
+	}
+	description, message := cmd.Flags().String("description", "", "free-form description"), cli.MessageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			options, err := c.WriteOptions(ctx, *message)
+			if err != nil {
+				return err
+			}
+			tenant := cmp.Or(c.Tenant, "default")
+			r, err := c.Tenants.CreateNamespace(ctx, &pb.CreateNamespaceRequest{
+				Namespace: &pb.Namespace{Tenant: tenant, Name: args[0], Description: *description}, Options: options,
+			})
+			if err != nil {
+				return err
+			}
+			return a.Print(r, func(t *cli.Table) { t.Note("namespace %s created in tenant %s", args[0], tenant) })
+		})
+	}
+	return cmd
+}
+
+func namespaceListCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List the namespaces of a tenant", Example: "  supercluster namespace ls -t shop", Args: cli.Args(0, 0)}
+	watch := cli.WatchFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
+			all, err := cli.Pages(func(token string) ([]*pb.Namespace, string, error) {
+				r, err := c.Tenants.ListNamespaces(ctx, &pb.ListNamespacesRequest{Read: c.Read, Tenant: cmp.Or(c.Tenant, "default"), PageSize: cli.PageSize, PageToken: token})
+				return r.GetNamespaces(), r.GetNextPageToken(), err
+			})
+			if err != nil {
+				return nil, err
+			}
+			return nil, cli.PrintList(a, all, func(t *cli.Table) {
+				t.Header = []string{"NAME", "TENANT", "ID", "DESCRIPTION"}
+				for _, x := range all {
+					t.Add(x.GetName(), x.GetTenant(), fmt.Sprint(x.GetId()), x.GetDescription())
+				}
+			})
+		})
+	}
+	return cmd
+}
+
+func namespaceDeleteCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "delete NAME", Short: "Delete an empty namespace", Example: "  supercluster namespace delete staging -t shop", Args: cli.Args(1, 1),
+	}
+	message := cli.MessageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			options, err := c.WriteOptions(ctx, *message)
+			if err != nil {
+				return err
+			}
+			r, err := c.Tenants.DeleteNamespace(ctx, &pb.DeleteNamespaceRequest{Tenant: cmp.Or(c.Tenant, "default"), Name: args[0], Options: options})
+			if err != nil {
+				return err
+			}
+			return a.Print(r, func(t *cli.Table) { t.Note("namespace %s deleted", args[0]) })
+		})
+	}
+	return cmd
+}
