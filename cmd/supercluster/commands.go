@@ -5,6 +5,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/catalog"
+	"supercluster/cmd/supercluster/cli/federation"
 	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/cmd/supercluster/cli/traffic"
 )
@@ -14,7 +15,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	backup := operate.BackupCommand(a)
 	backup.AddCommand(restoreCommand())
 	return cli.New(a, cli.Commands{
-		Run: []*cobra.Command{devCommand(), serverCommand(), joinCommand(), cli.RegionCommand(a), operate.TLSCommand(a)},
+		Run: []*cobra.Command{devCommand(), serverCommand(), joinCommand(), federation.RegionCommand(a), operate.TLSCommand(a)},
 		Registry: []*cobra.Command{
 			catalog.ServiceCommand(a), catalog.LookupCommand(a), catalog.ExplainCommand(a),
 			traffic.RouteCommand(a), traffic.ProxyCommand(a), traffic.TrafficCommand(a),
@@ -24,11 +25,11 @@ func rootCommand(a *cli.App) *cobra.Command {
 		Resources: append(cli.KindCommands(a), cli.ApplyCommand(a)),
 		Config: []*cobra.Command{
 			cli.ConfigCommand(a), cli.SchemaCommand(a), cli.TxnCommand(a),
-			catalog.TenantCommand(a), catalog.NamespaceCommand(a), cli.PlacementCommand(a),
+			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),
 		},
 		Operate: []*cobra.Command{
 			operate.StatusCommand(a), operate.MembersCommand(a), operate.UpgradeCommand(a), backup,
-			operate.DoctorCommand(a), operate.SupportBundleCommand(a), cli.FederationCommand(a),
+			operate.DoctorCommand(a), operate.SupportBundleCommand(a), federation.FederationCommand(a),
 		},
 	})
 }

@@ -9,12 +9,13 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/federation"
 )
 
 // TenantCommand returns the `tenant` command.
 func TenantCommand(a *cli.App) *cobra.Command {
 	return cli.Group("tenant", "Manage tenants, the unit of isolation", "  supercluster tenant create shop\n  supercluster tenant ls",
-		tenantCreateCommand(a), tenantListCommand(a), tenantDeleteCommand(a), cli.TenantLinkCommand(a))
+		tenantCreateCommand(a), tenantListCommand(a), tenantDeleteCommand(a), federation.TenantLinkCommand(a))
 }
 
 func tenantCreateCommand(a *cli.App) *cobra.Command {
@@ -88,7 +89,7 @@ func tenantDeleteCommand(a *cli.App) *cobra.Command {
 // NamespaceCommand returns the `namespace` command.
 func NamespaceCommand(a *cli.App) *cobra.Command {
 	return cli.Group("namespace", "Manage the namespaces of a tenant", "  supercluster namespace create staging -t shop\n  supercluster namespace ls -t shop",
-		namespaceCreateCommand(a), namespaceListCommand(a), namespaceDeleteCommand(a), cli.NamespaceFederateCommand(a))
+		namespaceCreateCommand(a), namespaceListCommand(a), namespaceDeleteCommand(a), federation.NamespaceFederateCommand(a))
 }
 
 func namespaceCreateCommand(a *cli.App) *cobra.Command {

@@ -1,12 +1,14 @@
-package cli
+package federation
 
 import (
 	"strings"
 	"testing"
+
+	"supercluster/cmd/supercluster/cli"
 )
 
 func TestInvitation_AsToolsWriteIt(t *testing.T) {
-	a := &App{In: strings.NewReader("\ufeff{\"region\": \"dc1\", \"region_id\": \"\\/x\"}")}
+	a := &cli.App{In: strings.NewReader("\ufeff{\"region\": \"dc1\", \"region_id\": \"\\/x\"}")}
 	if inv, err := readInvitation(a, "-"); err != nil || inv.GetRegionId() != "/x" {
 		t.Errorf("read as %v, %v", inv, err)
 	}

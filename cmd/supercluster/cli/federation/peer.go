@@ -1,4 +1,4 @@
-package cli
+package federation
 
 import (
 	"context"
@@ -11,17 +11,18 @@ import (
 	"sigs.k8s.io/yaml"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/syntax"
 )
 
-func peerCommand(a *App) *cobra.Command {
-	return Group("peer", "Manage the peer regions that this region exchanges records with",
+func peerCommand(a *cli.App) *cobra.Command {
+	return cli.Group("peer", "Manage the peer regions that this region exchanges records with",
 		"  supercluster region peer invite --out dc1.invitation\n  supercluster region peer accept dc1.invitation\n  supercluster region peer ls",
 		peerInviteCommand(a), peerAcceptCommand(a), peerListCommand(a), peerRemoveCommand(a))
 }
 
-func peerInviteCommand(a *App) *cobra.Command {
+func peerInviteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "invite", Short: "Create and print a peering invitation for one region",
 		Long: `Create a peering invitation for one region and print it as JSON, or as YAML with -o yaml. The next steps are printed
@@ -30,27 +31,27 @@ to standard error.
 An invitation can be used once before it expires. Anyone who has it can become a peer, so transfer it over a secure
 channel. --out writes it to a new file that only its owner can read; a file created by shell redirection may be readable
 by other users.`,
-		Example: "  supercluster region peer invite --out dc1.invitation\n  supercluster region peer invite --lifetime 1h -o yaml | ssh dc2 supercluster region peer accept -", Args: Args(0, 0),
+		Example: "  supercluster region peer invite --out dc1.invitation\n  supercluster region peer invite --lifetime 1h -o yaml | ssh dc2 supercluster region peer accept -", Args: cli.Args(0, 0),
 	}
 	out := cmd.Flags().String("out", "", "new file for the invitation, readable only by its owner, or - for standard output (the default)")
 	lifetime := cmd.Flags().Duration("lifetime", 0, "validity period of the invitation, at most 24h (default 10m)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		print := a.PrintJSON
 		if *out != "" && *out != "-" {
-			file, err := NewSecretFile(*out)
+			file, err := cli.NewSecretFile(*out)
 			if err != nil {
 				return err
 			}
 			defer file.Close()
 			print = func(data []byte) error { return file.Write(a.DocumentText(data)) }
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
-			r, err := c.Federation.CreateInvitation(ctx, &pb.CreateInvitationRequest{Lifetime: OptionalDuration(*lifetime)})
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			r, err := c.Federation.CreateInvitation(ctx, &pb.CreateInvitationRequest{Lifetime: cli.OptionalDuration(*lifetime)})
 			if err != nil {
 				return err
 			}
 			inv := r.GetInvitation()
-			data, err := APIJSON(inv)
+			data, err := cli.APIJSON(inv)
 			if err != nil {
 				return err
 			}
@@ -61,7 +62,7 @@ by other users.`,
 fingerprint: %s
 Next, in the other region: supercluster region peer accept FILE
 That command prints the fingerprint of region %[1]s; check that it matches the fingerprint above.
-`, inv.GetRegion(), TimeText(inv.GetExpires()), inv.GetFingerprint())
+`, inv.GetRegion(), cli.TimeText(inv.GetExpires()), inv.GetFingerprint())
 			return nil
 		})
 	}
@@ -69,7 +70,7 @@ That command prints the fingerprint of region %[1]s; check that it matches the f
 }
 
 // readInvitation reads an invitation as `invite` printed it. What is wrong with it is not shown: it is a secret.
-func readInvitation(a *App, file string) (*pb.Invitation, error) {
+func readInvitation(a *cli.App, file string) (*pb.Invitation, error) {
 	data, err := a.ReadFile(file)
 	if err != nil {
 		return nil, err
@@ -89,20 +90,20 @@ func readInvitation(a *App, file string) (*pb.Invitation, error) {
 	return inv, nil
 }
 
-func peerAcceptCommand(a *App) *cobra.Command {
+func peerAcceptCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "accept FILE", Short: "Accept an invitation and peer with the region that created it",
 		Long: `Accept an invitation and peer with the region that created it. Use - to read the invitation from standard input.
 The command prints the CA fingerprint of the inviting region, which must match the fingerprint that
 ` + "`region peer invite`" + ` printed in that region.`,
-		Example: "  supercluster region peer accept dc1.invitation\n  ssh dc1 supercluster region peer invite | supercluster region peer accept -", Args: Args(1, 1),
+		Example: "  supercluster region peer accept dc1.invitation\n  ssh dc1 supercluster region peer invite | supercluster region peer accept -", Args: cli.Args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		inv, err := readInvitation(a, args[0])
 		if err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Federation.AcceptInvitation(ctx, &pb.AcceptInvitationRequest{Invitation: inv})
 			if err != nil {
 				return err
@@ -111,7 +112,7 @@ The command prints the CA fingerprint of the inviting region, which must match t
 			if err != nil {
 				own = &pb.GetFederationResponse{Fingerprint: "see `supercluster federation status`"} // the regions are joined
 			}
-			return a.Print(r, func(t *Table) {
+			return a.Print(r, func(t *cli.Table) {
 				name := r.GetPeer().GetRegion().GetName()
 				t.Add("joined", fmt.Sprintf("%s (%s)", name, r.GetPeer().GetRegion().GetId()))
 				t.Add("its fingerprint", strings.Join(r.GetPeer().GetFingerprints(), ", "))
@@ -124,20 +125,20 @@ The command prints the CA fingerprint of the inviting region, which must match t
 	return cmd
 }
 
-func peerListCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List peer regions", Example: "  supercluster region peer ls", Args: Args(0, 0)}
-	watch := WatchFlag(cmd)
+func peerListCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List peer regions", Example: "  supercluster region peer ls", Args: cli.Args(0, 0)}
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			r, err := c.Federation.ListPeers(ctx, &pb.ListPeersRequest{})
 			if err != nil {
 				return nil, err
 			}
-			return nil, PrintList(a, r.GetPeers(), func(t *Table) {
+			return nil, cli.PrintList(a, r.GetPeers(), func(t *cli.Table) {
 				t.Header = []string{"REGION", "LINK", "AGE", "NOT-SHOWN", "ID", "ADDRESSES", "FINGERPRINT"}
 				for _, p := range r.GetPeers() {
 					x := p.GetRegion()
-					t.Add(x.GetName(), OrDash(p.GetLink()), AgeText(p.GetAge()), fmt.Sprint(p.GetQuarantined()), x.GetId(), strings.Join(x.GetAddresses(), ","),
+					t.Add(x.GetName(), cli.OrDash(p.GetLink()), cli.AgeText(p.GetAge()), fmt.Sprint(p.GetQuarantined()), x.GetId(), strings.Join(x.GetAddresses(), ","),
 						strings.Join(p.GetFingerprints(), ","))
 				}
 				if len(r.GetPeers()) == 0 {
@@ -149,20 +150,20 @@ func peerListCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func peerRemoveCommand(a *App) *cobra.Command {
+func peerRemoveCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove REGION", Short: "Remove a peer region and hide the records imported from it",
 		Long: `Remove a peer region. Its servers are no longer trusted, and the records imported from it are hidden. Also remove this
 region in the other region. Peering again requires a new invitation.`,
-		Example: "  supercluster region peer remove dc2", Args: Args(1, 1),
+		Example: "  supercluster region peer remove dc2", Args: cli.Args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Federation.RemovePeer(ctx, &pb.RemovePeerRequest{Region: args[0]})
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *Table) {
+			return a.Print(r, func(t *cli.Table) {
 				t.Note("region %s is no longer a peer; remove this region there too", args[0])
 				t.Notes = append(t.Notes, r.GetWarnings()...)
 			})
@@ -171,39 +172,39 @@ region in the other region. Peering again requires a new invitation.`,
 	return cmd
 }
 
-func regionRenameCommand(a *App) *cobra.Command {
+func regionRenameCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rename NAME", Short: "Rename this region and keep the old name as an alias",
-		Example: "  supercluster region rename eu-west", Args: Args(1, 1),
+		Example: "  supercluster region rename eu-west", Args: cli.Args(1, 1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Federation.RenameRegion(ctx, &pb.RenameRegionRequest{Name: args[0]})
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *Table) {
-				t.Note("the region is now named %s; former names remain aliases: %s", r.GetRegion().GetName(), OrDash(strings.Join(r.GetRegion().GetAliases(), ", ")))
+			return a.Print(r, func(t *cli.Table) {
+				t.Note("the region is now named %s; former names remain aliases: %s", r.GetRegion().GetName(), cli.OrDash(strings.Join(r.GetRegion().GetAliases(), ", ")))
 			})
 		})
 	}
 	return cmd
 }
 
-func regionUnfenceCommand(a *App) *cobra.Command {
+func regionUnfenceCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "unfence", Short: "Lift the fence of a region that detected another running copy of itself",
 		Long: `Lift the fence of a region that detected another running copy of itself. Stop the other copy first: if both keep
 running, they fence each other again. ` + "`supercluster federation status`" + ` shows whether the region is fenced, and why.`,
-		Example: "  supercluster region unfence", Args: Args(0, 0),
+		Example: "  supercluster region unfence", Args: cli.Args(0, 0),
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Federation.Unfence(ctx, &pb.UnfenceRequest{})
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *Table) { t.Note("the fence is lifted; starting incarnation %d", r.GetIncarnation()) })
+			return a.Print(r, func(t *cli.Table) { t.Note("the fence is lifted; starting incarnation %d", r.GetIncarnation()) })
 		})
 	}
 	return cmd

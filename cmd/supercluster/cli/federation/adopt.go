@@ -1,4 +1,4 @@
-package cli
+package federation
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -21,25 +22,25 @@ func adoptFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("adopt", false, "take over the replicated records of a home that is permanently lost")
 }
 
-func adoptPlacement(ctx context.Context, a *App, c *Client, p *pb.Placement, force bool) error {
+func adoptPlacement(ctx context.Context, a *cli.App, c *cli.Client, p *pb.Placement, force bool) error {
 	r, err := pb.NewAdoptionServiceClient(c.Conn).Adopt(ctx, &pb.AdoptRequest{Placement: p, Force: force})
 	if fault.Is(err, fault.Deadline) || fault.Is(err, fault.OutcomeUnknown) {
 		return fault.New(fault.KindOf(err), "the adoption did not finish within --timeout").WithHint("the adoption may still be running; repeat the command to keep waiting")
 	} else if err != nil {
 		return err
 	}
-	return a.Print(r, func(t *Table) {
+	return a.Print(r, func(t *cli.Table) {
 		t.Note("%s; records adopted from %s: %d", homeText(r.GetPlacement()), r.GetFrom(), r.GetRecords())
 		t.Notes = append(t.Notes, r.GetWarnings()...)
 		t.Note("Regions that list you as an operator follow automatically. Run the same command in any region that `supercluster federation status` still reports as different.")
 	})
 }
 
-func supersededCommand(a *App) *cobra.Command {
+func supersededCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "superseded [PREFIX]", Short: "List records of a former home that an adoption superseded, with the current records",
 		Example: "  supercluster federation superseded\n  supercluster federation superseded app/limit --export | supercluster apply -f -\n  supercluster federation superseded --discard",
-		Args:    Args(0, 1),
+		Args:    cli.Args(0, 1),
 	}
 	export := cmd.Flags().Bool("export", false, "print the former home's records as apply documents")
 	discard := cmd.Flags().Bool("discard", false, "delete the superseded records (run this in the former home)")
@@ -47,14 +48,14 @@ func supersededCommand(a *App) *cobra.Command {
 		if *export && *discard {
 			return fault.Field("--export", "cannot be used with --discard")
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			service, prefix := pb.NewAdoptionServiceClient(c.Conn), cmp.Or(args...)
 			if *discard {
 				r, err := service.DiscardSuperseded(ctx, &pb.DiscardSupersededRequest{Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix})
 				if err != nil {
 					return err
 				}
-				return a.Print(r, func(t *Table) { t.Note("discarded %d superseded record(s) of this region", r.GetDiscarded()) })
+				return a.Print(r, func(t *cli.Table) { t.Note("discarded %d superseded record(s) of this region", r.GetDiscarded()) })
 			}
 			r, err := listSuperseded(ctx, c, prefix)
 			switch {
@@ -63,16 +64,16 @@ func supersededCommand(a *App) *cobra.Command {
 			case *export:
 				return exportSuperseded(a, r)
 			}
-			return a.Print(r, func(t *Table) { supersededTable(t, r) })
+			return a.Print(r, func(t *cli.Table) { supersededTable(t, r) })
 		})
 	}
 	return cmd
 }
 
 // listSuperseded reads all pages as one answer.
-func listSuperseded(ctx context.Context, c *Client, prefix string) (*pb.ListSupersededResponse, error) {
+func listSuperseded(ctx context.Context, c *cli.Client, prefix string) (*pb.ListSupersededResponse, error) {
 	var last *pb.ListSupersededResponse
-	all, err := Pages(func(token string) (_ []*pb.Superseded, next string, err error) {
+	all, err := cli.Pages(func(token string) (_ []*pb.Superseded, next string, err error) {
 		last, err = pb.NewAdoptionServiceClient(c.Conn).ListSuperseded(ctx, &pb.ListSupersededRequest{
 			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix, PageToken: token,
 		})
@@ -85,7 +86,7 @@ func listSuperseded(ctx context.Context, c *Client, prefix string) (*pb.ListSupe
 	return last, nil
 }
 
-func exportSuperseded(a *App, r *pb.ListSupersededResponse) error {
+func exportSuperseded(a *cli.App, r *pb.ListSupersededResponse) error {
 	if r.GetTotal() > uint64(len(r.GetRecords())) {
 		return fault.New(fault.TooLarge, "%d records do not fit in one response", r.GetTotal()).WithHint("specify a longer prefix")
 	}
@@ -93,8 +94,8 @@ func exportSuperseded(a *App, r *pb.ListSupersededResponse) error {
 		a.Remark("warning: no superseded records to export")
 	}
 	for _, s := range r.GetRecords() {
-		kind, m, _, _ := Unwrap(s.GetKept())
-		text, err := Describe(kind, m)
+		kind, m, _, _ := cli.Unwrap(s.GetKept())
+		text, err := cli.Describe(kind, m)
 		if err != nil {
 			return err
 		}
@@ -106,7 +107,7 @@ func exportSuperseded(a *App, r *pb.ListSupersededResponse) error {
 	return nil
 }
 
-func supersededTable(t *Table, r *pb.ListSupersededResponse) {
+func supersededTable(t *cli.Table, r *pb.ListSupersededResponse) {
 	brief := func(r *pb.Resource) string {
 		switch value := r.GetConfig().GetValue(); {
 		case r == nil:
@@ -119,7 +120,7 @@ func supersededTable(t *Table, r *pb.ListSupersededResponse) {
 	}
 	t.Header = []string{"REGION", "KIND", "NAME", "IT HAD", "CURRENT"}
 	for _, s := range r.GetRecords() {
-		kind, _, name, _ := Unwrap(s.GetKept())
+		kind, _, name, _ := cli.Unwrap(s.GetKept())
 		t.Add(s.GetRegion(), kind, name, brief(s.GetKept()), brief(s.GetCurrent()))
 	}
 	t.Note("%d of %d", len(r.GetRecords()), r.GetTotal())

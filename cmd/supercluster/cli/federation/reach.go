@@ -1,4 +1,4 @@
-package cli
+package federation
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 )
 
 func reachText(g *pb.RegionReach) string {
@@ -15,10 +16,10 @@ func reachText(g *pb.RegionReach) string {
 }
 
 // reachTable adds how regions are reached: each as this one sees it, and the rows of the others.
-func reachTable(t *Table, r *pb.Reachability) {
+func reachTable(t *cli.Table, r *pb.Reachability) {
 	for _, g := range r.GetRegions() {
-		t.Add("reach "+g.GetRegion(), fmt.Sprintf("%s for %s, cost %s, probe %s ago, link %s ago, feed %s ago", reachText(g), AgeText(g.GetFor()),
-			costText(g), AgeText(g.GetProbed()), AgeText(g.GetHeard()), AgeText(g.GetFeed())))
+		t.Add("reach "+g.GetRegion(), fmt.Sprintf("%s for %s, cost %s, probe %s ago, link %s ago, feed %s ago", reachText(g), cli.AgeText(g.GetFor()),
+			costText(g), cli.AgeText(g.GetProbed()), cli.AgeText(g.GetHeard()), cli.AgeText(g.GetFeed())))
 		if g.GetWhy() != "" {
 			t.Note("%s is %s: %s", g.GetRegion(), reachText(g), g.GetWhy())
 		}
@@ -31,10 +32,10 @@ func reachTable(t *Table, r *pb.Reachability) {
 	}
 	clockNotes(t, r)
 	for _, row := range r.GetRows() {
-		t.Add(row.GetRegion()+" reaches", fmt.Sprintf("%s (%s ago)", rowText(row), AgeText(row.GetAge())))
+		t.Add(row.GetRegion()+" reaches", fmt.Sprintf("%s (%s ago)", rowText(row), cli.AgeText(row.GetAge())))
 	}
 	if r.GetIsland() {
-		t.Note("This region has not reached any other region for %s: it keeps their last known state and continues to serve it to clients.", AgeText(r.GetFor()))
+		t.Note("This region has not reached any other region for %s: it keeps their last known state and continues to serve it to clients.", cli.AgeText(r.GetFor()))
 	}
 }
 
@@ -45,7 +46,7 @@ const forgetAfter = 10 * time.Minute
 const clockOff = time.Minute
 
 // clockNotes names the clocks that are wrong.
-func clockNotes(t *Table, r *pb.Reachability) {
+func clockNotes(t *cli.Table, r *pb.Reachability) {
 	note := func(whose, than string, d *durationpb.Duration) {
 		off, where := d.AsDuration(), "ahead of"
 		if off < 0 {
@@ -66,9 +67,9 @@ func clockNotes(t *Table, r *pb.Reachability) {
 
 func costText(g *pb.RegionReach) string {
 	if g.GetCostSet() {
-		return AgeText(g.GetCost()) + " (set)"
+		return cli.AgeText(g.GetCost()) + " (set)"
 	}
-	return AgeText(g.GetCost())
+	return cli.AgeText(g.GetCost())
 }
 
 // rowText shows one row of the matrix.
@@ -81,8 +82,8 @@ func rowText(row *pb.ReachRow) string {
 		case s.GetRoundTrip() == nil:
 			cells = append(cells, s.GetRegion())
 		default:
-			cells = append(cells, s.GetRegion()+" in "+AgeText(s.GetRoundTrip()))
+			cells = append(cells, s.GetRegion()+" in "+cli.AgeText(s.GetRoundTrip()))
 		}
 	}
-	return OrDash(strings.Join(cells, ", "))
+	return cli.OrDash(strings.Join(cells, ", "))
 }

@@ -1,4 +1,4 @@
-package cli
+package federation
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -64,7 +65,7 @@ func selectorText(terms []*pb.Term) string {
 }
 
 // warnOfSelector warns of the namespaces of a selector that this region does not have.
-func warnOfSelector(ctx context.Context, a *App, c *Client, terms []*pb.Term) {
+func warnOfSelector(ctx context.Context, a *cli.App, c *cli.Client, terms []*pb.Term) {
 	seen := map[string]bool{"": true}
 	for _, t := range terms {
 		if name := t.GetNamespace(); !seen[name] && c.CheckNamespace(ctx, "", name) != nil {

@@ -1,4 +1,4 @@
-package cli
+package federation
 
 import (
 	"cmp"
@@ -8,10 +8,11 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
-func channelPutCommand(a *App) *cobra.Command {
+func channelPutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put NAME --class CLASS", Short: "Create a channel, or change its selectors and audience",
 		Long: `Create a channel in this region, or update the channel with this name and class: which records it selects and which
@@ -23,7 +24,7 @@ Classes: control, config, services, endpoints, summaries.
 Kinds in selectors: service, instance, check, check-status, route, config, summary.`,
 		Example: `  supercluster federation channel put all --class config --select config:shared/
   supercluster federation channel put partner --class services --select service:api- --select service=web --audience dc3`,
-		Args: Args(1, 1),
+		Args: cli.Args(1, 1),
 	}
 	channel := &pb.Channel{}
 	f := cmd.Flags()
@@ -42,7 +43,7 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 		if channel.Projection == "" && channel.Class == "summaries" {
 			channel.Projection = "summary"
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			if err := findChannel(ctx, c, channel); err != nil {
 				return err
 			}
@@ -52,7 +53,7 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 			}
 			warnOfSelector(ctx, a, c, channel.GetSelector())
 			a.Warn("channel", channel.GetName(), r.GetWarnings())
-			return a.Print(r, func(t *Table) {
+			return a.Print(r, func(t *cli.Table) {
 				x := r.GetChannel()
 				t.Note("channel %d, %s of class %s: selects %s, for %s", x.GetId(), x.GetName(), x.GetClass(),
 					selectorText(x.GetSelector()), cmp.Or(strings.Join(x.GetAudience(), ", "), "every peer"))
@@ -63,7 +64,7 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 }
 
 // findChannel gives a channel the id of the one that has its name and class, if there is one.
-func findChannel(ctx context.Context, c *Client, channel *pb.Channel) error {
+func findChannel(ctx context.Context, c *cli.Client, channel *pb.Channel) error {
 	r, err := c.Federation.ListChannels(ctx, &pb.ListChannelsRequest{})
 	for _, s := range r.GetChannels() {
 		if s.GetOwn() && s.GetChannel().GetName() == channel.GetName() && s.GetChannel().GetClass() == channel.GetClass() {
@@ -73,12 +74,12 @@ func findChannel(ctx context.Context, c *Client, channel *pb.Channel) error {
 	return err
 }
 
-func importCommand(a *App) *cobra.Command {
+func importCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import REGION", Short: "Select which of a region's records are visible in this region",
 		Long: `Select which of a region's records are visible in this region. Everything that the region exports is stored regardless
 of the selection, so a change takes effect without contacting that region. Without --select, all records are visible.`,
-		Example: "  supercluster federation import dc2 --select service --select instance --select config:shared/\n  supercluster federation import dc2", Args: Args(1, 1),
+		Example: "  supercluster federation import dc2 --select service --select instance --select config:shared/\n  supercluster federation import dc2", Args: cli.Args(1, 1),
 	}
 	selects := selectFlag(cmd, "by default everything is visible")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -86,13 +87,13 @@ of the selection, so a change takes effect without contacting that region. Witho
 		if err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Federation.PutImport(ctx, &pb.PutImportRequest{Region: args[0], Selector: terms})
 			if err != nil {
 				return err
 			}
 			a.Warn("region", args[0], r.GetWarnings())
-			return a.Print(r, func(t *Table) { t.Note("visible from region %s: %s", args[0], selectorText(terms)) })
+			return a.Print(r, func(t *cli.Table) { t.Note("visible from region %s: %s", args[0], selectorText(terms)) })
 		})
 	}
 	return cmd

@@ -1,4 +1,4 @@
-package cli
+package federation
 
 import (
 	"bytes"
@@ -9,19 +9,20 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/secrets/ca"
 )
 
 // RegionCommand returns the `region` command.
-func RegionCommand(a *App) *cobra.Command {
-	return Group("region", "Manage a region's identity and its peers",
+func RegionCommand(a *cli.App) *cobra.Command {
+	return cli.Group("region", "Manage a region's identity and its peers",
 		"  supercluster region init --out ./identity --name dc1\n  supercluster region peer ls",
 		regionInitCommand(a), peerCommand(a), costCommand(a), regionRenameCommand(a), regionUnfenceCommand(a))
 }
 
-func regionInitCommand(a *App) *cobra.Command {
+func regionInitCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "init --out DIR", Short: "Create the identity of a region (ID, feed key and CA) without contacting a server",
 		Long: `Create the identity of a region and write it to a directory: ` + ca.RegionFile + `, ` + ca.CACertFile + `, and the private keys
@@ -34,7 +35,7 @@ channel. Backups do not contain the keys, so keep a copy.
 Existing files are never overwritten. With --region-id, the command creates a new feed key and CA for an existing region.`,
 		Example: `  supercluster region init --out /etc/supercluster/identity --name dc1
   supercluster region init --out ./dc2 --name dc2 --trust-domain mesh.example.org -o json`,
-		Args: Args(0, 0),
+		Args: cli.Args(0, 0),
 	}
 	out := cmd.Flags().String("out", "", "directory for the files; created if missing")
 	name := cmd.Flags().String("name", "", "name of the region (default dc1)")
@@ -73,7 +74,7 @@ type madeRegion struct {
 	Configuration map[string]any    `json:"configuration"`
 }
 
-func initRegion(a *App, out string, options ca.Options) error {
+func initRegion(a *cli.App, out string, options ca.Options) error {
 	dir, err := filepath.Abs(out)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "%s is not a directory", out)
@@ -92,7 +93,7 @@ func initRegion(a *App, out string, options ca.Options) error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "cannot print the configuration")
 	}
-	var t Table
+	var t cli.Table
 	t.Add("region", made.Name+" ("+made.RegionID+")")
 	t.Add("trust domain", made.TrustDomain)
 	t.Add("CA fingerprint", made.CAFingerprint)

@@ -1,4 +1,4 @@
-package cli
+package federation
 
 import (
 	"slices"
@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 )
 
 // The clocks that are a minute off or more are named, and no others.
@@ -27,7 +28,7 @@ func TestReachTable_Clocks(t *testing.T) {
 		"The clock of region dc4 is 1h0m0s behind the clock of this region" + rest,
 		"The clock of node n2 is 1m30s behind the clock of the leader" + rest,
 	}
-	var got Table
+	var got cli.Table
 	reachTable(&got, r)
 	if !slices.Equal(got.Notes, want) {
 		t.Errorf("got %q, want %q", got.Notes, want)
@@ -39,7 +40,7 @@ func TestReachTable_Flaps(t *testing.T) {
 	fell := func(name string, falls uint32, ago time.Duration) *pb.RegionReach {
 		return &pb.RegionReach{Region: name, Falls: falls, Fell: durationpb.New(ago)}
 	}
-	var got Table
+	var got cli.Table
 	reachTable(&got, &pb.Reachability{Regions: []*pb.RegionReach{fell("dc2", 3, time.Minute), fell("dc3", 1, time.Minute), fell("dc4", 3, time.Hour)}})
 	want := []string{"dc2 went down 3 times, each within ten minutes of the last, so it must stay reachable for longer before it is considered up"}
 	if !slices.Equal(got.Notes, want) {

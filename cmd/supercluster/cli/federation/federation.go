@@ -1,4 +1,4 @@
-package cli
+package federation
 
 import (
 	"cmp"
@@ -11,55 +11,56 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
 // FederationCommand returns the `federation` command.
-func FederationCommand(a *App) *cobra.Command {
-	channel := Group("channel", "Manage the channels that this region exports to its peers",
+func FederationCommand(a *cli.App) *cobra.Command {
+	channel := cli.Group("channel", "Manage the channels that this region exports to its peers",
 		"  supercluster federation channel put all --class config --select config:shared/", channelPutCommand(a))
-	return Group("federation", "Inspect and control replication between regions; use `region peer` to connect them",
+	return cli.Group("federation", "Inspect and control replication between regions; use `region peer` to connect them",
 		"  supercluster federation status\n  supercluster federation lag --watch\n  supercluster federation verify",
 		federationStatusCommand(a), linksCommand(a), lagCommand(a), channelsCommand(a), verifyCommand(a),
 		channel, importCommand(a), quarantineCommand(a), supersededCommand(a))
 }
 
-func federationStatusCommand(a *App) *cobra.Command {
+func federationStatusCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the federation status of this region and any problems",
-		Example: "  supercluster federation status\n  supercluster federation status -o json", Args: Args(0, 0),
+		Example: "  supercluster federation status\n  supercluster federation status -o json", Args: cli.Args(0, 0),
 	}
-	watch := WatchFlag(cmd)
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			if err != nil {
 				return nil, err
 			}
-			return nil, a.Print(s, func(t *Table) { federationTable(t, s) })
+			return nil, a.Print(s, func(t *cli.Table) { federationTable(t, s) })
 		})
 	}
 	return cmd
 }
 
-func federationTable(t *Table, s *pb.GetFederationResponse) {
+func federationTable(t *cli.Table, s *pb.GetFederationResponse) {
 	r := s.GetRegion()
 	t.Add("region", fmt.Sprintf("%s (%s)", r.GetName(), r.GetId()))
 	if len(r.GetAliases()) > 0 {
 		t.Add("former names", strings.Join(r.GetAliases(), ", "))
 	}
 	t.Add("CA fingerprint", s.GetFingerprint())
-	t.Add("addresses", OrDash(strings.Join(r.GetAddresses(), ", ")))
+	t.Add("addresses", cli.OrDash(strings.Join(r.GetAddresses(), ", ")))
 	t.Add("incarnation", fmt.Sprint(s.GetIncarnation()))
 	t.Add("fence", fenceText(s))
 	for _, p := range s.GetPeers() {
-		t.Add("peer "+p.GetRegion().GetName(), fmt.Sprintf("link %s, age %s", cmp.Or(p.GetLink(), "unknown"), AgeText(p.GetAge())))
+		t.Add("peer "+p.GetRegion().GetName(), fmt.Sprintf("link %s, age %s", cmp.Or(p.GetLink(), "unknown"), cli.AgeText(p.GetAge())))
 	}
 	reachTable(t, s.GetReachability())
 	t.Add("not shown", fmt.Sprint(s.GetQuarantined())+" records in quarantine")
 	if h := s.GetHealing(); h != nil {
 		t.Add("healed", fmt.Sprintf("%s: %d records restored, %d local records kept; from revision %d, peers had seen revision %d",
-			TimeText(h.GetAt()), h.GetRestored(), h.GetKept(), h.GetRevision(), h.GetSeenRevision()))
+			cli.TimeText(h.GetAt()), h.GetRestored(), h.GetKept(), h.GetRevision(), h.GetSeenRevision()))
 		for _, u := range h.GetUnreachable() {
 			t.Note("not healed: %s", u)
 		}
@@ -80,28 +81,28 @@ func fenceText(s *pb.GetFederationResponse) string {
 	case pb.Fence_FENCE_NONE:
 		return "none"
 	case pb.Fence_FENCE_HEALING:
-		return "healing from peers since " + TimeText(s.GetFencedAt()) + ": " + s.GetFenceReason()
+		return "healing from peers since " + cli.TimeText(s.GetFencedAt()) + ": " + s.GetFenceReason()
 	case pb.Fence_FENCE_CLONE:
-		return "another copy of this region is running, detected " + TimeText(s.GetFencedAt()) + ": " + s.GetFenceReason() +
+		return "another copy of this region is running, detected " + cli.TimeText(s.GetFencedAt()) + ": " + s.GetFenceReason() +
 			"; stop that copy, then run `supercluster region unfence`"
 	default:
 		return "unknown"
 	}
 }
 
-func linksCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "links", Short: "List the links to other regions, with the reason for any that is down", Example: "  supercluster federation links --watch", Args: Args(0, 0)}
-	watch := WatchFlag(cmd)
+func linksCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "links", Short: "List the links to other regions, with the reason for any that is down", Example: "  supercluster federation links --watch", Args: cli.Args(0, 0)}
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			r, err := c.Federation.ListLinks(ctx, &pb.ListLinksRequest{})
 			if err != nil {
 				return nil, err
 			}
-			return nil, PrintList(a, r.GetLinks(), func(t *Table) {
+			return nil, cli.PrintList(a, r.GetLinks(), func(t *cli.Table) {
 				t.Header = []string{"REGION", "STATE", "SINCE", "ADDRESS", "SERVER", "ROUND-TRIP", "IN", "OUT", "ATTEMPTS", "STALLS"}
 				for _, l := range r.GetLinks() {
-					t.Add(l.GetRegion(), l.GetState(), TimeText(l.GetSince()), OrDash(l.GetAddress()), OrDash(l.GetServer()), AgeText(l.GetRoundTrip()),
+					t.Add(l.GetRegion(), l.GetState(), cli.TimeText(l.GetSince()), cli.OrDash(l.GetAddress()), cli.OrDash(l.GetServer()), cli.AgeText(l.GetRoundTrip()),
 						fmt.Sprint(l.GetBytesIn()), fmt.Sprint(l.GetBytesOut()), fmt.Sprint(l.GetAttempts()), fmt.Sprint(l.GetStalls()))
 					if l.GetLastError() != "" && l.GetState() != "up" {
 						t.Note("%s: %s", l.GetRegion(), l.GetLastError())
@@ -115,8 +116,8 @@ func linksCommand(a *App) *cobra.Command {
 }
 
 // channelList shows channels that are wanted, in a form.
-func channelList(a *App, cmd *cobra.Command, watch bool, wanted func(*pb.ChannelStatus) bool, show func(*Table, []*pb.ChannelStatus)) error {
-	return a.Poll(cmd, watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+func channelList(a *cli.App, cmd *cobra.Command, watch bool, wanted func(*pb.ChannelStatus) bool, show func(*cli.Table, []*pb.ChannelStatus)) error {
+	return a.Poll(cmd, watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 		r, err := c.Federation.ListChannels(ctx, &pb.ListChannelsRequest{})
 		if err != nil {
 			return nil, err
@@ -127,24 +128,24 @@ func channelList(a *App, cmd *cobra.Command, watch bool, wanted func(*pb.Channel
 				all = append(all, s)
 			}
 		}
-		return nil, PrintList(a, all, func(t *Table) { show(t, all) })
+		return nil, cli.PrintList(a, all, func(t *cli.Table) { show(t, all) })
 	})
 }
 
-func lagCommand(a *App) *cobra.Command {
+func lagCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "lag", Short: "Show the replication lag from each region, by class",
-		Example: "  supercluster federation lag --watch", Args: Args(0, 0),
+		Example: "  supercluster federation lag --watch", Args: cli.Args(0, 0),
 	}
-	watch := WatchFlag(cmd)
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		foreign := func(s *pb.ChannelStatus) bool { return !s.GetOwn() }
-		return channelList(a, cmd, *watch, foreign, func(t *Table, all []*pb.ChannelStatus) {
+		return channelList(a, cmd, *watch, foreign, func(t *cli.Table, all []*pb.ChannelStatus) {
 			t.Header = []string{"REGION", "CLASS", "CHANNEL", "SEQUENCE", "HEAD", "BEHIND", "AGE", "VIA", "STATE"}
 			for _, s := range all {
 				behind := s.GetHeadSequence() - min(s.GetSequence(), s.GetHeadSequence())
 				t.Add(s.GetRegion(), s.GetChannel().GetClass(), s.GetChannel().GetName(), fmt.Sprint(s.GetSequence()), fmt.Sprint(s.GetHeadSequence()), fmt.Sprint(behind),
-					AgeText(s.GetAge()), OrDash(s.GetVia()), channelState(s))
+					cli.AgeText(s.GetAge()), cli.OrDash(s.GetVia()), channelState(s))
 			}
 			if len(all) == 0 {
 				t.Note("nothing has been received from another region yet; check the links with `supercluster federation links`")
@@ -171,15 +172,15 @@ func channelState(s *pb.ChannelStatus) string {
 	}
 }
 
-func channelsCommand(a *App) *cobra.Command {
+func channelsCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "channels", Short: "List the channels that this region exports and imports",
-		Example: "  supercluster federation channels\n  supercluster federation channels -o json", Args: Args(0, 0),
+		Example: "  supercluster federation channels\n  supercluster federation channels -o json", Args: cli.Args(0, 0),
 	}
-	watch := WatchFlag(cmd)
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		every := func(*pb.ChannelStatus) bool { return true }
-		return channelList(a, cmd, *watch, every, func(t *Table, all []*pb.ChannelStatus) {
+		return channelList(a, cmd, *watch, every, func(t *cli.Table, all []*pb.ChannelStatus) {
 			t.Header = []string{"REGION", "ID", "CHANNEL", "CLASS", "FORM", "SEQUENCE", "RECORDS", "NOT-SHOWN", "STATE", "SELECTS", "FOR"}
 			for _, s := range all {
 				c := s.GetChannel()
@@ -194,7 +195,7 @@ func channelsCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func verifyCommand(a *App) *cobra.Command {
+func verifyCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "verify", Short: "Compare every imported channel with its source, and fail unless all match",
 		Long: `Compare every imported channel with its source. Three digests must match: the digest that the source signed for a
@@ -203,16 +204,16 @@ until shortly before --timeout expires.
 
 The exit code is 0 if every imported channel matches its source, and 5 if a channel differs or its source does not
 respond.`,
-		Example: "  supercluster federation verify\n  supercluster federation verify --timeout 2m", Args: Args(0, 0),
+		Example: "  supercluster federation verify\n  supercluster federation verify --timeout 2m", Args: cli.Args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 				// Some of the time is kept for the answer, which says what was late.
 				wait := a.Flags.Timeout - a.Flags.Timeout/5
 				r, err := c.Federation.Verify(ctx, &pb.VerifyRequest{Timeout: durationpb.New(wait)})
 				if err != nil {
 					return err
 				}
-				if err := a.Print(r, func(t *Table) { verifyTable(t, r) }); err != nil {
+				if err := a.Print(r, func(t *cli.Table) { verifyTable(t, r) }); err != nil {
 					return err
 				}
 				return unequal(r)
@@ -221,7 +222,7 @@ respond.`,
 	}
 }
 
-func verifyTable(t *Table, r *pb.VerifyResponse) {
+func verifyTable(t *cli.Table, r *pb.VerifyResponse) {
 	t.Header = []string{"REGION", "CLASS", "CHANNEL", "RESULT", "SEQUENCE", "RECORDS", "DIGEST", "PROBLEM"}
 	for _, x := range r.GetResults() {
 		result, channel := "equal", "-"
@@ -232,7 +233,7 @@ func verifyTable(t *Table, r *pb.VerifyResponse) {
 			channel = fmt.Sprint(x.GetChannel())
 		}
 		digest := x.GetDigest()
-		t.Add(x.GetRegion(), OrDash(x.GetClass()), channel, result, fmt.Sprint(x.GetSequence()), fmt.Sprint(x.GetRecords()), OrDash(digest[:min(16, len(digest))]), OrDash(x.GetProblem()))
+		t.Add(x.GetRegion(), cli.OrDash(x.GetClass()), channel, result, fmt.Sprint(x.GetSequence()), fmt.Sprint(x.GetRecords()), cli.OrDash(digest[:min(16, len(digest))]), cli.OrDash(x.GetProblem()))
 	}
 	if len(r.GetResults()) == 0 {
 		t.Note("this region has no peers, so there is nothing to compare")
@@ -254,20 +255,20 @@ func unequal(r *pb.VerifyResponse) error {
 		WithHint("check `supercluster federation lag`, and run the command again when nothing is behind")
 }
 
-func quarantineCommand(a *App) *cobra.Command {
+func quarantineCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "quarantine", Short: "List imported records that are stored but hidden, with the reason",
-		Example: "  supercluster federation quarantine --limit 20", Args: Args(0, 0),
+		Example: "  supercluster federation quarantine --limit 20", Args: cli.Args(0, 0),
 	}
 	limit := cmd.Flags().Int32("limit", 100, "maximum number of records to list, up to 1000")
-	watch := WatchFlag(cmd)
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			r, err := c.Federation.ListQuarantine(ctx, &pb.ListQuarantineRequest{Limit: *limit})
 			if err != nil {
 				return nil, err
 			}
-			return nil, PrintList(a, r.GetRecords(), func(t *Table) {
+			return nil, cli.PrintList(a, r.GetRecords(), func(t *cli.Table) {
 				t.Header = []string{"REGION", "CHANNEL", "NAMESPACE", "KIND", "NAME", "REASON", "SEQUENCE"}
 				for _, q := range r.GetRecords() {
 					t.Add(q.GetRegion(), fmt.Sprint(q.GetChannel()), q.GetNamespace(), q.GetKind(), q.GetName(), q.GetReason(), fmt.Sprint(q.GetSequence()))

@@ -1,4 +1,4 @@
-package cli
+package federation
 
 import (
 	"cmp"
@@ -8,12 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
 // PlacementCommand returns the `placement` command.
-func PlacementCommand(a *App) *cobra.Command {
-	return Group("placement", "Manage which region is the home of config entries, services and routes",
+func PlacementCommand(a *cli.App) *cobra.Command {
+	return cli.Group("placement", "Manage which region is the home of config entries, services and routes",
 		"  supercluster placement put app/eu/ --home dc2\n  supercluster placement ls",
 		placementPutCommand(a), placementListCommand(a), placementDeleteCommand(a))
 }
@@ -24,11 +25,11 @@ visible in other regions. If that would hide records, the command fails and repo
 need, repeat the command with --force, and write them again.`
 
 // putPlacement puts a placement; an empty prefix declares the namespace federated.
-func putPlacement(a *App, cmd *cobra.Command, p *pb.Placement, force, adopt bool) error {
+func putPlacement(a *cli.App, cmd *cobra.Command, p *pb.Placement, force, adopt bool) error {
 	if p.Home == "" {
 		return fault.Field("--home", "is required: specify the home region").WithHint("`supercluster region peer ls` lists the regions")
 	}
-	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		p.Tenant, p.Namespace = cmp.Or(c.Tenant, "default"), cmp.Or(p.GetNamespace(), c.Namespace, "default")
 		if adopt {
 			return adoptPlacement(ctx, a, c, p, force)
@@ -38,7 +39,7 @@ func putPlacement(a *App, cmd *cobra.Command, p *pb.Placement, force, adopt bool
 			return err
 		}
 		a.Warn("namespace", p.GetNamespace(), r.GetWarnings())
-		return a.Print(r, func(t *Table) {
+		return a.Print(r, func(t *cli.Table) {
 			t.Note("%s", homeText(r.GetPlacement()))
 			t.Note("Run the same command in the other regions: each region uses its own placements, and `supercluster federation status` shows where they differ.")
 		})
@@ -54,7 +55,7 @@ func homeText(x *pb.Placement) string {
 }
 
 // NamespaceFederateCommand returns the `namespace federate` command.
-func NamespaceFederateCommand(a *App) *cobra.Command {
+func NamespaceFederateCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "federate NAME --home REGION", Short: "Federate a namespace and set its home region",
 		Long: `Federate a namespace and set the home of its placed records. Config entries, service definitions and routes are written
@@ -62,9 +63,9 @@ only in the home and replicated to the other regions. Instances and their health
 registered. Run the same command in every region. Use ` + "`placement put`" + ` to assign part of the namespace to another home.
 
 ` + movedHelp + adoptHelp,
-		Example: "  supercluster namespace federate default --home dc1\n  supercluster namespace federate default --home us --adopt", Args: Args(1, 1),
+		Example: "  supercluster namespace federate default --home dc1\n  supercluster namespace federate default --home us --adopt", Args: cli.Args(1, 1),
 	}
-	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), ForceFlag(cmd)
+	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), cli.ForceFlag(cmd)
 	adopt := adoptFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return putPlacement(a, cmd, &pb.Placement{Namespace: args[0], Home: *home}, *force, *adopt)
@@ -72,16 +73,16 @@ registered. Run the same command in every region. Use ` + "`placement put`" + ` 
 	return cmd
 }
 
-func placementPutCommand(a *App) *cobra.Command {
+func placementPutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put PREFIX --home REGION", Short: "Set the home region for placed records with a name prefix",
 		Long: `Set the home region for the placed records whose names start with a prefix. The longest prefix wins. The namespace
 must be federated (see ` + "`namespace federate`" + `).
 
 ` + movedHelp + adoptHelp,
-		Example: "  supercluster placement put app/eu/ --home dc2\n  supercluster placement put app/ --home dc1 -n team-a\n  supercluster placement put app/eu/ --home us --adopt", Args: Args(1, 1),
+		Example: "  supercluster placement put app/eu/ --home dc2\n  supercluster placement put app/ --home dc1 -n team-a\n  supercluster placement put app/eu/ --home us --adopt", Args: cli.Args(1, 1),
 	}
-	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), ForceFlag(cmd)
+	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), cli.ForceFlag(cmd)
 	adopt := adoptFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if args[0] == "" {
@@ -92,16 +93,16 @@ must be federated (see ` + "`namespace federate`" + `).
 	return cmd
 }
 
-func placementListCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the placements of all tenants, or of the tenant in --tenant", Example: "  supercluster placement ls\n  supercluster placement ls -t shop", Args: Args(0, 0)}
-	watch := WatchFlag(cmd)
+func placementListCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List the placements of all tenants, or of the tenant in --tenant", Example: "  supercluster placement ls\n  supercluster placement ls -t shop", Args: cli.Args(0, 0)}
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			r, err := c.Federation.ListPlacements(ctx, &pb.ListPlacementsRequest{Tenant: c.Tenant})
 			if err != nil {
 				return nil, err
 			}
-			return nil, PrintList(a, r.GetPlacements(), func(t *Table) {
+			return nil, cli.PrintList(a, r.GetPlacements(), func(t *cli.Table) {
 				t.Header = []string{"TENANT", "NAMESPACE", "PREFIX", "HOME", "EPOCH"}
 				for _, p := range r.GetPlacements() {
 					t.Add(p.GetTenant(), p.GetNamespace(), cmp.Or(p.GetPrefix(), "(all)"), p.GetHome(), fmt.Sprint(p.GetEpoch()))
@@ -115,34 +116,36 @@ func placementListCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func placementDeleteCommand(a *App) *cobra.Command {
+func placementDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete PREFIX", Short: "Delete the placement of a prefix, so that the next shorter prefix applies", Long: `Delete the placement of a prefix. Names that start with it then belong to the home of the next shorter prefix.
 
 ` + movedHelp,
-		Example: "  supercluster placement delete app/eu/", Args: Args(1, 1),
+		Example: "  supercluster placement delete app/eu/", Args: cli.Args(1, 1),
 	}
-	force := ForceFlag(cmd)
+	force := cli.ForceFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Federation.DeletePlacement(ctx, &pb.DeletePlacementRequest{Tenant: c.Tenant, Namespace: c.Namespace, Prefix: args[0], Force: *force})
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *Table) { t.Note("the placement of %s is deleted; delete it in the other regions too", args[0]) })
+			return a.Print(r, func(t *cli.Table) {
+				t.Note("the placement of %s is deleted; delete it in the other regions too", args[0])
+			})
 		})
 	}
 	return cmd
 }
 
 // TenantLinkCommand returns the `tenant link` command.
-func TenantLinkCommand(a *App) *cobra.Command {
+func TenantLinkCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "link NAME --region REGION --as TENANT", Short: "Link a tenant of another region to a local tenant",
 		Long: `Make the records of tenant NAME in another region visible in the local tenant specified by --as. The other region
 resolves the name, so the link to it must be up. A tenant UID (32 hex digits) also works while the link is down.
 --remove unlinks the tenant specified by --as.`,
-		Example: "  supercluster tenant link shop --region dc2 --as shop\n  supercluster tenant link shop --region dc2 --as shop --remove", Args: Args(1, 1),
+		Example: "  supercluster tenant link shop --region dc2 --as shop\n  supercluster tenant link shop --region dc2 --as shop --remove", Args: cli.Args(1, 1),
 	}
 	f := cmd.Flags()
 	region := f.String("region", "", "region of the remote tenant, by name or ID")
@@ -160,12 +163,12 @@ resolves the name, so the link to it must be up. A tenant UID (32 hex digits) al
 		if *remove {
 			request.Remote, said = "", fmt.Sprintf("region %s is no longer linked to tenant %s", *region, *as)
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Federation.LinkTenant(ctx, request)
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *Table) {
+			return a.Print(r, func(t *cli.Table) {
 				t.Note("%s", said)
 				t.Notes = append(t.Notes, r.GetWarnings()...)
 			})
