@@ -7,6 +7,7 @@ import (
 	"supercluster/cmd/supercluster/cli/catalog"
 	"supercluster/cmd/supercluster/cli/federation"
 	"supercluster/cmd/supercluster/cli/operate"
+	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/cmd/supercluster/cli/traffic"
 )
 
@@ -22,9 +23,9 @@ func rootCommand(a *cli.App) *cobra.Command {
 			traffic.RolloutCommand(a), traffic.ConsumerCommand(a),
 			wafCommand(a), authCommand(a),
 		},
-		Resources: append(cli.KindCommands(a), cli.ApplyCommand(a)),
+		Resources: append(resource.KindCommands(a), resource.ApplyCommand(a)),
 		Config: []*cobra.Command{
-			cli.ConfigCommand(a), cli.SchemaCommand(a), cli.TxnCommand(a),
+			resource.ConfigCommand(a), resource.SchemaCommand(a), resource.TxnCommand(a),
 			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),
 		},
 		Operate: []*cobra.Command{

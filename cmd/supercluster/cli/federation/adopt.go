@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/fault"
 )
 
@@ -94,8 +95,8 @@ func exportSuperseded(a *cli.App, r *pb.ListSupersededResponse) error {
 		a.Remark("warning: no superseded records to export")
 	}
 	for _, s := range r.GetRecords() {
-		kind, m, _, _ := cli.Unwrap(s.GetKept())
-		text, err := cli.Describe(kind, m)
+		kind, m, _, _ := resource.Unwrap(s.GetKept())
+		text, err := resource.Describe(kind, m)
 		if err != nil {
 			return err
 		}
@@ -120,7 +121,7 @@ func supersededTable(t *cli.Table, r *pb.ListSupersededResponse) {
 	}
 	t.Header = []string{"REGION", "KIND", "NAME", "IT HAD", "CURRENT"}
 	for _, s := range r.GetRecords() {
-		kind, _, name, _ := cli.Unwrap(s.GetKept())
+		kind, _, name, _ := resource.Unwrap(s.GetKept())
 		t.Add(s.GetRegion(), kind, name, brief(s.GetKept()), brief(s.GetCurrent()))
 	}
 	t.Note("%d of %d", len(r.GetRecords()), r.GetTotal())

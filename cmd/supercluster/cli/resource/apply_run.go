@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -16,8 +17,8 @@ import (
 
 // applyRun is one run of `apply`.
 type applyRun struct {
-	a         *App
-	c         *Client
+	a         *cli.App
+	c         *cli.Client
 	dry, diff bool
 	message   string
 	// all are the documents in write order, and results those that were written.
@@ -78,7 +79,7 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 		}
 	}
 	err = r.run(ctx, steps)
-	if r.a.Flags.Output != OutputTable && len(r.results) > 0 {
+	if r.a.Flags.Output != cli.OutputTable && len(r.results) > 0 {
 		err = cmp.Or(err, r.a.PrintPlain(r.results, nil))
 	}
 	return err

@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"io/fs"
@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"supercluster/cmd/supercluster/cli"
 )
 
 // yamlExample matches a YAML code block that starts with a document for apply.
@@ -14,7 +16,7 @@ var yamlExample = regexp.MustCompile("(?sm)^```yaml\n(kind: .*?)^```")
 
 // Every document in the YAML examples of the manual passes the validation that apply runs locally.
 func TestExamplesOfManual(t *testing.T) {
-	manual, found := os.DirFS("../../../docs"), map[string]int{}
+	manual, found := os.DirFS("../../../../docs"), map[string]int{}
 	err := fs.WalkDir(manual, ".", func(page string, _ fs.DirEntry, err error) error {
 		if err != nil || path.Ext(page) != ".md" {
 			return err
@@ -40,7 +42,7 @@ func checkExamples(t *testing.T, page, text string) (found int) {
 		}
 		docs, err := parseDocuments(page, []byte(block[1]))
 		if err == nil {
-			_, err = prepare(&Client{}, docs)
+			_, err = prepare(&cli.Client{}, docs)
 		}
 		if err != nil {
 			t.Errorf("%v in\n%s", err, block[1])

@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"cmp"
@@ -7,11 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
 // TxnCommand returns the `txn` command.
-func TxnCommand(a *App) *cobra.Command {
+func TxnCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "txn [FILE|-]", Short: "Run an atomic compare-then-else transaction on config entries",
 		Long: `Evaluate comparisons, then run one of two lists of operations on config entries, all atomically. The file (standard
@@ -26,9 +27,9 @@ The targets are modify_revision, create_revision (0 if the entry does not exist)
 If a comparison is false, the transaction runs "else"; this is not an error.`,
 		Example: `  supercluster txn swap.json
   echo '{"compare": [{"name": "lock", "target": "version", "number": 0}], "then": [{"put": {"name": "lock", "value": "me"}}]}' | supercluster txn`,
-		Args: Args(0, 1),
+		Args: cli.Args(0, 1),
 	}
-	message := MessageFlag(cmd)
+	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		file := "-"
 		if len(args) == 1 {
@@ -54,11 +55,11 @@ If a comparison is false, the transaction runs "else"; this is not an error.`,
 	return cmd
 }
 
-func runTxn(a *App, cmd *cobra.Command, request *pb.TxnRequest, message string) error {
-	if err := cmp.Or(checkFilePlace(cmd, request.GetTenant(), request.GetNamespace()), agrees(cmd, RequestIDFlag, request.GetOptions().GetRequestId())); err != nil {
+func runTxn(a *cli.App, cmd *cobra.Command, request *pb.TxnRequest, message string) error {
+	if err := cmp.Or(checkFilePlace(cmd, request.GetTenant(), request.GetNamespace()), agrees(cmd, cli.RequestIDFlag, request.GetOptions().GetRequestId())); err != nil {
 		return err
 	}
-	return a.Call(cmd, func(ctx context.Context, c *Client) error {
+	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		c.UseOptions(request.GetOptions())
 		options, err := c.WriteOptions(ctx, cmp.Or(message, request.GetOptions().GetMessage()))
 		if err != nil {
@@ -73,11 +74,11 @@ func runTxn(a *App, cmd *cobra.Command, request *pb.TxnRequest, message string) 
 		for _, w := range r.GetWarnings() {
 			a.Remark("warning: %s", w)
 		}
-		return a.Print(r, func(t *Table) { txnTable(t, request, r) })
+		return a.Print(r, func(t *cli.Table) { txnTable(t, request, r) })
 	})
 }
 
-func txnTable(t *Table, request *pb.TxnRequest, r *pb.TxnResponse) {
+func txnTable(t *cli.Table, request *pb.TxnRequest, r *pb.TxnResponse) {
 	ran, ops := "then", request.GetThen()
 	if !r.GetSucceeded() {
 		ran, ops = "else", request.GetElse()
@@ -98,7 +99,7 @@ func txnTable(t *Table, request *pb.TxnRequest, r *pb.TxnResponse) {
 				t.Note("get %s: does not exist", op.Get.GetName())
 				continue
 			}
-			t.Note("get %s, revision %d: %s", op.Get.GetName(), HomeRevision(result.GetConfig()), result.GetConfig().GetValue())
+			t.Note("get %s, revision %d: %s", op.Get.GetName(), cli.HomeRevision(result.GetConfig()), result.GetConfig().GetValue())
 		}
 	}
 }

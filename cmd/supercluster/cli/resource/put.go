@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"cmp"
@@ -10,12 +10,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
 // setScope fills in the tenant and namespace of the flags where a message has none.
-func setScope(c *Client, m proto.Message) {
+func setScope(c *cli.Client, m proto.Message) {
 	fields := m.ProtoReflect().Descriptor().Fields()
 	tenant, namespace := fields.ByName("tenant"), fields.ByName("namespace")
 	fill := func(f protoreflect.FieldDescriptor, text string) {
@@ -31,7 +32,7 @@ func setScope(c *Client, m proto.Message) {
 }
 
 // putDocument writes a message with the RPC for its kind and returns the response.
-func putDocument(ctx context.Context, c *Client, d registry.Document, m proto.Message, o *pb.WriteOptions) (proto.Message, error) {
+func putDocument(ctx context.Context, c *cli.Client, d registry.Document, m proto.Message, o *pb.WriteOptions) (proto.Message, error) {
 	in, out, err := callOf(d.Method())
 	if err != nil {
 		return nil, err

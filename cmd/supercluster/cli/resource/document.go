@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"encoding/base64"
@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"supercluster/api/refusal"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/internal/syntax"
@@ -193,8 +194,8 @@ func (d document) value(f protoreflect.FieldDescriptor, n *yaml.Node) (any, erro
 		return d.duration(f, n)
 	case f.Kind() == protoreflect.StringKind:
 		return n.Value, nil
-	case f.Kind() != protoreflect.BoolKind && Decimal(n.Value) != n.Value:
-		return Decimal(n.Value), nil
+	case f.Kind() != protoreflect.BoolKind && cli.Decimal(n.Value) != n.Value:
+		return cli.Decimal(n.Value), nil
 	}
 	var v any
 	if err := n.Decode(&v); err != nil {

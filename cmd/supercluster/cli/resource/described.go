@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -72,7 +73,7 @@ func describeValue(f protoreflect.FieldDescriptor, v protoreflect.Value) *yaml.N
 		case *durationpb.Duration:
 			return plainNode(m.AsDuration().String())
 		case *timestamppb.Timestamp:
-			return plainNode(TimeText(m))
+			return plainNode(cli.TimeText(m))
 		}
 		n := &yaml.Node{Kind: yaml.MappingNode}
 		describeFields(n, v.Message(), nil)

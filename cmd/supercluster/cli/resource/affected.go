@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"context"
@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/registry"
 )
 
 // showAffected prints for which connected clients documents would change something, such as `12 proxies of gateway edge: routes of
 // shop.example`.
-func showAffected(ctx context.Context, a *App, c *Client, all []applied) {
+func showAffected(ctx context.Context, a *cli.App, c *cli.Client, all []applied) {
 	req := &pb.PreviewTrafficRequest{}
 	for _, x := range all {
 		if registry.IsResource(x.kind) {
@@ -23,7 +24,7 @@ func showAffected(ctx context.Context, a *App, c *Client, all []applied) {
 	r, err := c.Proxies.PreviewTraffic(ctx, req)
 	switch {
 	case err != nil:
-		a.Remark("warning: cannot determine which proxies are affected: %s", ErrorText(err))
+		a.Remark("warning: cannot determine which proxies are affected: %s", cli.ErrorText(err))
 		return
 	case r.GetNotComputed() != "":
 		a.Remark("warning: cannot determine which proxies are affected: %s", r.GetNotComputed())

@@ -1,10 +1,11 @@
-package cli
+package resource
 
 import (
 	"context"
 	"regexp"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -42,11 +43,11 @@ func (r *applyRun) storedRivals(ctx context.Context, all []applied) (stored []re
 			continue
 		}
 		listed[list] = true
-		found, _ := Pages(func(token string) ([]*pb.Resource, string, error) {
+		found, _ := cli.Pages(func(token string) ([]*pb.Resource, string, error) {
 			ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 			defer cancel()
 			resp, err := r.c.Resources.ListResources(ctx, &pb.ListResourcesRequest{
-				Kind: list.Kind.Name(), Tenant: list.Tenant, Namespace: list.Namespace, PageSize: PageSize, PageToken: token,
+				Kind: list.Kind.Name(), Tenant: list.Tenant, Namespace: list.Namespace, PageSize: cli.PageSize, PageToken: token,
 			})
 			return resp.GetResources(), resp.GetNextPageToken(), err
 		})

@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -46,7 +47,7 @@ func (r *applyRun) plan(ctx context.Context, all []applied) ([]applyStep, error)
 			return nil, r.stopped(err, x)
 		}
 		if !cannot {
-			r.a.Remark("warning: the server did not validate the documents: %s", ErrorText(err))
+			r.a.Remark("warning: the server did not validate the documents: %s", cli.ErrorText(err))
 		}
 		return r.planWithoutServer(ctx, all)
 	}
@@ -153,7 +154,7 @@ type problems struct {
 
 func (p *problems) add(x *applied, err error, dry bool) {
 	if dry && fault.Is(err, fault.Denied) {
-		if text := "without --dry-run this would be denied: " + ErrorText(err); !slices.Contains(p.denials, text) {
+		if text := "without --dry-run this would be denied: " + cli.ErrorText(err); !slices.Contains(p.denials, text) {
 			p.denials = append(p.denials, text)
 		}
 		return
@@ -161,7 +162,7 @@ func (p *problems) add(x *applied, err error, dry bool) {
 	if len(p.texts) == 0 {
 		p.kind = fault.KindOf(err)
 	}
-	p.texts = append(p.texts, x.problem(ErrorText(err)))
+	p.texts = append(p.texts, x.problem(cli.ErrorText(err)))
 }
 
 // rejected returns problems as one error; nil if there are none.

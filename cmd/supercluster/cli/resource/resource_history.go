@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"context"
@@ -8,11 +8,12 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
-func resourceHistory(ctx context.Context, c *Client, kind, name string, limit uint32) (all []*pb.ResourceVersion, h *pb.ReadHeader, err error) {
+func resourceHistory(ctx context.Context, c *cli.Client, kind, name string, limit uint32) (all []*pb.ResourceVersion, h *pb.ReadHeader, err error) {
 	all, err = historyPages(limit, func(limit uint32, token string) ([]*pb.ResourceVersion, string, error) {
 		r, err := c.Resources.ListResourceHistory(ctx, &pb.ListResourceHistoryRequest{
 			Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Limit: limit, Read: c.Read, PageSize: historyPage, PageToken: token,
@@ -23,20 +24,20 @@ func resourceHistory(ctx context.Context, c *Client, kind, name string, limit ui
 	return all, h, err
 }
 
-func resourceHistoryCommand(a *App) *cobra.Command {
+func resourceHistoryCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "history KIND NAME", Short: "List the retained versions of a resource with author, time and message",
 		Long:    "List the retained versions of a resource, newest first, with author, time and message. The last 32 versions are retained." + kindHelp(),
-		Example: "  supercluster history route shop\n  supercluster history service web -o yaml", Args: Args(2, 2),
+		Example: "  supercluster history route shop\n  supercluster history service web -o yaml", Args: cli.Args(2, 2),
 	}
 	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			all, _, err := resourceHistory(ctx, c, args[0], args[1], *limit)
 			if err != nil {
 				return err
 			}
-			return PrintList(a, all, func(t *Table) {
+			return cli.PrintList(a, all, func(t *cli.Table) {
 				t.Header = []string{"REVISION", "VERSION", "CHANGE", "TIME", "AUTHOR", "MESSAGE"}
 				for _, v := range all {
 					row, change := resourceRow(v.GetResource()), "put"
@@ -51,11 +52,11 @@ func resourceHistoryCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func resourceDiffCommand(a *App) *cobra.Command {
+func resourceDiffCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "diff KIND NAME [FROM [TO]]", Short: "Show the changes between two revisions of a resource (by default, the last write)",
 		Long:    "Show the changes between two revisions of a resource. Without revisions, show the changes made by the last write." + kindHelp(),
-		Example: "  supercluster diff route shop\n  supercluster diff route shop 12 15", Args: Args(2, 4),
+		Example: "  supercluster diff route shop\n  supercluster diff route shop 12 15", Args: cli.Args(2, 4),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var revisions [2]uint64
 			for i, text := range args[2:] {
@@ -64,7 +65,7 @@ func resourceDiffCommand(a *App) *cobra.Command {
 					return err
 				}
 			}
-			return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 				versions, h, err := resourceHistory(ctx, c, args[0], args[1], diffLimit(revisions))
 				if err == nil && len(versions) > 0 {
 					if newest := registry.ResourceRecord(versions[0].GetResource()); newest != nil {
@@ -74,14 +75,14 @@ func resourceDiffCommand(a *App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return diffResource(a, KindName(args[0])+" "+args[1], versions, revisions[0], revisions[1])
+				return diffResource(a, cli.KindName(args[0])+" "+args[1], versions, revisions[0], revisions[1])
 			})
 		},
 	}
 }
 
 // diffResource prints what changed from one version to another; 0 stands for the one before the newest, and the newest.
-func diffResource(a *App, name string, versions []*pb.ResourceVersion, from, to uint64) error {
+func diffResource(a *cli.App, name string, versions []*pb.ResourceVersion, from, to uint64) error {
 	at := func(revision uint64) (int, error) {
 		for i, v := range versions {
 			if _, _, _, is := Unwrap(v.GetResource()); revision == 0 || is <= revision {
@@ -113,7 +114,7 @@ func diffResource(a *App, name string, versions []*pb.ResourceVersion, from, to 
 }
 
 // versionText gives a version with the name that a diff shows; one behind the last is nothing.
-func versionText(a *App, name string, versions []*pb.ResourceVersion, i int) (string, []byte, error) {
+func versionText(a *cli.App, name string, versions []*pb.ResourceVersion, i int) (string, []byte, error) {
 	if i >= len(versions) {
 		return "/dev/null", nil, nil
 	}
@@ -125,19 +126,19 @@ func versionText(a *App, name string, versions []*pb.ResourceVersion, i int) (st
 	return fmt.Sprintf("%s@%d", name, revision), text, err
 }
 
-func resourceRollbackCommand(a *App) *cobra.Command {
+func resourceRollbackCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollback KIND NAME REVISION", Short: "Restore an earlier revision of a resource as a new revision",
 		Long:    "Restore an earlier revision of a resource as a new revision, even if the resource has since been deleted. `history`\nlists the revisions." + kindHelp(),
-		Example: "  supercluster rollback route shop 12 -m 'the new host was wrong'", Args: Args(3, 3),
+		Example: "  supercluster rollback route shop 12 -m 'the new host was wrong'", Args: cli.Args(3, 3),
 	}
-	expect, message, force := RevisionFlag(cmd), MessageFlag(cmd), ForceFlag(cmd)
+	expect, message, force := cli.RevisionFlag(cmd), cli.MessageFlag(cmd), cli.ForceFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		to, err := parseRevision(args[2])
 		if err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -148,9 +149,9 @@ func resourceRollbackCommand(a *App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a.Warn(KindName(args[0]), args[1], r.GetWarnings())
-			return a.Print(r, func(t *Table) {
-				t.Note("%s %s: rolled back to revision %d as revision %s", KindName(args[0]), args[1], to, WrittenAt(r.GetHeader()))
+			a.Warn(cli.KindName(args[0]), args[1], r.GetWarnings())
+			return a.Print(r, func(t *cli.Table) {
+				t.Note("%s %s: rolled back to revision %d as revision %s", cli.KindName(args[0]), args[1], to, cli.WrittenAt(r.GetHeader()))
 			})
 		})
 	}

@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -27,7 +28,7 @@ type planned struct {
 type serviceAt struct{ namespace, service string }
 
 // dryRun prints the warnings that writing some documents would give.
-func dryRun(ctx context.Context, a *App, c *Client, all []applied) {
+func dryRun(ctx context.Context, a *cli.App, c *cli.Client, all []applied) {
 	spaces, order := map[registry.NamespaceKey]*planned{}, []registry.NamespaceKey(nil)
 	for _, x := range all {
 		m, ok := x.message.(interface{ GetTenant() string })
@@ -45,7 +46,7 @@ func dryRun(ctx context.Context, a *App, c *Client, all []applied) {
 			continue
 		}
 		if err := dryRunIn(ctx, a, c, k, spaces[k]); err != nil {
-			a.Remark("warning: cannot compare the documents with the server's state: %s", ErrorText(err))
+			a.Remark("warning: cannot compare the documents with the server's state: %s", cli.ErrorText(err))
 			return
 		}
 	}
@@ -82,11 +83,11 @@ func withInstances(t ir.Target, all ...*pb.Instance) ir.Target {
 }
 
 // dryRunIn compares the routes of the documents with each other and with those of the server.
-func dryRunIn(ctx context.Context, a *App, c *Client, k registry.NamespaceKey, s *planned) error {
-	stored, err := Pages(func(token string) ([]*pb.Route, string, error) {
+func dryRunIn(ctx context.Context, a *cli.App, c *cli.Client, k registry.NamespaceKey, s *planned) error {
+	stored, err := cli.Pages(func(token string) ([]*pb.Route, string, error) {
 		ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 		defer cancel()
-		r, err := c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.Read, Tenant: k.Tenant, Namespace: k.Namespace, PageSize: PageSize, PageToken: token})
+		r, err := c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.Read, Tenant: k.Tenant, Namespace: k.Namespace, PageSize: cli.PageSize, PageToken: token})
 		return r.GetRoutes(), r.GetNextPageToken(), err
 	})
 	if err != nil && !fault.Is(err, fault.NotFound) { // the documents may make the tenant or the namespace
@@ -126,7 +127,7 @@ func dryRunIn(ctx context.Context, a *App, c *Client, k registry.NamespaceKey, s
 	return err
 }
 
-func hasGateway(ctx context.Context, a *App, c *Client, k registry.NamespaceKey, name string) (bool, error) {
+func hasGateway(ctx context.Context, a *cli.App, c *cli.Client, k registry.NamespaceKey, name string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	_, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{
@@ -139,7 +140,7 @@ func hasGateway(ctx context.Context, a *App, c *Client, k registry.NamespaceKey,
 }
 
 // loadService adds the stored definition and instances of a service to the plan.
-func loadService(ctx context.Context, a *App, c *Client, k registry.NamespaceKey, s *planned, at serviceAt) error {
+func loadService(ctx context.Context, a *cli.App, c *cli.Client, k registry.NamespaceKey, s *planned, at serviceAt) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	r, err := c.Registry.GetService(ctx, &pb.GetServiceRequest{Read: c.Read, Tenant: k.Tenant, Namespace: cmp.Or(at.namespace, k.Namespace), Name: at.service})

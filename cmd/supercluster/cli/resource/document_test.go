@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -117,7 +118,7 @@ func FuzzDocuments(f *testing.F) {
 			return
 		}
 		for _, d := range docs {
-			if _, err := prepareOne(&Client{}, d); err != nil && fault.KindOf(err) == fault.Internal {
+			if _, err := prepareOne(&cli.Client{}, d); err != nil && fault.KindOf(err) == fault.Internal {
 				t.Errorf("%q: %v", data, err)
 			}
 			_ = d.message(&pb.TxnRequest{})
@@ -134,7 +135,7 @@ func TestPrepare_Words(t *testing.T) {
 	} {
 		docs, err := parseDocuments("f", []byte(text))
 		if err == nil {
-			_, err = prepareOne(&Client{}, docs[0])
+			_, err = prepareOne(&cli.Client{}, docs[0])
 		}
 		if err == nil || err.Error() != want {
 			t.Errorf("%s: %v\nwant %s", text, err, want)

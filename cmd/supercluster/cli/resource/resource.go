@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"context"
@@ -10,13 +10,14 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
 // KindCommands returns the commands that work on every kind: get, put, delete, history, diff and
 // rollback.
-func KindCommands(a *App) []*cobra.Command {
+func KindCommands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		resourceGetCommand(a), resourcePutCommand(a), resourceDeleteCommand(a), resourceHistoryCommand(a), resourceDiffCommand(a),
 		resourceRollbackCommand(a),
@@ -35,7 +36,7 @@ func Unwrap(r *pb.Resource) (kind string, m proto.Message, name string, revision
 	}
 	wrapped := r.ProtoReflect()
 	m = wrapped.Get(wrapped.Descriptor().Fields().ByName(registry.FieldOf(ref.Kind))).Message().Interface()
-	return ref.Kind.Name(), m, ref.Name, HomeRevision(registry.ResourceRecord(r))
+	return ref.Kind.Name(), m, ref.Name, cli.HomeRevision(registry.ResourceRecord(r))
 }
 
 // resourceRow is a row of a list: name, revision, version, time, author, message.
@@ -45,34 +46,34 @@ func resourceRow(r *pb.Resource) []string {
 	if is == nil {
 		is = &pb.Tenant{} // of a kind that only a newer server knows
 	}
-	return []string{name, fmt.Sprint(revision), fmt.Sprint(is.GetMeta().GetVersion()), TimeText(r.GetTime()), OrDash(r.GetAuthor()), r.GetMessage()}
+	return []string{name, fmt.Sprint(revision), fmt.Sprint(is.GetMeta().GetVersion()), cli.TimeText(r.GetTime()), cli.OrDash(r.GetAuthor()), r.GetMessage()}
 }
 
-func resourceGetCommand(a *App) *cobra.Command {
+func resourceGetCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "get KIND [NAME]", Short: "Print a resource as an `apply` document, or list the resources of a kind",
 		Long:    "Print a resource as an `apply` document, or list the resources of a kind. With -o json or yaml, print the server's\nfull response." + kindHelp(),
-		Example: "  supercluster get route\n  supercluster get route shop > shop.yaml\n  supercluster get service web --revision 12\n  supercluster get placement --watch", Args: Args(0, 2),
+		Example: "  supercluster get route\n  supercluster get route shop > shop.yaml\n  supercluster get service web --revision 12\n  supercluster get placement --watch", Args: cli.Args(0, 2),
 	}
 	revision := cmd.Flags().Uint64("revision", 0, "with NAME, read at this revision; 0 is the latest")
 	prefix := cmd.Flags().String("prefix", "", "list only names with this prefix")
-	watch := WatchFlag(cmd)
+	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return fault.Field("KIND", "is required").WithHint("use one of %s", strings.Join(registry.ResourceKinds(), ", "))
 		}
 		if len(args) == 1 {
-			if err := RejectFlags(cmd, "requires a NAME: lists always show the latest revision", "revision"); err != nil {
+			if err := cli.RejectFlags(cmd, "requires a NAME: lists always show the latest revision", "revision"); err != nil {
 				return err
 			}
-			return a.Show(cmd, *watch, watchedKind(args[0]), *prefix, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+			return a.Show(cmd, *watch, watchedKind(args[0]), *prefix, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 				return listResources(ctx, a, c, args[0], *prefix)
 			})
 		}
-		if err := RejectFlags(cmd, "filters a list and cannot be used with a NAME", "prefix"); err != nil {
+		if err := cli.RejectFlags(cmd, "filters a list and cannot be used with a NAME", "prefix"); err != nil {
 			return err
 		}
-		return a.Show(cmd, *watch, watchedKind(args[0]), args[1], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Show(cmd, *watch, watchedKind(args[0]), args[1], func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			return getResource(ctx, a, c, args[0], args[1], *revision)
 		})
 	}
@@ -85,14 +86,14 @@ func watchedKind(said string) pb.Kind {
 	return registry.KindOf(kind).Watch.Kind
 }
 
-func getResource(ctx context.Context, a *App, c *Client, kind, name string, revision uint64) (*pb.ReadHeader, error) {
+func getResource(ctx context.Context, a *cli.App, c *cli.Client, kind, name string, revision uint64) (*pb.ReadHeader, error) {
 	r, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{
 		Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Revision: revision, Read: c.Read,
 	})
 	if err != nil {
 		return nil, err
 	}
-	if a.Flags.Output != OutputTable {
+	if a.Flags.Output != cli.OutputTable {
 		return r.GetHeader(), a.Print(r.GetResource(), nil)
 	}
 	kind, m, _, _ := Unwrap(r.GetResource())
@@ -103,10 +104,10 @@ func getResource(ctx context.Context, a *App, c *Client, kind, name string, revi
 	return r.GetHeader(), a.PrintText(text)
 }
 
-func listResources(ctx context.Context, a *App, c *Client, kind, prefix string) (header *pb.ReadHeader, err error) {
-	all, err := Pages(func(token string) ([]*pb.Resource, string, error) {
+func listResources(ctx context.Context, a *cli.App, c *cli.Client, kind, prefix string) (header *pb.ReadHeader, err error) {
+	all, err := cli.Pages(func(token string) ([]*pb.Resource, string, error) {
 		r, err := c.Resources.ListResources(ctx, &pb.ListResourcesRequest{
-			Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix, Read: c.Read, PageSize: PageSize, PageToken: token,
+			Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix, Read: c.Read, PageSize: cli.PageSize, PageToken: token,
 		})
 		header = r.GetHeader()
 		return r.GetResources(), r.GetNextPageToken(), err
@@ -115,9 +116,9 @@ func listResources(ctx context.Context, a *App, c *Client, kind, prefix string) 
 		return nil, err
 	}
 	if len(all) == 0 && prefix != "" {
-		a.Remark("warning: no %s starts with %q", KindName(kind), prefix)
+		a.Remark("warning: no %s starts with %q", cli.KindName(kind), prefix)
 	}
-	return header, PrintList(a, all, func(t *Table) {
+	return header, cli.PrintList(a, all, func(t *cli.Table) {
 		t.Header = []string{"NAME", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
 		for _, r := range all {
 			t.Add(resourceRow(r)...)
@@ -125,18 +126,18 @@ func listResources(ctx context.Context, a *App, c *Client, kind, prefix string) 
 	})
 }
 
-func resourcePutCommand(a *App) *cobra.Command {
+func resourcePutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put KIND NAME -f FILE", Short: "Create or replace one resource from a YAML or JSON file",
 		Long: `Create or replace one resource from its fields in YAML or JSON, in the format that ` + "`get KIND NAME`" + ` prints. The file can
 also contain the kind and name if they match the arguments. Use ` + "`apply`" + ` to write multiple resources.` + kindHelp(),
 		Example: "  supercluster get route shop > shop.yaml\n  supercluster put route shop -f shop.yaml -m 'new host'\n" +
 			"  echo 'protocol: grpc' | supercluster put service web -f -",
-		Args: Args(2, 2),
+		Args: cli.Args(2, 2),
 	}
 	file := cmd.Flags().StringP("file", "f", "", "file that contains the fields, or - for standard input")
 	create := cmd.Flags().Bool("create", false, "fail if the resource exists")
-	expect, message, force := RevisionFlag(cmd), MessageFlag(cmd), ForceFlag(cmd)
+	expect, message, force := cli.RevisionFlag(cmd), cli.MessageFlag(cmd), cli.ForceFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *file == "" {
 			return fault.Field("--file", "is required").WithHint("use -f FILE, or -f - for standard input")
@@ -145,7 +146,7 @@ also contain the kind and name if they match the arguments. Use ` + "`apply`" + 
 		if err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			in, err := resourceOf(c, *file, data, args[0], args[1])
 			if err != nil {
 				return err
@@ -163,20 +164,22 @@ also contain the kind and name if they match the arguments. Use ` + "`apply`" + 
 			if err != nil {
 				return err
 			}
-			if a.Flags.Output == OutputTable {
-				a.Warn(KindName(args[0]), args[1], r.GetWarnings())
+			if a.Flags.Output == cli.OutputTable {
+				a.Warn(cli.KindName(args[0]), args[1], r.GetWarnings())
 			}
-			if kind := KindName(args[0]); r.GetRollingOut() {
-				return a.Print(r, func(t *Table) { t.Note("%s %s %s", kind, args[1], rollingOut(kind, args[1])) })
+			if kind := cli.KindName(args[0]); r.GetRollingOut() {
+				return a.Print(r, func(t *cli.Table) { t.Note("%s %s %s", kind, args[1], rollingOut(kind, args[1])) })
 			}
-			return a.Print(r, func(t *Table) { t.Note("%s %s: revision %s", KindName(args[0]), args[1], WrittenAt(r.GetHeader())) })
+			return a.Print(r, func(t *cli.Table) {
+				t.Note("%s %s: revision %s", cli.KindName(args[0]), args[1], cli.WrittenAt(r.GetHeader()))
+			})
 		})
 	}
 	return cmd
 }
 
 // resourceOf reads the fields of one resource.
-func resourceOf(c *Client, file string, data []byte, kindName, name string) (*pb.Resource, error) {
+func resourceOf(c *cli.Client, file string, data []byte, kindName, name string) (*pb.Resource, error) {
 	kind, err := registry.ResourceKind(kindName)
 	if err != nil {
 		return nil, err
@@ -218,14 +221,14 @@ func resourceOf(c *Client, file string, data []byte, kindName, name string) (*pb
 	return r, nil
 }
 
-func resourceDeleteCommand(a *App) *cobra.Command {
+func resourceDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete KIND NAME", Short: "Delete a resource and keep its history", Long: "Delete a resource. Its history is kept, so `rollback` can restore it." + kindHelp(),
-		Example: "  supercluster delete route shop -m 'moved to edge'", Args: Args(2, 2),
+		Example: "  supercluster delete route shop -m 'moved to edge'", Args: cli.Args(2, 2),
 	}
-	expect, message, force := RevisionFlag(cmd), MessageFlag(cmd), ForceFlag(cmd)
+	expect, message, force := cli.RevisionFlag(cmd), cli.MessageFlag(cmd), cli.ForceFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -236,9 +239,9 @@ func resourceDeleteCommand(a *App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a.Warn(KindName(args[0]), args[1], r.GetWarnings())
-			return a.Print(r, func(t *Table) {
-				t.Note("%s %s deleted, revision %s", KindName(args[0]), args[1], WrittenAt(r.GetHeader()))
+			a.Warn(cli.KindName(args[0]), args[1], r.GetWarnings())
+			return a.Print(r, func(t *cli.Table) {
+				t.Note("%s %s deleted, revision %s", cli.KindName(args[0]), args[1], cli.WrittenAt(r.GetHeader()))
 			})
 		})
 	}

@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
@@ -27,7 +28,7 @@ func (x *applied) space() (registry.NamespaceKey, bool) {
 }
 
 // checkPlaces refuses documents for tenants and namespaces that neither the documents nor the server have.
-func checkPlaces(ctx context.Context, a *App, c *Client, all []applied, dry bool) error {
+func checkPlaces(ctx context.Context, a *cli.App, c *cli.Client, all []applied, dry bool) error {
 	missing := map[registry.NamespaceKey]string{} // why, by namespace; empty: it is there
 	for _, x := range all {
 		switch m := x.message.(type) {
@@ -47,7 +48,7 @@ func checkPlaces(ctx context.Context, a *App, c *Client, all []applied, dry bool
 		if !known {
 			var err error
 			if why, err = missingNamespace(ctx, a, c, k); err != nil && dry {
-				a.Remark("warning: cannot check whether the tenants and namespaces exist: %s", ErrorText(err))
+				a.Remark("warning: cannot check whether the tenants and namespaces exist: %s", cli.ErrorText(err))
 				return nil
 			} else if err != nil {
 				return stopped(err, 0, len(all), x)
@@ -66,7 +67,7 @@ func checkPlaces(ctx context.Context, a *App, c *Client, all []applied, dry bool
 
 // missingNamespace returns the reason why a namespace does not exist, or the empty string. A
 // caller without read permission gets the error from the write.
-func missingNamespace(ctx context.Context, a *App, c *Client, k registry.NamespaceKey) (string, error) {
+func missingNamespace(ctx context.Context, a *cli.App, c *cli.Client, k registry.NamespaceKey) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	_, err := c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{

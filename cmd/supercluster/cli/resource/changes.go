@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"cmp"
@@ -7,13 +7,14 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
 // showChanges prints how the resources that documents write differ from what the server has. Instances are left out: what is registered
 // changes by itself.
-func showChanges(ctx context.Context, a *App, c *Client, all []applied) error {
+func showChanges(ctx context.Context, a *cli.App, c *cli.Client, all []applied) error {
 	for i, x := range all {
 		if !registry.IsResource(x.kind) {
 			continue
@@ -25,7 +26,7 @@ func showChanges(ctx context.Context, a *App, c *Client, all []applied) error {
 	return nil
 }
 
-func showChange(ctx context.Context, a *App, c *Client, x *applied) error {
+func showChange(ctx context.Context, a *cli.App, c *cli.Client, x *applied) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	kind := x.kind.Name()
@@ -47,13 +48,13 @@ func showChange(ctx context.Context, a *App, c *Client, x *applied) error {
 	if described := registry.ResourceOf(x.kind, after); x.kind.Numbered() && aboutOf(described) == "" {
 		setAbout(described, aboutOf(r.GetResource())) // apply takes none away
 	}
-	setScope(&Client{Tenant: registry.DefaultTenant, Namespace: registry.DefaultNamespace}, after)
+	setScope(&cli.Client{Tenant: registry.DefaultTenant, Namespace: registry.DefaultNamespace}, after)
 	text, err := Describe(kind, after)
 	if err != nil {
 		return err
 	}
 	name := kind + " " + x.name
-	if x.diff = string(diff.Diff(name, before, name+" of "+x.at.file, text)); x.diff != "" && a.Flags.Output == OutputTable {
+	if x.diff = string(diff.Diff(name, before, name+" of "+x.at.file, text)); x.diff != "" && a.Flags.Output == cli.OutputTable {
 		return a.PrintText([]byte(x.diff))
 	}
 	a.Say("%s is unchanged", name)
@@ -61,7 +62,7 @@ func showChange(ctx context.Context, a *App, c *Client, x *applied) error {
 }
 
 // storedResource reads the stored version of the record that a document describes.
-func storedResource(ctx context.Context, c *Client, x applied) (*pb.GetResourceResponse, error) {
+func storedResource(ctx context.Context, c *cli.Client, x applied) (*pb.GetResourceResponse, error) {
 	ref, err := registry.ResourceRef(registry.ResourceOf(x.kind, x.message))
 	if err != nil {
 		return nil, err
@@ -84,7 +85,7 @@ func setAbout(r *pb.Resource, text string) {
 }
 
 // applyAbout changes the description of a tenant or namespace that exists, if a document brings another one.
-func applyAbout(ctx context.Context, c *Client, x applied, o *pb.WriteOptions) (string, error) {
+func applyAbout(ctx context.Context, c *cli.Client, x applied, o *pb.WriteOptions) (string, error) {
 	in := registry.ResourceOf(x.kind, x.message)
 	if aboutOf(in) == "" {
 		return "exists", nil

@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/refusal"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
@@ -38,7 +39,7 @@ func (x *applied) problem(text string) string {
 }
 
 // ApplyCommand returns the `apply` command.
-func ApplyCommand(a *App) *cobra.Command {
+func ApplyCommand(a *cli.App) *cobra.Command {
 	kinds := registry.DocumentKinds(record.Kind.Name)
 	plurals := registry.DocumentKinds(func(k record.Kind) string { return k.Row().Plural })
 	cmd := &cobra.Command{
@@ -54,19 +55,19 @@ left unchanged. The remaining documents are written in one transaction per home.
 policies are written before the routes that they protect.`,
 		Example: `  supercluster apply -f shop.yaml --dry-run --diff
   printf 'kind: route\nname: shop\nhosts: [shop.example]\nservice: web\n' | supercluster apply -f -`,
-		Args: Args(0, 0),
+		Args: cli.Args(0, 0),
 	}
 	files := cmd.Flags().StringArrayP("file", "f", nil, "file to apply, or - for standard input; can be repeated")
 	dry := cmd.Flags().Bool("dry-run", false, "validate the documents and show what would be written, without writing")
 	changes := cmd.Flags().Bool("diff", false, "show each document's changes before writing; with --dry-run, also show the affected proxies")
 	atOnce := cmd.Flags().Bool("at-once", false, "apply policies to all proxies immediately, even if they specify a rollout")
-	message := MessageFlag(cmd)
+	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		docs, err := readDocuments(a, *files)
 		if err != nil {
 			return err
 		}
-		return a.Connect(func(c *Client) error {
+		return a.Connect(func(c *cli.Client) error {
 			all, err := prepare(c, docs)
 			if err != nil {
 				return err
@@ -81,7 +82,7 @@ policies are written before the routes that they protect.`,
 }
 
 // readDocuments reads the documents of all files.
-func readDocuments(a *App, files []string) (docs []document, err error) {
+func readDocuments(a *cli.App, files []string) (docs []document, err error) {
 	if len(files) == 0 {
 		return nil, fault.Field("--file", "is required").WithHint("use -f FILE, or -f - for standard input")
 	}
@@ -108,13 +109,13 @@ func readDocuments(a *App, files []string) (docs []document, err error) {
 }
 
 // prepare turns documents into messages and checks them; nothing is written when one of them is wrong.
-func prepare(c *Client, docs []document) ([]applied, error) {
+func prepare(c *cli.Client, docs []document) ([]applied, error) {
 	var all []applied
 	var problems []string
 	for _, d := range docs {
 		x, err := prepareOne(c, d)
 		if err != nil {
-			problems = append(problems, ErrorText(err))
+			problems = append(problems, cli.ErrorText(err))
 			continue
 		}
 		all = append(all, x)
@@ -128,7 +129,7 @@ func prepare(c *Client, docs []document) ([]applied, error) {
 	return all, nil
 }
 
-func prepareOne(c *Client, d document) (applied, error) {
+func prepareOne(c *cli.Client, d document) (applied, error) {
 	line := d.node.Line
 	if err := d.scalars("kind"); err != nil {
 		return applied{}, err
@@ -153,7 +154,7 @@ func prepareOne(c *Client, d document) (applied, error) {
 		return x, fault.New(fault.Invalid, "%s", x.problem(strings.Join(why, "; ")))
 	}
 	if err := registry.CheckWrite(x.message); err != nil {
-		return x, fault.New(fault.Invalid, "%s", x.problem(strings.TrimPrefix(ErrorText(err), x.kind.Name()+".")))
+		return x, fault.New(fault.Invalid, "%s", x.problem(strings.TrimPrefix(cli.ErrorText(err), x.kind.Name()+".")))
 	}
 	return x, nil
 }

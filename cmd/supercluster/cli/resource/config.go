@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"cmp"
@@ -10,34 +10,35 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
 // ConfigCommand returns the `config` command.
-func ConfigCommand(a *App) *cobra.Command {
+func ConfigCommand(a *cli.App) *cobra.Command {
 	watch := a.WatchCommand("watch [PREFIX]", "Watch config entries for changes",
 		"  supercluster config watch shop/\n  supercluster config watch -o json --from-revision 100", []pb.Kind{pb.Kind_KIND_CONFIG},
 		strings.HasPrefix)
-	return Group("config", "Manage versioned config entries",
+	return cli.Group("config", "Manage versioned config entries",
 		"  echo '{\"limit\": 10}' | supercluster config put shop/limits --format json -\n  supercluster config get shop/limits",
 		configPutCommand(a), configGetCommand(a), configListCommand(a), configDeleteCommand(a), configHistoryCommand(a),
 		configDiffCommand(a), configRollbackCommand(a), watch)
 }
 
-func configPutCommand(a *App) *cobra.Command {
+func configPutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put NAME [VALUE|-]", Short: "Create or update a config entry",
 		Long: `Create or update a config entry. The value comes from the VALUE argument, from standard input (-) or from --file.
 It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- before a value that starts with a dash.`,
 		Example: `  supercluster config put shop/limits '{"limit": 10}' --format json
   supercluster config put shop/limits.yaml --file limits.yaml -m 'more room'`,
-		Args: Args(1, 2),
+		Args: cli.Args(1, 2),
 	}
 	file := cmd.Flags().String("file", "", "file that contains the value")
 	format := cmd.Flags().String("format", "", "json, yaml, toml or text (defaults to the extension of the name or file, then the entry's current format, then text)")
 	create := cmd.Flags().Bool("create", false, "fail if the entry exists")
-	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
+	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		entry := &pb.Config{Name: args[0]}
 		var err error
@@ -49,7 +50,7 @@ It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- bef
 				return err
 			}
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -59,8 +60,8 @@ It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- bef
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *Table) {
-				t.Note("%s: revision %s", args[0], WrittenAt(r.GetHeader()))
+			return a.Print(r, func(t *cli.Table) {
+				t.Note("%s: revision %s", args[0], cli.WrittenAt(r.GetHeader()))
 				t.Version(args[0], r.GetConfig().GetMeta())
 			})
 		})
@@ -70,22 +71,22 @@ It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- bef
 
 // putConfig writes an entry. Without a format it keeps the one that it has. A change of format is
 // reported unless --format asked for it.
-func putConfig(ctx context.Context, a *App, c *Client, request *pb.PutConfigRequest, explicit bool) (*pb.PutConfigResponse, error) {
+func putConfig(ctx context.Context, a *cli.App, c *cli.Client, request *pb.PutConfigRequest, explicit bool) (*pb.PutConfigResponse, error) {
 	entry, was := request.GetConfig(), pb.Format_FORMAT_UNSPECIFIED
 	if !explicit {
 		was = storedFormat(ctx, c, entry.GetName())
 	}
-	kept := entry.GetFormat() == pb.Format_FORMAT_UNSPECIFIED && FormatText(was) != "text"
+	kept := entry.GetFormat() == pb.Format_FORMAT_UNSPECIFIED && cli.FormatText(was) != "text"
 	entry.Format = cmp.Or(entry.GetFormat(), was)
 	r, err := c.Configs.PutConfig(ctx, request)
 	if e, ok := fault.As(err); ok && kept && e.Kind == fault.Invalid && e.Field == "config.value" && e.Hint == "" {
-		return nil, e.WithHint("the entry's format is %s; use --format to change it", FormatText(was))
+		return nil, e.WithHint("the entry's format is %s; use --format to change it", cli.FormatText(was))
 	} else if err != nil {
 		return nil, err
 	}
 	warnings := r.GetWarnings()
 	if was != pb.Format_FORMAT_UNSPECIFIED && was != entry.GetFormat() {
-		warnings = append(warnings, "the format changed from "+FormatText(was)+" to "+FormatText(entry.GetFormat()))
+		warnings = append(warnings, "the format changed from "+cli.FormatText(was)+" to "+cli.FormatText(entry.GetFormat()))
 	}
 	for _, w := range warnings {
 		a.Remark("warning: config %s: %s", entry.GetName(), w)
@@ -95,7 +96,7 @@ func putConfig(ctx context.Context, a *App, c *Client, request *pb.PutConfigRequ
 
 // storedFormat returns the format of an entry; unspecified if there is none or it cannot be read.
 // If a put then drops a format, the server warns of it.
-func storedFormat(ctx context.Context, c *Client, name string) pb.Format {
+func storedFormat(ctx context.Context, c *cli.Client, name string) pb.Format {
 	r, _ := c.Configs.ListConfigs(ctx, &pb.ListConfigsRequest{
 		Tenant: c.Tenant, Namespace: c.Namespace, Prefix: name, KeysOnly: true, PageSize: 1,
 		Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
@@ -108,7 +109,7 @@ func storedFormat(ctx context.Context, c *Client, name string) pb.Format {
 
 // readValue reads a value from the argument, a file or the standard input, and checks its size: an
 // oversized request would not reach the server.
-func readValue(a *App, args []string, file string) ([]byte, error) {
+func readValue(a *cli.App, args []string, file string) ([]byte, error) {
 	value, err := givenValue(a, args, file)
 	if e, ok := fault.As(err); ok && e.Kind == fault.TooLarge {
 		return nil, fault.New(fault.TooLarge, "a value must be at most %s: %s", fault.Size(registry.MaxConfigValue), e.Message)
@@ -119,7 +120,7 @@ func readValue(a *App, args []string, file string) ([]byte, error) {
 	return value, err
 }
 
-func givenValue(a *App, args []string, file string) ([]byte, error) {
+func givenValue(a *cli.App, args []string, file string) ([]byte, error) {
 	switch {
 	case file != "" && len(args) > 0:
 		return nil, fault.New(fault.Invalid, "specify either a value or --file, not both")
@@ -151,19 +152,19 @@ func parseFormat(text string) (pb.Format, error) {
 	return 0, fault.Field("--format", "%q is not one of json, yaml, toml, text", text)
 }
 
-func configGetCommand(a *App) *cobra.Command {
+func configGetCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "get NAME", Short: "Print the exact value of an entry (control characters are escaped on a terminal), or all its fields with -o json or yaml",
-		Example: "  supercluster config get shop/limits\n  supercluster config get shop/limits --revision 12 -o yaml", Args: Args(1, 1),
+		Example: "  supercluster config get shop/limits\n  supercluster config get shop/limits --revision 12 -o yaml", Args: cli.Args(1, 1),
 	}
-	revision, watch := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest"), WatchFlag(cmd)
+	revision, watch := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest"), cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Show(cmd, *watch, pb.Kind_KIND_CONFIG, args[0], func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Show(cmd, *watch, pb.Kind_KIND_CONFIG, args[0], func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			r, err := getConfig(ctx, c, args[0], *revision)
 			if err != nil {
 				return nil, err
 			}
-			if a.Flags.Output == OutputTable {
+			if a.Flags.Output == cli.OutputTable {
 				return r.GetHeader(), a.PrintText(r.GetConfig().GetValue())
 			}
 			return r.GetHeader(), a.Print(r.GetConfig(), nil)
@@ -172,22 +173,22 @@ func configGetCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func getConfig(ctx context.Context, c *Client, name string, revision uint64) (*pb.GetConfigResponse, error) {
+func getConfig(ctx context.Context, c *cli.Client, name string, revision uint64) (*pb.GetConfigResponse, error) {
 	return c.Configs.GetConfig(ctx, &pb.GetConfigRequest{Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Revision: revision})
 }
 
-func configListCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls [PREFIX]", Short: "List config entries", Example: "  supercluster config ls shop/", Args: Args(0, 1)}
+func configListCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls [PREFIX]", Short: "List config entries", Example: "  supercluster config ls shop/", Args: cli.Args(0, 1)}
 	revision := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest")
-	values, watch := cmd.Flags().Bool("values", false, "include the values"), WatchFlag(cmd)
+	values, watch := cmd.Flags().Bool("values", false, "include the values"), cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		prefix := strings.Join(args, "")
-		return a.Show(cmd, *watch, pb.Kind_KIND_CONFIG, prefix, func(ctx context.Context, c *Client) (*pb.ReadHeader, error) {
+		return a.Show(cmd, *watch, pb.Kind_KIND_CONFIG, prefix, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			var at *pb.ReadHeader
-			all, err := Pages(func(token string) ([]*pb.Config, string, error) {
+			all, err := cli.Pages(func(token string) ([]*pb.Config, string, error) {
 				r, err := c.Configs.ListConfigs(ctx, &pb.ListConfigsRequest{
 					Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix, KeysOnly: !*values, Revision: *revision,
-					PageSize: PageSize, PageToken: token,
+					PageSize: cli.PageSize, PageToken: token,
 				})
 				at = r.GetHeader()
 				return r.GetConfigs(), r.GetNextPageToken(), err
@@ -198,7 +199,7 @@ func configListCommand(a *App) *cobra.Command {
 			if len(all) == 0 && prefix != "" {
 				a.Remark("warning: no config entry starts with %q", prefix)
 			}
-			return at, PrintList(a, all, func(t *Table) {
+			return at, cli.PrintList(a, all, func(t *cli.Table) {
 				t.Header = []string{"NAME", "FORMAT", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
 				if *values {
 					t.Header = append(t.Header, "VALUE")
@@ -214,16 +215,16 @@ func configListCommand(a *App) *cobra.Command {
 
 func configRow(x *pb.Config) []string {
 	return []string{
-		x.GetName(), FormatText(x.GetFormat()), fmt.Sprint(HomeRevision(x)), fmt.Sprint(x.GetMeta().GetVersion()),
-		TimeText(x.GetTime()), OrDash(x.GetAuthor()), x.GetMessage(),
+		x.GetName(), cli.FormatText(x.GetFormat()), fmt.Sprint(cli.HomeRevision(x)), fmt.Sprint(x.GetMeta().GetVersion()),
+		cli.TimeText(x.GetTime()), cli.OrDash(x.GetAuthor()), x.GetMessage(),
 	}
 }
 
-func configDeleteCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a config entry and keep its history", Example: "  supercluster config delete shop/limits", Args: Args(1, 1)}
-	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
+func configDeleteCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a config entry and keep its history", Example: "  supercluster config delete shop/limits", Args: cli.Args(1, 1)}
+	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -234,7 +235,7 @@ func configDeleteCommand(a *App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *Table) { t.Note("%s deleted, revision %s", args[0], WrittenAt(r.GetHeader())) })
+			return a.Print(r, func(t *cli.Table) { t.Note("%s deleted, revision %s", args[0], cli.WrittenAt(r.GetHeader())) })
 		})
 	}
 	return cmd

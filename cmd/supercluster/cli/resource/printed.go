@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"encoding/base64"
@@ -7,6 +7,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/registry"
 )
 
@@ -38,7 +39,7 @@ func childText(n *yaml.Node, key string) string {
 }
 
 // printed gives the documents that a document stands for, each with its kind: `service get` prints a service with its instances.
-func printed(a *App, d document) []document {
+func printed(a *cli.App, d document) []document {
 	if child(d.node, "kind") != nil {
 		return []document{d}
 	}

@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"context"
@@ -6,22 +6,23 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
 // SchemaCommand returns the `schema` command.
-func SchemaCommand(a *App) *cobra.Command {
-	return Group("schema", "Validate config entries against JSON Schemas",
+func SchemaCommand(a *cli.App) *cobra.Command {
+	return cli.Group("schema", "Validate config entries against JSON Schemas",
 		"  supercluster put schema limits -f schema.yaml\n  supercluster schema check limits", schemaCheckCommand(a))
 }
 
-func schemaCheckCommand(a *App) *cobra.Command {
+func schemaCheckCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "check NAME [-f FILE]", Short: "List the config entries that violate an existing or proposed schema",
 		Long: `List the config entries that violate a schema. With --file, check the schema that ` + "`put schema NAME -f FILE`" + ` would
 write, without writing it. Entries that existed before a schema are left unchanged; only their next write must satisfy it.`,
-		Example: "  supercluster schema check limits\n  supercluster schema check limits -f schema.yaml", Args: Args(1, 1),
+		Example: "  supercluster schema check limits\n  supercluster schema check limits -f schema.yaml", Args: cli.Args(1, 1),
 	}
 	file := cmd.Flags().StringP("file", "f", "", "file that contains the fields of a schema, or - for standard input")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -32,7 +33,7 @@ write, without writing it. Entries that existed before a schema are left unchang
 				return err
 			}
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			s, err := loadSchema(ctx, c, args[0], *file, data)
 			if err != nil {
 				return err
@@ -44,7 +45,7 @@ write, without writing it. Entries that existed before a schema are left unchang
 }
 
 // loadSchema reads a schema from a file, or from the server if file is empty.
-func loadSchema(ctx context.Context, c *Client, name, file string, data []byte) (*pb.Schema, error) {
+func loadSchema(ctx context.Context, c *cli.Client, name, file string, data []byte) (*pb.Schema, error) {
 	if file == "" {
 		r, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{Kind: "schema", Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: c.Read})
 		return r.GetResource().GetSchema(), err
@@ -56,10 +57,10 @@ func loadSchema(ctx context.Context, c *Client, name, file string, data []byte) 
 	return r.GetSchema(), registry.CheckWrite(r.GetSchema())
 }
 
-func checkSchema(ctx context.Context, a *App, c *Client, s *pb.Schema) error {
-	all, err := Pages(func(token string) ([]*pb.Config, string, error) {
+func checkSchema(ctx context.Context, a *cli.App, c *cli.Client, s *pb.Schema) error {
+	all, err := cli.Pages(func(token string) ([]*pb.Config, string, error) {
 		r, err := c.Configs.ListConfigs(ctx, &pb.ListConfigsRequest{
-			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: s.GetPrefix(), Read: c.Read, PageSize: PageSize, PageToken: token,
+			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: s.GetPrefix(), Read: c.Read, PageSize: cli.PageSize, PageToken: token,
 		})
 		return r.GetConfigs(), r.GetNextPageToken(), err
 	})
@@ -70,7 +71,7 @@ func checkSchema(ctx context.Context, a *App, c *Client, s *pb.Schema) error {
 		Name    string `json:"name"`
 		Problem string `json:"problem"`
 	}
-	found, t := []broken{}, &Table{Header: []string{"NAME", "PROBLEM"}}
+	found, t := []broken{}, &cli.Table{Header: []string{"NAME", "PROBLEM"}}
 	for _, entry := range all {
 		if err := registry.Breaks(s, entry.GetFormat(), entry.GetValue()); err != nil {
 			found = append(found, broken{entry.GetName(), err.Error()})
@@ -78,7 +79,7 @@ func checkSchema(ctx context.Context, a *App, c *Client, s *pb.Schema) error {
 		}
 	}
 	if len(found) == 0 {
-		t = &Table{}
+		t = &cli.Table{}
 		t.Note("all %d entries satisfy the schema", len(all))
 	}
 	if err := a.PrintPlain(found, t); err != nil || len(found) == 0 {

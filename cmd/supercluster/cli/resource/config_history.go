@@ -1,4 +1,4 @@
-package cli
+package resource
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -18,7 +19,7 @@ const historyPage = 1000
 // historyPages reads the newest versions of a record, page by page; limit 0 is all.
 func historyPages[V any](limit uint32, fetch func(limit uint32, token string) ([]V, string, error)) ([]V, error) {
 	left := limit
-	return Pages(func(token string) ([]V, string, error) {
+	return cli.Pages(func(token string) ([]V, string, error) {
 		versions, next, err := fetch(left, token)
 		if limit > 0 {
 			if left -= min(left, uint32(len(versions))); left == 0 {
@@ -45,7 +46,7 @@ func checkPast(h *pb.ReadHeader, home string, revisions [2]uint64) error {
 	return nil
 }
 
-func configHistory(ctx context.Context, c *Client, name string, keysOnly bool, limit uint32) (all []*pb.ConfigVersion, h *pb.ReadHeader, err error) {
+func configHistory(ctx context.Context, c *cli.Client, name string, keysOnly bool, limit uint32) (all []*pb.ConfigVersion, h *pb.ReadHeader, err error) {
 	all, err = historyPages(limit, func(limit uint32, token string) ([]*pb.ConfigVersion, string, error) {
 		r, err := c.Configs.ListConfigHistory(ctx, &pb.ListConfigHistoryRequest{
 			Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, KeysOnly: keysOnly, Limit: limit,
@@ -57,16 +58,16 @@ func configHistory(ctx context.Context, c *Client, name string, keysOnly bool, l
 	return all, h, err
 }
 
-func configHistoryCommand(a *App) *cobra.Command {
-	cmd := &cobra.Command{Use: "history NAME", Short: "List the retained versions of an entry, newest first", Example: "  supercluster config history shop/limits", Args: Args(1, 1)}
+func configHistoryCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "history NAME", Short: "List the retained versions of an entry, newest first", Example: "  supercluster config history shop/limits", Args: cli.Args(1, 1)}
 	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
-			all, _, err := configHistory(ctx, c, args[0], a.Flags.Output == OutputTable, *limit)
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			all, _, err := configHistory(ctx, c, args[0], a.Flags.Output == cli.OutputTable, *limit)
 			if err != nil {
 				return err
 			}
-			return PrintList(a, all, func(t *Table) {
+			return cli.PrintList(a, all, func(t *cli.Table) {
 				t.Header = []string{"REVISION", "VERSION", "CHANGE", "FORMAT", "TIME", "AUTHOR", "MESSAGE"}
 				for _, v := range all {
 					row := configRow(v.GetConfig())
@@ -82,10 +83,10 @@ func configHistoryCommand(a *App) *cobra.Command {
 	return cmd
 }
 
-func configDiffCommand(a *App) *cobra.Command {
+func configDiffCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "diff NAME [FROM [TO]]", Short: "Show the changes between two revisions of an entry (by default, the last write)",
-		Example: "  supercluster config diff shop/limits\n  supercluster config diff shop/limits 12 15", Args: Args(1, 3),
+		Example: "  supercluster config diff shop/limits\n  supercluster config diff shop/limits 12 15", Args: cli.Args(1, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var revisions [2]uint64
 			for i, text := range args[1:] {
@@ -94,7 +95,7 @@ func configDiffCommand(a *App) *cobra.Command {
 					return err
 				}
 			}
-			return a.Call(cmd, func(ctx context.Context, c *Client) error {
+			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 				versions, h, err := configHistory(ctx, c, args[0], false, diffLimit(revisions))
 				if err == nil && len(versions) > 0 {
 					err = checkPast(h, versions[0].GetConfig().GetSource().GetRegion(), revisions)
@@ -117,7 +118,7 @@ func parseRevision(text string) (uint64, error) {
 }
 
 // diffConfig prints what changed from one version to another; 0 stands for the one before the newest, and the newest.
-func diffConfig(a *App, name string, versions []*pb.ConfigVersion, from, to uint64) error {
+func diffConfig(a *cli.App, name string, versions []*pb.ConfigVersion, from, to uint64) error {
 	after, err := versionAt(name, versions, to)
 	if err != nil {
 		return err
@@ -139,9 +140,9 @@ func diffConfig(a *App, name string, versions []*pb.ConfigVersion, from, to uint
 		case v == nil:
 			return "/dev/null", nil
 		case v.GetDeleted():
-			return fmt.Sprintf("%s@%d (deleted)", name, HomeRevision(v.GetConfig())), nil
+			return fmt.Sprintf("%s@%d (deleted)", name, cli.HomeRevision(v.GetConfig())), nil
 		}
-		return fmt.Sprintf("%s@%d", name, HomeRevision(v.GetConfig())), v.GetConfig().GetValue()
+		return fmt.Sprintf("%s@%d", name, cli.HomeRevision(v.GetConfig())), v.GetConfig().GetValue()
 	}
 	oldName, oldText := label(before)
 	newName, newText := label(after)
@@ -149,9 +150,9 @@ func diffConfig(a *App, name string, versions []*pb.ConfigVersion, from, to uint
 }
 
 // printDiff prints what changed between two texts.
-func printDiff(a *App, oldName, newName string, text []byte) error {
-	if a.Flags.Output != OutputTable {
-		return a.PrintPlain(map[string]string{"from": oldName, "to": newName, "diff": string(text)}, &Table{})
+func printDiff(a *cli.App, oldName, newName string, text []byte) error {
+	if a.Flags.Output != cli.OutputTable {
+		return a.PrintPlain(map[string]string{"from": oldName, "to": newName, "diff": string(text)}, &cli.Table{})
 	}
 	if len(text) == 0 {
 		a.Say("%s and %s have the same content", oldName, newName)
@@ -163,7 +164,7 @@ func printDiff(a *App, oldName, newName string, text []byte) error {
 // versionAt finds the version that was the newest at a revision.
 func versionAt(name string, versions []*pb.ConfigVersion, revision uint64) (*pb.ConfigVersion, error) {
 	for _, v := range versions {
-		if revision == 0 || HomeRevision(v.GetConfig()) <= revision {
+		if revision == 0 || cli.HomeRevision(v.GetConfig()) <= revision {
 			return v, nil
 		}
 	}
@@ -171,18 +172,18 @@ func versionAt(name string, versions []*pb.ConfigVersion, revision uint64) (*pb.
 		WithHint("run `supercluster config history %s` to list the versions", name)
 }
 
-func configRollbackCommand(a *App) *cobra.Command {
+func configRollbackCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollback NAME REVISION", Short: "Restore the content of an earlier revision as a new revision",
-		Example: "  supercluster config rollback shop/limits 12 -m 'limits were too low'", Args: Args(2, 2),
+		Example: "  supercluster config rollback shop/limits 12 -m 'limits were too low'", Args: cli.Args(2, 2),
 	}
-	expect, message := RevisionFlag(cmd), MessageFlag(cmd)
+	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		to, err := parseRevision(args[1])
 		if err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *Client) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -193,8 +194,8 @@ func configRollbackCommand(a *App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *Table) {
-				t.Note("%s: rolled back to revision %d as revision %s", args[0], to, WrittenAt(r.GetHeader()))
+			return a.Print(r, func(t *cli.Table) {
+				t.Note("%s: rolled back to revision %d as revision %s", args[0], to, cli.WrittenAt(r.GetHeader()))
 				t.Version(args[0], r.GetConfig().GetMeta())
 			})
 		})
