@@ -102,12 +102,9 @@ func (r *selfRegistration) missing(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
-	all, err := cli.Pages(func(token string) ([]*pb.Instance, string, error) {
-		list, err := r.c.Registry.ListInstances(ctx, &pb.ListInstancesRequest{
-			Tenant: r.in.GetTenant(), Namespace: r.in.GetNamespace(), Service: r.in.GetService(), Region: r.region, PageToken: token,
-		})
-		return list.GetInstances(), list.GetNextPageToken(), err
-	})
+	all, _, err := cli.ListAll(ctx, r.c.Registry.ListInstances, &pb.ListInstancesRequest{
+		Tenant: r.in.GetTenant(), Namespace: r.in.GetNamespace(), Service: r.in.GetService(), Region: r.region,
+	}, (*pb.ListInstancesResponse).GetInstances)
 	if fault.Is(err, fault.Denied) {
 		r.region = ""
 	}

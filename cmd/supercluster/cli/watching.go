@@ -73,8 +73,9 @@ func (a *App) readsAway() bool {
 	return !a.Flags.noForward && (strings.EqualFold(a.Flags.level, "home") || a.Flags.MaxAge != 0)
 }
 
-// Poll is like Show for data without watch events: with watch, it runs the view every second.
-func (a *App) Poll(cmd *cobra.Command, watch bool, v View) error {
+// Poll is like Show for data without watch events: with watch, it calls show every second.
+func (a *App) Poll(cmd *cobra.Command, watch bool, show func(context.Context, *Client) error) error {
+	v := func(ctx context.Context, c *Client) (*pb.ReadHeader, error) { return nil, show(ctx, c) }
 	if !watch {
 		return a.Show(cmd, false, 0, "", v)
 	}
@@ -86,6 +87,13 @@ func (a *App) Poll(cmd *cobra.Command, watch bool, v View) error {
 			return nil
 		})
 	})
+}
+
+// PollCommand completes a command without arguments: it adds --watch, and runs show with Poll.
+func (a *App) PollCommand(cmd *cobra.Command, show func(context.Context, *Client) error) *cobra.Command {
+	watch := WatchFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return a.Poll(cmd, *watch, show) }
+	return cmd
 }
 
 // repeat draws the view and calls between, again and again until ctx ends. After the first success

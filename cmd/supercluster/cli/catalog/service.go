@@ -246,21 +246,16 @@ func serviceListCommand(a *cli.App) *cobra.Command {
 	tag, watch := cmd.Flags().String("tag", "", "list only services that have an instance with this tag"), cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, "", func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			var revision *pb.ReadHeader
-			all, err := cli.Pages(func(token string) ([]*pb.ServiceSummary, string, error) {
-				r, err := c.Registry.ListServices(ctx, &pb.ListServicesRequest{
-					Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Tag: *tag, PageSize: cli.PageSize, PageToken: token,
-				})
-				revision = cmp.Or(revision, r.GetHeader()) // later pages may be newer
-				return r.GetServices(), r.GetNextPageToken(), err
-			})
+			all, first, err := cli.ListAll(ctx, c.Registry.ListServices, &pb.ListServicesRequest{
+				Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Tag: *tag, PageSize: cli.PageSize,
+			}, (*pb.ListServicesResponse).GetServices)
 			if err != nil {
 				return nil, err
 			}
 			if len(all) == 0 && *tag != "" {
 				a.Remark("warning: no instance has the tag %q", *tag)
 			}
-			return revision, cli.PrintList(a, all, func(t *cli.Table) {
+			return first.GetHeader(), cli.PrintList(a, all, func(t *cli.Table) {
 				t.Header = []string{"SERVICE", "PROTOCOL", "INSTANCES", "PASSING", "WARNING", "CRITICAL", "DRAINING", "REGIONS", "ZONES", "TAGS"}
 				for _, s := range all {
 					t.Add(s.GetName(), cli.ProtocolText(s.GetProtocol()), fmt.Sprint(s.GetInstances()), fmt.Sprint(s.GetPassing()), fmt.Sprint(s.GetWarning()),
@@ -290,14 +285,9 @@ func serviceGetCommand(a *cli.App) *cobra.Command {
 // getService reads a service with all pages of its instances. The header is that of the first page,
 // so that a watch from there misses nothing.
 func getService(ctx context.Context, c *cli.Client, name string) (*pb.GetServiceResponse, error) {
-	var whole *pb.GetServiceResponse
-	instances, err := cli.Pages(func(token string) ([]*pb.Instance, string, error) {
-		r, err := c.Registry.GetService(ctx, &pb.GetServiceRequest{
-			Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, PageSize: 5000, PageToken: token,
-		})
-		whole = cmp.Or(whole, r)
-		return r.GetInstances(), r.GetNextPageToken(), err
-	})
+	instances, whole, err := cli.ListAll(ctx, c.Registry.GetService, &pb.GetServiceRequest{
+		Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, PageSize: 5000,
+	}, (*pb.GetServiceResponse).GetInstances)
 	if err != nil {
 		return nil, err
 	}

@@ -44,25 +44,18 @@ func tenantCreateCommand(a *cli.App) *cobra.Command {
 
 func tenantListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List tenants", Example: "  supercluster tenant ls -o json", Args: cli.Args(0, 0)}
-	watch := cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			all, err := cli.Pages(func(token string) ([]*pb.Tenant, string, error) {
-				r, err := c.Tenants.ListTenants(ctx, &pb.ListTenantsRequest{Read: c.Read, PageSize: cli.PageSize, PageToken: token})
-				return r.GetTenants(), r.GetNextPageToken(), err
-			})
-			if err != nil {
-				return nil, err
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		all, _, err := cli.ListAll(ctx, c.Tenants.ListTenants, &pb.ListTenantsRequest{Read: c.Read, PageSize: cli.PageSize}, (*pb.ListTenantsResponse).GetTenants)
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, all, func(t *cli.Table) {
+			t.Header = []string{"NAME", "ID", "DESCRIPTION"}
+			for _, x := range all {
+				t.Add(x.GetName(), fmt.Sprint(x.GetId()), x.GetDescription())
 			}
-			return nil, cli.PrintList(a, all, func(t *cli.Table) {
-				t.Header = []string{"NAME", "ID", "DESCRIPTION"}
-				for _, x := range all {
-					t.Add(x.GetName(), fmt.Sprint(x.GetId()), x.GetDescription())
-				}
-			})
 		})
-	}
-	return cmd
+	})
 }
 
 func tenantDeleteCommand(a *cli.App) *cobra.Command {
@@ -119,25 +112,18 @@ func namespaceCreateCommand(a *cli.App) *cobra.Command {
 
 func namespaceListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List the namespaces of a tenant", Example: "  supercluster namespace ls -t shop", Args: cli.Args(0, 0)}
-	watch := cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			all, err := cli.Pages(func(token string) ([]*pb.Namespace, string, error) {
-				r, err := c.Tenants.ListNamespaces(ctx, &pb.ListNamespacesRequest{Read: c.Read, Tenant: cmp.Or(c.Tenant, "default"), PageSize: cli.PageSize, PageToken: token})
-				return r.GetNamespaces(), r.GetNextPageToken(), err
-			})
-			if err != nil {
-				return nil, err
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		all, _, err := cli.ListAll(ctx, c.Tenants.ListNamespaces, &pb.ListNamespacesRequest{Read: c.Read, Tenant: cmp.Or(c.Tenant, "default"), PageSize: cli.PageSize}, (*pb.ListNamespacesResponse).GetNamespaces)
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, all, func(t *cli.Table) {
+			t.Header = []string{"NAME", "TENANT", "ID", "DESCRIPTION"}
+			for _, x := range all {
+				t.Add(x.GetName(), x.GetTenant(), fmt.Sprint(x.GetId()), x.GetDescription())
 			}
-			return nil, cli.PrintList(a, all, func(t *cli.Table) {
-				t.Header = []string{"NAME", "TENANT", "ID", "DESCRIPTION"}
-				for _, x := range all {
-					t.Add(x.GetName(), x.GetTenant(), fmt.Sprint(x.GetId()), x.GetDescription())
-				}
-			})
 		})
-	}
-	return cmd
+	})
 }
 
 func namespaceDeleteCommand(a *cli.App) *cobra.Command {

@@ -67,27 +67,23 @@ func costListCommand(a *cli.App) *cobra.Command {
 		Use: "ls", Short: "List the measured and configured cost of each region, and how it is reached",
 		Example: "  supercluster region cost ls\n  supercluster region cost ls --watch", Args: cli.Args(0, 0),
 	}
-	watch := cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
-			if err != nil {
-				return nil, err
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, s.GetReachability().GetRegions(), func(t *cli.Table) {
+			t.Header = []string{"REGION", "COST", "SET", "ROUND-TRIP", "STATE", "FOR", "WHY"}
+			for _, g := range s.GetReachability().GetRegions() {
+				set := "-"
+				if g.GetCostSet() {
+					set = "yes"
+				}
+				t.Add(g.GetRegion(), cli.AgeText(g.GetCost()), set, cli.AgeText(g.GetRoundTrip()), reachText(g), cli.AgeText(g.GetFor()), cli.OrDash(g.GetWhy()))
 			}
-			return nil, cli.PrintList(a, s.GetReachability().GetRegions(), func(t *cli.Table) {
-				t.Header = []string{"REGION", "COST", "SET", "ROUND-TRIP", "STATE", "FOR", "WHY"}
-				for _, g := range s.GetReachability().GetRegions() {
-					set := "-"
-					if g.GetCostSet() {
-						set = "yes"
-					}
-					t.Add(g.GetRegion(), cli.AgeText(g.GetCost()), set, cli.AgeText(g.GetRoundTrip()), reachText(g), cli.AgeText(g.GetFor()), cli.OrDash(g.GetWhy()))
-				}
-				if len(s.GetReachability().GetRegions()) == 0 {
-					t.Note("no other regions")
-				}
-			})
+			if len(s.GetReachability().GetRegions()) == 0 {
+				t.Note("no other regions")
+			}
 		})
-	}
-	return cmd
+	})
 }

@@ -30,17 +30,13 @@ func federationStatusCommand(a *cli.App) *cobra.Command {
 		Use: "status", Short: "Show the federation status of this region and any problems",
 		Example: "  supercluster federation status\n  supercluster federation status -o json", Args: cli.Args(0, 0),
 	}
-	watch := cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
-			if err != nil {
-				return nil, err
-			}
-			return nil, a.Print(s, func(t *cli.Table) { federationTable(t, s) })
-		})
-	}
-	return cmd
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
+		if err != nil {
+			return err
+		}
+		return a.Print(s, func(t *cli.Table) { federationTable(t, s) })
+	})
 }
 
 func federationTable(t *cli.Table, s *pb.GetFederationResponse) {
@@ -92,35 +88,31 @@ func fenceText(s *pb.GetFederationResponse) string {
 
 func linksCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "links", Short: "List the links to other regions, with the reason for any that is down", Example: "  supercluster federation links --watch", Args: cli.Args(0, 0)}
-	watch := cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			r, err := c.Federation.ListLinks(ctx, &pb.ListLinksRequest{})
-			if err != nil {
-				return nil, err
-			}
-			return nil, cli.PrintList(a, r.GetLinks(), func(t *cli.Table) {
-				t.Header = []string{"REGION", "STATE", "SINCE", "ADDRESS", "SERVER", "ROUND-TRIP", "IN", "OUT", "ATTEMPTS", "STALLS"}
-				for _, l := range r.GetLinks() {
-					t.Add(l.GetRegion(), l.GetState(), cli.TimeText(l.GetSince()), cli.OrDash(l.GetAddress()), cli.OrDash(l.GetServer()), cli.AgeText(l.GetRoundTrip()),
-						fmt.Sprint(l.GetBytesIn()), fmt.Sprint(l.GetBytesOut()), fmt.Sprint(l.GetAttempts()), fmt.Sprint(l.GetStalls()))
-					if l.GetLastError() != "" && l.GetState() != "up" {
-						t.Note("%s: %s", l.GetRegion(), l.GetLastError())
-					}
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		r, err := c.Federation.ListLinks(ctx, &pb.ListLinksRequest{})
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, r.GetLinks(), func(t *cli.Table) {
+			t.Header = []string{"REGION", "STATE", "SINCE", "ADDRESS", "SERVER", "ROUND-TRIP", "IN", "OUT", "ATTEMPTS", "STALLS"}
+			for _, l := range r.GetLinks() {
+				t.Add(l.GetRegion(), l.GetState(), cli.TimeText(l.GetSince()), cli.OrDash(l.GetAddress()), cli.OrDash(l.GetServer()), cli.AgeText(l.GetRoundTrip()),
+					fmt.Sprint(l.GetBytesIn()), fmt.Sprint(l.GetBytesOut()), fmt.Sprint(l.GetAttempts()), fmt.Sprint(l.GetStalls()))
+				if l.GetLastError() != "" && l.GetState() != "up" {
+					t.Note("%s: %s", l.GetRegion(), l.GetLastError())
 				}
-				t.Note("held by node %s", r.GetNode())
-			})
+			}
+			t.Note("held by node %s", r.GetNode())
 		})
-	}
-	return cmd
+	})
 }
 
 // channelList shows channels that are wanted, in a form.
 func channelList(a *cli.App, cmd *cobra.Command, watch bool, wanted func(*pb.ChannelStatus) bool, show func(*cli.Table, []*pb.ChannelStatus)) error {
-	return a.Poll(cmd, watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
+	return a.Poll(cmd, watch, func(ctx context.Context, c *cli.Client) error {
 		r, err := c.Federation.ListChannels(ctx, &pb.ListChannelsRequest{})
 		if err != nil {
-			return nil, err
+			return err
 		}
 		var all []*pb.ChannelStatus
 		for _, s := range r.GetChannels() {
@@ -128,7 +120,7 @@ func channelList(a *cli.App, cmd *cobra.Command, watch bool, wanted func(*pb.Cha
 				all = append(all, s)
 			}
 		}
-		return nil, cli.PrintList(a, all, func(t *cli.Table) { show(t, all) })
+		return cli.PrintList(a, all, func(t *cli.Table) { show(t, all) })
 	})
 }
 
@@ -261,24 +253,20 @@ func quarantineCommand(a *cli.App) *cobra.Command {
 		Example: "  supercluster federation quarantine --limit 20", Args: cli.Args(0, 0),
 	}
 	limit := cmd.Flags().Int32("limit", 100, "maximum number of records to list, up to 1000")
-	watch := cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			r, err := c.Federation.ListQuarantine(ctx, &pb.ListQuarantineRequest{Limit: *limit})
-			if err != nil {
-				return nil, err
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		r, err := c.Federation.ListQuarantine(ctx, &pb.ListQuarantineRequest{Limit: *limit})
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, r.GetRecords(), func(t *cli.Table) {
+			t.Header = []string{"REGION", "CHANNEL", "NAMESPACE", "KIND", "NAME", "REASON", "SEQUENCE"}
+			for _, q := range r.GetRecords() {
+				t.Add(q.GetRegion(), fmt.Sprint(q.GetChannel()), q.GetNamespace(), q.GetKind(), q.GetName(), q.GetReason(), fmt.Sprint(q.GetSequence()))
 			}
-			return nil, cli.PrintList(a, r.GetRecords(), func(t *cli.Table) {
-				t.Header = []string{"REGION", "CHANNEL", "NAMESPACE", "KIND", "NAME", "REASON", "SEQUENCE"}
-				for _, q := range r.GetRecords() {
-					t.Add(q.GetRegion(), fmt.Sprint(q.GetChannel()), q.GetNamespace(), q.GetKind(), q.GetName(), q.GetReason(), fmt.Sprint(q.GetSequence()))
-				}
-				t.Note("%d in total", r.GetTotal())
-				if slices.ContainsFunc(r.GetRecords(), func(q *pb.QuarantinedRecord) bool { return q.GetReason() == "collision" }) {
-					t.Note("collision: a local record has the same name. `config|route|service delete NAME --no-forward` deletes the local record and makes the imported record visible.")
-				}
-			})
+			t.Note("%d in total", r.GetTotal())
+			if slices.ContainsFunc(r.GetRecords(), func(q *pb.QuarantinedRecord) bool { return q.GetReason() == "collision" }) {
+				t.Note("collision: a local record has the same name. `config|route|service delete NAME --no-forward` deletes the local record and makes the imported record visible.")
+			}
 		})
-	}
-	return cmd
+	})
 }

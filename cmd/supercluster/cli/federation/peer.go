@@ -127,27 +127,23 @@ The command prints the CA fingerprint of the inviting region, which must match t
 
 func peerListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List peer regions", Example: "  supercluster region peer ls", Args: cli.Args(0, 0)}
-	watch := cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			r, err := c.Federation.ListPeers(ctx, &pb.ListPeersRequest{})
-			if err != nil {
-				return nil, err
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		r, err := c.Federation.ListPeers(ctx, &pb.ListPeersRequest{})
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, r.GetPeers(), func(t *cli.Table) {
+			t.Header = []string{"REGION", "LINK", "AGE", "NOT-SHOWN", "ID", "ADDRESSES", "FINGERPRINT"}
+			for _, p := range r.GetPeers() {
+				x := p.GetRegion()
+				t.Add(x.GetName(), cli.OrDash(p.GetLink()), cli.AgeText(p.GetAge()), fmt.Sprint(p.GetQuarantined()), x.GetId(), strings.Join(x.GetAddresses(), ","),
+					strings.Join(p.GetFingerprints(), ","))
 			}
-			return nil, cli.PrintList(a, r.GetPeers(), func(t *cli.Table) {
-				t.Header = []string{"REGION", "LINK", "AGE", "NOT-SHOWN", "ID", "ADDRESSES", "FINGERPRINT"}
-				for _, p := range r.GetPeers() {
-					x := p.GetRegion()
-					t.Add(x.GetName(), cli.OrDash(p.GetLink()), cli.AgeText(p.GetAge()), fmt.Sprint(p.GetQuarantined()), x.GetId(), strings.Join(x.GetAddresses(), ","),
-						strings.Join(p.GetFingerprints(), ","))
-				}
-				if len(r.GetPeers()) == 0 {
-					t.Note("no peers; create an invitation with `supercluster region peer invite`")
-				}
-			})
+			if len(r.GetPeers()) == 0 {
+				t.Note("no peers; create an invitation with `supercluster region peer invite`")
+			}
 		})
-	}
-	return cmd
+	})
 }
 
 func peerRemoveCommand(a *cli.App) *cobra.Command {

@@ -95,25 +95,21 @@ must be federated (see ` + "`namespace federate`" + `).
 
 func placementListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List the placements of all tenants, or of the tenant in --tenant", Example: "  supercluster placement ls\n  supercluster placement ls -t shop", Args: cli.Args(0, 0)}
-	watch := cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			r, err := c.Federation.ListPlacements(ctx, &pb.ListPlacementsRequest{Tenant: c.Tenant})
-			if err != nil {
-				return nil, err
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		r, err := c.Federation.ListPlacements(ctx, &pb.ListPlacementsRequest{Tenant: c.Tenant})
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, r.GetPlacements(), func(t *cli.Table) {
+			t.Header = []string{"TENANT", "NAMESPACE", "PREFIX", "HOME", "EPOCH"}
+			for _, p := range r.GetPlacements() {
+				t.Add(p.GetTenant(), p.GetNamespace(), cmp.Or(p.GetPrefix(), "(all)"), p.GetHome(), fmt.Sprint(p.GetEpoch()))
 			}
-			return nil, cli.PrintList(a, r.GetPlacements(), func(t *cli.Table) {
-				t.Header = []string{"TENANT", "NAMESPACE", "PREFIX", "HOME", "EPOCH"}
-				for _, p := range r.GetPlacements() {
-					t.Add(p.GetTenant(), p.GetNamespace(), cmp.Or(p.GetPrefix(), "(all)"), p.GetHome(), fmt.Sprint(p.GetEpoch()))
-				}
-				if len(r.GetPlacements()) == 0 {
-					t.Note("no namespace is federated; federate one with `supercluster namespace federate NAME --home REGION`")
-				}
-			})
+			if len(r.GetPlacements()) == 0 {
+				t.Note("no namespace is federated; federate one with `supercluster namespace federate NAME --home REGION`")
+			}
 		})
-	}
-	return cmd
+	})
 }
 
 func placementDeleteCommand(a *cli.App) *cobra.Command {

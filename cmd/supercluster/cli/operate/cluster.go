@@ -17,18 +17,14 @@ import (
 // StatusCommand returns the `status` command.
 func StatusCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Show the status of the server and its region", Example: "  supercluster status\n  supercluster status -o json", Args: cli.Args(0, 0)}
-	watch := cli.WatchFlag(cmd)
 	hash := cmd.Flags().Bool("state-hash", false, "also compute the state and content hashes, which reads the entire state")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			s, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{StateHash: *hash})
-			if err != nil {
-				return nil, err
-			}
-			return nil, a.Print(s, func(t *cli.Table) { statusTable(t, s) })
-		})
-	}
-	return cmd
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		s, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{StateHash: *hash})
+		if err != nil {
+			return err
+		}
+		return a.Print(s, func(t *cli.Table) { statusTable(t, s) })
+	})
 }
 
 func statusTable(t *cli.Table, s *pb.GetStatusResponse) {
@@ -115,25 +111,21 @@ func backupStatusText(b *pb.BackupStatus) string {
 func MembersCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "members", Short: "List, add, replace and remove the nodes of the region", Example: "  supercluster members", Args: cli.UnknownCommand}
 	cmd.AddCommand(memberAddCommand(a), memberReplaceCommand(a), memberPromoteCommand(a), memberRemoveCommand(a))
-	watch := cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			r, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
-			if err != nil {
-				return nil, err
-			}
-			return nil, cli.PrintList(a, r.GetMembers(), func(t *cli.Table) {
-				t.Header = []string{"NODE", "STATE", "ROLE", "HEARD", "GRPC", "HTTP", "RAFT", "PROXIES", "LEVEL", "CERTIFICATE"}
-				for _, m := range r.GetMembers() {
-					t.Add(memberRow(m)...)
-					if m.GetProgress() != "" {
-						t.Note("%s %s", m.GetNode().GetName(), m.GetProgress())
-					}
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		r, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, r.GetMembers(), func(t *cli.Table) {
+			t.Header = []string{"NODE", "STATE", "ROLE", "HEARD", "GRPC", "HTTP", "RAFT", "PROXIES", "LEVEL", "CERTIFICATE"}
+			for _, m := range r.GetMembers() {
+				t.Add(memberRow(m)...)
+				if m.GetProgress() != "" {
+					t.Note("%s %s", m.GetNode().GetName(), m.GetProgress())
 				}
-			})
+			}
 		})
-	}
-	return cmd
+	})
 }
 
 func memberRow(m *pb.Member) []string {

@@ -58,12 +58,9 @@ func loadSchema(ctx context.Context, c *cli.Client, name, file string, data []by
 }
 
 func checkSchema(ctx context.Context, a *cli.App, c *cli.Client, s *pb.Schema) error {
-	all, err := cli.Pages(func(token string) ([]*pb.Config, string, error) {
-		r, err := c.Configs.ListConfigs(ctx, &pb.ListConfigsRequest{
-			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: s.GetPrefix(), Read: c.Read, PageSize: cli.PageSize, PageToken: token,
-		})
-		return r.GetConfigs(), r.GetNextPageToken(), err
-	})
+	all, _, err := cli.ListAll(ctx, c.Configs.ListConfigs, &pb.ListConfigsRequest{
+		Tenant: c.Tenant, Namespace: c.Namespace, Prefix: s.GetPrefix(), Read: c.Read, PageSize: cli.PageSize,
+	}, (*pb.ListConfigsResponse).GetConfigs)
 	if err != nil {
 		return err
 	}

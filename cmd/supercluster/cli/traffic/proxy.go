@@ -141,22 +141,18 @@ func (b *bootstrapFlags) tls(own tlsfiles.Files, r *pb.MakeBootstrapResponse) (f
 
 func proxyListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List the clients connected to any node", Example: "  supercluster proxy ls", Args: cli.Args(0, 0)}
-	watch := cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			all, err := c.ListProxies(ctx)
-			if err != nil {
-				return nil, err
+	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
+		all, err := c.ListProxies(ctx)
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, all, func(t *cli.Table) {
+			t.Header = []string{"PROXY", "CLIENT", "ROLE", "PROTOCOL", "NODE", "ADDRESS", "CONNECTED", "STATE"}
+			for _, p := range all {
+				t.Add(p.GetId(), p.GetClient(), p.GetRole(), p.GetProtocol(), p.GetNode(), p.GetAddress(), cli.TimeText(p.GetConnected()), proxyState(p))
 			}
-			return nil, cli.PrintList(a, all, func(t *cli.Table) {
-				t.Header = []string{"PROXY", "CLIENT", "ROLE", "PROTOCOL", "NODE", "ADDRESS", "CONNECTED", "STATE"}
-				for _, p := range all {
-					t.Add(p.GetId(), p.GetClient(), p.GetRole(), p.GetProtocol(), p.GetNode(), p.GetAddress(), cli.TimeText(p.GetConnected()), proxyState(p))
-				}
-			})
 		})
-	}
-	return cmd
+	})
 }
 
 // proxyState is the worst state of the types of a proxy.
@@ -193,12 +189,12 @@ func proxyStatusCommand(a *cli.App) *cobra.Command {
 	}
 	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) error {
 			all, err := listOrGet(ctx, c, args)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			return nil, cli.PrintList(a, all, func(t *cli.Table) { proxyTable(t, all) })
+			return cli.PrintList(a, all, func(t *cli.Table) { proxyTable(t, all) })
 		})
 	}
 	return cmd

@@ -78,12 +78,12 @@ lists the rollouts of this region.`,
 		if waits {
 			return a.Connect(func(c *cli.Client) error { return waitPromoted(cmd.Context(), a, c, req, *wait) })
 		}
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) error {
 			all, err := listRollouts(ctx, c, req)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			return nil, printRollouts(a, all)
+			return printRollouts(a, all)
 		})
 	}
 	return cmd

@@ -1,7 +1,6 @@
 package traffic
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -59,16 +58,11 @@ func routeListCommand(a *cli.App) *cobra.Command {
 	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.Show(cmd, *watch, pb.Kind_KIND_ROUTE, "", func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			var revision *pb.ReadHeader
-			all, err := cli.Pages(func(token string) ([]*pb.Route, string, error) {
-				r, err := c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, PageSize: cli.PageSize, PageToken: token})
-				revision = cmp.Or(revision, r.GetHeader()) // later pages may be newer
-				return r.GetRoutes(), r.GetNextPageToken(), err
-			})
+			all, first, err := cli.ListAll(ctx, c.Registry.ListRoutes, &pb.ListRoutesRequest{Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, PageSize: cli.PageSize}, (*pb.ListRoutesResponse).GetRoutes)
 			if err != nil {
 				return nil, err
 			}
-			return revision, cli.PrintList(a, all, func(t *cli.Table) {
+			return first.GetHeader(), cli.PrintList(a, all, func(t *cli.Table) {
 				t.Header = []string{"ROUTE", "HOSTS", "PREFIX", "SERVICE", "PORT", "REVISION"}
 				for _, r := range all {
 					t.Add(r.GetName(), strings.Join(r.GetHosts(), ","), ir.Matched(r), goesTo(r), cli.OrDash(r.GetPort()), fmt.Sprint(cli.HomeRevision(r)))

@@ -51,12 +51,12 @@ conflict, or is not applied in time.`,
 		if *wait > 0 {
 			return waitApplied(cmd.Context(), a, req, *wait)
 		}
-		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
+		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) error {
 			r, err := trafficStatus(ctx, c, req)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			return nil, printStatuses(a, r, req.GetName() != "")
+			return printStatuses(a, r, req.GetName() != "")
 		})
 	}
 	return cmd
