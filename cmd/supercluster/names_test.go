@@ -103,7 +103,7 @@ func isName(word string) bool {
 }
 
 func childNamed(c *cobra.Command, name string) *cobra.Command {
-	i := slices.IndexFunc(c.Commands(), func(child *cobra.Command) bool { return child.Name() == name })
+	i := slices.IndexFunc(c.Commands(), func(child *cobra.Command) bool { return child.Name() == name || child.HasAlias(name) })
 	if i < 0 {
 		return nil
 	}

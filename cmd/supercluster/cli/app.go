@@ -95,7 +95,18 @@ The server address is taken from --server, then SUPERCLUSTER_SERVER, then the cu
 	add(root, groupOperate, commands.Operate...)
 	add(root, groupOperate, a.contextCommand(), a.versionCommand(), manualCommand())
 	addBuiltins(root)
+	addListAliases(root)
 	return root
+}
+
+// addListAliases makes `ls` and `list` aliases of each other in a command and all its subcommands.
+func addListAliases(cmd *cobra.Command) {
+	if alias := map[string]string{"ls": "list", "list": "ls"}[cmd.Name()]; alias != "" && !cmd.HasAlias(alias) {
+		cmd.Aliases = append(cmd.Aliases, alias)
+	}
+	for _, child := range cmd.Commands() {
+		addListAliases(child)
+	}
 }
 
 // addBuiltins adds the commands that cobra brings.
