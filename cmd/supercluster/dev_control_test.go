@@ -26,11 +26,11 @@ func TestDevControl_Errors(t *testing.T) {
 		kind       fault.Kind
 		text       string
 	}{
-		{"cut", "dc1", "dc9", fault.NotFound, "there are dc1, dc2"},
+		{"cut", "dc1", "dc9", fault.NotFound, "the regions are dc1, dc2"},
 		{"cut", "dc1", "dc1", fault.Invalid, "specify two different regions"},
-		{"kill-region", "dc9", "", fault.NotFound, "there are dc1, dc2"},
+		{"kill-region", "dc9", "", fault.NotFound, "the regions are dc1, dc2"},
 		{"kill-region", "dc2", "", fault.Conflict, "supercluster dev start-region dc2"},
-		{"start-region", "dc9", "", fault.NotFound, "there are dc1, dc2"},
+		{"start-region", "dc9", "", fault.NotFound, "the regions are dc1, dc2"},
 	} {
 		q := url.Values{"a": {c.a}, "b": {c.b}}
 		err := control(t.Context(), strings.TrimPrefix(server.URL, "http://"), c.name, q)

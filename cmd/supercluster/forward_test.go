@@ -251,7 +251,7 @@ func TestRegions_HomeIsAway(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	requireKind(t, err, fault.Unavailable, `"dc1"`, "reading")
+	requireKind(t, err, fault.Unavailable, `"dc1"`, "can still be read")
 	// Everything of its own goes on.
 	if _, err := dc2.registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "web", Address: "10.0.0.1", Port: 80}}); err != nil {
 		t.Error(err)

@@ -21,7 +21,8 @@ import (
 func cmdProxy(ts *testscript.TestScript, _ bool, args []string) {
 	conn, err := grpc.NewClient(ts.Getenv("SUPERCLUSTER_SERVER"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	ts.Check(err)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	// The stream stays open for the rest of the script, which can be slow on a busy machine.
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	ts.Defer(func() { cancel(); _ = conn.Close() })
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
 	ts.Check(err)
