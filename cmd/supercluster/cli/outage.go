@@ -6,6 +6,7 @@ import (
 
 	"supercluster/client"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/internal/retry"
 )
 
@@ -53,12 +54,7 @@ func (o *Outage) Wait(ctx context.Context, err error) error {
 		o.c.Conn.Next()
 		pause, o.pause = retry.Jitter(o.pause), min(2*o.pause, retry.MaxPause/2)
 	}
-	t := time.NewTimer(pause)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
+	lifecycle.Sleep(ctx, pause)
 	return ctx.Err()
 }
 
