@@ -34,9 +34,6 @@ import (
 	"supercluster/xds/rollouts"
 )
 
-// Methods of the node channel.
-const methodHeartbeats uint8 = 2
-
 // start is how a process was started.
 type start struct {
 	config    config.Server
@@ -234,7 +231,7 @@ func (p *process) makeParts() error {
 	if err := errors.Join(p.makeFederation(), p.makeSchedules()); err != nil {
 		return err
 	}
-	p.region.Handle(methodHeartbeats, p.health.HandleHeartbeat)
+	p.region.Handle(health.HeartbeatMethod, p.health.HandleHeartbeat)
 	p.region.Handle(server.MethodProxies, p.byAPI((*server.Server).HandleProxies))
 	p.region.Handle(server.MethodTraffic, p.byAPI((*server.Server).HandleTraffic))
 	p.region.Handle(server.MethodApplied, p.byAPI((*server.Server).HandleApplied))
