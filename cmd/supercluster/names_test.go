@@ -37,6 +37,10 @@ func TestNames(t *testing.T) {
 	}
 }
 
+// signedStringPages quote the inputs of signatures and HMACs, which start with "supercluster" but
+// are not command lines.
+var signedStringPages = []string{"docs/internals/storage-formats.md", "docs/internals/wire-formats.md"}
+
 // texts are the documents and the sources, without tests and what is generated.
 func texts(t *testing.T) map[string]string {
 	t.Helper()
@@ -49,8 +53,8 @@ func texts(t *testing.T) map[string]string {
 			}
 			return err
 		}
-		if ext := filepath.Ext(path); ext != ".md" && ext != ".go" || strings.HasSuffix(path, "_test.go") || path == "docs/formats.md" {
-			return nil // formats.md names what is signed, which begins with "supercluster" too
+		if ext := filepath.Ext(path); ext != ".md" && ext != ".go" || strings.HasSuffix(path, "_test.go") || slices.Contains(signedStringPages, path) {
+			return nil
 		}
 		text, err := fs.ReadFile(root, path)
 		all[path] = string(text)

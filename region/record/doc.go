@@ -1,8 +1,9 @@
 // Package record defines the types of the store (Key, Record, Txn, Event, Commit, Position) and their encodings.
 //
 // It defines every byte that the store writes to disk or to the log: keys, version rows, transaction rows, bookkeeping
-// rows, log entries, result vectors and the snapshot stream (docs/formats.md; golden files in testdata). It does no I/O and
-// does not interpret values. Package state defines what entries and rows do.
+// rows, log entries, result vectors and the snapshot stream (docs/internals/storage-formats.md;
+// golden files in testdata). It does no I/O and does not interpret values. Package state defines
+// what entries and rows do.
 //
 // Invariants:
 //
