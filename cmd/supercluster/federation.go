@@ -11,7 +11,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/server"
+	"supercluster/api/native"
 	"supercluster/federation"
 	"supercluster/federation/link"
 	"supercluster/federation/link/shaper"
@@ -67,7 +67,7 @@ func (p *process) makeFederation() (err error) {
 }
 
 // exchange is the exchange with other regions as the API needs it; nil without one.
-func (p *process) exchange() server.Federation {
+func (p *process) exchange() native.Federation {
 	if p.federation == nil {
 		return nil
 	}

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
-	"supercluster/api/server"
 	"supercluster/federation"
 	"supercluster/internal/config"
 	"supercluster/registry/access"
@@ -32,14 +32,14 @@ func (p *process) answerForward(ctx context.Context, c *federation.ForwardedCall
 // whoever reaches the API is on this machine and an operator; of the regions that reach the federation port from other machines that
 // says nothing, so they read, and write once they are listed.
 func (p *process) forwardedRole() func(f *federation.ForwardedCall, claimed access.Role) access.Role {
-	listed := server.ForwardedAs(p.config.Operators, p.config.Readers)
+	listed := authn.ForwardedAs(p.config.Operators, p.config.Readers)
 	switch {
 	case p.dev:
-		return server.ForwardedUpTo(access.RoleDev)
+		return authn.ForwardedUpTo(access.RoleDev)
 	case p.tlsFiles != nil:
 		return listed
 	case config.Loopback(p.config.Listen.Federation):
-		return server.ForwardedUpTo(access.RoleOperator)
+		return authn.ForwardedUpTo(access.RoleOperator)
 	default:
 		return func(f *federation.ForwardedCall, claimed access.Role) access.Role {
 			return max(listed(f, claimed), min(claimed, access.RoleReader))

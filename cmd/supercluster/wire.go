@@ -11,6 +11,7 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
 	"supercluster/api/server"
 	"supercluster/dns"
@@ -284,13 +285,13 @@ func (p *process) byAPI(handle func(*server.Server, context.Context, string, []b
 func (p *process) principal() func(context.Context) (access.Principal, error) {
 	switch {
 	case p.dev:
-		return server.Dev()
+		return authn.Dev()
 	case p.tlsFiles == nil:
 		return func(context.Context) (access.Principal, error) {
 			return access.Principal{Name: "loopback", Role: access.RoleOperator}, nil
 		}
 	default:
-		return server.Identify(server.Lists{Operators: p.config.Operators, Readers: p.config.Readers, Proxies: p.config.Proxies, Authenticators: p.config.Authenticators}, p.isRegion)
+		return authn.Identify(authn.Lists{Operators: p.config.Operators, Readers: p.config.Readers, Proxies: p.config.Proxies, Authenticators: p.config.Authenticators}, p.isRegion)
 	}
 }
 

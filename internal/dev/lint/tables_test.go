@@ -9,7 +9,6 @@ import (
 	"testing"
 )
 
-
 // rpcs lists every method of api/proto as Service/Method.
 func rpcs(t *testing.T) []string {
 	t.Helper()
@@ -37,8 +36,6 @@ func rpcs(t *testing.T) []string {
 	}
 	return all
 }
-
-
 
 // servicesFile lists the services of the native API with their authorization rows.
 const servicesFile = "api/native/services.go"
