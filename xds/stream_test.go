@@ -77,7 +77,7 @@ func TestStream_Refusals(t *testing.T) {
 		{"no address", set(resources.MetadataListen, ""), nil, codes.InvalidArgument, "must specify the address"},
 		{"bad address", set(resources.MetadataListen, "localhost:1"), nil, codes.InvalidArgument, "not an IP address"},
 		{"port 0", set(resources.MetadataListen, "127.0.0.1:0"), nil, codes.InvalidArgument, "not an IP address and port"},
-		{"unknown tenant", set(resources.MetadataTenant, "acme"), nil, codes.InvalidArgument, `no namespace "default" of tenant "acme"`},
+		{"unknown tenant", set(resources.MetadataTenant, "acme"), nil, codes.InvalidArgument, `no namespace "default" in tenant "acme"`},
 		{"unknown namespace", set(resources.MetadataNamespace, "x"), nil, codes.InvalidArgument, `no namespace "x"`},
 		{"no node.id", noID, nil, codes.InvalidArgument, "node.id"},
 		{"long node.id", longID, nil, codes.InvalidArgument, "300 bytes"},

@@ -65,13 +65,13 @@ func TestOverlaps_RedirectsThatGoRound(t *testing.T) {
 	}{
 		{"to another place", route("m", "a", "/old", &pb.Redirect{Prefix: "/new"}), nil, ""},
 		{"to another host", route("m", "a", "/", &pb.Redirect{Host: "b"}), nil, ""},
-		{"to HTTPS for those who are there", route("m", "a", "/", &pb.Redirect{Scheme: "https"}), nil, "http://a/ leads to https://a/, then https://a/"},
+		{"to HTTPS for those who are there", route("m", "a", "/", &pb.Redirect{Scheme: "https"}), nil, "http://a/ redirects to https://a/, then https://a/"},
 		{"to another port", route("m", "a", "/", &pb.Redirect{Port: 8443}), nil, ""},
-		{"to its own path", route("m", "a", "/", &pb.Redirect{Path: "/login"}), nil, "http://a/ leads to http://a/login, then http://a/login"},
+		{"to its own path", route("m", "a", "/", &pb.Redirect{Path: "/login"}), nil, "http://a/ redirects to http://a/login, then http://a/login"},
 		{"to a path with a route", route("m", "a", "/", &pb.Redirect{Path: "/login"}), []*pb.Route{{Name: "l", Hosts: []string{"a"}, Prefix: "/login", WholeSegments: true, Service: "web"}}, ""},
 		{"deeper each time", route("m", "a", "/a", &pb.Redirect{Prefix: "/a/b"}), nil, "too many redirects: http://a/a redirects to http://a/a/b, then http://a/a/b/b, then http://a/a/b/b/b"},
-		{"by way of another host", route("m", "*.old", "/x", &pb.Redirect{Host: "new"}), []*pb.Route{route("n", "new", "/", &pb.Redirect{Host: "www.old"})}, "http://www.old/x leads to http://new/x, then http://www.old/x"},
-		{"a method and a header", post, nil, "http://a/ leads to http://a/x"},
+		{"by way of another host", route("m", "*.old", "/x", &pb.Redirect{Host: "new"}), []*pb.Route{route("n", "new", "/", &pb.Redirect{Host: "www.old"})}, "http://www.old/x redirects to http://new/x, then http://www.old/x"},
+		{"a method and a header", post, nil, "http://a/ redirects to http://a/x"},
 	} {
 		all := slices.SortedFunc(slices.Values(append(tt.others, tt.r, ends)), func(a, b *pb.Route) int { return strings.Compare(a.GetName(), b.GetName()) })
 		got := strings.Join(OverlapsOf([]*pb.Route{tt.r}, slices.Values(all)).Warnings(tt.r, func(string, string) Target { return Target{Known: true, Instances: 1} }), "; ")

@@ -127,9 +127,9 @@ func TestGapWarnings_OfTheOwnersPolicies(t *testing.T) {
 		gateway       = `gateway {name: "edge" listeners {name: "web" port: 80}}`
 	)
 	for _, tt := range []struct{ owner, other, want string }{
-		{"access {" + onLedger + admins, "access {" + onDefault + jwt, "that ask for claims match nobody"},
-		{"access {" + onProd + alice, "access {" + onDefault + keys, "that ask for consumers or plans match nobody"},
-		{"access {" + onProd + admins, "access {" + onLedger + jwt, "that ask for claims match nobody"},
+		{"access {" + onLedger + admins, "access {" + onDefault + jwt, "that require claims never match"},
+		{"access {" + onProd + alice, "access {" + onDefault + keys, "that require consumers or plans never match"},
+		{"access {" + onProd + admins, "access {" + onLedger + jwt, "that require claims never match"},
 		{"access {" + onLedger + admins, "access {" + onTenant + jwt, ""},
 		{"access {" + onLedger + alice, "access {" + onProd + keys, ""},
 		{"waf {" + onLedger + "}", "waf {" + onGateway + "mode: WAF_MODE_DETECT}", `at gateway "edge" weaken waf "ledger"`},

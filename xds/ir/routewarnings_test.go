@@ -58,7 +58,7 @@ func TestWarnings_OfRoutes(t *testing.T) {
 		{rewrite("/", `\.html$`, ""), nil, ""},
 		{rewrite("/", "^/v[0-9]+", ""), nil, `turns /v1 into ""`},
 		{rewrite("/api", "^/api(.*)", `/\1`), nil, "two slashes"},
-		{rewrite("/u", "^/u/([0-9]+)", `/user?id=\1`), nil, `turns /u/1?x=1 into "/user?id=1?x=1", which has a second`},
+		{rewrite("/u", "^/u/([0-9]+)", `/user?id=\1`), nil, `turns /u/1?x=1 into "/user?id=1?x=1", which contains a second`},
 		{rewrite("/u", "^/u/(.+)", "/users/{id}"), nil, "must be percent-encoded"},
 		{rewrite("/u", "^/u", "https://b.example/u"), nil, "does not start with"},
 		{rewrite("/u", "^/u/(.*)", `/\1 break`), nil, "rejected: "},

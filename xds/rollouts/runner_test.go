@@ -166,7 +166,7 @@ func TestRollout_SeveralShareTheirCanaries(t *testing.T) {
 		r.begin(&pb.Rollout{}, "web", "b", "c", "d", "a")
 		r.after(30*second, "RUNNING 1", 1)
 		r.expect("d", "RUNNING 1")
-		r.expect("a", "WAITING 0 4 rollouts")
+		r.expect("a", "WAITING 0 the tenant has 4 running rollouts")
 		r.after(7*minute, "PROMOTED", 20)
 		r.expect("a", "PROMOTED")
 	})
