@@ -75,42 +75,54 @@ type KindRow struct {
 	History uint32
 	// Since is the feature level that a replica needs to apply a put of the kind.
 	Since uint32
+	// Effect orders the changes of a backfill, from LevelHardened.
+	Effect Effect
 }
+
+// Effect is how the records of a kind change which requests reach a service.
+type Effect uint8
+
+// The effects.
+const (
+	Neutral  Effect = iota
+	Exposes         // a record makes services reachable
+	Protects        // a record rejects requests
+)
 
 // kinds has the row of each kind at its number. Rows are unkeyed, so that an incomplete one does not compile.
 var kinds = [...]KindRow{
-	//               name, plural, scope, class, history, since
-	KindTenant:      {"tenant", "tenants", ScopePlaced, NeverLeaves, LevelHistory, 1},
-	KindNamespace:   {"namespace", "namespaces", ScopePlaced, NeverLeaves, LevelHistory, 1},
-	KindNode:        {"node", "nodes", ScopeRegion, NeverLeaves, 0, 1},
-	KindRegion:      {"region", "regions", ScopeRegion, ClassControl, 0, 1},
-	KindPlacement:   {"placement", "placements", ScopeRegion, ClassControl, LevelHistory, 1},
-	KindInvitation:  {"invitation", "invitations", ScopeRegion, NeverLeaves, 0, 1},
-	KindSetting:     {"setting", "settings", ScopeRegion, NeverLeaves, 0, 1},
-	KindToken:       {"token", "tokens", ScopeRegion, NeverLeaves, 0, LevelMembers},
-	KindMember:      {"member", "members", ScopeRegion, NeverLeaves, 0, LevelMembers},
-	KindService:     {"service", "services", ScopePlaced, ClassServices, LevelHistory, 1},
-	KindInstance:    {"instance", "instances", ScopeRegion, ClassEndpoints, 0, 1},
-	KindCheck:       {"check", "checks", ScopeRegion, ClassEndpoints, 0, 1},
-	KindCheckStatus: {"check-status", "check-statuses", ScopeRegion, ClassEndpoints, 0, 1},
-	KindRoute:       {"route", "routes", ScopePlaced, ClassConfig, LevelHistory, 1},
-	KindConfig:      {"config", "configs", ScopePlaced, ClassConfig, 1, 1},
-	KindSummary:     {"summary", "summaries", ScopeRegion, ClassSummaries, 0, 1},
-	KindSchema:      {"schema", "schemas", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
-	KindFault:       {"fault", "faults", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
-	KindResilience:  {"resilience", "resilience", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
-	KindTransform:   {"transform", "transforms", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
-	KindGateway:     {"gateway", "gateways", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
-	KindCertificate: {"certificate", "certificates", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds},
-	KindTelemetry:   {"telemetry", "telemetry", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
-	KindWAF:         {"waf", "wafs", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
-	KindLimit:       {"limit", "limits", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
-	KindAccess:      {"access", "access", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
-	KindConsumer:    {"consumer", "consumers", ScopePlaced, ClassConfig, LevelHistory, LevelKinds},
-	KindRollout:     {"rollout", "rollouts", ScopeRegion, NeverLeaves, 0, LevelKinds},
+	//               name, plural, scope, class, history, since, effect
+	KindTenant:      {"tenant", "tenants", ScopePlaced, NeverLeaves, LevelHistory, 1, Neutral},
+	KindNamespace:   {"namespace", "namespaces", ScopePlaced, NeverLeaves, LevelHistory, 1, Neutral},
+	KindNode:        {"node", "nodes", ScopeRegion, NeverLeaves, 0, 1, Neutral},
+	KindRegion:      {"region", "regions", ScopeRegion, ClassControl, 0, 1, Neutral},
+	KindPlacement:   {"placement", "placements", ScopeRegion, ClassControl, LevelHistory, 1, Neutral},
+	KindInvitation:  {"invitation", "invitations", ScopeRegion, NeverLeaves, 0, 1, Neutral},
+	KindSetting:     {"setting", "settings", ScopeRegion, NeverLeaves, 0, 1, Neutral},
+	KindToken:       {"token", "tokens", ScopeRegion, NeverLeaves, 0, LevelMembers, Neutral},
+	KindMember:      {"member", "members", ScopeRegion, NeverLeaves, 0, LevelMembers, Neutral},
+	KindService:     {"service", "services", ScopePlaced, ClassServices, LevelHistory, 1, Neutral},
+	KindInstance:    {"instance", "instances", ScopeRegion, ClassEndpoints, 0, 1, Neutral},
+	KindCheck:       {"check", "checks", ScopeRegion, ClassEndpoints, 0, 1, Neutral},
+	KindCheckStatus: {"check-status", "check-statuses", ScopeRegion, ClassEndpoints, 0, 1, Neutral},
+	KindRoute:       {"route", "routes", ScopePlaced, ClassConfig, LevelHistory, 1, Exposes},
+	KindConfig:      {"config", "configs", ScopePlaced, ClassConfig, 1, 1, Neutral},
+	KindSummary:     {"summary", "summaries", ScopeRegion, ClassSummaries, 0, 1, Neutral},
+	KindSchema:      {"schema", "schemas", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
+	KindFault:       {"fault", "faults", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
+	KindResilience:  {"resilience", "resilience", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
+	KindTransform:   {"transform", "transforms", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
+	KindGateway:     {"gateway", "gateways", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Exposes},
+	KindCertificate: {"certificate", "certificates", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral},
+	KindTelemetry:   {"telemetry", "telemetry", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
+	KindWAF:         {"waf", "wafs", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects},
+	KindLimit:       {"limit", "limits", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects},
+	KindAccess:      {"access", "access", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects},
+	KindConsumer:    {"consumer", "consumers", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
+	KindRollout:     {"rollout", "rollouts", ScopeRegion, NeverLeaves, 0, LevelKinds, Neutral},
 
-	KindSuperseded:     {"superseded", "superseded", ScopeRegion, ClassConfig, 0, LevelAdoption},
-	KindBackupSchedule: {"backup-schedule", "backup-schedules", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds},
+	KindSuperseded:     {"superseded", "superseded", ScopeRegion, ClassConfig, 0, LevelAdoption, Neutral},
+	KindBackupSchedule: {"backup-schedule", "backup-schedules", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral},
 }
 
 // unknownKind is the row of unknown kinds.

@@ -21,14 +21,10 @@ func (m *machine) inTwoPasses(c *ownChannel) bool {
 
 // admitsRequests reports whether a change belongs to the second pass.
 func admitsRequests(k record.Kind, op record.FeedOp) bool {
-	switch k {
-	case record.KindRoute, record.KindGateway:
-		return op == record.FeedPut
-	case record.KindAccess, record.KindWAF, record.KindLimit:
-		return op != record.FeedPut
-	default:
-		return false
+	if op == record.FeedPut {
+		return k.Row().Effect == record.Exposes
 	}
+	return k.Row().Effect == record.Protects
 }
 
 // backfillStep is the part of a backfill that one operation covers.
@@ -42,7 +38,7 @@ type backfillStep struct {
 func (m *machine) nextBackfillStep(c *ownChannel, b *record.Backfill) (s backfillStep, err error) {
 	from, second := bytes.CutPrefix(b.From, []byte{secondPass})
 	s.records, s.next, err = m.backfillRecords(c, from, b.Limit, func(k record.Kind) bool {
-		return !second || admitsRequests(k, record.FeedPut) || admitsRequests(k, record.FeedUnexport)
+		return !second || k.Row().Effect != record.Neutral
 	})
 	onlyStep := len(b.From) == 0 && s.next == nil
 	s.first = m.inTwoPasses(c) && !second && !onlyStep

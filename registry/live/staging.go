@@ -61,7 +61,7 @@ func (s *staging) loader() func(record.Record) (staged bool, err error) {
 	fills := map[[16]byte]state.Fill{}
 	return func(r record.Record) (bool, error) {
 		home := r.Origin.Home
-		if s.fillOf == nil || home == [16]byte{} || r.Key.Kind != record.KindRoute && r.Key.Kind != record.KindGateway {
+		if s.fillOf == nil || home == [16]byte{} || r.Key.Kind.Row().Effect != record.Exposes {
 			return false, nil
 		}
 		fill, known := fills[home]
