@@ -81,6 +81,23 @@ func TestKindReference_EveryKindHasAPage(t *testing.T) {
 	}
 }
 
+func TestApplySchema_IsPrinted(t *testing.T) {
+	t.Setenv("SUPERCLUSTER_SERVER", nowhere)
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	want, err := os.ReadFile(applySchemaFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out, errOut bytes.Buffer
+	if code := run(t.Context(), []string{"apply", "--schema"}, nil, &out, &errOut); code != 0 || !bytes.Equal(out.Bytes(), want) {
+		t.Errorf("exit %d, %q: printed %d bytes, want the %d of %s", code, errOut.String(), out.Len(), len(want), applySchemaFile)
+	}
+	code := run(t.Context(), []string{"apply", "--schema", "-f", "shop.yaml"}, nil, &out, &errOut)
+	if code == 0 || !strings.Contains(errOut.String(), "--file: cannot be used with --schema") {
+		t.Errorf("with a file: exit %d, %q", code, errOut.String())
+	}
+}
+
 var (
 	// yamlInDocs matches fenced YAML blocks, and here-documents in shell blocks.
 	yamlInDocs = regexp.MustCompile("(?ms)^( *)(?:```yaml[^\n]*|[^\n]*<< ?'?(?:END|EOF)'?[^\n]*)\n(.*?)^ *(?:```|END|EOF)$")
@@ -161,7 +178,7 @@ var changedLine = regexp.MustCompile(`(?m)^[-+]`)
 
 // cmdExamples applies all examples and reads them back.
 func cmdExamples(ts *testscript.TestScript, _ bool, _ []string) {
-	run := func(args ...string) string {
+	output := func(args ...string) string {
 		ts.Check(ts.Exec("supercluster", args...))
 		return ts.ReadFile("stdout")
 	}
@@ -171,10 +188,10 @@ func cmdExamples(ts *testscript.TestScript, _ bool, _ []string) {
 		ts.Check(os.WriteFile(ts.MkAbs(kind+".yaml"), []byte(localExample(ts, kind)), 0o600))
 		apply = append(apply, "-f", kind+".yaml")
 	}
-	if !changedLine.MatchString(run(apply...)) {
+	if !changedLine.MatchString(output(apply...)) {
 		ts.Fatalf("the first apply shows no changes")
 	}
-	if changedLine.MatchString(run(append(apply, "--dry-run")...)) {
+	if changedLine.MatchString(output(append(apply, "--dry-run")...)) {
 		ts.Fatalf("the stored resources differ from the examples")
 	}
 	for _, kind := range kinds {
@@ -189,11 +206,11 @@ func cmdExamples(ts *testscript.TestScript, _ bool, _ []string) {
 		case "placement":
 			get[2] = "/"
 		}
-		ts.Check(validateDocuments(run(append(get, "-o", "json")...)))
+		ts.Check(validateDocuments(output(append(get, "-o", "json")...)))
 		if kind == "instance" {
 			continue // `service get` prints a table by default
 		}
-		printed := run(get...)
+		printed := output(get...)
 		if !strings.Contains(printed, "kind: "+kind+"\n") {
 			ts.Fatalf("get does not print a document of kind %s", kind)
 		}

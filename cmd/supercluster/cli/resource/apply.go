@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/gen/applyschema"
 	"supercluster/api/refusal"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
@@ -50,19 +51,26 @@ and the fields of the API, with enum values in short form and config values as s
 -o yaml is accepted unchanged.
 
 Every document is validated against the other documents and against the server before anything is written, also with
---dry-run. Tenants, namespaces, placements and backup schedules are written first; existing tenants and namespaces are
-left unchanged. The remaining documents are written in one transaction per home. If they do not fit in one transaction,
-policies are written before the routes that they protect.`,
+--dry-run. Tenants, namespaces, placements and backup schedules are written first. The remaining documents are written
+in one transaction per home. If they do not fit in one transaction, policies are written before the routes that they
+protect.
+
+The fields of each kind are documented in docs/reference/kinds. --schema prints them as a JSON Schema for editors.`,
 		Example: `  supercluster apply -f shop.yaml --dry-run --diff
-  printf 'kind: route\nname: shop\nhosts: [shop.example]\nservice: web\n' | supercluster apply -f -`,
+  printf 'kind: route\nname: shop\nhosts: [shop.example]\nservice: web\n' | supercluster apply -f -
+  supercluster apply --schema > apply.schema.json`,
 		Args: cli.Args(0, 0),
 	}
 	files := cmd.Flags().StringArrayP("file", "f", nil, "file to apply, or - for standard input; can be repeated")
 	dry := cmd.Flags().Bool("dry-run", false, "validate the documents and show what would be written, without writing")
 	changes := cmd.Flags().Bool("diff", false, "show each document's changes before writing; with --dry-run, also show the affected proxies")
 	atOnce := cmd.Flags().Bool("at-once", false, "apply policies to all proxies immediately, even if they specify a rollout")
+	schema := cmd.Flags().Bool("schema", false, "print the JSON Schema of the documents and exit, without contacting a server")
 	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *schema {
+			return printApplySchema(a, cmd)
+		}
 		docs, err := readDocuments(a, *files)
 		if err != nil {
 			return err
@@ -79,6 +87,14 @@ policies are written before the routes that they protect.`,
 		})
 	}
 	return cmd
+}
+
+// printApplySchema implements `apply --schema`.
+func printApplySchema(a *cli.App, cmd *cobra.Command) error {
+	if err := cli.RejectFlags(cmd, "cannot be used with --schema", "file", "dry-run", "diff", "at-once", "message"); err != nil {
+		return err
+	}
+	return a.PrintJSON([]byte(strings.TrimSpace(applyschema.JSON)))
 }
 
 // readDocuments reads the documents of all files.
