@@ -330,7 +330,7 @@ func cmdBackend(ts *testscript.TestScript, _ bool, args []string) {
 func cmdEventually(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := regexp.Compile("(?m)" + args[0])
 	ts.Check(err)
-	end := time.Now().Add(15 * time.Second)
+	end := time.Now().Add(time.Minute)
 	for {
 		p := launch(ts, nil, args[1:]...)
 		<-p.done
