@@ -26,8 +26,7 @@ func regionInitCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "init --out DIR", Short: "Create the identity of a region (ID, feed key and CA) without contacting a server",
 		Long: `Create the identity of a region and write it to a directory: ` + ca.RegionFile + `, ` + ca.CACertFile + `, and the private keys
-` + ca.FeedKeyFile + ` and
-` + ca.CAKeyFile + `, which only their owner can read.
+` + ca.FeedKeyFile + ` and ` + ca.CAKeyFile + `, which only their owner can read.
 
 Create the identity once, before the first start, and copy the directory to every server of the region over a secure
 channel. Backups do not contain the keys, so keep a copy.
