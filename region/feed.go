@@ -1,6 +1,7 @@
 package region
 
 import (
+	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
@@ -22,6 +23,16 @@ func (r *Region) FillOf(home [16]byte) (state.Fill, error) {
 	}
 	defer release()
 	return state.FillOf(rows, home)
+}
+
+// UnfinishedRoutes returns the keys of the routes and gateways that snapshots in progress have changed.
+func (r *Region) UnfinishedRoutes() ([]record.Key, error) {
+	rows, release, err := r.Pin()
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return state.UnfinishedRoutes(rows)
 }
 
 // Changed is closed when rows are published next.

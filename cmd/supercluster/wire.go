@@ -201,7 +201,7 @@ func (p *process) makeParts() error {
 		return err
 	}
 	p.live = live.New(live.Config{
-		Source: p.region, Region: c.Region, Fill: p.region.FillOf,
+		Source: p.region, Region: c.Region, Imports: p.region,
 		Log: t.Log().With("part", "live"), Meter: t.Meter("live"), Tracer: t.Tracer("live"),
 	})
 	p.health = health.New(health.Config{

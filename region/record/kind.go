@@ -89,6 +89,9 @@ const (
 	Protects        // a record rejects requests
 )
 
+// Admits reports whether a put, or else a removal, of a record may let more requests through.
+func (e Effect) Admits(put bool) bool { return put && e == Exposes || !put && e == Protects }
+
 // kinds has the row of each kind at its number. Rows are unkeyed, so that an incomplete one does not compile.
 var kinds = [...]KindRow{
 	//               name, plural, scope, class, history, since, effect

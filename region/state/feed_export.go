@@ -266,7 +266,7 @@ func (m *machine) backfillExport(b *record.Backfill, r *record.Result) error {
 		if op == 0 || op == record.FeedPut && row.was && row.before.Element == record.Element(e.wire, e.entry) {
 			continue
 		}
-		if step.first && admitsRequests(e.key.Kind, op) {
+		if step.first && e.key.Kind.Row().Effect.Admits(op == record.FeedPut) {
 			continue
 		}
 		rec.Changes = append(rec.Changes, record.FeedChange{Op: op, Key: e.wire, Entry: row.entry})

@@ -19,14 +19,6 @@ func (m *machine) inTwoPasses(c *ownChannel) bool {
 	return m.head.Level >= record.LevelHardened && c.doc.Class == record.ClassConfig
 }
 
-// admitsRequests reports whether a change belongs to the second pass.
-func admitsRequests(k record.Kind, op record.FeedOp) bool {
-	if op == record.FeedPut {
-		return k.Row().Effect == record.Exposes
-	}
-	return k.Row().Effect == record.Protects
-}
-
 // backfillStep is the part of a backfill that one operation covers.
 type backfillStep struct {
 	records []record.Record
@@ -48,48 +40,87 @@ func (m *machine) nextBackfillStep(c *ownChannel, b *record.Backfill) (s backfil
 	return s, err
 }
 
-// Fill describes the config channels of another region that are partly imported.
+// Fill describes the config channels of another region.
 type Fill struct {
 	// InProgress is set while a snapshot or a remap has further steps.
 	InProgress bool
-	// Snapshots has the position that each channel had before its unfinished snapshot.
-	Snapshots []record.FeedPosition
 	// Revision is the revision of the data shard at which this was read.
 	Revision uint64
 }
 
-// FromSnapshot reports whether an imported record may be part of an unfinished snapshot.
-func (f Fill) FromSnapshot(o record.Origin) bool {
-	for _, before := range f.Snapshots {
-		if (record.FeedPosition{Incarnation: o.Incarnation, Sequence: o.FeedSequence}).After(before) {
-			return true
-		}
-	}
-	return false
-}
-
-// FillOf returns the progress of the config channels of a region.
+// FillOf reports whether the config channels of a region are partly imported.
 func FillOf(r Reader, region [16]byte) (Fill, error) {
 	head, err := readHead(r)
 	if err != nil {
 		return Fill{}, err
 	}
 	f := Fill{Revision: head.Positions.Data}
-	alias, _, found, err := FindRegion(r, region)
+	alias, g, found, err := FindRegion(r, region)
 	if err != nil || !found || alias == AliasSelf {
 		return f, err
 	}
-	err = eachFeedState(r, alias, func(channel uint32, s *record.FeedState) error {
-		// The first snapshot of a channel stores its document last.
-		if doc, err := record.DecodeChannelDocument(s.Document); err == nil && doc.Channel.Class != record.ClassConfig {
-			return nil
-		}
+	err = eachConfigChannel(r, alias, func(channel uint32, s *record.FeedState) error {
 		_, resyncing, err := ReadResync(r, alias, channel)
-		if resyncing {
-			f.Snapshots = append(f.Snapshots, s.Position)
-		}
-		f.InProgress = f.InProgress || resyncing || s.Backfilling
+		// The snapshot of a removed region never continues.
+		f.InProgress = f.InProgress || resyncing && !g.Removed || s.Backfilling
 		return err
 	})
 	return f, err
+}
+
+// UnfinishedRoutes returns the keys of the routes and gateways that snapshots in progress have changed.
+func UnfinishedRoutes(r Reader) (keys []record.Key, err error) {
+	regions, err := Regions(r)
+	for i := 1; i < len(regions) && err == nil; i++ { // the first is this region
+		alias := uint32(i) + AliasSelf
+		err = eachConfigChannel(r, alias, func(channel uint32, s *record.FeedState) error {
+			changed, err := snapshotRoutes(r, alias, channel, s)
+			keys = append(keys, changed...)
+			return err
+		})
+	}
+	return keys, err
+}
+
+// snapshotRoutes is UnfinishedRoutes for one channel.
+func snapshotRoutes(r Reader, alias, channel uint32, s *record.FeedState) (keys []record.Key, err error) {
+	resync, found, err := ReadResync(r, alias, channel)
+	if err != nil || !found {
+		return nil, err
+	}
+	target, err := record.DecodeFeedHead(resync.Target)
+	if err != nil {
+		return nil, err
+	}
+	from := record.AppendImportedKey(nil, alias, channel, nil)
+	err = scan(r, from, record.PrefixSuccessor(bytes.Clone(from)), func(key, value []byte) error {
+		k, err := record.DecodeFeedKey(record.ImportedFeedKey(key))
+		if err != nil || k.Kind.Row().Effect != record.Exposes {
+			return nil // a malformed record is never shown
+		}
+		row, err := record.DecodeImported(value)
+		if err == nil && row.Shown && (row.Sequence > s.Position.Sequence || row.Sequence == target.Position.Sequence) {
+			keys = append(keys, localKey(&inbound{alias: alias}, &k, &row))
+		}
+		return err
+	})
+	return keys, err
+}
+
+// eachConfigChannel visits the channels of a region that carry config. It takes the class from the
+// first record, because the first snapshot of a channel stores its document last.
+func eachConfigChannel(r Reader, alias uint32, fn func(channel uint32, s *record.FeedState) error) error {
+	return eachFeedState(r, alias, func(channel uint32, s *record.FeedState) error {
+		from := record.AppendImportedKey(nil, alias, channel, nil)
+		key, _, found, err := r.First(from, record.PrefixSuccessor(bytes.Clone(from)))
+		if err != nil || !found {
+			return err
+		}
+		if k, err := record.DecodeFeedKey(record.ImportedFeedKey(key)); err == nil {
+			if row := k.Kind.Row(); row.Known() && row.Class != record.ClassConfig {
+				return nil
+			}
+		}
+		return fn(channel, s)
+	})
 }

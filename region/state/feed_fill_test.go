@@ -1,6 +1,7 @@
 package state_test
 
 import (
+	"slices"
 	"testing"
 
 	"supercluster/region/record"
@@ -62,11 +63,11 @@ func TestFillOf(t *testing.T) {
 	chunks := s.snapshot("config:c")
 	w.take(t, chunks[0])
 	f := fill("after the first chunk", true)
-	for name, want := range map[string]bool{"route:a": false, "route:b": true} {
-		rec, found, err := state.Get(w.kv, key(name), 0)
-		if err != nil || !found || f.FromSnapshot(rec.Origin) != want || f.Revision < rec.ModifyRevision {
-			t.Errorf("%s with %+v: found %v, %v, fill %+v", name, rec.Origin, found, err, f)
-		}
+	if rec, _, err := state.Get(w.kv, key("route:b"), 0); err != nil || f.Revision != rec.ModifyRevision {
+		t.Errorf("the fill is at revision %d, the route at %d (%v)", f.Revision, rec.ModifyRevision, err)
+	}
+	if keys, err := state.UnfinishedRoutes(w.kv); err != nil || !slices.Equal(keys, []record.Key{key("route:b")}) {
+		t.Errorf("unfinished routes: %v (%v)", keys, err)
 	}
 	w.take(t, chunks[1])
 	fill("after the last chunk", false)
@@ -75,4 +76,17 @@ func TestFillOf(t *testing.T) {
 	fill("during a remap", true)
 	w.backfillAll(t, 1)
 	fill("after the remap", false)
+
+	services := newSource(2, uint32(record.ClassServices))
+	services.set(put("service:a", "1"), put("service:b", "1"))
+	services.at.Sequence++
+	w.take(t, services.snapshot("service:b")[0])
+	fill("during the first snapshot of another class", false)
+
+	s.at.Sequence++
+	w.take(t, s.snapshot("config:c")[0])
+	fill("during a second snapshot", true)
+	w.ok(t, "unpeer 2")
+	w.backfillAll(t, 100)
+	fill("after the peer is removed", false)
 }

@@ -13,7 +13,6 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
 	"supercluster/region/record"
-	"supercluster/region/state"
 	"supercluster/registry"
 )
 
@@ -34,9 +33,8 @@ type Config struct {
 	Log    *slog.Logger // nil: none
 	Meter  metric.Meter // nil: none
 	Tracer trace.Tracer // nil: none
-	// Fill reports whether the records of another region are partly imported. If it is nil, each
-	// step of an import is published on its own.
-	Fill func(home [16]byte) (state.Fill, error)
+	// Imports may be nil. Each step of an import is then published on its own.
+	Imports Imports
 }
 
 func (c Config) withDefaults() Config {

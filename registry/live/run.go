@@ -53,15 +53,8 @@ func (r *Runner) Run(ctx context.Context) error {
 func (r *Runner) loadAndFollow(ctx context.Context, m *meters, stable func()) error {
 	began := time.Now()
 	b := registry.NewBuilder(r.cfg.Region)
-	staged := newStaging(r.cfg.Fill)
-	stages := staged.loader()
-	at, err := r.cfg.Source.Load(ctx, func(rec record.Record) error {
-		isStaged, err := stages(rec)
-		if !isStaged {
-			b.Add(rec)
-		}
-		return err
-	}, registry.Kinds()...)
+	staged := newStaging(r.cfg.Imports, r.cfg.Log)
+	at, err := staged.load(ctx, r.cfg.Source, b.Add)
 	if err != nil {
 		return err
 	}

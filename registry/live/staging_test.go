@@ -1,6 +1,8 @@
 package live
 
 import (
+	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"testing"
@@ -23,17 +25,24 @@ type importer struct {
 	runner *Runner
 	fillMu sync.Mutex
 	fill   state.Fill
+	// finished is a region whose fill is complete regardless of fill.
+	finished   [16]byte
+	unfinished []record.Key
 }
 
 func newImporter(t *testing.T) *importer {
 	im := &importer{region: newRegion(t), t: t}
-	im.runner = start(t, im.region, Config{Fill: func([16]byte) (state.Fill, error) {
-		im.fillMu.Lock()
-		defer im.fillMu.Unlock()
-		return im.fill, nil
-	}})
+	im.runner = start(t, im.region, Config{Imports: im})
 	return im
 }
+
+func (im *importer) FillOf(home [16]byte) (state.Fill, error) {
+	im.fillMu.Lock()
+	defer im.fillMu.Unlock()
+	return state.Fill{InProgress: im.fill.InProgress && home != im.finished, Revision: im.fill.Revision}, nil
+}
+
+func (im *importer) UnfinishedRoutes() ([]record.Key, error) { return im.unfinished, nil }
 
 // progress sets what the store reports, some revisions ahead of the last commit.
 func (im *importer) progress(inProgress bool, ahead uint64) {
@@ -109,24 +118,72 @@ func TestStaging_LastStepWithoutCommit(t *testing.T) {
 	})
 }
 
-func TestStaging_LoadDuringASnapshot(t *testing.T) {
-	fill := state.Fill{InProgress: true, Snapshots: []record.FeedPosition{{Incarnation: 1, Sequence: 10}}, Revision: 5}
-	s := newStaging(func([16]byte) (state.Fill, error) { return fill, nil })
-	stages := s.loader()
-	for _, c := range []struct {
-		kind     record.Kind
-		sequence uint64
-		want     bool
-	}{{record.KindRoute, 10, false}, {record.KindRoute, 11, true}, {record.KindAccess, 11, false}} {
-		r := record.Record{Key: record.Key{Kind: c.kind}, Origin: record.Origin{Home: otherRegion, Incarnation: 1, FeedSequence: c.sequence}}
-		if got, err := stages(r); err != nil || got != c.want {
-			t.Errorf("%s at %d: staged %v, error %v", c.kind.Name(), c.sequence, got, err)
+func TestStaging_StalledFillReleasesRestrictions(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		im := newImporter(t)
+		im.commit("alice", im.route("a", otherRegion, record.EventPut))
+		im.progress(true, 1)
+		im.commit("", im.route("a", otherRegion, record.EventDelete), im.route("b", otherRegion, record.EventPut))
+		time.Sleep(stagingLimit + stagingPoll) // virtual time
+		synctest.Wait()
+		im.shows("after the limit")
+		im.progress(false, 1)
+		im.commit("")
+		im.shows("after the fill", "b")
+	})
+}
+
+func TestStaging_RouteMovesToAnotherHome(t *testing.T) {
+	newHome := [16]byte{3}
+	for first, meanwhile := range map[[16]byte][]string{otherRegion: nil, newHome: {"a"}} {
+		bubble.Test(t, func(t *testing.T) {
+			im := newImporter(t)
+			im.commit("alice", im.route("a", otherRegion, record.EventPut))
+			im.progress(true, 3)
+			im.commit("", im.route("a", otherRegion, record.EventDelete))
+			im.commit("", im.route("a", newHome, record.EventPut))
+			im.fillMu.Lock()
+			im.finished = first
+			im.fillMu.Unlock()
+			im.commit("")
+			im.shows("after one fill", meanwhile...)
+			im.progress(false, 1)
+			im.commit("")
+			im.shows("after both fills", "a")
+		})
+	}
+}
+
+// loadedRecords is a source that only loads.
+type loadedRecords struct {
+	Source
+	records []record.Record
+}
+
+func (l loadedRecords) Load(_ context.Context, fn func(record.Record) error, _ ...record.Kind) (record.Positions, error) {
+	for _, r := range l.records {
+		if err := fn(r); err != nil {
+			return record.Positions{}, err
 		}
+	}
+	return record.Positions{Data: 5}, nil
+}
+
+func TestStaging_LoadDuringASnapshot(t *testing.T) {
+	route := func(name string) record.Record {
+		return record.Record{Key: record.Key{Kind: record.KindRoute, Name: name}, Origin: record.Origin{Home: otherRegion}}
+	}
+	im := &importer{fill: state.Fill{InProgress: true, Revision: 5}, unfinished: []record.Key{route("new").Key}}
+	s := newStaging(im, slog.New(slog.DiscardHandler))
+	var added []string
+	source := loadedRecords{records: []record.Record{route("new"), route("old")}}
+	if _, err := s.load(t.Context(), source, func(r record.Record) { added = append(added, r.Key.Name) }); err != nil || !slices.Equal(added, []string{"old"}) {
+		t.Errorf("the view gets %v (%v)", added, err)
 	}
 	if events, _ := s.release(5); len(events) != 0 {
 		t.Errorf("%d records are released during the snapshot", len(events))
 	}
-	fill = state.Fill{Revision: 5}
+	im.fill.InProgress = false
 	if events, _ := s.release(5); len(events) != 1 {
 		t.Errorf("%d records are released after the snapshot", len(events))
 	}
