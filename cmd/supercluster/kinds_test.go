@@ -206,7 +206,12 @@ func cmdExamples(ts *testscript.TestScript, _ bool, _ []string) {
 		case "placement":
 			get[2] = "/"
 		}
-		ts.Check(validateDocuments(output(append(get, "-o", "json")...)))
+		asJSON := output(append(get, "-o", "json")...)
+		ts.Check(validateDocuments(asJSON))
+		if kind == "backup-schedule" { // its name differs from its JSON key
+			ts.Check(os.WriteFile(ts.MkAbs("printed.json"), []byte(asJSON), 0o600))
+			output("apply", "--dry-run", "-f", "printed.json")
+		}
 		if kind == "instance" {
 			continue // `service get` prints a table by default
 		}

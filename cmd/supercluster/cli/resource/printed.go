@@ -59,7 +59,7 @@ func printed(a *cli.App, d document) []document {
 		return all
 	}
 	for _, kind := range registry.ResourceKinds() { // as `get -o yaml` prints it, with who wrote it beside it
-		if record := child(d.node, kind); child(record, "meta") != nil {
+		if record := child(d.node, strings.ReplaceAll(kind, "-", "_")); child(record, "meta") != nil {
 			return []document{d.of(kind, record)}
 		}
 	}
