@@ -181,6 +181,6 @@ func (c *chunkSender) send(msg *pb.BackupResponse) error {
 func (c *chunkSender) close() {
 	close(c.queue)
 	if !c.late {
-		<-c.done
+		<-c.done //nolint:errcheck // only waits for the goroutine; the handler is already returning
 	}
 }

@@ -132,7 +132,8 @@ func destinationGaps(v *registry.View, p *registry.PolicyView) (all []gap) {
 
 // LeftBehind names the policies for a route, service or gateway that was deleted.
 func LeftBehind(v *registry.View, deleted registry.Ref) (all []string) {
-	in, kind := deleted.NamespaceKey, pb.TargetKind_TARGET_KIND_UNSPECIFIED
+	in := deleted.NamespaceKey
+	var kind pb.TargetKind
 	var gaps []gap
 	if deleted.Kind == record.KindRoute {
 		kind = pb.TargetKind_TARGET_KIND_ROUTE

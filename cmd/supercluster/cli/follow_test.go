@@ -31,9 +31,9 @@ func serve(t *testing.T, register func(*grpc.Server)) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, done := grpc.NewServer(), make(chan error)
+	s, done := grpc.NewServer(), make(chan struct{})
 	register(s)
-	go func() { done <- s.Serve(l) }()
+	go func() { _ = s.Serve(l); close(done) }()
 	t.Cleanup(func() { s.Stop(); <-done })
 	return l.Addr().String()
 }
