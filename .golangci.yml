@@ -8,10 +8,6 @@ linters:
   # `make lint` runs these three separately, on old code as well.
   disable: [govet, staticcheck, unused]
   enable: [copyloopvar, durationcheck, errorlint, misspell, unconvert]
-  settings:
-    errcheck:
-      exclude-functions:
-        - supercluster/api/server.wantFault # a test assertion that returns the error it has checked
   exclusions:
     generated: strict
     presets: [std-error-handling] # errors of Close, Flush and Print need no check

@@ -65,11 +65,11 @@ func TestApplyResources_AllOrNothing(t *testing.T) {
 		t.Fatalf("%v, %v; the revision went from %d to %d", resp, err, before, h.revision())
 	}
 	_, err = h.apply(t, routeDocument("new"), accessDocument("second", "a"), accessDocument("new", "new"))
-	wantFault(t, err, fault.Invalid, "documents[1].access.target")
+	_ = wantFault(t, err, fault.Invalid, "documents[1].access.target")
 	_, err = h.apply(t, routeDocument("new"), routeDocument("new"))
-	wantFault(t, err, fault.Invalid, "documents[1]")
+	_ = wantFault(t, err, fault.Invalid, "documents[1]")
 	_, err = h.apply(t, routeDocument("new"), documentOf(tenantResource("shop", "")))
-	wantFault(t, err, fault.Invalid, "documents[1]")
+	_ = wantFault(t, err, fault.Invalid, "documents[1]")
 	if h.revision() != before+1 {
 		t.Errorf("a rejected transaction moved the revision to %d", h.revision())
 	}
@@ -86,7 +86,7 @@ func TestCheckResources_AuthorizesEachDocument(t *testing.T) {
 		t.Errorf("a reader got %v", results)
 	}
 	_, err := h.apply(t, routeDocument("r"))
-	wantFault(t, err, fault.Denied, "")
+	_ = wantFault(t, err, fault.Denied, "")
 }
 
 func TestApplyResources_AtAnotherHome(t *testing.T) {
@@ -102,7 +102,7 @@ func TestApplyResources_AtAnotherHome(t *testing.T) {
 		t.Errorf("steps %q after %d forwarded calls", got, len(x.calls))
 	}
 	_, err := a.apply(t, documents...)
-	wantFault(t, err, fault.Invalid, "")
+	_ = wantFault(t, err, fault.Invalid, "")
 	here, there := a.revision(), b.revision()
 	resp, err := a.apply(t, documents[0], documents[2])
 	if err != nil || !resp.GetHeader().GetForwarded() || a.revision() != here || b.revision() != there+1 {
@@ -180,7 +180,7 @@ func TestApplyResources_CredentialsStayDistinct(t *testing.T) {
 		}}})
 	}
 	_, err := h.apply(t, consumer("a", "1"), consumer("b", "1"))
-	wantFault(t, err, fault.Invalid, "documents[1].consumer.keys[0]")
+	_ = wantFault(t, err, fault.Invalid, "documents[1].consumer.keys[0]")
 	for _, documents := range [][]*pb.Document{
 		{consumer("a", "1"), consumer("b", "2")}, {consumer("a", "2"), consumer("b", "1")}, {consumer("a", "3")}, {consumer("c", "2")},
 	} {
@@ -189,7 +189,7 @@ func TestApplyResources_CredentialsStayDistinct(t *testing.T) {
 		}
 	}
 	_, err = h.apply(t, consumer("d", "1"))
-	wantFault(t, err, fault.Invalid, "documents[0].consumer.keys[0]")
+	_ = wantFault(t, err, fault.Invalid, "documents[0].consumer.keys[0]")
 }
 
 func TestRoutesOnHosts_FollowsWrites(t *testing.T) {

@@ -438,7 +438,7 @@ func TestHandleAsk_Refuses(t *testing.T) {
 	wantFault(t, ask(&pb.ForwardedCall{Method: "/none", Role: "operator"}), fault.Unsupported, "")
 	wantFault(t, ask(&pb.ForwardedCall{Method: links, Role: "operator", Request: []byte{0xff}}), fault.Invalid, "")
 	wantFault(t, ask(&pb.ForwardedCall{Method: pb.FederationService_Verify_FullMethodName, Role: "proxy"}), fault.Denied, "")
-	wantFault(t, ask(&pb.ForwardedCall{Method: pb.FederationService_AcceptInvitation_FullMethodName, Role: "operator", Request: make([]byte, rpc.Medium+1)}), fault.TooLarge, "")
+	_ = wantFault(t, ask(&pb.ForwardedCall{Method: pb.FederationService_AcceptInvitation_FullMethodName, Role: "operator", Request: make([]byte, rpc.Medium+1)}), fault.TooLarge, "")
 	h, _ = withFederation(t, func(c *Config) { c.Dev = false })
 	wantFault(t, ask(&pb.ForwardedCall{Method: links, Role: "dev"}), fault.Unsupported, "")
 	if _, err := h.HandleAsk(t.Context(), "n2", []byte{0xff}); !fault.Is(err, fault.Invalid) {
