@@ -222,6 +222,10 @@ func (f *Federation) tenants(from [16]byte, name string) ([]byte, error) {
 
 // Tenants asks a peer for its tenant with a name. The answer also contains its tenants that are linked to those of this region.
 func (a Admin) Tenants(ctx context.Context, region [16]byte, name string) (*pb.ListTenantsResponse, error) {
+	if region == a.f.here.Identity.RegionID {
+		return nil, fault.Field("region", "%q is the local region", a.f.peers.Name(region)).
+			WithHint("specify a peer; `supercluster region peer ls` lists the regions")
+	}
 	list := &pb.ListTenantsResponse{}
 	body, err := a.f.uplinks.Ask(ctx, region, rpc.Tenants, []byte(name))
 	if err != nil {

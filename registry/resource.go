@@ -93,7 +93,13 @@ func ResourceKind(name string) (record.Kind, error) {
 			return record.Kind(k), nil
 		}
 	}
-	return 0, fault.Field("kind", "%s is not a valid resource kind", valid.Quote(name)).WithHint("use %s", strings.Join(ResourceKinds(), ", "))
+	e := fault.Field("kind", "%s is not a valid resource kind", valid.Quote(name))
+	for _, k := range []record.Kind{record.KindInstance, record.KindCheck} {
+		if strings.EqualFold(name, k.Row().Name) || strings.EqualFold(name, k.Row().Plural) {
+			return 0, e.WithHint("use `supercluster service get SERVICE` to show instances and their checks, and `service register` or `service deregister` to change them")
+		}
+	}
+	return 0, e.WithHint("use %s", strings.Join(ResourceKinds(), ", "))
 }
 
 // IsResource reports whether the resource API has a kind.

@@ -65,7 +65,7 @@ func TestExplain_NobodyIsHealthy(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const nobody = `local: none of the 1 instances in region "dc1" is healthy and not draining, and no other region has one: "dc2" 0 of 1; `
+	const nobody = `local: the only instance in region "dc1" is unhealthy or draining, and no other region has an available instance: "dc2" 0 of 1; `
 	for _, tt := range []struct {
 		closed    bool
 		endpoints int

@@ -69,7 +69,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err := h.guard.check(r); err != nil {
-		h.s.log.Warn("rejected an HTTP request", "host", r.Host, "origin", r.Header.Get("Origin"), "request_id", id)
+		h.s.log.Warn("rejected an HTTP request", "host", r.Host, "origin", r.Header.Get("Origin"), "request_id", id, "error", err)
 		writeError(w, r, err, id)
 		return
 	}

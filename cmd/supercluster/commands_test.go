@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -9,6 +10,29 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 )
+
+func TestCommands_HelpShowsOneDefault(t *testing.T) {
+	wrong := regexp.MustCompile(`\(default.*\(default| duration .*\(default 0s\)|\(default \[\]\)`)
+	walk(tree(), func(c *cobra.Command) {
+		for line := range strings.Lines(c.LocalFlags().FlagUsages()) {
+			if wrong.MatchString(line) {
+				t.Errorf("%s: %s", c.CommandPath(), line)
+			}
+		}
+	})
+}
+
+func TestCommands_ZeroDurationIsTheDefault(t *testing.T) {
+	for value, want := range map[string]bool{"0": false, "1s": true} {
+		c, _, err := tree().Find([]string{"service", "deregister"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Flags().Set("drain", value); err != nil || cli.FlagIsSet(c, "drain") != want {
+			t.Errorf("--drain %s: FlagIsSet is not %v (error %v)", value, want, err)
+		}
+	}
+}
 
 func TestCommands_ListAndLsAreAliases(t *testing.T) {
 	// A second tree covers a command that is declared as `list`.

@@ -86,9 +86,9 @@ func (g *Registry) system(ctx context.Context, w record.Writer, compare []record
 
 // redeem deletes an invitation and returns who made it. It fails if the invitation does not exist, was used or has expired.
 func (a *Admission) redeem(ctx context.Context, secret []byte) (inviter string, err error) {
-	k := invitationKey(secret)
-	refused := fault.New(fault.Denied, "the invitation was not issued by this region or has already been used").
-		WithHint("create a new invitation with `supercluster region peer invite`")
+	k, inviting := invitationKey(secret), a.peers.Name(a.here.Identity.RegionID)
+	refused := fault.New(fault.Denied, "the invitation has already been used or was not issued by region %q", inviting).
+		WithHint("create a new invitation in region %q with `supercluster region peer invite`", inviting)
 	if _, err := a.here.Store.Linearize(ctx); err != nil {
 		return "", err
 	}

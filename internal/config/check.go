@@ -56,13 +56,13 @@ func (c *checker) identity() {
 		}
 	}
 	if s.DataDir == "" {
-		c.problem("data-dir", "is required: specify a directory for this node's data")
+		c.problem("data-dir", "is required (specify a directory for this node's data)")
 	}
 	if s.Node == "" {
 		return
 	}
 	if len(s.Members) == 0 {
-		c.problem("members", "is required: list every node of the region, including this node, with its Raft address, such as {%s: 127.0.0.1:8300}", s.Node)
+		c.problem("members", "is required (list every node of the region, including this node, with its Raft address, such as {%s: 127.0.0.1:8300})", s.Node)
 		return
 	}
 	if _, ok := s.Members[s.Node]; !ok {
@@ -147,7 +147,7 @@ func (c *checker) keys() {
 		case i.Dir != "" && f.value != "":
 			c.problem(f.key, "cannot be used with identity.dir: specify either the directory or the four files")
 		case i.Dir == "" && f.value == "":
-			c.problem(f.key, "is required: identity.region, identity.feed-key, identity.ca-key and identity.ca-cert must be set together")
+			c.problem(f.key, "is required (identity.region, identity.feed-key, identity.ca-key and identity.ca-cert must be set together)")
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (c *checker) tls() {
 	}
 	for _, f := range []struct{ key, value string }{{"tls.cert", t.Cert}, {"tls.key", t.Key}, {"tls.client-ca", t.ClientCA}} {
 		if f.value == "" {
-			c.problem(f.key, "is required: tls.cert, tls.key and tls.client-ca must be set together")
+			c.problem(f.key, "is required (tls.cert, tls.key and tls.client-ca must be set together)")
 		}
 	}
 }

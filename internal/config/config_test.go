@@ -227,7 +227,7 @@ func TestCheck(t *testing.T) {
 		{"bad region", func(s *Server) { s.Region = "-" }, "region: \"-\" is not a valid DNS label"},
 		{"a region called as DNS calls all", func(s *Server) { s.Region = "global" }, "region: \"global\" is reserved in DNS names"},
 		{"no folder", func(s *Server) { s.DataDir = "" }, "data-dir: is required"},
-		{"no members", func(s *Server) { s.Members = nil }, "members: is required: list every node"},
+		{"no members", func(s *Server) { s.Members = nil }, "members: is required (list every node"},
 		{"a stranger", func(s *Server) { s.Node = "n9" }, `members: does not include this node, "n9"`},
 		{"members at one address", func(s *Server) { s.Members["n2"] = s.Members["n1"] }, "n1 and n2 have the same address"},
 		{"port 70000", func(s *Server) { s.Listen.HTTP = "127.0.0.1:70000" }, "listen.http: port 70000 is not between 1 and 65535"},
@@ -251,7 +251,7 @@ func TestCheck(t *testing.T) {
 		{"a proxy of two tenants", func(s *Server) { s.Proxies = []string{"edge=shop", "edge=bank"} }, `proxies: "edge=shop" and "edge=bank" use the same name`},
 		{"an identity by its folder", func(s *Server) { s.Identity.Dir = "d" }, ""},
 		{"an identity by its files", func(s *Server) { s.Identity = Identity{"", "r", "f", "k", "c"} }, ""},
-		{"a part of an identity", func(s *Server) { s.Identity = Identity{"", "r", "f", "", "c"} }, "identity.ca-key: is required: identity.region, "},
+		{"a part of an identity", func(s *Server) { s.Identity = Identity{"", "r", "f", "", "c"} }, "identity.ca-key: is required (identity.region, "},
 		{"a folder and a file", func(s *Server) { s.Identity = Identity{Dir: "d", FeedKey: "f"} }, "identity.feed-key: cannot be used with identity.dir"},
 		{"half of TLS", func(s *Server) { s.TLS.Cert = "c"; s.TLS.Key = "k" }, "tls.client-ca: is required"},
 		{"unspecified to advertise", func(s *Server) {

@@ -216,7 +216,7 @@ func TestFor_NothingThere(t *testing.T) {
 	}
 	sick := view(t, nil, instance{id: "a", address: "10.0.0.1", port: 80, health: health(down)})
 	p, ok = For(sick, nil, Client{}, Query{Service: web})
-	const nobody = `local: none of the 1 instances in region "dc1" is healthy and not draining; `
+	const nobody = `local: the only instance in region "dc1" is unhealthy or draining; `
 	if !ok || len(p.Tiers) != 1 || !p.LastKnown() || p.Rule != nobody+"the service is not fail-closed, so the last known instances receive requests" {
 		t.Errorf("%v %+v", ok, p)
 	}

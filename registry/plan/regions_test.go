@@ -37,7 +37,7 @@ func TestFor_Regions(t *testing.T) {
 			Query{},
 			[]string{
 				"tier 0", "  " + tierTwo, "tier 1", "  " + tierNine, `excluded a: check "http" is critical`,
-				`failover: none of the 1 instances in region "dc1" is healthy and not draining; "dc2" 1 of 1, "dc9" 1 of 1`,
+				`failover: the only instance in region "dc1" is unhealthy or draining; "dc2" 1 of 1, "dc9" 1 of 1`,
 			},
 		},
 		{
@@ -52,7 +52,7 @@ func TestFor_Regions(t *testing.T) {
 			Query{},
 			[]string{
 				"tier 0 last known", "  " + tierHere, "tier 1 last known", "  dc2/*10: s=10.2.0.2:80*10", `excluded new: check "http": not checked yet`,
-				`local: none of the 1 instances in region "dc1" is healthy and not draining, and no other region has one: "dc2" 0 of 2; ` + lastKnown,
+				`local: the only instance in region "dc1" is unhealthy or draining, and no other region has an available instance: "dc2" 0 of 2; ` + lastKnown,
 			},
 		},
 		{
@@ -78,7 +78,7 @@ func TestFor_Regions(t *testing.T) {
 			Query{Region: "dc1"},
 			[]string{
 				"tier 0 last known", "  " + tierHere, `excluded a: the instance is in region "dc2", not in "dc1"`,
-				`one region: none of the 1 instances in region "dc1" is healthy and not draining; ` + lastKnown,
+				`one region: the only instance in region "dc1" is unhealthy or draining; ` + lastKnown,
 			},
 		},
 		{
@@ -111,7 +111,7 @@ func TestFor_Regions(t *testing.T) {
 			Query{},
 			[]string{
 				"tier 0 last known", "  " + tierHere, `excluded x: instance "a" in the nearer region "dc1" has the same address`,
-				`local: none of the 1 instances in region "dc1" is healthy and not draining, and no other region has one: "dc2" 0 of 1; ` + lastKnown,
+				`local: the only instance in region "dc1" is unhealthy or draining, and no other region has an available instance: "dc2" 0 of 1; ` + lastKnown,
 			},
 		},
 		{

@@ -30,7 +30,7 @@ func (b *builder) regionsRule() string {
 	case mine.serving == 0 && len(b.Tiers) > 0:
 		return "failover: " + none(mine) + "; " + listed(others)
 	case mine.serving == 0 && len(others) > 0:
-		return "local: " + none(mine) + ", and no other region has one: " + listed(others)
+		return "local: " + none(mine) + ", and no other region has an available instance: " + listed(others)
 	case mine.serving == 0:
 		return "local: " + none(mine)
 	case len(others) > 0:
@@ -61,7 +61,10 @@ func none(r share) string {
 	if len(r.instances) == 0 {
 		return fmt.Sprintf("the service has no instance in region %q", r.region)
 	}
-	return fmt.Sprintf("none of the %d instances in region %q is healthy and not draining", len(r.instances), r.region)
+	if len(r.instances) == 1 {
+		return fmt.Sprintf("the only instance in region %q is unhealthy or draining", r.region)
+	}
+	return fmt.Sprintf("all %d instances in region %q are unhealthy or draining", len(r.instances), r.region)
 }
 
 // listed names regions with what serves there.

@@ -216,7 +216,7 @@ func countText(least, most int) string {
 	case least == most:
 		return "exactly " + strconv.Itoa(most) + " arguments"
 	case most < 0:
-		return "at least " + strconv.Itoa(least) + " argument(s)"
+		return "at least " + CountText(least, "argument")
 	default:
 		return strconv.Itoa(least) + " to " + strconv.Itoa(most) + " arguments"
 	}

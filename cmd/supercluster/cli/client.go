@@ -27,7 +27,7 @@ const (
 // connectionHints name the flags that fix connection errors.
 var connectionHints = client.Hints{
 	TLS:          tlsHint,
-	Plaintext:    "if it requires TLS, " + tlsHint,
+	Plaintext:    "if this is the HTTP port, use the gRPC port instead, 8502 by default; if the server requires TLS, " + tlsHint,
 	Unreachable:  "start a server with `supercluster dev`, or specify another with --server or SUPERCLUSTER_SERVER",
 	Unresponsive: "check whether its process is hung or a firewall is dropping packets; --server accepts a comma-separated list of servers",
 	Timeout:      "increase --timeout",

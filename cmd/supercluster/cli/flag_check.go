@@ -153,7 +153,11 @@ func checkExclusive(cmd *cobra.Command) error {
 // FlagIsSet reports whether a flag was specified with a value other than its default.
 func FlagIsSet(cmd *cobra.Command, name string) bool {
 	f := cmd.Flags().Lookup(name)
-	return f != nil && f.Changed && f.Value.String() != f.DefValue
+	if f == nil || !f.Changed {
+		return false
+	}
+	value := f.Value.String()
+	return value != f.DefValue && (f.DefValue != "" || !isZeroText(f, value))
 }
 
 // RejectFlags fails if one of the flags was specified. why completes the sentence "--flag: ...".

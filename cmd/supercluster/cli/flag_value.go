@@ -128,10 +128,23 @@ func strictFlags(cmd *cobra.Command) {
 		if cmd.PreRunE == nil && slices.Contains([]string{"string", "duration", "int", "int32", "uint32", "uint64"}, f.Value.Type()) {
 			f.Value = singleFlag{f.Value, f}
 		}
+		if isZeroText(f, f.DefValue) {
+			f.DefValue = "" // pflag does not recognize these zero values and would print them
+		}
 	})
 	for _, c := range cmd.Commands() {
 		strictFlags(c)
 	}
+}
+
+// isZeroText reports whether text is the zero value of a map flag, or of a wrapped duration or
+// list flag.
+func isZeroText(f *pflag.Flag, text string) bool {
+	switch f.Value.(type) {
+	case singleFlag, pathFlag:
+		return f.Value.Type() == "duration" && text == "0s" || f.Value.Type() == "stringArray" && text == "[]"
+	}
+	return f.Value.Type() == "stringToString" && text == "[]"
 }
 
 // OptionalDuration converts a duration for a request. It returns nil for 0.

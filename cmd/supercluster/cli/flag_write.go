@@ -16,5 +16,5 @@ func RevisionFlag(cmd *cobra.Command) *uint64 {
 
 // ForceFlag adds --force to a command that may change a home.
 func ForceFlag(cmd *cobra.Command) *bool {
-	return cmd.Flags().Bool("force", false, "proceed even if records would be hidden")
+	return cmd.Flags().Bool("force", false, "change or delete a placement even if the records of the previous home would become invisible in other regions")
 }

@@ -72,6 +72,14 @@ func MapText(m map[string]string) string {
 	return strings.Join(pairs, ",")
 }
 
+// CountText formats a count with a noun whose plural ends in s: "1 node", "3 nodes".
+func CountText[N int | uint32 | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
 // OrDash returns s, or a dash for an empty cell.
 func OrDash(s string) string {
 	if s == "" {

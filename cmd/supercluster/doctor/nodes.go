@@ -68,7 +68,7 @@ func (s *Survey) ports(c *check) {
 			answered++
 		}
 	}
-	c.pass("%d node(s) respond to gRPC and HTTP at their advertised addresses", answered)
+	c.pass("nodes that respond to gRPC and HTTP at their advertised addresses: %d", answered)
 }
 
 func (s *Survey) clock(c *check) {

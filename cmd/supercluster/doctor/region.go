@@ -63,7 +63,7 @@ func (s *Survey) members(c *check) {
 		}
 	}
 	if voters < 3 {
-		c.add(Warning, "run three voters: `supercluster members add NAME`", "with %d voter(s), losing one stops the region", voters)
+		c.add(Warning, "run three voters: `supercluster members add NAME`", "the region stops if one voter fails (voters: %d)", voters)
 	} else if voters%2 == 0 {
 		c.add(Warning, "add or remove one voter", "%d voters tolerate no more failures than %d", voters, voters-1)
 	}
@@ -116,7 +116,7 @@ func (s *Survey) peers(c *check) {
 		c.add(Warning, status, "%s disagrees about %s: %s", d.GetRegion(), d.GetAbout(), d.GetProblem())
 	}
 	if f.GetQuarantined() > 0 {
-		c.add(Warning, status, "%d imported record(s) are in quarantine", f.GetQuarantined())
+		c.add(Warning, status, "imported records in quarantine: %d", f.GetQuarantined())
 	}
 	if len(f.GetPeers()) == 0 {
 		c.pass("none")

@@ -70,9 +70,9 @@ func (p *probeFlags) apply(a *cli.App, checks []*pb.Check) error {
 	udp := proto.Size(&p.udp) > 0
 	switch {
 	case tls != nil && !slices.ContainsFunc(checks, secured):
-		return fault.Field("--check", "--check-ca, -name, -sni and -insecure-skip-verify require an https or tls check").WithHint("%s", checkHelp)
+		return fault.Field("--check", "--check-ca, -name, -sni and -insecure-skip-verify require an https or tls check").WithHint("add --check https:/PATH or --check tls")
 	case udp && !slices.ContainsFunc(checks, datagram):
-		return fault.Field("--check", "--check-send, -send-hex, -expect and -one-way require a udp check").WithHint("%s", checkHelp)
+		return fault.Field("--check", "--check-send, -send-hex, -expect and -one-way require a udp check").WithHint("add --check udp")
 	}
 	for _, c := range checks {
 		if secured(c) {

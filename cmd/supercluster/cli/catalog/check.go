@@ -16,8 +16,8 @@ import (
 	"supercluster/internal/fault"
 )
 
-// checkHelp says how --check is written.
-const checkHelp = "health check: http:/PATH, https:/PATH, tcp, tls or udp (each with an optional :PORT), grpc, grpc:SERVICE or ttl:15s; can be repeated"
+// checkForms lists the values that --check accepts.
+const checkForms = "http:/PATH, https:/PATH, tcp[:PORT], tls[:PORT], udp[:PORT], grpc[:SERVICE] or ttl:DURATION"
 
 // checkOptions are the flags that hold for every check of a registration.
 type checkOptions struct {
@@ -54,7 +54,7 @@ func (o checkOptions) used(checks []*pb.Check) error {
 	if o == (checkOptions{}) || slices.ContainsFunc(checks, probes) {
 		return nil
 	}
-	return fault.Field("--check", "--check-interval, -timeout, -rise and -fall require an active (non-TTL) check").WithHint("%s", checkHelp)
+	return fault.Field("--check", "--check-interval, -timeout, -rise and -fall require an active (non-TTL) check").WithHint("add a check such as --check tcp")
 }
 
 func parseCheck(address, spec string) (*pb.Check, error) {
@@ -87,7 +87,11 @@ func parseCheck(address, spec string) (*pb.Check, error) {
 		}
 		return &pb.Check{Type: pb.CheckType_CHECK_TYPE_TTL, Ttl: durationpb.New(ttl)}, nil
 	default:
-		return nil, badCheck(spec, "%q is not one of http, https, tcp, tls, udp, grpc, ttl", kind)
+		e := fault.Field("--check", "%q is not a valid check", spec)
+		if strings.HasPrefix(spec, "/") {
+			return nil, e.WithHint("for an HTTP check, put http: or https: before the path")
+		}
+		return nil, e.WithHint("use %s", checkForms)
 	}
 }
 
@@ -122,5 +126,5 @@ func parseHTTPCheck(address, spec, rest string, kind pb.CheckType) (*pb.Check, e
 }
 
 func badCheck(spec, format string, args ...any) error {
-	return fault.Field("--check", "%q: "+format, append([]any{spec}, args...)...).WithHint("%s", checkHelp)
+	return fault.Field("--check", "%q: "+format, append([]any{spec}, args...)...).WithHint("use %s", checkForms)
 }

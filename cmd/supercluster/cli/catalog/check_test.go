@@ -35,8 +35,8 @@ func TestParseChecks(t *testing.T) {
 		{[]string{"grpc:my.Service"}, `{"id":"grpc","type":"CHECK_TYPE_GRPC","path":"my.Service","interval":"2s","rise":1}`},
 		{[]string{"ttl:15s"}, `{"id":"ttl","type":"CHECK_TYPE_TTL","ttl":"15s"}`},
 		{[]string{"ttl"}, "is not a duration such as 15s"},
-		{[]string{"icmp"}, "is not one of http, https, tcp, tls, udp, grpc, ttl"},
-		{[]string{""}, "is not one of http, https, tcp, tls, udp, grpc, ttl"},
+		{[]string{"icmp"}, "is not a valid check"},
+		{[]string{""}, "is not a valid check"},
 	}
 	for _, tt := range tests {
 		checks, err := parseChecks("127.0.0.1", tt.specs, checkOptions{interval: 2 * time.Second, rise: 1})

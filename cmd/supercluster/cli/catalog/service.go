@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,7 +58,7 @@ func registerCommand(a *cli.App) *cobra.Command {
 	f.Uint32Var(&r.instance.Weight, "weight", 0, "relative traffic weight, 1 to 65535 (default 100)")
 	f.StringArrayVar(&r.instance.Tags, "tag", nil, "tag; can be repeated")
 	f.Var(cli.PairsFlag(&r.instance.Metadata), "meta", "metadata as KEY=VALUE; can be repeated")
-	f.StringArrayVar(&r.checks, "check", nil, checkHelp)
+	f.StringArrayVar(&r.checks, "check", nil, "health check: "+checkForms+"; can be repeated")
 	f.DurationVar(&r.options.interval, "check-interval", 0, "interval between probes (default 2s)")
 	f.DurationVar(&r.options.timeout, "check-timeout", 0, "timeout of each probe (default 1s)")
 	f.Uint32Var(&r.options.rise, "check-rise", 0, "consecutive successes before a check is passing (default 1)")
@@ -69,7 +70,21 @@ func registerCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
+// checkEndpoint rejects a port in --address and a missing --port. The server validates the values.
+func checkEndpoint(cmd *cobra.Command, address string) error {
+	if both, err := netip.ParseAddrPort(address); err == nil {
+		return fault.Field("--address", "%q includes a port", address).WithHint("use --address %s --port %d", both.Addr(), both.Port())
+	}
+	if address != "" && !cmd.Flags().Changed("port") {
+		return fault.Field("--port", "is required").WithHint("specify the port that the instance listens on")
+	}
+	return nil
+}
+
 func registerInstance(a *cli.App, cmd *cobra.Command, service string, r *registration) error {
+	if err := checkEndpoint(cmd, r.instance.GetAddress()); err != nil {
+		return err
+	}
 	checks, err := parseChecks(r.instance.GetAddress(), r.checks, r.options)
 	if err != nil {
 		return err

@@ -56,7 +56,9 @@ func supersededCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return a.Print(r, func(t *cli.Table) { t.Note("discarded %d superseded record(s) of this region", r.GetDiscarded()) })
+				return a.Print(r, func(t *cli.Table) {
+					t.Note("discarded %s of this region", cli.CountText(r.GetDiscarded(), "superseded record"))
+				})
 			}
 			r, err := listSuperseded(ctx, c, prefix)
 			switch {

@@ -53,7 +53,7 @@ func federationTable(t *cli.Table, s *pb.GetFederationResponse) {
 		t.Add("peer "+p.GetRegion().GetName(), fmt.Sprintf("link %s, age %s", cmp.Or(p.GetLink(), "unknown"), cli.AgeText(p.GetAge())))
 	}
 	reachTable(t, s.GetReachability())
-	t.Add("not shown", fmt.Sprint(s.GetQuarantined())+" records in quarantine")
+	t.Add("not shown", cli.CountText(s.GetQuarantined(), "record")+" in quarantine")
 	if h := s.GetHealing(); h != nil {
 		t.Add("healed", fmt.Sprintf("%s: %d records restored, %d local records kept; from revision %d, peers had seen revision %d",
 			cli.TimeText(h.GetAt()), h.GetRestored(), h.GetKept(), h.GetRevision(), h.GetSeenRevision()))

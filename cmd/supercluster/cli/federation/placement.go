@@ -14,7 +14,7 @@ import (
 
 // PlacementCommand returns the `placement` command.
 func PlacementCommand(a *cli.App) *cobra.Command {
-	return cli.Group("placement", "Manage which region is the home of config entries, services and routes",
+	return cli.Group("placement", "Manage which region is the home of config entries, services, routes, policies and gateways",
 		"  supercluster placement put app/eu/ --home dc2\n  supercluster placement ls",
 		placementPutCommand(a), placementListCommand(a), placementDeleteCommand(a))
 }
@@ -27,7 +27,7 @@ need, repeat the command with --force, and write them again.`
 // putPlacement puts a placement; an empty prefix declares the namespace federated.
 func putPlacement(a *cli.App, cmd *cobra.Command, p *pb.Placement, force, adopt bool) error {
 	if p.Home == "" {
-		return fault.Field("--home", "is required: specify the home region").WithHint("`supercluster region peer ls` lists the regions")
+		return fault.Field("--home", "is required").WithHint("specify the home region; `supercluster region peer ls` lists the regions")
 	}
 	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		p.Tenant, p.Namespace = cmp.Or(c.Tenant, "default"), cmp.Or(p.GetNamespace(), c.Namespace, "default")
@@ -58,9 +58,10 @@ func homeText(x *pb.Placement) string {
 func NamespaceFederateCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "federate NAME --home REGION", Short: "Federate a namespace and set its home region",
-		Long: `Federate a namespace and set the home of its placed records. Config entries, service definitions and routes are written
-only in the home and replicated to the other regions. Instances and their health belong to the region where they are
-registered. Run the same command in every region. Use ` + "`placement put`" + ` to assign part of the namespace to another home.
+		Long: `Federate a namespace and set the home of its placed records. Config entries, schemas, service definitions, routes,
+policies, consumers and gateways are written only in the home and replicated to the other regions. Instances and their
+health belong to the region where they are registered. Run the same command in every region.
+Use ` + "`placement put`" + ` to assign part of the namespace to another home.
 
 ` + movedHelp + adoptHelp,
 		Example: "  supercluster namespace federate default --home dc1\n  supercluster namespace federate default --home us --adopt", Args: cli.Args(1, 1),
@@ -150,9 +151,9 @@ resolves the name, so the link to it must be up. A tenant UID (32 hex digits) al
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case *region == "":
-			return fault.Field("--region", "is required: specify the region of tenant %q", args[0]).WithHint("`supercluster region peer ls` lists the regions")
+			return fault.Field("--region", "is required").WithHint("specify the region of tenant %q; `supercluster region peer ls` lists the regions", args[0])
 		case *as == "":
-			return fault.Field("--as", "is required: specify the local tenant to link to")
+			return fault.Field("--as", "is required").WithHint("specify the local tenant to link to")
 		}
 		request := &pb.LinkTenantRequest{Tenant: *as, Region: *region, Remote: args[0], Remove: *remove}
 		said := fmt.Sprintf("tenant %s of region %s is linked to tenant %s", args[0], *region, *as)

@@ -45,7 +45,7 @@ Existing files are never overwritten. With --region-id, the command creates a ne
 			return err
 		}
 		if *out == "" {
-			return fault.Field("--out", "is required: specify a directory for the files")
+			return fault.Field("--out", "is required").WithHint("specify a directory for the files")
 		}
 		options := ca.Options{Name: cmp.Or(*name, "dc1"), TrustDomain: *domain, Now: time.Now()}
 		if err := registry.RegionName("--name", options.Name); err != nil {

@@ -47,7 +47,7 @@ copies elsewhere.`,
 	bucket := BackupSourceFlags(cmd, a.Getenv, false)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *out == "" {
-			return fault.Field("--out", "is required: specify a directory for the backup")
+			return fault.Field("--out", "is required").WithHint("specify a directory for the backup")
 		}
 		local, err := backupIsLocal(a)
 		if err = cmp.Or(err, a.CheckOutput(), bucket.Prepare(cmd, *out)); err != nil {

@@ -99,7 +99,7 @@ The exit code is 1 if a check fails or, with --strict, if there is a warning.`,
 			return err
 		}
 		if count[doctor.Failed] > 0 || *strict && count[doctor.Warning] > 0 {
-			return fmt.Errorf("%d failure(s), %d warning(s)", count[doctor.Failed], count[doctor.Warning])
+			return fmt.Errorf("%s, %s", cli.CountText(count[doctor.Failed], "failure"), cli.CountText(count[doctor.Warning], "warning"))
 		}
 		return nil
 	}

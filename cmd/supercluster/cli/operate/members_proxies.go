@@ -32,7 +32,7 @@ func awaitProxies(ctx context.Context, a *cli.App, node string, others []string,
 	if len(left) == 0 {
 		return
 	}
-	a.Remark("waiting for %d client(s) of %s to connect to another member", len(left), node)
+	a.Remark("waiting for %s of %s to connect to another member", cli.CountText(len(left), "client"), node)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	s, _ := a.Settings() // the removal has read them already

@@ -67,8 +67,8 @@ machine. Without these flags, the bootstrap uses the paths in --cert, --key and 
 			return fault.New(fault.Invalid, "--proxy-cert and --proxy-key must be used together")
 		}
 		if !b.grpc && b.listen == "" && b.gateway == "" {
-			return fault.Field("--listen", "is required: specify the host:port that Envoy listens on, or a gateway with --gateway").
-				WithHint("for a gRPC client, which needs neither, use --grpc")
+			return fault.Field("--listen", "is required").
+				WithHint("specify the host:port that Envoy listens on, or a gateway with --gateway; for a gRPC client, which needs neither, use --grpc")
 		}
 		if _, _, err := net.SplitHostPort(b.connect); b.connect != "" && err != nil {
 			return fault.Field("--connect", "%q is not host:port", b.connect)
