@@ -270,7 +270,7 @@ func TestJoin_RefusalIsLoggedOnce(t *testing.T) {
 			does func() error
 			says string
 		}{
-			{func() error { _, err := b.fed().Admin().Accept(t.Context(), inv, record.Writer{}); return err }, `was not issued by region "alpha"`},
+			{func() error { _, err := b.fed().Admin().Accept(t.Context(), inv, record.Writer{}); return err }, `was not issued by region \"alpha\"`},
 			{func() error { return b.callOther(t, a) }, "can only request to join"},
 		} {
 			text.take()
