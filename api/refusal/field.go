@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -109,13 +110,13 @@ func Value(at string, f protoreflect.FieldDescriptor, value []byte) *fault.Error
 		return wrong(at, "%s is not one of %s", cut(value), known)
 	}
 	if f.Kind() == protoreflect.BytesKind { // it may be a secret, which answers and logs do not show
-		return wrong(at, "is not %s", taken(f))
+		return wrong(at, "is not %s", taken(f, value))
 	}
-	return wrong(at, "%s is not %s", cut(value), taken(f))
+	return wrong(at, "%s is not %s", cut(value), taken(f, value))
 }
 
-// taken names what a field takes.
-func taken(f protoreflect.FieldDescriptor) string {
+// taken describes the values that a field accepts, in contrast to a rejected value.
+func taken(f protoreflect.FieldDescriptor, value []byte) string {
 	switch f.Kind() {
 	case protoreflect.BoolKind:
 		return "true or false"
@@ -124,11 +125,13 @@ func taken(f protoreflect.FieldDescriptor) string {
 	case protoreflect.BytesKind:
 		return "a base64 string"
 	case protoreflect.Uint32Kind:
-		return "an integer from 0 to " + strconv.FormatUint(math.MaxUint32, 10)
+		return integer(value, 0, math.MaxUint32)
 	case protoreflect.Uint64Kind:
-		return "an integer from 0 to " + strconv.FormatUint(math.MaxUint64, 10)
-	case protoreflect.Int32Kind, protoreflect.Int64Kind:
-		return "an integer"
+		return integer(value, 0, math.MaxUint64)
+	case protoreflect.Int32Kind:
+		return integer(value, math.MinInt32, math.MaxInt32)
+	case protoreflect.Int64Kind:
+		return integer(value, math.MinInt64, math.MaxInt64)
 	case protoreflect.MessageKind:
 		switch f.Message().Name() {
 		case "Duration":
@@ -138,6 +141,19 @@ func taken(f protoreflect.FieldDescriptor) string {
 		}
 	}
 	return "a valid value for this field"
+}
+
+// integer describes an integer type. It includes the range only if the value overflows the type,
+// because most fields accept a much smaller range.
+func integer(value []byte, least int64, most uint64) string {
+	n, _ := strconv.ParseFloat(strings.Trim(string(value), `"`), 64) // 0 if it is not a number
+	switch {
+	case n < 0 && least == 0:
+		return "a non-negative integer"
+	case n >= float64(most) || n < 0 && n <= float64(least):
+		return fmt.Sprintf("an integer from %d to %d", least, most)
+	}
+	return "an integer"
 }
 
 func wrong(at, format string, args ...any) *fault.Error {

@@ -74,6 +74,10 @@ func rule(of protoreflect.MessageDescriptor, v *protovalidate.Violation) *fault.
 			return fault.Field(field, "is missing").WithHint("specify one of %s", known)
 		}
 		return fault.Field(field, "%d is not one of %s", value.Enum(), known)
+	case "uint32.in":
+		return fault.Field(field, "must be one of %s (got %d)", listed(v.RuleValue.List()), value.Uint())
+	case "string.in":
+		return fault.Field(field, "must be one of %s (got %.80q)", listed(v.RuleValue.List()), value.String())
 	}
 	text := spoken.Replace(v.Proto.GetMessage())
 	if text == "" {
@@ -83,6 +87,17 @@ func rule(of protoreflect.MessageDescriptor, v *protovalidate.Violation) *fault.
 		text = fmt.Sprintf("%s (got %v)", text, value)
 	}
 	return fault.Field(field, "%s", text)
+}
+
+// listed joins the values that a rule allows, except the zero value, which means "not set".
+func listed(values protoreflect.List) string {
+	var all []string
+	for i := range values.Len() {
+		if text := values.Get(i).String(); text != "" && text != "0" {
+			all = append(all, text)
+		}
+	}
+	return strings.Join(all, ", ")
 }
 
 func tooLarge(field, format string, args ...any) *fault.Error {

@@ -25,8 +25,8 @@ func TestHTTP_NamesTheField(t *testing.T) {
 		},
 		{"PUT", "/config/a", "{\n \"config\": }", "", "the request body is not valid JSON: line 2, column 12: invalid character '}' looking for beginning of value", ""},
 		{"PUT", "/config/a", `{"config":`, "", "the request body is not valid JSON: unexpected end of input", ""},
-		{"POST", "/instances", `{"instance":{"port":"many"}}`, "instance.port", `"many" is not an integer from 0 to 4294967295`, refusal.TypesHint},
-		{"POST", "/instances", `{"instance":{"ports":{"a":1,"b":"x"}}}`, "instance.ports[b]", `"x" is not an integer from 0 to 4294967295`, refusal.TypesHint},
+		{"POST", "/instances", `{"instance":{"port":"many"}}`, "instance.port", `"many" is not an integer`, refusal.TypesHint},
+		{"POST", "/instances", `{"instance":{"ports":{"a":1,"b":"x"}}}`, "instance.ports[b]", `"x" is not an integer`, refusal.TypesHint},
 		{"POST", "/instances", `{"instance":{"tags":"a"}}`, "instance.tags", "is not a list", refusal.TypesHint},
 		{"POST", "/instances", `{"instance":{"tags":["a",5]}}`, "instance.tags[1]", `5 is not a valid UTF-8 string`, refusal.TypesHint},
 		{
@@ -35,10 +35,10 @@ func TestHTTP_NamesTheField(t *testing.T) {
 		},
 		{"POST", "/txn", `{"then":[{"put":{"name":"a"},"get":{"name":"b"}}]}`, "then[0].get", "cannot be combined with put", refusal.TypesHint},
 		{"GET", "/services?pagesize=5", "", "pagesize", "unknown query parameter", `did you mean "page_size"?`},
-		{"GET", "/services?page_size=abc", "", "page_size", `"abc" is not an integer from 0 to 4294967295`, refusal.TypesHint},
+		{"GET", "/services?page_size=abc", "", "page_size", `"abc" is not an integer`, refusal.TypesHint},
 		{"GET", "/services?page_size=1&page_size=2", "", "page_size", "is specified 2 times", refusal.TypesHint},
 		{"GET", "/services?read.max_age=5", "", "read.max_age", `"5" is not a duration such as "5s"`, refusal.TypesHint},
-		{"GET", "/watch?from_revision=-1", "", "from_revision", `"-1" is not an integer from 0 to 18446744073709551615`, refusal.TypesHint},
+		{"GET", "/watch?from_revision=-1", "", "from_revision", `"-1" is not a non-negative integer`, refusal.TypesHint},
 		{"DELETE", "/services/web/instances/x?drain=zz", "", "drain", `"zz" is not a duration such as "5s"`, refusal.TypesHint},
 	} {
 		a := h.do(t, tt.method, "/api/v1"+tt.path, tt.body)

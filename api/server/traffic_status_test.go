@@ -46,7 +46,7 @@ func TestTrafficStatus(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	one, err := h.proxy.ListTrafficStatus(t.Context(), &pb.ListTrafficStatusRequest{Kind: "transforms", Name: "web"})
-	if err != nil || len(one.GetStatuses()) != 1 || fmt.Sprint(one.GetStatuses()[0].GetWarnings()) != "[ignored by gRPC clients: the entire policy]" {
+	if err != nil || len(one.GetStatuses()) != 1 || fmt.Sprint(one.GetStatuses()[0].GetWarnings()) != "[gRPC clients that connect without a proxy ignore this policy]" {
 		t.Errorf("one alone: %v, %v", one, err)
 	}
 	h.region.traffic = h.HandlePreview

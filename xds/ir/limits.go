@@ -1,7 +1,6 @@
 package ir
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -57,8 +56,8 @@ func costBy(all *pb.LimitLevels, counts func(*pb.Limit) bool) uint32 {
 
 func limitWarnings(p *pb.Limit) []string {
 	for _, r := range p.GetRates() {
-		if per := r.GetPer().AsDuration(); per > time.Minute && p.GetScope() != pb.LimitScope_LIMIT_SCOPE_GLOBAL {
-			return []string{fmt.Sprintf("a proxy resets its counters whenever one of its routes changes: for a rate over %v, set scope: global", per)}
+		if r.GetPer().AsDuration() > time.Minute && p.GetScope() != pb.LimitScope_LIMIT_SCOPE_GLOBAL {
+			return []string{"a proxy resets its counters whenever one of its routes changes, so a local rate with a period longer than 1m may allow too many requests: set scope: global"}
 		}
 	}
 	return nil

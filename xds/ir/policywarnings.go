@@ -62,7 +62,7 @@ func IgnoredByGRPC(p registry.TrafficPolicy) []string {
 	case *pb.Resilience:
 		all = ignoredResilience(p)
 	case *pb.Transform, *pb.Telemetry, *pb.Waf, *pb.Limit, *pb.Access:
-		all = []string{"the entire policy"}
+		return []string{"gRPC clients that connect without a proxy ignore this policy"}
 	}
 	for n := range all {
 		all[n] = "ignored by gRPC clients: " + all[n]

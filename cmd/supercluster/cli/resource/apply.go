@@ -170,7 +170,7 @@ func prepareOne(c *cli.Client, d document) (applied, error) {
 		return x, fault.New(fault.Invalid, "%s", x.problem(strings.Join(why, "; ")))
 	}
 	if err := registry.CheckWrite(x.message); err != nil {
-		return x, fault.New(fault.Invalid, "%s", x.problem(strings.TrimPrefix(cli.ErrorText(err), x.kind.Name()+".")))
+		return x, fault.New(fault.Invalid, "%s", x.problem(withoutKind(x.kind.Name(), cli.ErrorText(err))))
 	}
 	return x, nil
 }

@@ -162,7 +162,7 @@ func (p *problems) add(x *applied, err error, dry bool) {
 	if len(p.texts) == 0 {
 		p.kind = fault.KindOf(err)
 	}
-	p.texts = append(p.texts, x.problem(cli.ErrorText(err)))
+	p.texts = append(p.texts, x.problem(withoutKind(x.kind.Name(), cli.ErrorText(err))))
 }
 
 // rejected returns problems as one error; nil if there are none.

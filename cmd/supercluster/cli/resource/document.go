@@ -15,7 +15,6 @@ import (
 
 	"supercluster/api/refusal"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/internal/syntax"
 )
@@ -85,8 +84,9 @@ func (d document) take(key string) (value string, at *yaml.Node) {
 
 // message fills a message from the document.
 func (d document) message(m proto.Message) error {
-	d.generated = d.isGenerated(m.ProtoReflect().Descriptor())
-	tree, err := d.mapping(m.ProtoReflect().Descriptor(), d.node)
+	of := m.ProtoReflect().Descriptor()
+	d.generated = d.isGenerated(of)
+	tree, err := d.mapping(of, strings.ToLower(string(of.Name())), d.node)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (d document) message(m proto.Message) error {
 	}
 	if err := protojson.Unmarshal(text, m); err != nil {
 		if e := refusal.Field(m, text); e != nil {
-			return d.fail(d.node, "%s: %s", e.Field, e.Message)
+			return d.fail(nodeAt(d.node, e.Field), "%s: %s", e.Field, e.Message)
 		}
 		why := strings.ReplaceAll(strings.TrimPrefix(err.Error(), "proto:"), "\u00a0", " ")
 		if _, rest, ok := strings.Cut(why, "): "); ok {
@@ -107,10 +107,11 @@ func (d document) message(m proto.Message) error {
 	return nil
 }
 
-// mapping turns a YAML mapping into the JSON tree of a message.
-func (d document) mapping(of protoreflect.MessageDescriptor, n *yaml.Node) (map[string]any, error) {
+// mapping turns a YAML mapping into the JSON tree of a message. Here and below, name is how errors
+// refer to the node: the key as written in the file, with an index for a list item or map entry.
+func (d document) mapping(of protoreflect.MessageDescriptor, name string, n *yaml.Node) (map[string]any, error) {
 	if n.Kind != yaml.MappingNode {
-		return nil, d.fail(n, "%s must be a mapping of keys to values", of.Name())
+		return nil, d.notMapping(of, name, n)
 	}
 	tree := map[string]any{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -120,12 +121,12 @@ func (d document) mapping(of protoreflect.MessageDescriptor, n *yaml.Node) (map[
 			f = of.Fields().ByJSONName(key.Value)
 		}
 		if f == nil {
-			return nil, d.unknown(of, key)
+			return nil, d.unknown(of, name, key)
 		}
 		if _, twice := tree[string(f.Name())]; twice {
 			return nil, d.fail(key, "%s is specified twice", key.Value)
 		}
-		v, err := d.field(f, value)
+		v, err := d.field(f, key.Value, value)
 		if err == nil {
 			err = d.checkEmpty(f, key, value)
 		}
@@ -140,30 +141,19 @@ func (d document) mapping(of protoreflect.MessageDescriptor, n *yaml.Node) (map[
 	return tree, nil
 }
 
-func (d document) unknown(of protoreflect.MessageDescriptor, key *yaml.Node) error {
-	var known []string
-	for i := range of.Fields().Len() {
-		known = append(known, string(of.Fields().Get(i).Name()))
-	}
-	if near := config.Nearest(key.Value, known); near != "" {
-		return d.fail(key, "unknown field %q; did you mean %q?", key.Value, near)
-	}
-	return d.fail(key, "unknown field %q; the fields of %s are %s", key.Value, strings.ToLower(string(of.Name())), strings.Join(known, ", "))
-}
-
-func (d document) field(f protoreflect.FieldDescriptor, n *yaml.Node) (any, error) {
+func (d document) field(f protoreflect.FieldDescriptor, name string, n *yaml.Node) (any, error) {
 	if f.IsMap() || !f.IsList() || isNull(n) {
-		return d.value(f, n)
+		return d.value(f, name, n)
 	}
 	if n.Kind != yaml.SequenceNode {
-		return nil, d.fail(n, "%s must be a list", f.Name())
+		return nil, d.fail(n, "%s must be a list", name)
 	}
 	list := []any{}
-	for _, item := range n.Content {
+	for i, item := range n.Content {
 		if isNull(item) {
-			return nil, d.fail(item, "an item of %s has no value: set a value or remove the item", f.Name())
+			return nil, d.fail(item, "an item of %s has no value: set a value or remove the item", name)
 		}
-		v, err := d.value(f, item)
+		v, err := d.value(f, fmt.Sprintf("%s[%d]", name, i), item)
 		if err != nil {
 			return nil, err
 		}
@@ -172,26 +162,26 @@ func (d document) field(f protoreflect.FieldDescriptor, n *yaml.Node) (any, erro
 	return list, nil
 }
 
-func (d document) value(f protoreflect.FieldDescriptor, n *yaml.Node) (any, error) {
+func (d document) value(f protoreflect.FieldDescriptor, name string, n *yaml.Node) (any, error) {
 	switch {
 	case isNull(n):
 		return nil, nil
 	case strings.HasPrefix(n.Tag, "!") && !strings.HasPrefix(n.Tag, "!!") && n.Tag != "!":
-		return nil, d.fail(n, "%s: YAML tags are not supported: use a literal value, quoted if it starts with !", f.Name())
+		return nil, d.fail(n, "%s: YAML tags are not supported: use a literal value, quoted if it starts with !", name)
 	case f.IsMap():
-		return d.plainMap(f, n)
+		return d.plainMap(f, name, n)
 	case f.Message() != nil && f.Message().FullName().Parent() != "google.protobuf":
-		return d.mapping(f.Message(), n)
+		return d.mapping(f.Message(), name, n)
 	case n.Kind != yaml.ScalarNode:
-		return nil, d.fail(n, "%s must be a single value", f.Name())
+		return nil, d.notScalar(f, name, n)
 	case f.Kind() == protoreflect.EnumKind:
-		return d.enum(f.Enum(), n)
+		return d.enum(f.Enum(), name, n)
 	case f.Kind() == protoreflect.BytesKind && n.ShortTag() == "!!binary":
 		return strings.Join(strings.Fields(n.Value), ""), nil
 	case f.Kind() == protoreflect.BytesKind:
 		return base64.StdEncoding.EncodeToString([]byte(n.Value)), nil
 	case f.Message() != nil && n.Value != "" && strings.HasSuffix(string(f.Message().Name()), "Duration"):
-		return d.duration(f, n)
+		return d.duration(name, n)
 	case f.Kind() == protoreflect.StringKind:
 		return n.Value, nil
 	case f.Kind() != protoreflect.BoolKind && cli.Decimal(n.Value) != n.Value:
@@ -199,21 +189,21 @@ func (d document) value(f protoreflect.FieldDescriptor, n *yaml.Node) (any, erro
 	}
 	var v any
 	if err := n.Decode(&v); err != nil {
-		return nil, d.fail(n, "%s: %v", f.Name(), err)
+		return nil, d.fail(n, "%s: %v", name, err)
 	}
 	return v, nil
 }
 
-func (d document) plainMap(f protoreflect.FieldDescriptor, n *yaml.Node) (any, error) {
+func (d document) plainMap(f protoreflect.FieldDescriptor, name string, n *yaml.Node) (any, error) {
 	if n.Kind != yaml.MappingNode {
-		return nil, d.fail(n, "%s must be a mapping of keys to values", f.Name())
+		return nil, d.fail(n, "%s must be a mapping of keys to values", name)
 	}
 	m := map[string]any{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		if key := n.Content[i]; isNull(n.Content[i+1]) {
-			return nil, d.fail(key, `%q in %s has no value: set a value ("" is the empty string) or remove the key`, key.Value, f.Name())
+			return nil, d.fail(key, `%q in %s has no value: set a value ("" is the empty string) or remove the key`, key.Value, name)
 		}
-		v, err := d.value(f.MapValue(), n.Content[i+1])
+		v, err := d.value(f.MapValue(), name+"["+n.Content[i].Value+"]", n.Content[i+1])
 		if err != nil {
 			return nil, err
 		}
@@ -223,7 +213,7 @@ func (d document) plainMap(f protoreflect.FieldDescriptor, n *yaml.Node) (any, e
 }
 
 // enum takes a value by its short name in any case, its full name, or an operator's sign.
-func (d document) enum(of protoreflect.EnumDescriptor, n *yaml.Node) (any, error) {
+func (d document) enum(of protoreflect.EnumDescriptor, field string, n *yaml.Node) (any, error) {
 	text := strings.ToUpper(strings.ReplaceAll(operator(n.Value), "-", "_"))
 	prefix := strings.TrimSuffix(string(of.Values().Get(0).Name()), "UNSPECIFIED")
 	var known []string
@@ -236,7 +226,7 @@ func (d document) enum(of protoreflect.EnumDescriptor, n *yaml.Node) (any, error
 			known = append(known, strings.ToLower(strings.TrimPrefix(name, prefix)))
 		}
 	}
-	return nil, d.fail(n, "%q is not one of %s", n.Value, strings.Join(known, ", "))
+	return nil, d.fail(n, "%s: %q is not one of %s", field, n.Value, strings.Join(known, ", "))
 }
 
 // operator gives the name of the sign of a transaction's compare, or the text itself.
@@ -255,10 +245,10 @@ func operator(text string) string {
 }
 
 // duration takes 1m30s, and seconds as protobuf writes them.
-func (d document) duration(f protoreflect.FieldDescriptor, n *yaml.Node) (any, error) {
+func (d document) duration(name string, n *yaml.Node) (any, error) {
 	v, err := time.ParseDuration(n.Value)
 	if err != nil {
-		return nil, d.fail(n, "%s: %q is not a duration such as 5s", f.Name(), n.Value)
+		return nil, d.fail(n, "%s: %q is not a duration such as 5s or 1h30m: the valid units are ns, us, ms, s, m and h", name, n.Value)
 	}
 	return strconv.FormatFloat(v.Seconds(), 'f', -1, 64) + "s", nil
 }

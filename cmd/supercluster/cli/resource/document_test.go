@@ -52,14 +52,14 @@ draining: true
 
 func TestDocuments_Errors(t *testing.T) {
 	tests := []struct{ text, want string }{
-		{"port: many", `f:1: port: "many" is not an integer from 0 to 4294967295`},
-		{"port: 4294967296", "f:1: "},
+		{"port: many", `f:1: port: "many" is not an integer`},
+		{"port: 4294967296", "f:1: port: 4294967296 is not an integer from 0 to 4294967295"},
 		{"\nports: {admin: 81}\nportz: 1", `f:3: unknown field "portz"; did you mean "port"?`},
-		{"checks: [{kind: x}]", `f:1: unknown field "kind"; the fields of check are id, type, path`},
-		{"checks: [{type: x}]", `f:1: "x" is not one of http, tcp, grpc, ttl`},
+		{"checks: [{kind: x}]", `f:1: unknown field "kind"; the fields of checks[0] are id, type, path`},
+		{"checks: [{type: x}]", `f:1: type: "x" is not one of http, tcp, grpc, ttl`},
 		{"checks: [{type: ttl, ttl: [1]}]", `f:1: ttl must be a single value`},
 		{"checks: ttl", `f:1: checks must be a list`},
-		{"checks: [ttl]", `f:1: Check must be a mapping of keys to values`},
+		{"checks: [ttl]", `f:1: checks[0] must be a mapping; its fields are id, type`},
 		{"metadata: x", `f:1: metadata must be a mapping of keys to values`},
 		{"service: a\nservice: b", "f:2: service is specified twice"},
 		{"metadata:\n  a: 1\n  a: 2", "f:3: a is specified twice"},
@@ -132,6 +132,21 @@ func TestPrepare_Words(t *testing.T) {
 		"{kind: service, name: Web}":                                     `f:1: service Web: name: "Web" is not a valid DNS label (uppercase letters are not allowed: use "web")`,
 		"{kind: tenant, name: '', uid: }":                                "f:1: tenant : name: is empty",
 		"{kind: instance, service: web, address: 10.0.0.1, port: 70000}": "f:1: instance web/10.0.0.1-70000: port: must be at least 1 and at most 65535 (got 70000)",
+
+		"kind: limit\nrates:\n- requests: 1\n- per: 1s\n  requests: 10r/s": `f:5: rates[1].requests: "10r/s" is not an integer`,
+		"kind: limit\nbandwidth:\n  upload: 1MiB":                          `f:3: bandwidth.upload: "1MiB" is not an integer`,
+		"kind: instance\nports:\n  a: 1\n  a.b: -1":                        `f:4: ports[a.b]: -1 is not a non-negative integer`,
+		"kind: waf\nmaxBody: big":                                          `f:2: max_body: "big" is not an integer`,
+		"{kind: limit, target: shop}":                                      "f:1: target must be a mapping; its fields are kind, name, gateway",
+		"{kind: limit, scope: cluster}":                                    `f:1: scope: "cluster" is not one of local, global`,
+		"{kind: namespace, deny: 1}":                                       `f:1: unknown field "deny"; the fields of namespace are tenant, name, description`,
+
+		"{kind: config, value: {a: 1}}":     "f:1: value must be a single value, not a mapping: to use it as text, quote it or write it as a block after `|`",
+		"{kind: instance, ports: {a: [1]}}": "f:1: ports[a] must be a single value, not a list",
+
+		"{kind: route, name: a, hosts: [a.example], redirect: {status: 200}}": "f:1: route a: redirect.status: must be one of 301, 302, 303, 307, 308 (got 200)",
+		"{kind: route, name: a, hosts: [a.example], redirect: {scheme: ftp}}": `f:1: route a: redirect.scheme: must be one of http, https (got "ftp")`,
+		"{kind: fault, name: a, target: {kind: namespace}}":                   "f:1: fault a: does not specify a fault to inject (set delay, status or both)",
 	} {
 		docs, err := parseDocuments("f", []byte(text))
 		if err == nil {
