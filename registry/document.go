@@ -223,7 +223,7 @@ func (x Item) Document() *pb.Document {
 }
 
 // Transactional reports whether the item can share a transaction with others. Tenants, namespaces,
-// placements and backup schedules cannot: they are in the system shard.
+// placements, backup schedules, roles and bindings cannot: they are in the system shard.
 func (x Item) Transactional() bool { return x.Kind >= record.FirstDataKind }
 
 // InDocument returns an error about the document with an index in its request.

@@ -12,6 +12,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry/format"
+	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
 )
 
@@ -107,6 +108,10 @@ func IsResource(k record.Kind) bool { return KindOf(k).Resource.put != nil }
 
 // NameOf gives the name of a record as the resource API has it.
 func NameOf(k *record.Key) string {
+	if k.Kind == record.KindRole || k.Kind == record.KindBinding {
+		_, name, _ := rbac.SplitName(k.Name)
+		return name
+	}
 	a := KindOf(k.Kind).Resource.apart
 	if a == nil || a.all == "" {
 		return k.Name
@@ -347,7 +352,7 @@ func ResourceAnswer(v *View, in NamespaceKey, source *pb.Source, r *record.Recor
 	}
 	set("tenant", protoreflect.ValueOfString(in.Tenant))
 	set("namespace", protoreflect.ValueOfString(in.Namespace))
-	set("name", protoreflect.ValueOfString(r.Key.Name))
+	set("name", protoreflect.ValueOfString(NameOf(&r.Key)))
 	if source != nil {
 		set("meta", protoreflect.ValueOfMessage(metaOf(r).Answer(v.RegionOf(r)).ProtoReflect()))
 		set("source", protoreflect.ValueOfMessage(source.ProtoReflect()))

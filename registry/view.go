@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
 )
 
@@ -36,6 +37,7 @@ type View struct {
 	// undecodable names the live records that the view leaves out.
 	undecodable *btree.Map[string, struct{}]
 	instances   int
+	policy      *rbac.Policy
 }
 
 // contents is what one namespace holds. Its key is zero while the namespace or its tenant has no record.
@@ -72,6 +74,7 @@ func Empty(region string) *View {
 		regions:      onlyRegion(region),
 		sharing:      &btree.Map[string, sharedGateway]{},
 		openRollouts: &btree.Map[string, record.Key]{},
+		policy:       rbac.Empty(region),
 		undecodable:  &btree.Map[string, struct{}]{},
 	}
 }

@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
 )
 
@@ -77,7 +78,7 @@ func (d *Draft) Put(x Item) (op record.Op, stored proto.Message, err error) {
 		d.AddNamespace(NamespaceOf(x.Name, ""))
 	case op.Type == record.OpCreateNamespace:
 		d.AddNamespace(NamespaceOf(x.Tenant, x.Name))
-	case x.Transactional():
+	case x.Transactional() || rbac.Holds(record.Key{Kind: x.Kind}):
 		d.show(op.Txn)
 	}
 	return op, stored, nil

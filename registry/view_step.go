@@ -21,7 +21,7 @@ type step struct {
 	// renamed are the aliases of regions whose name differs from the view before.
 	renamed []uint32
 	// What the step has a copy of; most steps need neither.
-	ownsSystem, ownsUndecodable bool
+	ownsSystem, ownsUndecodable, ownsPolicy bool
 }
 
 // begin starts a step from a view. Copying a map takes constant time: its nodes are copied when written.
@@ -317,12 +317,14 @@ type Changes struct {
 	Nodes bool
 	// Regions: what is known of this region or its peers differs.
 	Regions bool
+	// Policy is set if roles, bindings, tokens or access settings differ.
+	Policy bool
 }
 
 // IsEmpty reports whether nothing changed.
 func (c *Changes) IsEmpty() bool {
 	return !c.All && !c.Tenancy && !c.Nodes && !c.Regions && len(c.Services) == 0 && len(c.Routes) == 0 && len(c.Gateways) == 0 && len(c.Targets) == 0 &&
-		len(c.Consumers) == 0
+		len(c.Consumers) == 0 && !c.Policy
 }
 
 // Merge adds the changes of a later step. o stays as it is and is not kept.
@@ -330,6 +332,7 @@ func (c *Changes) Merge(o Changes) {
 	c.All = c.All || o.All
 	c.Tenancy = c.Tenancy || o.Tenancy
 	c.Nodes = c.Nodes || o.Nodes
+	c.Policy = c.Policy || o.Policy
 	c.Regions = c.Regions || o.Regions
 	mergeKeys(&c.Services, o.Services)
 	mergeKeys(&c.Routes, o.Routes)

@@ -15,6 +15,7 @@ func (s *step) setTenant(r *record.Record) bool {
 	if old, had := s.next.tenants.Get(t.GetName()); had && old.GetId() != t.GetId() {
 		s.dropTenant(t.GetName())
 	}
+	s.policy().PutTenant(t.GetId(), t.GetName())
 	s.next.tenants.Set(t.GetName(), t)
 	s.next.tenantNames.Set(t.GetId(), t.GetName())
 	s.changes.Tenancy = true
@@ -30,6 +31,7 @@ func (s *step) dropTenant(name string) {
 		return
 	}
 	s.next.tenantNames.Delete(t.GetId())
+	s.policy().RemoveTenant(name)
 	s.changes.Tenancy = true
 	s.renameNamespaces(t.GetId())
 }

@@ -220,6 +220,9 @@ func thing(k record.Key) string {
 	if noun == "" {
 		noun = fmt.Sprintf("record of kind %d", k.Kind)
 	}
+	if k.Kind == record.KindRole || k.Kind == record.KindBinding {
+		k.Name = NameOf(&k)
+	}
 	return noun + " " + valid.Quote(k.Name)
 }
 

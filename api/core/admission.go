@@ -9,7 +9,8 @@ import (
 // Rule is the permission and the quota that a method requires before its request is decoded.
 // Handlers authorize again for the specific resource. The zero Rule denies every caller.
 type Rule struct {
-	Verb  access.Verb
+	Verb access.Verb
+	// Kind is nil if it depends on the request.
 	Kind  access.Thing
 	Class Class
 	// Public methods skip authentication and authorization. Only health checks are public.
@@ -39,7 +40,7 @@ func (c *Core) authorize(caller *Caller, r *Rule) error {
 	if r.Public {
 		return nil
 	}
-	err := caller.Decide(access.Request{Verb: r.Verb, Kind: r.Kind})
+	err := caller.Decide(access.Request{Verb: r.Verb, Kind: r.Kind, Match: access.MatchAny})
 	if err == nil {
 		return nil
 	}

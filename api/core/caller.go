@@ -4,6 +4,9 @@ import (
 	"context"
 	"encoding/hex"
 	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"supercluster/internal/fault"
@@ -20,6 +23,12 @@ type Caller struct {
 	Began     time.Time
 	// Admission is set for a call that another region handed to this one: it says what would let a caller in that is refused.
 	Admission func() string
+	// OnTenant, if set, is called once, with the first tenant in which a request is allowed. Its error
+	// rejects the request.
+	OnTenant func(c *Caller, tenant string) error
+
+	charged atomic.Bool
+	trail   trail
 }
 
 // ID gives the request id of the call, minted when it is first needed: most reads never need one.
@@ -43,19 +52,73 @@ func MintRequestID() string {
 // Forwarded reports whether the call was made in another region.
 func (c *Caller) Forwarded() bool { return c.Admission != nil }
 
-// Decide asks the decision function whether the caller may do something.
+// Decide authorizes a request of the call, and records the result for Decided.
 func (c *Caller) Decide(r access.Request) error {
 	d := access.Decide(c.Principal, r)
-	switch {
-	case d.Allow:
+	if !d.Allow {
+		c.trail.add(Decided{Request: r})
+		return c.denial(d.Reason)
+	}
+	if r.Match != access.MatchAny {
+		c.trail.add(Decided{Request: r, Allowed: true})
+	}
+	if c.OnTenant == nil || r.Tenant == "" || r.Tenant == access.AllTenants || c.charged.Swap(true) {
 		return nil
+	}
+	return c.OnTenant(c, r.Tenant)
+}
+
+func (c *Caller) denial(reason string) error {
+	switch {
 	case c.Forwarded():
-		return fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, d.Reason).WithHint("%s", c.Admission())
-	case c.Principal.Role == access.RoleAnonymous:
-		return fault.New(fault.Unauthenticated, "the caller is not authenticated: %s", d.Reason).
-			WithHint("use a client certificate whose name is listed in operators, readers or proxies")
+		return fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, reason).WithHint("%s", c.Admission())
+	case !c.Principal.Authenticated():
+		return fault.New(fault.Unauthenticated, "the caller is not authenticated: %s", reason).
+			WithHint("send a token, or use a client certificate whose name is listed in operators, readers or proxies")
+	case c.Principal.Identity != nil:
+		return fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, reason).
+			WithHint("`supercluster whoami` shows your roles; an administrator can grant the permission with a binding")
 	default:
-		return fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, d.Reason)
+		return fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, reason)
+	}
+}
+
+// Decided is a request that a call was allowed or denied.
+type Decided struct {
+	access.Request
+	Allowed bool
+}
+
+// Decided returns the requests of the call so far, in order, and the number of those that it omits
+// because there are too many. It leaves out pre-checks that passed. It is safe for concurrent use,
+// and the result must not be changed.
+func (c *Caller) Decided() (requests []Decided, omitted int) {
+	c.trail.mu.Lock()
+	defer c.trail.mu.Unlock()
+	return c.trail.all, c.trail.omitted
+}
+
+// maxDecided bounds the allowed requests that a call records, and separately the denied ones.
+const maxDecided = 256
+
+type trail struct {
+	mu      sync.Mutex
+	all     []Decided
+	first   [1]Decided // backs all, so that most calls allocate nothing
+	omitted int
+}
+
+func (t *trail) add(d Decided) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch n := len(t.all); {
+	case n == 0:
+		t.all = append(t.first[:0], d)
+	case slices.Contains(t.all[max(0, n-8):], d):
+	case n >= 2*maxDecided || n >= maxDecided && d.Allowed:
+		t.omitted++
+	default:
+		t.all = append(t.all, d)
 	}
 }
 

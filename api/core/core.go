@@ -115,6 +115,7 @@ type Core struct {
 	Writes    *Writes
 	Forwards  *Forwards
 	Instances *Instances
+	Grants    *Grants
 }
 
 // New makes a core.
@@ -135,6 +136,7 @@ func New(cfg Config) (*Core, error) {
 		Reads: reads, Records: records, Writes: writes,
 		Forwards:  &Forwards{cfg: cfg, records: records, metrics: metrics},
 		Watches:   watches,
+		Grants:    &Grants{writes: writes},
 		Instances: &Instances{cfg: cfg, reads: reads, writes: writes, drains: newDrains(cfg, writes)},
 	}, nil
 }

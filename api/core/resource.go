@@ -171,12 +171,12 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 		return op, err
 	}
 	var err error
-	out.Op, out.Result, err = w.Put(ctx, build)
+	out.Op, out.Result, err = w.reviewed(ctx, c, ref.Kind, build)
 	if fault.Is(err, fault.Exists) && !cond.CreateOnly || staged && fault.Is(err, fault.Conflict) { // another node made it, or took a step, a moment ago
 		if err := w.reads.CatchUp(ctx); err != nil {
 			return out, err
 		}
-		out.Op, out.Result, err = w.Put(ctx, build)
+		out.Op, out.Result, err = w.reviewed(ctx, c, ref.Kind, build)
 	}
 	if err == nil && registry.Viewed(ref.Kind) {
 		w.Settle(ctx, out.Op, out.Result)
@@ -206,7 +206,7 @@ func (w *Writes) Delete(ctx context.Context, c *Caller, ref registry.Ref, expect
 		return record.Result{}, err
 	}
 	with := w.Of(ctx, c, o)
-	op, res, err := w.Put(ctx, func(v *registry.View) (record.Op, error) { return registry.DeleteResourceOp(v, ref, expect, with) })
+	op, res, err := w.reviewed(ctx, c, ref.Kind, func(v *registry.View) (record.Op, error) { return registry.DeleteResourceOp(v, ref, expect, with) })
 	if err == nil && registry.Viewed(ref.Kind) {
 		w.Settle(ctx, op, res)
 	}

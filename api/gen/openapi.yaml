@@ -6,6 +6,31 @@ info:
     title: SuperCluster
     version: v1
 paths:
+    /api/v1/access-check:
+        post:
+            tags:
+                - RBACService
+            description: CheckAccess reports whether a request would be allowed. It changes nothing.
+            operationId: RBACService_CheckAccess
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/CheckAccessRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/CheckAccessResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/backup-status:
         get:
             tags:
@@ -1383,7 +1408,7 @@ paths:
             description: |-
                 ApplyResources writes documents atomically in one transaction. They must have the same home
                  and, if that is another region, the same tenant. Use PutResource for tenants, namespaces,
-                 placements and backup schedules, and CheckResources to obtain warnings.
+                 placements, backup schedules, roles and bindings, and CheckResources to obtain warnings.
             operationId: ResourceService_ApplyResources
             requestBody:
                 content:
@@ -2904,6 +2929,147 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/tokens:
+        get:
+            tags:
+                - RBACService
+            description: ListTokens lists the tokens of a tenant, without their secrets.
+            operationId: RBACService_ListTokens
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: logins
+                  in: query
+                  description: Lists logins instead of named tokens. Requires tenant `*`.
+                  schema:
+                    type: boolean
+                - name: page_size
+                  in: query
+                  description: |-
+                    The maximum number of items to return.
+                     Default: 500.
+                     Limit: at most 5,000.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
+                  description: The `next_page_token` of the previous response.
+                  schema:
+                    type: string
+                - name: read.consistency
+                  in: query
+                  schema:
+                    type: integer
+                    format: enum
+                - name: read.max_age
+                  in: query
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
+                  schema:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
+                - name: read.forward
+                  in: query
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
+                  schema:
+                    type: boolean
+                - name: read.session
+                  in: query
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListTokensResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        post:
+            tags:
+                - RBACService
+            description: |-
+                CreateToken creates a token and returns its secret, which cannot be retrieved again. The caller
+                 must have every permission that existing bindings grant to a token of that name.
+            operationId: RBACService_CreateToken
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/CreateTokenRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/CreateTokenResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/tokens/**:
+        delete:
+            tags:
+                - RBACService
+            description: RevokeToken deletes a token and ends the streams that use it.
+            operationId: RBACService_RevokeToken
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: options.request_id
+                  in: query
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
+                  schema:
+                    type: string
+                - name: options.seen_revision
+                  in: query
+                  description: The highest revision that the client had seen when it first sent this request ID.
+                  schema:
+                    type: string
+                - name: options.message
+                  in: query
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/RevokeTokenResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/traffic:
         get:
             tags:
@@ -3225,6 +3391,25 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/WatchResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/whoami:
+        get:
+            tags:
+                - RBACService
+            description: WhoAmI returns the identity and the roles of the caller.
+            operationId: RBACService_WhoAmI
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/WhoAmIResponse'
                 default:
                     description: Default error response
                     content:
@@ -3813,6 +3998,60 @@ components:
                          Default: the name of the policy.
                          Limit: at most 128 characters.
             description: HTTP basic authentication (RFC 7617).
+        Binding:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: |-
+                        The tenant in which the roles are granted, or `*` for a region-wide binding, which belongs to no
+                         tenant and applies to all of them.
+                         Default: `default`.
+                         Limit: at most 63 characters.
+                name:
+                    type: string
+                    description: |-
+                        The name of the binding.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
+                description:
+                    type: string
+                    description: |-
+                        A free-form description.
+                         Limit: at most 1,024 bytes.
+                namespaces:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The namespaces in which the roles are granted. Not valid in a region-wide binding.
+                         Default: the whole tenant.
+                         Limit: at most 64 entries.
+                roles:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The roles to grant. Each is a built-in role, a role of the tenant, or else a region-wide role.
+                         Required.
+                         Limit: at most 16 entries.
+                subjects:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Subject'
+                    description: |-
+                        The callers that receive the roles.
+                         Required.
+                         Limit: at most 256 entries.
+                meta:
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
+            description: |-
+                A binding grants roles to subjects within a tenant. Its writer must have every permission that it
+                 grants. Bindings stay in their region.
         BodyChange:
             type: object
             properties:
@@ -4120,6 +4359,43 @@ components:
                         - $ref: '#/components/schemas/UDPProbe'
                     description: The datagram to send and the expected reply. Only valid for `udp` checks.
             description: A health check of an instance. A `ttl` check supports only the fields `id`, `type` and `ttl`.
+        CheckAccessRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: The tenant of the request, and of a token in `subjects`.
+                namespace:
+                    type: string
+                    description: The namespace of the request. Ignored for kinds that are not in a namespace.
+                verb:
+                    type: string
+                kind:
+                    type: string
+                name:
+                    type: string
+                    description: |-
+                        The name of the resource, or the prefix for `list` and `watch`. A name that ends in `*` is a
+                         prefix for every verb. Empty for all names.
+                subjects:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Subject'
+                    description: |-
+                        The subjects to check, as if one caller matched all of them. Requires permission to list the
+                         bindings of the tenant. Empty to check the caller.
+        CheckAccessResponse:
+            type: object
+            properties:
+                allowed:
+                    type: boolean
+                reason:
+                    type: string
+                    description: The binding that allows the request, or the missing permission.
+                grant:
+                    allOf:
+                        - $ref: '#/components/schemas/RoleGrant'
+                    description: The binding and the role that allow the request. Not set if it is denied.
         CheckResourcesRequest:
             type: object
             properties:
@@ -4557,6 +4833,38 @@ components:
                     $ref: '#/components/schemas/WriteHeader'
                 tenant:
                     $ref: '#/components/schemas/Tenant'
+        CreateTokenRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                name:
+                    type: string
+                    description: |-
+                        The name that bindings refer to.
+                         Limit: a DNS label of at most 63 characters.
+                ttl:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The lifetime of the token.
+                         Default: the token does not expire.
+                         Limit: 1s to 87600h (10 years).
+                description:
+                    type: string
+                    description: 'Limit: at most 1,024 bytes.'
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        CreateTokenResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                token:
+                    $ref: '#/components/schemas/Token'
+                secret:
+                    type: string
+                    description: 'The token to send as `Authorization: Bearer`.'
         DeleteConfigResponse:
             type: object
             properties:
@@ -4767,6 +5075,10 @@ components:
                     $ref: '#/components/schemas/Access'
                 consumer:
                     $ref: '#/components/schemas/Consumer'
+                role:
+                    $ref: '#/components/schemas/Role'
+                binding:
+                    $ref: '#/components/schemas/Binding'
                 previous_config:
                     allOf:
                         - $ref: '#/components/schemas/Config'
@@ -6029,6 +6341,20 @@ components:
                          `service`, `port`, `path` or `host`.
                          Limit: at most 1,024 characters.
             description: The location of an issuer's JWKS document. Set either `service` or `url`.
+        KubernetesSubject:
+            type: object
+            properties:
+                cluster:
+                    type: string
+                    description: |-
+                        The name of the cluster's issuer in this region.
+                         Required.
+                account:
+                    type: string
+                    description: |-
+                        The service account, as `NAMESPACE/NAME`.
+                         Required.
+            description: Selects a Kubernetes service account.
         Limit:
             type: object
             properties:
@@ -6417,6 +6743,18 @@ components:
                 next_page_token:
                     type: string
                     description: The token for the next page. Empty on the last page.
+        ListTokensResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                tokens:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Token'
+                next_page_token:
+                    type: string
+                    description: The token for the next page. Empty on the last page.
         ListTrafficResponse:
             type: object
             properties:
@@ -6736,6 +7074,25 @@ components:
                     type: string
                     description: Positive if the node's clock is ahead, negative if it is behind.
             description: NodeClock is the offset of a node's clock from the leader's clock.
+        OIDCSubject:
+            type: object
+            properties:
+                issuer:
+                    type: string
+                    description: |-
+                        The name of the issuer in this region.
+                         Required.
+                group:
+                    type: string
+                    description: |-
+                        A value of the issuer's groups claim.
+                         Limit: at most 512 bytes.
+                user:
+                    type: string
+                    description: |-
+                        The value of the issuer's user claim.
+                         Limit: at most 512 bytes.
+            description: Selects callers who logged in through an issuer. Set either `group` or `user`.
         Outliers:
             type: object
             properties:
@@ -7498,6 +7855,26 @@ components:
                         How far the region's clock is ahead of the local clock, accurate to half a round trip. Negative
                          if it is behind, and absent if unknown.
             description: RegionReach describes the reachability of another region from this region.
+        RegionSubject:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: |-
+                        The name or ID of a peer region. The ID is stored, so renaming a region does not change access.
+                         Required.
+                group:
+                    type: string
+                    description: |-
+                        A single sign-on group that the caller has in that region.
+                         Limit: at most 512 bytes.
+                caller:
+                    type: string
+                    description: |-
+                        The name of the caller in that region, as `supercluster whoami` prints it, such as
+                         `shop/token:ci`.
+                         Limit: at most 1,024 bytes.
+            description: Selects callers from another region. Set either `group` or `caller`.
         RegionSummary:
             type: object
             properties:
@@ -7683,6 +8060,10 @@ components:
                     $ref: '#/components/schemas/Access'
                 consumer:
                     $ref: '#/components/schemas/Consumer'
+                role:
+                    $ref: '#/components/schemas/Role'
+                binding:
+                    $ref: '#/components/schemas/Binding'
                 author:
                     type: string
                     description: |-
@@ -7761,6 +8142,16 @@ components:
             description: |-
                 When and how often a failed request is retried. A request that the service cannot have processed,
                  for example after a connection failure, is retried regardless of `on`.
+        RevokeTokenResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                tokens:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Token'
+                    description: The tokens that were revoked.
         Rewrite:
             type: object
             properties:
@@ -7796,6 +8187,103 @@ components:
             description: |-
                 Changes to the path and host of a request before it is forwarded. At most one of `prefix`, `path`
                  and `regex` can be set. The query string is preserved.
+        Role:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: |-
+                        The tenant that the role belongs to, or `*` for a region-wide role, which belongs to no tenant.
+                         Default: `default`.
+                         Limit: at most 63 characters.
+                name:
+                    type: string
+                    description: |-
+                        The name of the role. The names of the built-in roles are reserved: `admin`, `operator`,
+                         `editor`, `reader`, `proxy`, `authenticator` and `publisher`.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
+                description:
+                    type: string
+                    description: |-
+                        A free-form description.
+                         Limit: at most 1,024 bytes.
+                rules:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RoleRule'
+                    description: |-
+                        The rules. A request is allowed if any rule matches it. There are no deny rules.
+                         Required.
+                         Limit: 1,000 rules, and 50,000 combinations of a verb, a kind and a name.
+                meta:
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
+            description: |-
+                A role is a set of permissions on the API. It has no effect until a binding grants it. Roles stay
+                 in their region.
+        RoleGrant:
+            type: object
+            properties:
+                role:
+                    type: string
+                binding:
+                    type: string
+                    description: |-
+                        The name of the binding. For a built-in binding, the name of the certificate list, `loopback`
+                         or `dev`.
+                tenant:
+                    type: string
+                    description: The tenant in which the role applies, or `*` for the whole region.
+                namespaces:
+                    type: array
+                    items:
+                        type: string
+                    description: The namespaces in which the role applies. Empty for the whole tenant.
+                built_in:
+                    type: boolean
+                    description: True if the binding comes from the server's configuration.
+            description: RoleGrant is a role that a caller has, and the binding that grants it.
+        RoleRule:
+            type: object
+            properties:
+                verbs:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The allowed verbs: `get`, `list`, `watch`, `create`, `put`, `delete`, `heartbeat`, `admin`,
+                         `discover`, or `*` for all. `put` includes `create`, and `get` on `service` includes `discover`.
+                         Required.
+                kinds:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The kinds that the rule applies to, such as `config` or `instance`, or `*` for all.
+                         Required.
+                names:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The names that the rule applies to. A name that ends in `*` is a prefix, and any other name is
+                         exact. Instances are named `SERVICE/ID`. A list or a watch requires a rule that covers its whole
+                         prefix.
+                         Default: all names.
+                         Limit: at most 512 bytes each.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The names of the regions in which the rule applies, so that one file can serve all regions.
+                         Default: all regions.
+                         Limit: at most 64 entries.
+            description: A rule allows every combination of its verbs, kinds and names.
         RollbackConfigRequest:
             type: object
             properties:
@@ -8532,6 +9020,27 @@ components:
                     type: integer
                     description: The number of seconds to wait before retrying.
             description: Error is the body of every error response.
+        Subject:
+            type: object
+            properties:
+                token:
+                    type: string
+                    description: |-
+                        The name of a token of the binding's tenant. In a region-wide binding, the name of a
+                         region-wide token.
+                oidc:
+                    allOf:
+                        - $ref: '#/components/schemas/OIDCSubject'
+                    description: A user or a group of an OIDC or JWT issuer.
+                kubernetes:
+                    allOf:
+                        - $ref: '#/components/schemas/KubernetesSubject'
+                    description: A Kubernetes service account.
+                region:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionSubject'
+                    description: Callers whose requests another region forwards to this region.
+            description: A subject selects callers. Set exactly one field.
         Superseded:
             type: object
             properties:
@@ -8785,6 +9294,39 @@ components:
                          Default: no timeout.
                          Limit: 0s, or 1ms to 24h.
             description: Request timeouts. `0s` disables a timeout that is inherited from a more general policy.
+        Token:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: The tenant that the token is bound to. `*` for region-wide tokens and logins.
+                name:
+                    type: string
+                    description: The name of the token, or the identity of a login.
+                accessor:
+                    type: string
+                    description: The public part of the token, which follows `sct_`. It identifies the token in the audit log.
+                description:
+                    type: string
+                created:
+                    type: string
+                    format: date-time
+                expires:
+                    type: string
+                    description: Not set if the token does not expire.
+                    format: date-time
+                creator:
+                    type: string
+                    description: The caller that created the token.
+                login:
+                    type: boolean
+                    description: True if the token was issued by a login.
+                roles:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RoleGrant'
+                    description: The roles that bindings grant to the token.
+            description: Token describes a token without its secret.
         Tracing:
             type: object
             properties:
@@ -9482,6 +10024,38 @@ components:
                         In a progress notification, the position of the watch in each other region whose records it
                          reports, sorted by name. Empty if there are no such regions, or if the watch has not caught up
                          with this node yet.
+        WhoAmIResponse:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: The name of the caller in logs and history.
+                method:
+                    type: string
+                    description: |-
+                        How the caller was authenticated: `token`, `oidc`, `kubernetes`, `certificate`, `loopback` or
+                         `dev`.
+                tenant:
+                    type: string
+                    description: The tenant that the credential is bound to. Empty if it is not bound to one.
+                groups:
+                    type: array
+                    items:
+                        type: string
+                    description: The single sign-on groups of the caller.
+                roles:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RoleGrant'
+                accessor:
+                    type: string
+                    description: The public part of the token. Empty for other credentials.
+                expires:
+                    type: string
+                    description: Not set if the credential is not a token, or does not expire.
+                    format: date-time
+                region:
+                    type: string
         WriteHeader:
             type: object
             properties:
@@ -9565,6 +10139,12 @@ tags:
          is safe to repeat.
     - name: ProxyService
       description: ProxyService reports on xDS clients and provides their bootstrap settings.
+    - name: RBACService
+      description: |-
+        RBACService manages API tokens and explains authorization decisions. Roles and bindings are
+         resources of ResourceService.
+
+         In every request, an empty tenant means `default`, and `*` means the whole region.
     - name: RegistryService
       description: |-
         RegistryService manages services, their instances and routes. In every request, an empty tenant
@@ -9574,12 +10154,13 @@ tags:
         ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
          of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
          `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace`,
-         `placement` and `backup-schedule`.
+         `placement`, `backup-schedule`, `role` and `binding`.
 
          In every request, an empty tenant or namespace means `default`. Tenants and backup schedules
-         belong to neither, and namespaces belong only to a tenant. The name of a placement is its prefix,
-         or `/` for a whole namespace. The revisions of tenants, namespaces, placements and backup
-         schedules refer to shard 0 (system).
+         belong to neither. Namespaces, roles and bindings belong only to a tenant, which is `*` for
+         region-wide roles and bindings. The name of a placement is its prefix, or `/` for a whole
+         namespace. The revisions of tenants, namespaces, placements, backup schedules, roles and bindings
+         refer to shard 0 (system).
     - name: RolloutService
       description: |-
         RolloutService lists and controls rollouts. A rollout starts when a policy with `rollout` is

@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
@@ -164,7 +166,7 @@ func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) err
 				c.results[i] = &pb.DocumentCheck{Error: documentError(c.placement(ctx, draft, c.items[i]))}
 				continue
 			}
-			op, stored, err := draft.Put(c.items[i])
+			op, stored, err := c.put(ctx, draft, i)
 			if c.results[i] != nil {
 				continue
 			}
@@ -178,6 +180,20 @@ func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) err
 		}
 	}
 	return c.api.warnOfItems(ctx, draft.View(), accepted)
+}
+
+// put adds an item to the draft. It also reviews a role or a binding, so that a file that grants too
+// much is rejected before any of it is written.
+func (c *documentCheck) put(ctx context.Context, draft *registry.Draft, i uint32) (record.Op, proto.Message, error) {
+	if c.items[i].Transactional() {
+		return draft.Put(c.items[i])
+	}
+	before := draft.View()
+	op, stored, err := draft.Put(c.items[i])
+	if err == nil && c.denied[i] == nil {
+		c.denied[i] = core.Review(core.CallFrom(ctx).Caller, before, op)
+	}
+	return op, stored, err
 }
 
 // warnOfFormats warns of config entries of this region that would lose their format.

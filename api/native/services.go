@@ -100,6 +100,18 @@ var services = []struct {
 		},
 	},
 	{
+		desc: &pb.RBACService_ServiceDesc,
+		impl: func(api *API) any { return rbacService{api: api} },
+		http: rpc.Gateway(pb.RegisterRBACServiceHandlerClient, pb.NewRBACServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("CreateToken", access.VerbCreate, record.KindToken, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListTokens", access.VerbList, record.KindToken, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("RevokeToken", access.VerbDelete, record.KindToken, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("WhoAmI", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("CheckAccess", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Medium, slog.LevelDebug),
+		},
+	},
+	{
 		desc: &pb.ConsumerService_ServiceDesc,
 		impl: func(api *API) any { return consumerService{api: api} },
 		methods: []rpc.Method{

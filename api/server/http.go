@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
 	"supercluster/api/authn"
@@ -151,11 +152,14 @@ func openAPI(w http.ResponseWriter, _ *http.Request) {
 	_, _ = w.Write(gen.OpenAPI)
 }
 
-// withPeer shows the chain the client's certificate where gRPC would.
+// withPeer shows the chain the client's certificate and token where gRPC would.
 func withPeer(ctx context.Context, r *http.Request) context.Context {
 	p := &peer.Peer{}
 	if r.TLS != nil {
 		p.AuthInfo = credentials.TLSInfo{State: *r.TLS}
+	}
+	if values := r.Header.Values(authn.Authorization); len(values) > 0 {
+		ctx = metadata.NewIncomingContext(ctx, metadata.MD{authn.Authorization: values})
 	}
 	return peer.NewContext(ctx, p)
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
-	"supercluster/api/authn"
 	"supercluster/api/core"
 	"supercluster/api/server"
 	"supercluster/dns"
@@ -27,7 +26,6 @@ import (
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/region/schedule"
-	"supercluster/registry/access"
 	"supercluster/registry/live"
 	"supercluster/secrets/ca"
 	"supercluster/secrets/envelope"
@@ -277,21 +275,6 @@ func (p *process) byAPI(handle func(*server.Server, context.Context, string, []b
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-	}
-}
-
-// principal says who callers are. Without TLS the API binds loopback only: whoever reaches it is on this machine
-// and counts as an operator. With TLS the certificate decides.
-func (p *process) principal() func(context.Context) (access.Principal, error) {
-	switch {
-	case p.dev:
-		return authn.Dev()
-	case p.tlsFiles == nil:
-		return func(context.Context) (access.Principal, error) {
-			return access.Principal{Name: "loopback", Role: access.RoleOperator}, nil
-		}
-	default:
-		return authn.Identify(authn.Lists{Operators: p.config.Operators, Readers: p.config.Readers, Proxies: p.config.Proxies, Authenticators: p.config.Authenticators}, p.isRegion)
 	}
 }
 

@@ -20,12 +20,19 @@ const (
 	KindInvitation Kind = 6
 	// KindSetting records who changed a setting of the exchange with other regions; the setting itself is in other
 	// rows. Name = link/region/tenant, channel/id, import/region or fence; and healing, which is the report of the
-	// last one.
+	// last one. Names that start with access/ hold the settings of access control.
 	KindSetting Kind = 7
-	// KindToken has the hash of a secret. Name = join/node for the token with which a node joins.
+	// KindRole and KindBinding are named by the numeric ID of their tenant in hex, a slash and
+	// their own name. The ID 0 is the whole region.
+	KindRole    Kind = 8
+	KindBinding Kind = 9
+	// KindToken has the hash of a secret. Name = join/node for the token with which a node joins,
+	// api/accessor for an API token, or name/tenant ID/name to reserve the name of an API token.
 	KindToken Kind = 10
 	// KindMember has one record, roster: the members of the region, once they are not just its founders.
 	KindMember Kind = 12
+	// KindAuditHead is the last signed head of a node's audit log.
+	KindAuditHead Kind = 13
 	// KindBackupSchedule makes the leader back up the region: name = the schedule's name.
 	KindBackupSchedule Kind = 14
 
@@ -126,6 +133,10 @@ var kinds = [...]KindRow{
 
 	KindSuperseded:     {"superseded", "superseded", ScopeRegion, ClassConfig, 0, LevelAdoption, Neutral},
 	KindBackupSchedule: {"backup-schedule", "backup-schedules", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral},
+
+	KindRole:      {"role", "roles", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
+	KindBinding:   {"binding", "bindings", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
+	KindAuditHead: {"audit-head", "audit-heads", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 }
 
 // unknownKind is the row of unknown kinds.

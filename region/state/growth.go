@@ -18,6 +18,7 @@ var (
 	// Records that keep traffic healthy and protected, or the region running, always pass.
 	essentialKinds = []record.Kind{
 		record.KindCheckStatus, record.KindSummary, record.KindAccess, record.KindWAF, record.KindLimit, record.KindNode, record.KindSetting,
+		record.KindRole, record.KindBinding, record.KindAuditHead,
 	}
 	// Records that expire or move through states may be replaced by a value of any size.
 	renewableKinds = []record.Kind{record.KindCertificate, record.KindRegion, record.KindRollout}

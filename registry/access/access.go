@@ -3,13 +3,11 @@ package access
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 
-	"supercluster/region/record"
+	pb "supercluster/api/gen/supercluster/v1"
 )
 
-// Role is what a principal is trusted with.
+// Role is the role of a built-in binding: a certificate list, loopback, or `dev`.
 type Role uint8
 
 // The roles. The zero role may do nothing.
@@ -42,175 +40,43 @@ func RoleNamed(name string) (Role, bool) {
 	return RoleAnonymous, false
 }
 
-// Principal is who calls.
+// Principal is an authenticated caller. It has the permissions of both Role and Rights.
 type Principal struct {
 	Name string
 	Role Role
-	// Tenant and Namespace bound what the principal may do anything about; empty: all.
+	// Tenant and Namespace limit Role. They are empty if it applies everywhere.
 	Tenant, Namespace string
+
+	// Identity is set for callers that bindings can select.
+	Identity *pb.Identity
+	// Rights holds the permissions that bindings grant to Identity. It may be nil.
+	Rights *Rights
+	// Credential describes the token of the caller, if it sent one.
+	Credential Credential
 }
 
-// within reports whether a request is about what the principal is bound to. One that names no tenant is decided again when it is known.
-func (p *Principal) within(r *Request) bool {
-	return (p.Tenant == "" || r.Tenant == "" || r.Tenant == p.Tenant) && (p.Namespace == "" || r.Namespace == "" || r.Namespace == p.Namespace)
+// Credential is the public part of a token.
+type Credential struct {
+	Accessor string
+	// Expires is in nanoseconds since 1970, or 0 if the token does not expire.
+	Expires int64
 }
 
-// scope names what the principal is bound to.
-func (p *Principal) scope() string {
-	if p.Namespace == "" {
-		return "tenant " + p.Tenant
-	}
-	return "tenant " + p.Tenant + ", namespace " + p.Namespace
+// Authenticated reports whether the caller presented a credential that this region accepts.
+func (p *Principal) Authenticated() bool { return p.Role != RoleAnonymous || p.Identity != nil }
+
+// RegionWide reports whether the caller may use a verb on all resources of a kind in all tenants.
+func (p *Principal) RegionWide(verb Verb, kind Thing) bool {
+	return p.Allows(Request{Verb: verb, Kind: kind, Match: MatchPrefix})
 }
 
-// Verb is what a call does.
-type Verb string
-
-// The verbs.
-const (
-	VerbGet       Verb = "get"
-	VerbList      Verb = "list"
-	VerbWatch     Verb = "watch"
-	VerbCreate    Verb = "create"
-	VerbPut       Verb = "put"
-	VerbDelete    Verb = "delete"
-	VerbHeartbeat Verb = "heartbeat"
-	VerbAdmin     Verb = "admin"
-	VerbDiscover  Verb = "discover" // lookups, xDS and what a bootstrap names
-)
-
-// Thing is what requests are about: a kind of records, or a Part.
-type Thing interface{ Name() string }
-
-// The kinds of records that callers name. Any other is named by its constant in package record.
-const (
-	KindTenant    = record.KindTenant
-	KindNamespace = record.KindNamespace
-	KindService   = record.KindService
-	KindInstance  = record.KindInstance
-	KindRoute     = record.KindRoute
-	KindConfig    = record.KindConfig
-	KindConsumer  = record.KindConsumer
-	KindRegion    = record.KindRegion    // the other regions: inviting, accepting and removing them; this one's name and fence
-	KindPlacement = record.KindPlacement // which region is the home of which records
-)
-
-// Part is a thing that is no kind of records.
-type Part string
-
-// Name is the part in words.
-func (p Part) Name() string { return string(p) }
-
-// The parts.
-const (
-	KindEvents     Part = "events"     // the watch over all kinds
-	KindCluster    Part = "cluster"    // status, members, compaction
-	KindProxy      Part = "proxy"      // the list of connected xDS clients
-	KindXDS        Part = "xds"        // being such a client
-	KindBootstrap  Part = "bootstrap"  // what such a client's bootstrap names
-	KindFederation Part = "federation" // what is exchanged with other regions: channels, imports, links
-)
-
-// Verbs lists every verb.
-func Verbs() []Verb {
-	return []Verb{
-		VerbGet, VerbList, VerbWatch, VerbCreate, VerbPut, VerbDelete, VerbHeartbeat, VerbAdmin, VerbDiscover,
-	}
-}
-
-var parts = [...]Part{KindEvents, KindCluster, KindProxy, KindXDS, KindBootstrap, KindFederation}
-
-// Things lists every thing that this version knows.
-func Things() []Thing {
-	var all []Thing
-	for _, p := range parts {
-		all = append(all, p)
-	}
-	for _, k := range record.Kinds() {
-		all = append(all, k)
-	}
-	return all
-}
-
-// Request is what a principal wants to do. Tenant, Namespace and Name may be empty where a call names none.
-type Request struct {
-	Verb      Verb
-	Kind      Thing
-	Tenant    string
-	Namespace string
-	Name      string
-}
-
-// about names what the request is about.
-func (r *Request) about() string {
-	if r.Kind == nil {
-		return "nothing"
-	}
-	return r.Kind.Name()
-}
-
-// Decision is the answer.
-type Decision struct {
-	Allow bool
-	// Reason is the role that allows it, or why nobody or this role may; it names nothing that the caller does not know.
-	Reason string
-}
-
-// known reports whether this version knows the verb and the kind of a request.
-func known(r Request) bool {
-	switch r.Verb {
-	case VerbGet, VerbList, VerbWatch, VerbCreate, VerbPut, VerbDelete, VerbHeartbeat, VerbAdmin, VerbDiscover:
-	default:
-		return false
-	}
-	switch k := r.Kind.(type) {
-	case record.Kind:
-		return k.Row().Known()
-	case Part:
-		return slices.Contains(parts[:], k)
-	default:
-		return false
-	}
-}
-
-// AuthService is the one service whose instances an authenticator may write.
-const AuthService = "supercluster-auth"
-
-// allows says what a role may do of what is known. Until the identity work, roles are for all tenants.
-func allows(role Role, r Request) bool {
-	switch role {
-	case RoleOperator, RoleDev:
+// Administers reports whether the caller has every permission in a tenant, or with AllTenants in
+// the whole region.
+func (p *Principal) Administers(tenant string) bool {
+	if (p.Role == RoleOperator || p.Role == RoleDev) && p.Tenant == "" {
 		return true
-	case RoleReader:
-		switch r.Verb {
-		case VerbGet, VerbList, VerbWatch:
-			return true
-		case VerbDiscover:
-			return r.Kind == KindService || r.Kind == KindBootstrap
-		}
-	case RoleAuthenticator:
-		if r.Kind == KindInstance && (r.Verb == VerbPut || r.Verb == VerbDelete) {
-			return r.Name == "" || strings.HasPrefix(r.Name, AuthService+"/") // a request without a name is decided again when it is known
-		}
-		return r.Verb == VerbDiscover && r.Kind == KindConsumer
-	case RoleProxy:
-		return r.Verb == VerbDiscover && (r.Kind == KindXDS || r.Kind == KindBootstrap || r.Kind == KindService)
 	}
-	return false
-}
-
-// Decide says whether a principal may do something. Every call passes here twice, so permission costs no allocation.
-func Decide(p Principal, r Request) Decision {
-	switch {
-	case !known(r):
-		return Decision{Reason: "nobody may " + string(r.Verb) + " " + r.about() + ": unknown verb or kind"}
-	case !p.within(&r):
-		return Decision{Reason: "its permissions are limited to " + p.scope()}
-	case allows(p.Role, r):
-		return Decision{Allow: true, Reason: p.Role.String()}
-	default:
-		return Decision{Reason: "role " + p.Role.String() + " may not " + string(r.Verb) + " " + r.about()}
-	}
+	return p.Rights != nil && (p.Rights.region.full || p.Rights.tenants[tenant] != nil && p.Rights.tenants[tenant].whole.full)
 }
 
 type contextKey struct{}

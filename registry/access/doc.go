@@ -1,13 +1,14 @@
-// Package access decides who may do what.
+// Package access decides whether a caller may make a request.
 //
-// It owns principals, roles, verbs and the one decision function that every call of every listener passes. It
-// never authenticates anybody: who a caller is comes from the listener, by certificate, and travels in the
-// context. It never logs and keeps no state.
+// It defines principals, verbs, the built-in roles, the compiled form of rules, and Decide, the one
+// decision function of all listeners. Package authn authenticates callers, and package rbac holds
+// the stored roles and bindings.
 //
 // Invariants:
 //
-//	I1 what no rule allows is denied, also for a verb, kind or role that this version does not know
-//	I2 a context without a principal is anonymous, and anonymous may do nothing
+//	I1 a request that no rule allows is denied, as is any unknown verb, kind or role
+//	I2 a context without a principal is anonymous, and an anonymous caller may do nothing
+//	I3 a request without a tenant covers the whole region, so it requires a region-wide permission
 //
-// All functions are pure and may be called from any goroutine.
+// All functions are pure and safe for concurrent use.
 package access

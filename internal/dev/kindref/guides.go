@@ -4,6 +4,8 @@ package main
 var guides = map[string][]string{
 	"access":          {"[Require API keys or JWTs](../../guides/api-keys-and-jwt.md)", "[Authentication](../../traffic/authentication.md)", "[Authorization](../../traffic/authorization.md)", precedence},
 	"backup-schedule": {"[Backup and restore](../../operations/backup.md)"},
+	"binding":         {roles},
+	"role":            {roles},
 	"certificate":     {"[Serve HTTPS](../../guides/https-gateway.md)", "[TLS](../../traffic/tls.md)"},
 	"config":          {"[Store application configuration](../../guides/configuration-store.md)", "[Config schemas](../../guides/config-schemas.md)"},
 	"consumer":        {"[Require API keys or JWTs](../../guides/api-keys-and-jwt.md)", "[Authentication](../../traffic/authentication.md)"},
@@ -22,3 +24,5 @@ var guides = map[string][]string{
 }
 
 const precedence = "[Policy precedence](../../traffic/policy-precedence.md)"
+
+const roles = "[Roles and bindings](../../guides/roles.md)"

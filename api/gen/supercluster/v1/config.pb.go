@@ -64,6 +64,10 @@ const (
 	Kind_KIND_LIMIT           Kind = 20
 	Kind_KIND_ACCESS          Kind = 21
 	Kind_KIND_CONSUMER        Kind = 22
+	// The roles of a tenant. Revisions refer to shard 0 (system).
+	Kind_KIND_ROLE Kind = 25
+	// The bindings of a tenant. Revisions refer to shard 0 (system).
+	Kind_KIND_BINDING Kind = 26
 )
 
 // Enum value maps for Kind.
@@ -93,6 +97,8 @@ var (
 		20: "KIND_LIMIT",
 		21: "KIND_ACCESS",
 		22: "KIND_CONSUMER",
+		25: "KIND_ROLE",
+		26: "KIND_BINDING",
 	}
 	Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":     0,
@@ -119,6 +125,8 @@ var (
 		"KIND_LIMIT":           20,
 		"KIND_ACCESS":          21,
 		"KIND_CONSUMER":        22,
+		"KIND_ROLE":            25,
+		"KIND_BINDING":         26,
 	}
 )
 
@@ -1773,6 +1781,8 @@ type Event struct {
 	//	*Event_Limit
 	//	*Event_Access
 	//	*Event_Consumer
+	//	*Event_Role
+	//	*Event_Binding
 	Value isEvent_Value `protobuf_oneof:"value"`
 	// The config entry before the change, if it was requested and is still available.
 	PreviousConfig *Config `protobuf:"bytes,16,opt,name=previous_config,json=previousConfig,proto3" json:"previous_config,omitempty"`
@@ -2073,6 +2083,24 @@ func (x *Event) GetConsumer() *Consumer {
 	return nil
 }
 
+func (x *Event) GetRole() *Role {
+	if x != nil {
+		if x, ok := x.Value.(*Event_Role); ok {
+			return x.Role
+		}
+	}
+	return nil
+}
+
+func (x *Event) GetBinding() *Binding {
+	if x != nil {
+		if x, ok := x.Value.(*Event_Binding); ok {
+			return x.Binding
+		}
+	}
+	return nil
+}
+
 func (x *Event) GetPreviousConfig() *Config {
 	if x != nil {
 		return x.PreviousConfig
@@ -2183,6 +2211,14 @@ type Event_Consumer struct {
 	Consumer *Consumer `protobuf:"bytes,31,opt,name=consumer,proto3,oneof"`
 }
 
+type Event_Role struct {
+	Role *Role `protobuf:"bytes,41,opt,name=role,proto3,oneof"`
+}
+
+type Event_Binding struct {
+	Binding *Binding `protobuf:"bytes,42,opt,name=binding,proto3,oneof"`
+}
+
 func (*Event_Service) isEvent_Value() {}
 
 func (*Event_Instance) isEvent_Value() {}
@@ -2228,6 +2264,10 @@ func (*Event_Limit) isEvent_Value() {}
 func (*Event_Access) isEvent_Value() {}
 
 func (*Event_Consumer) isEvent_Value() {}
+
+func (*Event_Role) isEvent_Value() {}
+
+func (*Event_Binding) isEvent_Value() {}
 
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2474,7 +2514,7 @@ var File_supercluster_v1_config_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/config.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xce\x01\n" +
+	"\x1csupercluster/v1/config.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xce\x01\n" +
 	"\x10PutConfigRequest\x127\n" +
 	"\x06config\x18\x01 \x01(\v2\x17.supercluster.v1.ConfigB\x06\xbaH\x03\xc8\x01\x01R\x06config\x12'\n" +
 	"\x0fexpect_revision\x18\x02 \x01(\x04R\x0eexpectRevision\x12\x1f\n" +
@@ -2611,7 +2651,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\rfrom_revision\x18\x05 \x01(\x04R\ffromRevision\x125\n" +
 	"\bprogress\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bprogress\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
-	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\"\xad\r\n" +
+	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\"\x90\x0e\n" +
 	"\x05Event\x12/\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1b.supercluster.v1.Event.TypeR\x04type\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.supercluster.v1.KindR\x04kind\x12\x16\n" +
@@ -2644,7 +2684,9 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x03waf\x18\x1c \x01(\v2\x14.supercluster.v1.WafH\x00R\x03waf\x12.\n" +
 	"\x05limit\x18\x1d \x01(\v2\x16.supercluster.v1.LimitH\x00R\x05limit\x121\n" +
 	"\x06access\x18\x1e \x01(\v2\x17.supercluster.v1.AccessH\x00R\x06access\x127\n" +
-	"\bconsumer\x18\x1f \x01(\v2\x19.supercluster.v1.ConsumerH\x00R\bconsumer\x12@\n" +
+	"\bconsumer\x18\x1f \x01(\v2\x19.supercluster.v1.ConsumerH\x00R\bconsumer\x12+\n" +
+	"\x04role\x18) \x01(\v2\x15.supercluster.v1.RoleH\x00R\x04role\x124\n" +
+	"\abinding\x18* \x01(\v2\x18.supercluster.v1.BindingH\x00R\abinding\x12@\n" +
 	"\x0fprevious_config\x18\x10 \x01(\v2\x17.supercluster.v1.ConfigR\x0epreviousConfig\x12/\n" +
 	"\x06source\x18\x11 \x01(\v2\x17.supercluster.v1.SourceR\x06source\";\n" +
 	"\x04Type\x12\x14\n" +
@@ -2658,7 +2700,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\bprogress\x18\x03 \x01(\bR\bprogress\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x129\n" +
-	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\xc5\x03\n" +
+	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\xe6\x03\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_SERVICE\x10\x01\x12\x11\n" +
@@ -2688,7 +2730,9 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\n" +
 	"KIND_LIMIT\x10\x14\x12\x0f\n" +
 	"\vKIND_ACCESS\x10\x15\x12\x11\n" +
-	"\rKIND_CONSUMER\x10\x162\xf9\x06\n" +
+	"\rKIND_CONSUMER\x10\x16\x12\r\n" +
+	"\tKIND_ROLE\x10\x19\x12\x10\n" +
+	"\fKIND_BINDING\x10\x1a2\xf9\x06\n" +
 	"\rConfigService\x12~\n" +
 	"\tPutConfig\x12!.supercluster.v1.PutConfigRequest\x1a\".supercluster.v1.PutConfigResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\x1a\x1f/api/v1/config/{config.name=**}\x12t\n" +
 	"\tGetConfig\x12!.supercluster.v1.GetConfigRequest\x1a\".supercluster.v1.GetConfigResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/config/{name=**}\x12p\n" +
@@ -2773,10 +2817,12 @@ var file_supercluster_v1_config_proto_goTypes = []any{
 	(*Limit)(nil),                     // 54: supercluster.v1.Limit
 	(*Access)(nil),                    // 55: supercluster.v1.Access
 	(*Consumer)(nil),                  // 56: supercluster.v1.Consumer
-	(*Source)(nil),                    // 57: supercluster.v1.Source
-	(*timestamppb.Timestamp)(nil),     // 58: google.protobuf.Timestamp
-	(*SourcePosition)(nil),            // 59: supercluster.v1.SourcePosition
-	(Format)(0),                       // 60: supercluster.v1.Format
+	(*Role)(nil),                      // 57: supercluster.v1.Role
+	(*Binding)(nil),                   // 58: supercluster.v1.Binding
+	(*Source)(nil),                    // 59: supercluster.v1.Source
+	(*timestamppb.Timestamp)(nil),     // 60: google.protobuf.Timestamp
+	(*SourcePosition)(nil),            // 61: supercluster.v1.SourcePosition
+	(Format)(0),                       // 62: supercluster.v1.Format
 }
 var file_supercluster_v1_config_proto_depIdxs = []int32{
 	28, // 0: supercluster.v1.PutConfigRequest.config:type_name -> supercluster.v1.Config
@@ -2838,33 +2884,35 @@ var file_supercluster_v1_config_proto_depIdxs = []int32{
 	54, // 56: supercluster.v1.Event.limit:type_name -> supercluster.v1.Limit
 	55, // 57: supercluster.v1.Event.access:type_name -> supercluster.v1.Access
 	56, // 58: supercluster.v1.Event.consumer:type_name -> supercluster.v1.Consumer
-	28, // 59: supercluster.v1.Event.previous_config:type_name -> supercluster.v1.Config
-	57, // 60: supercluster.v1.Event.source:type_name -> supercluster.v1.Source
-	23, // 61: supercluster.v1.WatchResponse.events:type_name -> supercluster.v1.Event
-	58, // 62: supercluster.v1.WatchResponse.time:type_name -> google.protobuf.Timestamp
-	59, // 63: supercluster.v1.WatchResponse.sources:type_name -> supercluster.v1.SourcePosition
-	60, // 64: supercluster.v1.TxnOp.Put.format:type_name -> supercluster.v1.Format
-	4,  // 65: supercluster.v1.ConfigService.PutConfig:input_type -> supercluster.v1.PutConfigRequest
-	6,  // 66: supercluster.v1.ConfigService.GetConfig:input_type -> supercluster.v1.GetConfigRequest
-	8,  // 67: supercluster.v1.ConfigService.ListConfigs:input_type -> supercluster.v1.ListConfigsRequest
-	10, // 68: supercluster.v1.ConfigService.DeleteConfig:input_type -> supercluster.v1.DeleteConfigRequest
-	12, // 69: supercluster.v1.ConfigService.ListConfigHistory:input_type -> supercluster.v1.ListConfigHistoryRequest
-	15, // 70: supercluster.v1.ConfigService.RollbackConfig:input_type -> supercluster.v1.RollbackConfigRequest
-	19, // 71: supercluster.v1.ConfigService.Txn:input_type -> supercluster.v1.TxnRequest
-	22, // 72: supercluster.v1.WatchService.Watch:input_type -> supercluster.v1.WatchRequest
-	5,  // 73: supercluster.v1.ConfigService.PutConfig:output_type -> supercluster.v1.PutConfigResponse
-	7,  // 74: supercluster.v1.ConfigService.GetConfig:output_type -> supercluster.v1.GetConfigResponse
-	9,  // 75: supercluster.v1.ConfigService.ListConfigs:output_type -> supercluster.v1.ListConfigsResponse
-	11, // 76: supercluster.v1.ConfigService.DeleteConfig:output_type -> supercluster.v1.DeleteConfigResponse
-	14, // 77: supercluster.v1.ConfigService.ListConfigHistory:output_type -> supercluster.v1.ListConfigHistoryResponse
-	16, // 78: supercluster.v1.ConfigService.RollbackConfig:output_type -> supercluster.v1.RollbackConfigResponse
-	21, // 79: supercluster.v1.ConfigService.Txn:output_type -> supercluster.v1.TxnResponse
-	24, // 80: supercluster.v1.WatchService.Watch:output_type -> supercluster.v1.WatchResponse
-	73, // [73:81] is the sub-list for method output_type
-	65, // [65:73] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	57, // 59: supercluster.v1.Event.role:type_name -> supercluster.v1.Role
+	58, // 60: supercluster.v1.Event.binding:type_name -> supercluster.v1.Binding
+	28, // 61: supercluster.v1.Event.previous_config:type_name -> supercluster.v1.Config
+	59, // 62: supercluster.v1.Event.source:type_name -> supercluster.v1.Source
+	23, // 63: supercluster.v1.WatchResponse.events:type_name -> supercluster.v1.Event
+	60, // 64: supercluster.v1.WatchResponse.time:type_name -> google.protobuf.Timestamp
+	61, // 65: supercluster.v1.WatchResponse.sources:type_name -> supercluster.v1.SourcePosition
+	62, // 66: supercluster.v1.TxnOp.Put.format:type_name -> supercluster.v1.Format
+	4,  // 67: supercluster.v1.ConfigService.PutConfig:input_type -> supercluster.v1.PutConfigRequest
+	6,  // 68: supercluster.v1.ConfigService.GetConfig:input_type -> supercluster.v1.GetConfigRequest
+	8,  // 69: supercluster.v1.ConfigService.ListConfigs:input_type -> supercluster.v1.ListConfigsRequest
+	10, // 70: supercluster.v1.ConfigService.DeleteConfig:input_type -> supercluster.v1.DeleteConfigRequest
+	12, // 71: supercluster.v1.ConfigService.ListConfigHistory:input_type -> supercluster.v1.ListConfigHistoryRequest
+	15, // 72: supercluster.v1.ConfigService.RollbackConfig:input_type -> supercluster.v1.RollbackConfigRequest
+	19, // 73: supercluster.v1.ConfigService.Txn:input_type -> supercluster.v1.TxnRequest
+	22, // 74: supercluster.v1.WatchService.Watch:input_type -> supercluster.v1.WatchRequest
+	5,  // 75: supercluster.v1.ConfigService.PutConfig:output_type -> supercluster.v1.PutConfigResponse
+	7,  // 76: supercluster.v1.ConfigService.GetConfig:output_type -> supercluster.v1.GetConfigResponse
+	9,  // 77: supercluster.v1.ConfigService.ListConfigs:output_type -> supercluster.v1.ListConfigsResponse
+	11, // 78: supercluster.v1.ConfigService.DeleteConfig:output_type -> supercluster.v1.DeleteConfigResponse
+	14, // 79: supercluster.v1.ConfigService.ListConfigHistory:output_type -> supercluster.v1.ListConfigHistoryResponse
+	16, // 80: supercluster.v1.ConfigService.RollbackConfig:output_type -> supercluster.v1.RollbackConfigResponse
+	21, // 81: supercluster.v1.ConfigService.Txn:output_type -> supercluster.v1.TxnResponse
+	24, // 82: supercluster.v1.WatchService.Watch:output_type -> supercluster.v1.WatchResponse
+	75, // [75:83] is the sub-list for method output_type
+	67, // [67:75] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_config_proto_init() }
@@ -2876,6 +2924,7 @@ func file_supercluster_v1_config_proto_init() {
 	file_supercluster_v1_certificate_proto_init()
 	file_supercluster_v1_federation_proto_init()
 	file_supercluster_v1_gateway_proto_init()
+	file_supercluster_v1_rbac_proto_init()
 	file_supercluster_v1_read_proto_init()
 	file_supercluster_v1_access_proto_init()
 	file_supercluster_v1_consumer_proto_init()
@@ -2915,6 +2964,8 @@ func file_supercluster_v1_config_proto_init() {
 		(*Event_Limit)(nil),
 		(*Event_Access)(nil),
 		(*Event_Consumer)(nil),
+		(*Event_Role)(nil),
+		(*Event_Binding)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -52,6 +52,8 @@ type Resource struct {
 	//	*Resource_Limit
 	//	*Resource_Access
 	//	*Resource_Consumer
+	//	*Resource_Role
+	//	*Resource_Binding
 	Value isResource_Value `protobuf_oneof:"value"`
 	// The principal that wrote this version. Below feature level 5, `author`, `time` and `message`
 	// are recorded only for config entries.
@@ -266,6 +268,24 @@ func (x *Resource) GetConsumer() *Consumer {
 	return nil
 }
 
+func (x *Resource) GetRole() *Role {
+	if x != nil {
+		if x, ok := x.Value.(*Resource_Role); ok {
+			return x.Role
+		}
+	}
+	return nil
+}
+
+func (x *Resource) GetBinding() *Binding {
+	if x != nil {
+		if x, ok := x.Value.(*Resource_Binding); ok {
+			return x.Binding
+		}
+	}
+	return nil
+}
+
 func (x *Resource) GetAuthor() string {
 	if x != nil {
 		return x.Author
@@ -363,6 +383,14 @@ type Resource_Consumer struct {
 	Consumer *Consumer `protobuf:"bytes,17,opt,name=consumer,proto3,oneof"`
 }
 
+type Resource_Role struct {
+	Role *Role `protobuf:"bytes,20,opt,name=role,proto3,oneof"`
+}
+
+type Resource_Binding struct {
+	Binding *Binding `protobuf:"bytes,21,opt,name=binding,proto3,oneof"`
+}
+
 func (*Resource_Service) isResource_Value() {}
 
 func (*Resource_Route) isResource_Value() {}
@@ -398,6 +426,10 @@ func (*Resource_Limit) isResource_Value() {}
 func (*Resource_Access) isResource_Value() {}
 
 func (*Resource_Consumer) isResource_Value() {}
+
+func (*Resource_Role) isResource_Value() {}
+
+func (*Resource_Binding) isResource_Value() {}
 
 type PutResourceRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2084,7 +2116,7 @@ var File_supercluster_v1_kinds_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xe7\b\n" +
+	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xca\t\n" +
 	"\bResource\x124\n" +
 	"\aservice\x18\x01 \x01(\v2\x18.supercluster.v1.ServiceH\x00R\aservice\x12.\n" +
 	"\x05route\x18\x02 \x01(\v2\x16.supercluster.v1.RouteH\x00R\x05route\x121\n" +
@@ -2106,7 +2138,9 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x03waf\x18\x0e \x01(\v2\x14.supercluster.v1.WafH\x00R\x03waf\x12.\n" +
 	"\x05limit\x18\x0f \x01(\v2\x16.supercluster.v1.LimitH\x00R\x05limit\x121\n" +
 	"\x06access\x18\x10 \x01(\v2\x17.supercluster.v1.AccessH\x00R\x06access\x127\n" +
-	"\bconsumer\x18\x11 \x01(\v2\x19.supercluster.v1.ConsumerH\x00R\bconsumer\x12\x16\n" +
+	"\bconsumer\x18\x11 \x01(\v2\x19.supercluster.v1.ConsumerH\x00R\bconsumer\x12+\n" +
+	"\x04role\x18\x14 \x01(\v2\x15.supercluster.v1.RoleH\x00R\x04role\x124\n" +
+	"\abinding\x18\x15 \x01(\v2\x18.supercluster.v1.BindingH\x00R\abinding\x12\x16\n" +
 	"\x06author\x18d \x01(\tR\x06author\x12.\n" +
 	"\x04time\x18e \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\amessage\x18f \x01(\tR\amessageB\x0e\n" +
@@ -2309,15 +2343,17 @@ var file_supercluster_v1_kinds_proto_goTypes = []any{
 	(*Limit)(nil),                       // 39: supercluster.v1.Limit
 	(*Access)(nil),                      // 40: supercluster.v1.Access
 	(*Consumer)(nil),                    // 41: supercluster.v1.Consumer
-	(*timestamppb.Timestamp)(nil),       // 42: google.protobuf.Timestamp
-	(*WriteOptions)(nil),                // 43: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                 // 44: supercluster.v1.WriteHeader
-	(*Instance)(nil),                    // 45: supercluster.v1.Instance
-	(*ReadOptions)(nil),                 // 46: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                  // 47: supercluster.v1.ReadHeader
-	(*durationpb.Duration)(nil),         // 48: google.protobuf.Duration
-	(*Event)(nil),                       // 49: supercluster.v1.Event
-	(*SourcePosition)(nil),              // 50: supercluster.v1.SourcePosition
+	(*Role)(nil),                        // 42: supercluster.v1.Role
+	(*Binding)(nil),                     // 43: supercluster.v1.Binding
+	(*timestamppb.Timestamp)(nil),       // 44: google.protobuf.Timestamp
+	(*WriteOptions)(nil),                // 45: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                 // 46: supercluster.v1.WriteHeader
+	(*Instance)(nil),                    // 47: supercluster.v1.Instance
+	(*ReadOptions)(nil),                 // 48: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                  // 49: supercluster.v1.ReadHeader
+	(*durationpb.Duration)(nil),         // 50: google.protobuf.Duration
+	(*Event)(nil),                       // 51: supercluster.v1.Event
+	(*SourcePosition)(nil),              // 52: supercluster.v1.SourcePosition
 }
 var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	24, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
@@ -2338,62 +2374,64 @@ var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	39, // 15: supercluster.v1.Resource.limit:type_name -> supercluster.v1.Limit
 	40, // 16: supercluster.v1.Resource.access:type_name -> supercluster.v1.Access
 	41, // 17: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
-	42, // 18: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
-	0,  // 19: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
-	43, // 20: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	44, // 21: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 22: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
-	0,  // 23: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
-	45, // 24: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
-	3,  // 25: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
-	6,  // 26: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
-	8,  // 27: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
-	7,  // 28: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
-	3,  // 29: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
-	43, // 30: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
-	44, // 31: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
-	46, // 32: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
-	47, // 33: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 34: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
-	46, // 35: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
-	47, // 36: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 37: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
-	43, // 38: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	44, // 39: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	46, // 40: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
-	0,  // 41: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
-	47, // 42: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
-	18, // 43: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
-	43, // 44: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	44, // 45: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 46: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
-	48, // 47: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
-	49, // 48: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
-	42, // 49: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
-	50, // 50: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
-	1,  // 51: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
-	4,  // 52: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
-	9,  // 53: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
-	11, // 54: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
-	13, // 55: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
-	15, // 56: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
-	17, // 57: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
-	20, // 58: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
-	22, // 59: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
-	2,  // 60: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
-	5,  // 61: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
-	10, // 62: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
-	12, // 63: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
-	14, // 64: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
-	16, // 65: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
-	19, // 66: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
-	21, // 67: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
-	23, // 68: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
-	60, // [60:69] is the sub-list for method output_type
-	51, // [51:60] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	42, // 18: supercluster.v1.Resource.role:type_name -> supercluster.v1.Role
+	43, // 19: supercluster.v1.Resource.binding:type_name -> supercluster.v1.Binding
+	44, // 20: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
+	0,  // 21: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
+	45, // 22: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	46, // 23: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 24: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
+	0,  // 25: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
+	47, // 26: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
+	3,  // 27: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
+	6,  // 28: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
+	8,  // 29: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
+	7,  // 30: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
+	3,  // 31: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
+	45, // 32: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
+	46, // 33: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
+	48, // 34: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
+	49, // 35: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 36: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
+	48, // 37: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
+	49, // 38: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 39: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
+	45, // 40: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	46, // 41: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	48, // 42: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
+	0,  // 43: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
+	49, // 44: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
+	18, // 45: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
+	45, // 46: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	46, // 47: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 48: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
+	50, // 49: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
+	51, // 50: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
+	44, // 51: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
+	52, // 52: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
+	1,  // 53: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
+	4,  // 54: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
+	9,  // 55: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
+	11, // 56: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
+	13, // 57: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
+	15, // 58: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
+	17, // 59: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
+	20, // 60: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
+	22, // 61: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
+	2,  // 62: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
+	5,  // 63: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
+	10, // 64: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
+	12, // 65: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
+	14, // 66: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
+	16, // 67: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
+	19, // 68: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
+	21, // 69: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
+	23, // 70: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
+	62, // [62:71] is the sub-list for method output_type
+	53, // [53:62] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_kinds_proto_init() }
@@ -2406,6 +2444,7 @@ func file_supercluster_v1_kinds_proto_init() {
 	file_supercluster_v1_config_proto_init()
 	file_supercluster_v1_federation_proto_init()
 	file_supercluster_v1_gateway_proto_init()
+	file_supercluster_v1_rbac_proto_init()
 	file_supercluster_v1_read_proto_init()
 	file_supercluster_v1_access_proto_init()
 	file_supercluster_v1_consumer_proto_init()
@@ -2435,6 +2474,8 @@ func file_supercluster_v1_kinds_proto_init() {
 		(*Resource_Limit)(nil),
 		(*Resource_Access)(nil),
 		(*Resource_Consumer)(nil),
+		(*Resource_Role)(nil),
+		(*Resource_Binding)(nil),
 	}
 	file_supercluster_v1_kinds_proto_msgTypes[3].OneofWrappers = []any{
 		(*Document_Resource)(nil),

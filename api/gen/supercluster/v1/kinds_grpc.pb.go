@@ -39,12 +39,13 @@ const (
 // ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
 // of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
 // `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace`,
-// `placement` and `backup-schedule`.
+// `placement`, `backup-schedule`, `role` and `binding`.
 //
 // In every request, an empty tenant or namespace means `default`. Tenants and backup schedules
-// belong to neither, and namespaces belong only to a tenant. The name of a placement is its prefix,
-// or `/` for a whole namespace. The revisions of tenants, namespaces, placements and backup
-// schedules refer to shard 0 (system).
+// belong to neither. Namespaces, roles and bindings belong only to a tenant, which is `*` for
+// region-wide roles and bindings. The name of a placement is its prefix, or `/` for a whole
+// namespace. The revisions of tenants, namespaces, placements, backup schedules, roles and bindings
+// refer to shard 0 (system).
 type ResourceServiceClient interface {
 	// PutResource creates or replaces a resource. Omitted fields are cleared.
 	PutResource(ctx context.Context, in *PutResourceRequest, opts ...grpc.CallOption) (*PutResourceResponse, error)
@@ -54,7 +55,7 @@ type ResourceServiceClient interface {
 	CheckResources(ctx context.Context, in *CheckResourcesRequest, opts ...grpc.CallOption) (*CheckResourcesResponse, error)
 	// ApplyResources writes documents atomically in one transaction. They must have the same home
 	// and, if that is another region, the same tenant. Use PutResource for tenants, namespaces,
-	// placements and backup schedules, and CheckResources to obtain warnings.
+	// placements, backup schedules, roles and bindings, and CheckResources to obtain warnings.
 	ApplyResources(ctx context.Context, in *ApplyResourcesRequest, opts ...grpc.CallOption) (*ApplyResourcesResponse, error)
 	// GetResource returns a resource, optionally as of an earlier revision.
 	GetResource(ctx context.Context, in *GetResourceRequest, opts ...grpc.CallOption) (*GetResourceResponse, error)
@@ -186,12 +187,13 @@ type ResourceService_WatchResourcesClient = grpc.ServerStreamingClient[WatchReso
 // ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
 // of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
 // `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace`,
-// `placement` and `backup-schedule`.
+// `placement`, `backup-schedule`, `role` and `binding`.
 //
 // In every request, an empty tenant or namespace means `default`. Tenants and backup schedules
-// belong to neither, and namespaces belong only to a tenant. The name of a placement is its prefix,
-// or `/` for a whole namespace. The revisions of tenants, namespaces, placements and backup
-// schedules refer to shard 0 (system).
+// belong to neither. Namespaces, roles and bindings belong only to a tenant, which is `*` for
+// region-wide roles and bindings. The name of a placement is its prefix, or `/` for a whole
+// namespace. The revisions of tenants, namespaces, placements, backup schedules, roles and bindings
+// refer to shard 0 (system).
 type ResourceServiceServer interface {
 	// PutResource creates or replaces a resource. Omitted fields are cleared.
 	PutResource(context.Context, *PutResourceRequest) (*PutResourceResponse, error)
@@ -201,7 +203,7 @@ type ResourceServiceServer interface {
 	CheckResources(context.Context, *CheckResourcesRequest) (*CheckResourcesResponse, error)
 	// ApplyResources writes documents atomically in one transaction. They must have the same home
 	// and, if that is another region, the same tenant. Use PutResource for tenants, namespaces,
-	// placements and backup schedules, and CheckResources to obtain warnings.
+	// placements, backup schedules, roles and bindings, and CheckResources to obtain warnings.
 	ApplyResources(context.Context, *ApplyResourcesRequest) (*ApplyResourcesResponse, error)
 	// GetResource returns a resource, optionally as of an earlier revision.
 	GetResource(context.Context, *GetResourceRequest) (*GetResourceResponse, error)

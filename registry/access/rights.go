@@ -1,0 +1,232 @@
+package access
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+)
+
+// Source is one role of one binding.
+type Source struct {
+	// Tenant is the tenant of the binding, or AllTenants.
+	Tenant string
+	// Namespaces is empty if the binding covers the whole tenant.
+	Namespaces    []string
+	Binding, Role string
+	Rules         *RuleSet
+
+	text string
+}
+
+// Rights holds all permissions of one caller. It is immutable.
+type Rights struct {
+	sources  []*Source
+	region   scope
+	tenants  map[string]*tenantRights
+	anywhere slots // of all scopes
+}
+
+type tenantRights struct {
+	whole      scope
+	namespaces map[string]*scope
+	anywhere   slots // of whole and of all namespaces
+}
+
+// scope holds the permissions in the region, in a tenant or in a namespace.
+type scope struct {
+	// merged holds the permissions of all small roles, so that many bindings cost one lookup.
+	merged table
+	// large lists the other roles. Their tables are shared, so that the size of Rights does not
+	// grow with the product of rules and namespaces.
+	large []*Source
+	roles map[*RuleSet]bool
+	slots slots
+	full  bool
+}
+
+// maxMerged is the number of permissions up to which a role is copied into each scope.
+const maxMerged = 128
+
+// slots maps each slot to one source that has a permission in it.
+type slots map[slot]*Source
+
+// NewRights compiles the roles that bindings grant to one caller. If several allow a request,
+// Decide reports the one with the widest scope.
+func NewRights(sources []Source) *Rights {
+	r := &Rights{tenants: map[string]*tenantRights{}, anywhere: slots{}}
+	var scopes []*scope
+	for _, source := range sources {
+		s := &source
+		s.text = fmt.Sprintf("binding %q of tenant %q, role %q", s.Binding, s.Tenant, s.Role)
+		if s.Tenant == AllTenants {
+			s.text = fmt.Sprintf("region-wide binding %q, role %q", s.Binding, s.Role)
+		}
+		r.sources = append(r.sources, s)
+		r.anywhere.add(s)
+		for _, in := range r.scopesOf(s) {
+			if in.roles == nil {
+				in.merged, in.roles, in.slots = table{}, map[*RuleSet]bool{}, slots{}
+				scopes = append(scopes, in)
+			}
+			in.add(s)
+		}
+	}
+	for _, in := range scopes {
+		in.merged.seal()
+		in.roles = nil
+	}
+	return r
+}
+
+// scopesOf returns the scopes that a source applies to, and creates missing ones.
+func (r *Rights) scopesOf(s *Source) []*scope {
+	if s.Tenant == AllTenants {
+		return []*scope{&r.region}
+	}
+	t := r.tenants[s.Tenant]
+	if t == nil {
+		t = &tenantRights{namespaces: map[string]*scope{}, anywhere: slots{}}
+		r.tenants[s.Tenant] = t
+	}
+	t.anywhere.add(s)
+	if len(s.Namespaces) == 0 {
+		return []*scope{&t.whole}
+	}
+	scopes := make([]*scope, len(s.Namespaces))
+	for i, name := range s.Namespaces {
+		if t.namespaces[name] == nil {
+			t.namespaces[name] = &scope{}
+		}
+		scopes[i] = t.namespaces[name]
+	}
+	return scopes
+}
+
+func (in *scope) add(s *Source) {
+	if in.roles[s.Rules] {
+		return
+	}
+	in.roles[s.Rules] = true
+	in.full = in.full || s.Rules.Full()
+	in.slots.add(s)
+	if len(s.Rules.permissions) > maxMerged {
+		in.large = append(in.large, s)
+		return
+	}
+	for i := range s.Rules.permissions {
+		in.merged.add(&s.Rules.permissions[i], s)
+	}
+}
+
+func (all slots) add(s *Source) {
+	for at := range s.Rules.table {
+		for _, key := range [2]slot{at, {someKind, at.verb}} {
+			if all[key] == nil {
+				all[key] = s
+			}
+		}
+	}
+}
+
+func (all slots) find(s slot) *Source {
+	for _, candidate := range s.matching() {
+		if source := all[candidate]; source != nil {
+			return source
+		}
+	}
+	return nil
+}
+
+// Sources lists the roles of the caller. The values must not be changed.
+func (r *Rights) Sources() []*Source {
+	if r == nil {
+		return nil
+	}
+	return r.sources
+}
+
+// Includes reports whether a binding of a tenant selects the caller. With a namespace, the binding
+// must also apply to that namespace. Region-wide bindings do not count.
+func (r *Rights) Includes(tenant, namespace string) bool {
+	if r == nil || r.tenants[tenant] == nil {
+		return false
+	}
+	t := r.tenants[tenant]
+	return namespace == "" || t.whole.slots != nil || t.namespaces[namespace] != nil
+}
+
+// covering returns the scopes that contain a request, widest first. Entries may be nil.
+func (r *Rights) covering(req *Request) [3]*scope {
+	scopes := [3]*scope{&r.region}
+	if t := r.tenants[req.Tenant]; t != nil && !RegionOnly(req.Verb, req.Kind) {
+		scopes[1], scopes[2] = &t.whole, t.namespaces[req.Namespace]
+	}
+	return scopes
+}
+
+func (r *Rights) find(req *Request, s slot) *Source {
+	for _, in := range r.covering(req) {
+		if source := in.find(req, s); source != nil {
+			return source
+		}
+	}
+	switch {
+	case req.Match != MatchAny || req.Namespace != "" || RegionOnly(req.Verb, req.Kind):
+		return nil
+	case req.Tenant == "":
+		return r.anywhere.find(s)
+	case r.tenants[req.Tenant] != nil:
+		return r.tenants[req.Tenant].anywhere.find(s)
+	}
+	return nil
+}
+
+func (in *scope) find(req *Request, s slot) *Source {
+	switch {
+	case in == nil || in.slots == nil:
+		return nil
+	case req.Match == MatchAny:
+		return in.slots.find(s)
+	}
+	if source := in.merged.find(req, s); source != nil {
+		return source
+	}
+	for _, source := range in.large {
+		if source.Rules.table.find(req, s) != nil {
+			return source
+		}
+	}
+	return nil
+}
+
+// maxSuggested limits the prefixes in a denial.
+const maxSuggested = 8
+
+// prefixes returns some prefixes with which a request would be allowed, quoted and sorted.
+func (r *Rights) prefixes(req *Request, s slot) []string {
+	if r == nil {
+		return nil
+	}
+	var all []string
+	collect := func(t table) {
+		for _, candidate := range s.matching() {
+			if n := t[candidate]; n != nil {
+				for _, p := range n.prefixes[:min(len(n.prefixes), maxSuggested)] {
+					all = append(all, strconv.Quote(p.text))
+				}
+			}
+		}
+	}
+	for _, in := range r.covering(req) {
+		if in == nil {
+			continue
+		}
+		collect(in.merged)
+		for _, source := range in.large {
+			collect(source.Rules.table)
+		}
+	}
+	slices.Sort(all)
+	all = slices.Compact(all)
+	return all[:min(len(all), maxSuggested)]
+}

@@ -1,0 +1,199 @@
+package access
+
+import (
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+// Wildcard stands for all verbs or kinds in a rule, and ends a name that is a prefix.
+const Wildcard = "*"
+
+// RuleSet is the compiled, immutable form of the rules of a role.
+type RuleSet struct {
+	permissions []permission
+	table       table
+}
+
+// permission is one verb on one kind for one name or prefix. A nil kind and the verb Wildcard
+// match all.
+type permission struct {
+	slot   slot
+	verb   Verb
+	kind   Thing
+	name   string
+	prefix bool
+}
+
+// CompileRules compiles the rules that apply in a region. Verbs and kinds that this version does
+// not know grant nothing.
+func CompileRules(rules []*pb.RoleRule, region string) *RuleSet {
+	set := &RuleSet{table: table{}}
+	for _, rule := range rules {
+		if len(rule.GetRegions()) > 0 && !slices.Contains(rule.GetRegions(), region) {
+			continue
+		}
+		for _, kindName := range rule.GetKinds() {
+			kind := GrantableNamed(kindName)
+			if kind == nil && kindName != Wildcard {
+				continue
+			}
+			for _, verb := range rule.GetVerbs() {
+				set.add(Verb(verb), kind, rule.GetNames())
+			}
+		}
+	}
+	for i := range set.permissions {
+		set.table.add(&set.permissions[i], granted)
+	}
+	set.table.seal()
+	return set
+}
+
+// granted marks the entries of a role's own table, which belongs to no binding.
+var granted = &Source{}
+
+// add adds a verb on a kind, and the verbs that it includes.
+func (set *RuleSet) add(verb Verb, kind Thing, names []string) {
+	s, known := slotOf(verb, kind)
+	if verb == Wildcard {
+		s.verb = every
+	} else if !known {
+		return
+	}
+	if kind == nil {
+		s.kind = every
+	}
+	if len(names) == 0 {
+		names = []string{Wildcard}
+	}
+	for _, pattern := range names {
+		name, prefix := strings.CutSuffix(pattern, Wildcard)
+		set.permissions = append(set.permissions, permission{s, verb, kind, name, prefix})
+	}
+	switch {
+	case verb == VerbPut:
+		set.add(VerbCreate, kind, names)
+	case verb == VerbGet && (kind == nil || kind == KindService):
+		set.add(VerbDiscover, KindService, names)
+	}
+}
+
+// Full reports whether the rules allow everything, as those of the role admin do.
+func (set *RuleSet) Full() bool {
+	return set.table[slot{every, every}].find("", true) != nil
+}
+
+func (set *RuleSet) allows(r *Request, s slot) bool {
+	if r.Match != MatchAny {
+		return set.table.find(r, s) != nil
+	}
+	return slices.ContainsFunc(set.permissions, func(p permission) bool {
+		return (p.slot.verb == every || p.slot.verb == s.verb) && (p.slot.kind == every || s.kind == someKind || p.slot.kind == s.kind)
+	})
+}
+
+// Lacks returns a permission that the rules would grant in a tenant and namespace and that the
+// principal does not have there. It returns false if the principal has them all.
+func (p *Principal) Lacks(set *RuleSet, tenant, namespace string) (Request, bool) {
+	if p.Administers(tenant) {
+		return Request{}, false
+	}
+	for _, perm := range set.permissions {
+		kinds, allVerbs := grantable, verbs[:]
+		if perm.kind != nil {
+			kinds = []Thing{perm.kind}
+		}
+		if perm.verb != Wildcard {
+			allVerbs = []Verb{perm.verb}
+		}
+		r := Request{Tenant: tenant, Namespace: namespace, Name: perm.name, Match: MatchName}
+		if perm.prefix {
+			r.Match = MatchPrefix
+		}
+		for _, r.Kind = range kinds {
+			for _, r.Verb = range allVerbs {
+				if (tenant == AllTenants || !RegionOnly(r.Verb, r.Kind)) && !p.Allows(r) {
+					return r, true
+				}
+			}
+		}
+	}
+	return Request{}, false
+}
+
+// table holds the allowed names of each slot.
+type table map[slot]*names
+
+// names maps exact names and prefixes to the source that allows them.
+type names struct {
+	exact map[string]*Source
+	// prefixes is sorted, and after seal none is a prefix of another.
+	prefixes []prefix
+}
+
+type prefix struct {
+	text   string
+	source *Source
+}
+
+func (t table) add(p *permission, source *Source) {
+	n := t[p.slot]
+	if n == nil {
+		n = &names{}
+		t[p.slot] = n
+	}
+	switch {
+	case p.prefix:
+		n.prefixes = append(n.prefixes, prefix{p.name, source})
+	case n.exact == nil:
+		n.exact = map[string]*Source{p.name: source}
+	case n.exact[p.name] == nil:
+		n.exact[p.name] = source
+	}
+}
+
+func (t table) seal() {
+	for _, n := range t {
+		slices.SortStableFunc(n.prefixes, func(a, b prefix) int { return strings.Compare(a.text, b.text) })
+		kept := n.prefixes[:0]
+		for _, p := range n.prefixes {
+			if len(kept) == 0 || !strings.HasPrefix(p.text, kept[len(kept)-1].text) {
+				kept = append(kept, p)
+			}
+		}
+		n.prefixes = kept
+	}
+}
+
+func (t table) find(r *Request, s slot) *Source {
+	if len(t) == 0 {
+		return nil
+	}
+	for _, candidate := range s.matching() {
+		if source := t[candidate].find(r.Name, r.isPrefix()); source != nil {
+			return source
+		}
+	}
+	return nil
+}
+
+// find returns the source that covers a name, or all names with that prefix.
+func (n *names) find(name string, isPrefix bool) *Source {
+	if n == nil {
+		return nil
+	}
+	// Only the last prefix that does not sort after the name can be a prefix of it.
+	i, equal := slices.BinarySearchFunc(n.prefixes, name, func(p prefix, name string) int { return strings.Compare(p.text, name) })
+	if !equal {
+		i--
+	}
+	if i >= 0 && strings.HasPrefix(name, n.prefixes[i].text) {
+		return n.prefixes[i].source
+	}
+	if isPrefix {
+		return nil
+	}
+	return n.exact[name]
+}

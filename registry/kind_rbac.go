@@ -1,0 +1,198 @@
+package registry
+
+import (
+	"encoding/hex"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+	"supercluster/registry/rbac"
+	"supercluster/registry/valid"
+)
+
+// Policy returns the roles, bindings, tokens and access settings. The pointer changes whenever one
+// of them or a tenant does.
+func (v *View) Policy() *rbac.Policy { return v.policy }
+
+// PolicyTenant returns the ID of the tenant of a role, a binding or a token. An empty name means
+// `default`, and access.AllTenants the whole region.
+func (v *View) PolicyTenant(field, name string) (uint32, error) {
+	if name == access.AllTenants {
+		return rbac.RegionID, nil
+	}
+	t, err := v.tenantOf(field, name)
+	return t.GetId(), err
+}
+
+// policy returns the policy of the next view, which the step may change.
+func (s *step) policy() *rbac.Policy {
+	if !s.ownsPolicy {
+		s.next.policy, s.ownsPolicy = s.next.policy.Fork(), true
+	}
+	s.changes.Policy = true
+	return s.next.policy
+}
+
+// inPolicy is how the view shows the kinds that package rbac holds.
+var inPolicy = Shown{
+	scopes{record.ScopeRegion, record.ScopeRegion},
+	func(s *step, r *record.Record) bool { return !rbac.Holds(r.Key) || s.policy().Put(r) },
+	func(s *step, k record.Key, _ uint64) {
+		if rbac.Holds(k) {
+			s.policy().Remove(k)
+		}
+	},
+}
+
+// rbacMessage is a role or a binding.
+type rbacMessage interface {
+	proto.Message
+	GetTenant() string
+	GetName() string
+}
+
+// rbacKind builds the row of roles or of bindings.
+type rbacKind[M rbacMessage] struct {
+	kind  record.Kind
+	event pb.Kind
+	check func(M) error
+	// store validates a message against the view, and converts it to its stored form.
+	store func(v *View, tenant uint32, m M) error
+	show  func(v *View, m M)
+}
+
+func roleKind() Kind {
+	return rbacKind[*pb.Role]{
+		record.KindRole, pb.Kind_KIND_ROLE, rbac.CheckRole,
+		func(*View, uint32, *pb.Role) error { return nil }, func(*View, *pb.Role) {},
+	}.row()
+}
+
+func bindingKind() Kind {
+	return rbacKind[*pb.Binding]{record.KindBinding, pb.Kind_KIND_BINDING, rbac.CheckBinding, storeBinding, showBinding}.row()
+}
+
+func (k rbacKind[M]) row() Kind {
+	name := k.kind.Row()
+	title := func(m M) string { return inTenant(m.GetTenant(), "").Tenant + "/" + m.GetName() }
+	return Kind{
+		Words{name.Name, name.Name, name.Plural, k.missing},
+		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
+		inPolicy,
+		document[M]{"ResourceService/PutResource", title, k.check, false},
+		Watch{k.event, k.kind, shownAs(k.shown)},
+		Resource{valid.Label, k.normal, k.put, k.shown, &apart{inTenant, k.at, "", k.remove}},
+	}
+}
+
+func (k rbacKind[M]) missing(keyName string) error {
+	_, name, _ := rbac.SplitName(keyName)
+	return fault.New(fault.NotFound, "there is no %s %q", k.kind.Name(), name)
+}
+
+func (k rbacKind[M]) at(v *View, in NamespaceKey) (record.Key, error) {
+	tenant, err := v.PolicyTenant("tenant", in.Tenant)
+	return rbac.Key(k.kind, tenant, ""), err
+}
+
+func (k rbacKind[M]) normal(m proto.Message) (proto.Message, error) {
+	m.ProtoReflect().Clear(m.ProtoReflect().Descriptor().Fields().ByName("meta"))
+	setString(m, "tenant", inTenant(m.(M).GetTenant(), "").Tenant)
+	return m, k.check(m.(M))
+}
+
+func (k rbacKind[M]) put(v *View, m proto.Message, c Condition, w Write) (record.Op, proto.Message, error) {
+	normal, err := k.normal(proto.Clone(m))
+	if err != nil {
+		return record.Op{}, nil, err
+	}
+	stored := proto.Clone(normal).(M)
+	tenant, err := v.PolicyTenant(k.kind.Name()+".tenant", stored.GetTenant())
+	if err != nil {
+		return record.Op{}, nil, err
+	}
+	key := rbac.Key(k.kind, tenant, stored.GetName())
+	if err := v.policy.CheckRoom(key); err != nil {
+		return record.Op{}, nil, err
+	}
+	if err := k.store(v, tenant, stored); err != nil {
+		return record.Op{}, nil, err
+	}
+	op, err := w.describe(key, 0, stored, c)
+	return op, normal, err
+}
+
+func (k rbacKind[M]) remove(v *View, ref Ref, w Write) (record.Op, error) {
+	key, err := k.at(v, ref.NamespaceKey)
+	key.Name += ref.Name
+	if err == nil && k.kind == record.KindRole {
+		err = v.policy.CheckUnused(key)
+	}
+	return w.txn(0, record.ShardSystem, nil, []record.TxnOp{remove(key)}, nil), err
+}
+
+func (k rbacKind[M]) shown(v *View, in NamespaceKey, r *record.Record) proto.Message {
+	var none M
+	m := none.ProtoReflect().New().Interface().(M)
+	if !r.Deleted && proto.Unmarshal(r.Value, m) != nil {
+		return nil
+	}
+	setString(m, "tenant", in.Tenant)
+	_, name, _ := rbac.SplitName(r.Key.Name)
+	setString(m, "name", name)
+	if v != nil {
+		k.show(v, m)
+	}
+	return m
+}
+
+func setString(m proto.Message, field protoreflect.Name, value string) {
+	m.ProtoReflect().Set(m.ProtoReflect().Descriptor().Fields().ByName(field), protoreflect.ValueOfString(value))
+}
+
+func storeBinding(v *View, tenant uint32, b *pb.Binding) error {
+	for i, s := range b.GetSubjects() {
+		if err := v.ResolveSubject(valid.Indexed("binding.subjects", i), s); err != nil {
+			return err
+		}
+	}
+	return v.policy.CheckRoles(tenant, b)
+}
+
+// ResolveSubject replaces the region name in a subject with the region's ID.
+func (v *View) ResolveSubject(field string, s *pb.Subject) error {
+	subject := s.GetRegion()
+	if subject == nil {
+		return nil
+	}
+	if id, err := hex.DecodeString(subject.GetName()); err == nil && len(id) == 16 {
+		return nil
+	}
+	if err := v.CheckRegionName(subject.GetName()); err != nil {
+		return err
+	}
+	r, ok := v.RegionNamed(subject.GetName())
+	if !ok {
+		err := fault.New(fault.NotFound, "there is no region %q", subject.GetName()).
+			WithHint("peer with that region first; `supercluster region peer ls` lists the regions")
+		err.Field = field + ".region.name"
+		return err
+	}
+	subject.Name = hex.EncodeToString(r.ID[:])
+	return nil
+}
+
+// showBinding shows each region by its current name. A region that is not a peer keeps its ID.
+func showBinding(v *View, b *pb.Binding) {
+	for _, s := range b.GetSubjects() {
+		for r := range v.Regions() {
+			if s.GetRegion().GetName() == hex.EncodeToString(r.ID[:]) {
+				s.GetRegion().Name = r.Name
+			}
+		}
+	}
+}

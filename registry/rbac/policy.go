@@ -1,0 +1,224 @@
+package rbac
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/btree"
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+)
+
+// Policy holds the access control records of a region. Only the owner of a Fork may change it, and
+// only until it is published.
+type Policy struct {
+	region string
+	rules  *rules
+	// ownsRules is set once this fork has its own copy of rules.
+	ownsRules bool
+
+	tokens *btree.Map[string, *Token] // by accessor
+	named  *btree.Map[string, *Token] // by tenant ID and name
+	logins *btree.Map[string, *Token] // by identity and accessor
+
+	settings *btree.Map[string, Setting]
+}
+
+// rules holds everything that the rights of an identity depend on.
+type rules struct {
+	tenantNames *btree.Map[uint32, string]
+	tenantIDs   *btree.Map[string, uint32]
+	// roles and bindings are indexed by the names of their records.
+	roles    *btree.Map[string, *role]
+	bindings *btree.Map[string, *binding]
+	// bySubject has an entry for each subject of each binding: subjectKey, then the record name.
+	bySubject *btree.Map[string, *binding]
+}
+
+type role struct {
+	key      record.Key
+	revision uint64
+	rules    *access.RuleSet
+}
+
+type binding struct {
+	*pb.Binding
+	key      record.Key
+	revision uint64
+	tenant   uint32
+}
+
+// Setting is a setting record whose name starts with SettingPrefix. Value must not be changed.
+type Setting struct {
+	Name     string
+	Value    []byte
+	Revision uint64
+}
+
+// Empty returns the policy of a region without records.
+func Empty(region string) *Policy {
+	return &Policy{
+		region: region,
+		rules: &rules{
+			tenantNames: &btree.Map[uint32, string]{}, tenantIDs: &btree.Map[string, uint32]{},
+			roles: &btree.Map[string, *role]{}, bindings: &btree.Map[string, *binding]{}, bySubject: &btree.Map[string, *binding]{},
+		},
+		tokens: &btree.Map[string, *Token]{}, named: &btree.Map[string, *Token]{}, logins: &btree.Map[string, *Token]{},
+		settings: &btree.Map[string, Setting]{},
+	}
+}
+
+// Fork returns a copy that can be changed. It takes constant time.
+func (p *Policy) Fork() *Policy {
+	return &Policy{
+		region: p.region, rules: p.rules,
+		tokens: fork(p.tokens), named: fork(p.named), logins: fork(p.logins), settings: fork(p.settings),
+	}
+}
+
+// fork copies a map without writing to the original, which Map.Copy does.
+func fork[K cmp.Ordered, V any](m *btree.Map[K, V]) *btree.Map[K, V] {
+	shallow := *m
+	return shallow.Copy()
+}
+
+func (p *Policy) ownRules() *rules {
+	if r := p.rules; !p.ownsRules {
+		p.rules = &rules{fork(r.tenantNames), fork(r.tenantIDs), fork(r.roles), fork(r.bindings), fork(r.bySubject)}
+		p.ownsRules = true
+	}
+	return p.rules
+}
+
+// SameRules reports whether each identity has the same rights in both policies.
+func (p *Policy) SameRules(other *Policy) bool { return other != nil && p.rules == other.rules }
+
+// Holds reports whether a Policy holds the record with a key.
+func Holds(k record.Key) bool {
+	return k.Kind == record.KindRole || k.Kind == record.KindBinding ||
+		k.Kind == record.KindToken && strings.HasPrefix(k.Name, tokenRecords) ||
+		k.Kind == record.KindSetting && strings.HasPrefix(k.Name, SettingPrefix)
+}
+
+// PutTenant adds a tenant.
+func (p *Policy) PutTenant(id uint32, name string) {
+	r := p.ownRules()
+	r.tenantNames.Set(id, name)
+	r.tenantIDs.Set(name, id)
+}
+
+// RemoveTenant removes a tenant. Its records remain until they are deleted, but have no effect.
+func (p *Policy) RemoveTenant(name string) {
+	r := p.ownRules()
+	if id, ok := r.tenantIDs.Delete(name); ok {
+		r.tenantNames.Delete(id)
+	}
+}
+
+// TenantID returns the ID of a tenant, or RegionID for access.AllTenants.
+func (p *Policy) TenantID(name string) (uint32, bool) {
+	if name == access.AllTenants {
+		return RegionID, true
+	}
+	return p.rules.tenantIDs.Get(name)
+}
+
+// TenantName is the inverse of TenantID.
+func (p *Policy) TenantName(id uint32) (string, bool) {
+	if id == RegionID {
+		return access.AllTenants, true
+	}
+	return p.rules.tenantNames.Get(id)
+}
+
+// Put adds or replaces a record for which Holds is true. It returns false if the record cannot be
+// decoded, and then treats it as absent.
+func (p *Policy) Put(r *record.Record) bool {
+	p.Remove(r.Key)
+	if r.Key.Kind == record.KindSetting {
+		p.settings.Set(r.Key.Name, Setting{r.Key.Name, slices.Clone(r.Value), r.ModifyRevision})
+		return true
+	}
+	if r.Key.Kind == record.KindToken {
+		return p.putToken(r)
+	}
+	tenant, name, ok := SplitName(r.Key.Name)
+	if r.Key.Kind == record.KindRole {
+		m := &pb.Role{}
+		if ok = ok && proto.Unmarshal(r.Value, m) == nil; ok {
+			p.ownRules().roles.Set(r.Key.Name, &role{r.Key, r.ModifyRevision, access.CompileRules(m.GetRules(), p.region)})
+		}
+		return ok
+	}
+	b := &binding{&pb.Binding{}, r.Key, r.ModifyRevision, tenant}
+	if !ok || proto.Unmarshal(r.Value, b.Binding) != nil {
+		return false
+	}
+	b.Name = name
+	p.ownRules().bindings.Set(r.Key.Name, b)
+	for _, s := range b.GetSubjects() {
+		p.rules.bySubject.Set(subjectKey(s, tenant)+r.Key.Name, b)
+	}
+	return true
+}
+
+// Remove removes a record for which Holds is true.
+func (p *Policy) Remove(k record.Key) {
+	switch {
+	case k.Kind == record.KindSetting:
+		p.settings.Delete(k.Name)
+	case k.Kind == record.KindToken:
+		p.removeToken(strings.TrimPrefix(k.Name, tokenRecords))
+	case k.Kind == record.KindRole:
+		p.ownRules().roles.Delete(k.Name)
+	default:
+		if b, ok := p.ownRules().bindings.Delete(k.Name); ok {
+			for _, s := range b.GetSubjects() {
+				p.rules.bySubject.Delete(subjectKey(s, b.tenant) + k.Name)
+			}
+		}
+	}
+}
+
+// Setting returns the setting with a name.
+func (p *Policy) Setting(name string) (Setting, bool) { return p.settings.Get(name) }
+
+// Settings lists the settings whose names start with a prefix, by name.
+func (p *Policy) Settings(prefix string) iter.Seq[Setting] { return under(p.settings, prefix) }
+
+// under lists the values whose keys start with a prefix.
+func under[V any](m *btree.Map[string, V], prefix string) iter.Seq[V] {
+	return func(yield func(V) bool) {
+		m.Ascend(prefix, func(k string, v V) bool { return strings.HasPrefix(k, prefix) && yield(v) })
+	}
+}
+
+func count[V any](values iter.Seq[V]) (n int) {
+	for range values {
+		n++
+	}
+	return n
+}
+
+// Orphans lists the roles and bindings of deleted tenants.
+func (p *Policy) Orphans() []record.Key {
+	var keys []record.Key
+	add := func(k record.Key) {
+		id, _, _ := SplitName(k.Name)
+		if _, exists := p.TenantName(id); !exists {
+			keys = append(keys, k)
+		}
+	}
+	for b := range under(p.rules.bindings, "") {
+		add(b.key)
+	}
+	for r := range under(p.rules.roles, "") {
+		add(r.key)
+	}
+	return keys
+}

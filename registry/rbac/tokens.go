@@ -1,0 +1,218 @@
+package rbac
+
+import (
+	"cmp"
+	"crypto/subtle"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidwall/btree"
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+)
+
+// Limits on tokens.
+const (
+	// MaxTokens limits the named tokens of one tenant.
+	MaxTokens = 10_000
+	// MaxLogins limits the logins of a region.
+	MaxLogins = 100_000
+	// MaxLoginsPerIdentity limits the logins of one identity. A further login replaces the oldest.
+	MaxLoginsPerIdentity = 100
+)
+
+// Token is the record of a token. It must not be changed.
+type Token struct {
+	*pb.StoredToken
+	Accessor string
+	Revision uint64
+}
+
+// Expired reports whether the token has expired at a time.
+func (t *Token) Expired(now time.Time) bool {
+	return t.GetExpires() != nil && !now.Before(t.GetExpires().AsTime())
+}
+
+// IsLogin reports whether the token was issued by a login.
+func (t *Token) IsLogin() bool { return t.GetLogin() != nil }
+
+// SortKey orders the tokens that Tokens and Logins list.
+func (t *Token) SortKey() string {
+	if t.IsLogin() {
+		return t.GetLogin().GetName() + "\x00" + t.Accessor
+	}
+	return scoped(t.GetTenantId(), t.GetName())
+}
+
+func (p *Policy) indexOf(t *Token) *btree.Map[string, *Token] {
+	if t.IsLogin() {
+		return p.logins
+	}
+	return p.named
+}
+
+func (p *Policy) putToken(r *record.Record) bool {
+	t := &Token{&pb.StoredToken{}, strings.TrimPrefix(r.Key.Name, tokenRecords), r.ModifyRevision}
+	if proto.Unmarshal(r.Value, t.StoredToken) != nil {
+		return false
+	}
+	p.tokens.Set(t.Accessor, t)
+	p.indexOf(t).Set(t.SortKey(), t)
+	return true
+}
+
+func (p *Policy) removeToken(accessor string) {
+	t, ok := p.tokens.Delete(accessor)
+	if !ok {
+		return
+	}
+	// The same transaction may have given the name to a new token.
+	if current, _ := p.indexOf(t).Get(t.SortKey()); current == t {
+		p.indexOf(t).Delete(t.SortKey())
+	}
+}
+
+// Token returns the token with an accessor.
+func (p *Policy) Token(accessor string) (*Token, bool) { return p.tokens.Get(accessor) }
+
+// TokenNamed returns the token with a name in a tenant.
+func (p *Policy) TokenNamed(tenant uint32, name string) (*Token, bool) {
+	return p.named.Get(scoped(tenant, name))
+}
+
+// Tokens lists the named tokens of a tenant.
+func (p *Policy) Tokens(tenant uint32) iter.Seq[*Token] { return under(p.named, scoped(tenant, "")) }
+
+// Logins lists the logins of an identity, or all logins if the identity is empty.
+func (p *Policy) Logins(identity string) iter.Seq[*Token] {
+	if identity != "" {
+		identity += "\x00"
+	}
+	return under(p.logins, identity)
+}
+
+// AllTokens lists all named tokens and logins, including those of deleted tenants.
+func (p *Policy) AllTokens() iter.Seq[*Token] { return under(p.tokens, "") }
+
+// Identity returns the identity of a token, or nil if its tenant was deleted.
+func (p *Policy) Identity(t *Token) *pb.Identity {
+	if t.IsLogin() {
+		return t.GetLogin()
+	}
+	if tenant, ok := p.TenantName(t.GetTenantId()); ok {
+		return TokenIdentity(tenant, t.GetName())
+	}
+	return nil
+}
+
+// Lookup returns the record of a token, which may have expired. It returns nil if this region did
+// not issue the token, or if it was revoked.
+func (p *Policy) Lookup(token string) *Token {
+	t, ok := p.tokens.Get(Accessor(token))
+	if hash := Hash(token); !ok || subtle.ConstantTimeCompare(hash[:], t.GetHash()) != 1 {
+		return nil
+	}
+	return t
+}
+
+// Describe returns a token as the API shows it.
+func (p *Policy) Describe(t *Token) *pb.Token {
+	tenant, _ := p.TenantName(t.GetTenantId())
+	out := &pb.Token{
+		Tenant: tenant, Name: cmp.Or(t.GetName(), t.GetLogin().GetName()), Accessor: t.Accessor, Description: t.GetDescription(),
+		Created: t.GetCreated(), Expires: t.GetExpires(), Creator: t.GetCreator(), Login: t.IsLogin(),
+	}
+	for _, s := range p.Sources(p.Identity(t)) {
+		out.Roles = append(out.Roles, GrantOf(&s))
+	}
+	return out
+}
+
+// NewTxn returns an empty transaction on access control records.
+func NewTxn() *record.Txn {
+	return &record.Txn{Shard: record.ShardSystem, Needs: record.LevelHardened}
+}
+
+// AddToken adds the creation of a token to a transaction. It sets the hash in stored.
+func (p *Policy) AddToken(txn *record.Txn, token string, stored *pb.StoredToken) error {
+	hash := Hash(token)
+	stored.Hash = hash[:]
+	value, err := proto.Marshal(stored)
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "cannot encode the token")
+	}
+	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: tokenKey(Accessor(token)), Value: value})
+	if stored.GetLogin() != nil {
+		return p.makeRoomForLogin(txn, stored.GetLogin().GetName())
+	}
+	return p.reserveName(txn, stored)
+}
+
+func (p *Policy) makeRoomForLogin(txn *record.Txn, identity string) error {
+	if p.logins.Len() >= MaxLogins {
+		return fault.New(fault.Exhausted, "the region has %d logins, which is the limit", MaxLogins).
+			WithHint("shorten the token lifetime of the issuers, or revoke logins")
+	}
+	own := slices.SortedFunc(p.Logins(identity), func(a, b *Token) int { return cmp.Compare(b.Revision, a.Revision) })
+	for _, t := range own[min(len(own), MaxLoginsPerIdentity-1):] {
+		RemoveToken(txn, t)
+	}
+	return nil
+}
+
+// reserveName claims the name of a new token. It replaces an expired token, and a token from an
+// earlier attempt of the same request, whose secret the client never received.
+func (p *Policy) reserveName(txn *record.Txn, stored *pb.StoredToken) error {
+	key := nameKey(stored.GetTenantId(), stored.GetName())
+	old, exists := p.TokenNamed(stored.GetTenantId(), stored.GetName())
+	retry := exists && old.GetRequestId() != "" && old.GetRequestId() == stored.GetRequestId() && old.GetCreator() == stored.GetCreator()
+	switch {
+	case exists && (retry || old.Expired(stored.GetCreated().AsTime())):
+		Require(txn, key, old.Revision)
+		txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: tokenKey(old.Accessor)})
+	case exists:
+		return fault.New(fault.Exists, "token %q already exists", stored.GetName()).
+			WithHint("choose another name, or run `supercluster token revoke %s` first", stored.GetName())
+	case count(p.Tokens(stored.GetTenantId())) >= MaxTokens:
+		return fault.New(fault.Exhausted, "the tenant has %d tokens, which is the limit", MaxTokens).WithHint("revoke unused tokens")
+	default:
+		Require(txn, key, 0)
+	}
+	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: key})
+	return nil
+}
+
+// RemoveToken adds the deletion of a token to a transaction: at most two operations and one
+// comparison.
+func RemoveToken(txn *record.Txn, t *Token) {
+	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: tokenKey(t.Accessor)})
+	if !t.IsLogin() {
+		key := nameKey(t.GetTenantId(), t.GetName())
+		Require(txn, key, t.Revision)
+		txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: key})
+	}
+}
+
+// Require makes a transaction fail unless a record is at a revision, or with 0 does not exist.
+func Require(txn *record.Txn, key record.Key, revision uint64) {
+	txn.Compare = append(txn.Compare, record.Compare{Key: key, Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: revision})
+}
+
+// Principal returns the caller that presents a token, or false if the token's tenant was deleted.
+func (p *Policy) Principal(t *Token) (access.Principal, bool) {
+	id := p.Identity(t)
+	if id == nil {
+		return access.Principal{}, false
+	}
+	who := access.Principal{Name: id.GetName(), Identity: id, Rights: p.Rights(id), Credential: access.Credential{Accessor: t.Accessor}}
+	if t.GetExpires() != nil {
+		who.Credential.Expires = t.GetExpires().AsTime().UnixNano()
+	}
+	return who, true
+}

@@ -1,0 +1,274 @@
+package rbac
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+	"supercluster/registry/valid"
+)
+
+// Limits on roles and bindings.
+const (
+	// MaxPerTenant limits the roles of one tenant, and its bindings.
+	MaxPerTenant = 2000
+
+	maxRules        = 1000
+	maxCombinations = 50_000
+	maxRegions      = 64
+	maxNamespaces   = 64
+	maxBoundRoles   = 16
+	maxSubjects     = 256
+	maxClaim        = 512
+	maxDescription  = 1024
+)
+
+// CheckTenant validates the tenant of a role, a binding or a token. It may be empty.
+func CheckTenant(field, tenant string) error {
+	if tenant == access.AllTenants {
+		return nil
+	}
+	return valid.OptionalLabel(field, tenant)
+}
+
+// CheckRole validates a role on its own.
+func CheckRole(r *pb.Role) error {
+	if err := cmp.Or(
+		CheckTenant("role.tenant", r.GetTenant()), valid.Label("role.name", r.GetName()),
+		valid.Text("role.description", r.GetDescription(), maxDescription), length("role.rules", len(r.GetRules()), 1, maxRules),
+	); err != nil {
+		return err
+	}
+	if access.BuiltInRules(r.GetName()) != nil {
+		return fault.Field("role.name", "%q is a built-in role and cannot be changed", r.GetName()).WithHint("choose another name")
+	}
+	combinations := 0
+	for i, rule := range r.GetRules() {
+		combinations += expanded(rule.GetVerbs(), len(access.Verbs())) * expanded(rule.GetKinds(), len(access.Grantable())) * max(1, len(rule.GetNames()))
+		if combinations > maxCombinations {
+			return fault.Field("role.rules", "has more than %d combinations of a verb, a kind and a name", maxCombinations).
+				WithHint("use prefixes instead of listing names, or split the role")
+		}
+		if err := checkRule(valid.Indexed("role.rules", i), rule, r.GetTenant() == access.AllTenants); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// expanded counts the entries of a list in which a wildcard stands for all values.
+func expanded(list []string, all int) (n int) {
+	for _, entry := range list {
+		if n++; entry == access.Wildcard {
+			n += all - 1
+		}
+	}
+	return n
+}
+
+func length(field string, n, least, most int) error {
+	switch {
+	case n < least:
+		return fault.Field(field, "is required")
+	case n > most:
+		return fault.Field(field, "has %d entries; the limit is %d", n, most)
+	}
+	return nil
+}
+
+// each validates a list and its entries.
+func each[T any](field string, list []T, least, most int, check func(field string, entry T) error) error {
+	if err := length(field, len(list), least, most); err != nil {
+		return err
+	}
+	for i, entry := range list {
+		if err := check(valid.Indexed(field, i), entry); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkRule(field string, rule *pb.RoleRule, regionWide bool) error {
+	verb := func(field, name string) (err error) {
+		if name != access.Wildcard {
+			_, err = ParseVerb(field, name)
+		}
+		return err
+	}
+	kind := func(field, name string) error {
+		if name == access.Wildcard {
+			return nil
+		}
+		kind, err := ParseKind(field, name)
+		if err != nil || regionWide {
+			return err
+		}
+		return checkTenantRule(field, rule.GetVerbs(), kind)
+	}
+	return cmp.Or(
+		each(field+".verbs", rule.GetVerbs(), 1, maxCombinations, verb), each(field+".kinds", rule.GetKinds(), 1, maxCombinations, kind),
+		each(field+".names", rule.GetNames(), 0, maxCombinations, checkPattern), each(field+".regions", rule.GetRegions(), 0, maxRegions, valid.Label),
+	)
+}
+
+// checkTenantRule rejects a permission that a binding of a tenant could never grant.
+func checkTenantRule(field string, verbs []string, kind access.Thing) error {
+	for _, verb := range verbs {
+		if verb == access.Wildcard {
+			verb = string(access.VerbGet)
+		}
+		if access.RegionOnly(access.Verb(verb), kind) {
+			return fault.Field(field, "%s on %s affects the whole region, so a role of a tenant cannot allow it", verb, kind.Name()).
+				WithHint(`use a region-wide role and binding, with tenant: "*"`)
+		}
+	}
+	return nil
+}
+
+// ParseVerb validates a verb other than the wildcard.
+func ParseVerb(field, name string) (access.Verb, error) {
+	if slices.Contains(access.Verbs(), access.Verb(name)) {
+		return access.Verb(name), nil
+	}
+	var all []string
+	for _, v := range access.Verbs() {
+		all = append(all, string(v))
+	}
+	return "", fault.Field(field, "%s is not a valid verb", valid.Quote(name)).WithHint("use %s", strings.Join(all, ", "))
+}
+
+// ParseKind validates a kind other than the wildcard.
+func ParseKind(field, name string) (access.Thing, error) {
+	if kind := access.GrantableNamed(name); kind != nil {
+		return kind, nil
+	}
+	err := fault.Field(field, "%s is not a valid kind", valid.Quote(name))
+	var all []string
+	for _, t := range access.Grantable() {
+		if k, ok := t.(record.Kind); strings.EqualFold(name, t.Name()) || ok && strings.EqualFold(name, k.Row().Plural) {
+			return nil, err.WithHint("use %s", t.Name())
+		}
+		all = append(all, t.Name())
+	}
+	slices.Sort(all)
+	return nil, err.WithHint("use %s", strings.Join(all, ", "))
+}
+
+func checkPattern(field, name string) error {
+	switch {
+	case name == "":
+		return fault.Field(field, "is empty").WithHint(`use "*" for all names`)
+	case strings.Contains(strings.TrimSuffix(name, access.Wildcard), access.Wildcard):
+		return fault.Field(field, "%s is not valid: `*` is only allowed at the end of a name", valid.Quote(name)).
+			WithHint(`use a prefix such as "web/*", or list each name`)
+	}
+	return valid.Line(field, name, valid.MaxConfigName)
+}
+
+// CheckBinding validates a binding on its own.
+func CheckBinding(b *pb.Binding) error {
+	if b.GetTenant() == access.AllTenants && len(b.GetNamespaces()) > 0 {
+		return fault.Field("binding.namespaces", "is not valid in a region-wide binding").WithHint("write a binding in each tenant instead")
+	}
+	return cmp.Or(
+		CheckTenant("binding.tenant", b.GetTenant()), valid.Label("binding.name", b.GetName()),
+		valid.Text("binding.description", b.GetDescription(), maxDescription),
+		each("binding.namespaces", b.GetNamespaces(), 0, maxNamespaces, valid.UnreservedLabel),
+		each("binding.roles", b.GetRoles(), 1, maxBoundRoles, valid.Label),
+		each("binding.subjects", b.GetSubjects(), 1, maxSubjects, CheckSubject),
+	)
+}
+
+// CheckSubject validates a subject.
+func CheckSubject(field string, s *pb.Subject) error {
+	switch t := s.GetType().(type) {
+	case *pb.Subject_Token:
+		return CheckTokenName(field+".token", t.Token)
+	case *pb.Subject_Oidc:
+		return cmp.Or(valid.Label(field+".oidc.issuer", t.Oidc.GetIssuer()), groupOr(field+".oidc", t.Oidc.GetGroup(), "user", t.Oidc.GetUser(), maxClaim))
+	case *pb.Subject_Kubernetes:
+		namespace, name, _ := strings.Cut(t.Kubernetes.GetAccount(), "/")
+		if !valid.IsLabel(namespace) || len(name) > 253 || slices.ContainsFunc(strings.Split(name, "."), func(s string) bool { return !valid.IsLabel(s) }) {
+			return fault.Field(field+".kubernetes.account", "%s must have the form NAMESPACE/NAME", valid.Quote(t.Kubernetes.GetAccount()))
+		}
+		return valid.Label(field+".kubernetes.cluster", t.Kubernetes.GetCluster())
+	case *pb.Subject_Region:
+		return cmp.Or(valid.Label(field+".region.name", t.Region.GetName()), groupOr(field+".region", t.Region.GetGroup(), "caller", t.Region.GetCaller(), 2*maxClaim))
+	default:
+		return fault.Field(field, "is empty").WithHint("set one of token, oidc, kubernetes and region")
+	}
+}
+
+// groupOr requires either a group or the name of one caller.
+func groupOr(field, group, otherField, other string, limit int) error {
+	switch {
+	case (group == "") == (other == ""):
+		return fault.Field(field, "requires exactly one of group and %s", otherField)
+	case group == access.Wildcard || other == access.Wildcard:
+		return fault.Field(field, "does not support wildcards").WithHint("specify a group that all intended callers belong to")
+	}
+	return cmp.Or(valid.Line(field+".group", group, maxClaim), valid.Line(field+"."+otherField, other, limit))
+}
+
+// CheckTokenName validates the name of a token. The error does not repeat a secret that was given
+// in place of the name.
+func CheckTokenName(field, name string) error {
+	if strings.Contains(name, TokenPrefix) {
+		return fault.Field(field, "must be the name of a token, not its secret").WithHint("`supercluster token list` shows the names")
+	}
+	return valid.Label(field, name)
+}
+
+// CheckRoom rejects a new role or binding in a tenant that has reached the limit.
+func (p *Policy) CheckRoom(key record.Key) error {
+	tenant, _, _ := SplitName(key.Name)
+	_, exists := p.rules.roles.Get(key.Name)
+	n := count(under(p.rules.roles, scoped(tenant, "")))
+	if key.Kind == record.KindBinding {
+		_, exists = p.rules.bindings.Get(key.Name)
+		n = count(under(p.rules.bindings, scoped(tenant, "")))
+	}
+	if !exists && n >= MaxPerTenant {
+		return fault.New(fault.Exhausted, "the tenant has %d %s, which is the limit", n, key.Kind.Row().Plural).WithHint("delete or merge some")
+	}
+	return nil
+}
+
+// CheckRoles rejects a binding that refers to a missing role. Otherwise its writer could grant
+// permissions that are only defined later.
+func (p *Policy) CheckRoles(tenant uint32, b *pb.Binding) error {
+	for i, name := range b.GetRoles() {
+		if p.role(tenant, name) == nil {
+			err := fault.New(fault.NotFound, "there is no role %q", name).
+				WithHint("apply the role first, or use a built-in role: admin, operator, editor, reader, proxy, authenticator or publisher")
+			err.Field = valid.Indexed("binding.roles", i)
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckUnused rejects the deletion of a role that a binding refers to.
+func (p *Policy) CheckUnused(key record.Key) error {
+	tenant, name, _ := SplitName(key.Name)
+	if access.BuiltInRules(name) != nil {
+		return fault.Field("name", "%q is a built-in role and cannot be deleted", name)
+	}
+	prefix := scoped(tenant, "")
+	if tenant == RegionID {
+		prefix = ""
+	}
+	for b := range under(p.rules.bindings, prefix) {
+		in, exists := p.TenantName(b.tenant)
+		if r := p.role(b.tenant, name); exists && r != nil && r.key == key && slices.Contains(b.GetRoles(), name) {
+			return fault.New(fault.Conflict, "role %q is used by binding %q of tenant %q", name, b.GetName(), in).
+				WithHint("delete the binding first, or remove the role from it")
+		}
+	}
+	return nil
+}
