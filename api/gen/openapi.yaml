@@ -31,6 +31,143 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/audit:
+        get:
+            tags:
+                - AuditService
+            description: |-
+                ListAuditEntries merges the entries of all nodes in time order. A page can be empty although
+                 more pages follow.
+            operationId: AuditService_ListAuditEntries
+            parameters:
+                - name: tenant
+                  in: query
+                  description: |-
+                    Returns only the entries of this tenant. If it is empty, a caller with a region-wide permission
+                     gets all entries, and any other caller gets those of `fallback_tenant`.
+                  schema:
+                    type: string
+                - name: fallback_tenant
+                  in: query
+                  description: 'Default: the tenant of the caller''s token, or `default`.'
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: actor
+                  in: query
+                  description: The name of a caller, with or without its tenant, or the accessor of a token.
+                  schema:
+                    type: string
+                - name: verb
+                  in: query
+                  schema:
+                    type: string
+                - name: kind
+                  in: query
+                  schema:
+                    type: string
+                - name: name
+                  in: query
+                  description: The name of a resource, or a prefix followed by `*`.
+                  schema:
+                    type: string
+                - name: method
+                  in: query
+                  description: The name of a method, with or without its service.
+                  schema:
+                    type: string
+                - name: request_id
+                  in: query
+                  schema:
+                    type: string
+                - name: denied
+                  in: query
+                  description: Returns only denials and failed authentications.
+                  schema:
+                    type: boolean
+                - name: since
+                  in: query
+                  description: Returns only entries at or after this time.
+                  schema:
+                    type: string
+                    format: date-time
+                - name: until
+                  in: query
+                  description: Returns only entries at or before this time.
+                  schema:
+                    type: string
+                    format: date-time
+                - name: node
+                  in: query
+                  description: Returns only the entries of this node.
+                  schema:
+                    type: string
+                - name: newest_first
+                  in: query
+                  schema:
+                    type: boolean
+                - name: page_size
+                  in: query
+                  description: |-
+                    Default: 500.
+                     Limit: at most 1,000.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
+                  description: The `next_page_token` or `follow_token` of a response. Any node of the region accepts it.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListAuditEntriesResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/audit/verify:
+        get:
+            tags:
+                - AuditService
+            description: |-
+                VerifyAuditLog checks the log of each node against its hash chain and its signed head. It
+                 requires a region-wide permission.
+            operationId: AuditService_VerifyAuditLog
+            parameters:
+                - name: node
+                  in: query
+                  description: Verifies only this node.
+                  schema:
+                    type: string
+                - name: since
+                  in: query
+                  description: Ignores problems that precede an intact entry from before this time.
+                  schema:
+                    type: string
+                    format: date-time
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/VerifyAuditLogResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/backup-status:
         get:
             tags:
@@ -3761,6 +3898,131 @@ components:
                          Before the next step, read with the step's session token to ensure that this region has
                          imported them.
             description: ApplyStep is one write.
+        AuditEntry:
+            type: object
+            properties:
+                sequence:
+                    type: string
+                    description: The position in the node's log. It is shown only to callers with a region-wide permission.
+                time:
+                    type: string
+                    description: When the call ended. It increases with each entry of a node.
+                    format: date-time
+                node:
+                    type: string
+                actor:
+                    type: string
+                    description: The name of the caller. Empty if the caller was not authenticated.
+                accessor:
+                    type: string
+                    description: The public part of the caller's token.
+                client:
+                    type: string
+                    description: The address of the client's connection.
+                origin:
+                    type: string
+                    description: The region that forwarded the call.
+                protocol:
+                    type: string
+                    description: 'How the call arrived: `grpc`, `http`, `federation` or `socket`.'
+                method:
+                    type: string
+                    description: The service and method, such as `ConfigService/PutConfig`.
+                verb:
+                    type: string
+                kind:
+                    type: string
+                tenant:
+                    type: string
+                tenant_uid:
+                    type: string
+                    description: The ID of the tenant whose administrators can read the entry.
+                namespace:
+                    type: string
+                names:
+                    type: array
+                    items:
+                        type: string
+                decision:
+                    type: string
+                    description: '`allowed` or `denied`.'
+                outcome:
+                    type: string
+                    description: '`ok`, `started` for a stream that was opened, or an error kind.'
+                reason:
+                    type: string
+                    description: Why the call was denied, or a remark about its outcome.
+                revision:
+                    type: string
+                    description: The revision of a write.
+                home:
+                    type: string
+                    description: The region that the write was forwarded to. `revision` refers to that region.
+                request_id:
+                    type: string
+                dropped:
+                    type: string
+                    description: The number of calls that this entry summarizes because they were not recorded individually.
+                clock:
+                    type: string
+                    description: The node's clock, if it was set back and is more than a second behind `time`.
+                    format: date-time
+                hash:
+                    type: string
+                    description: |-
+                        The hash that links the entry to the previous one. It is shown only to callers with a
+                         region-wide permission.
+            description: AuditEntry describes one call, or the part of it that has one verb, kind, tenant and namespace.
+        AuditLogReport:
+            type: object
+            properties:
+                node:
+                    type: string
+                signer:
+                    type: string
+                    description: The public key that signs the log's head, in hexadecimal.
+                files:
+                    type: integer
+                    format: uint32
+                entries:
+                    type: string
+                first:
+                    type: string
+                    description: The sequence number of the oldest entry that retention has kept.
+                signed:
+                    type: string
+                    description: The sequence number of the newest entry that the signed head covers.
+                anchored:
+                    type: string
+                    description: The sequence number of the newest entry that the head in the replicated store covers.
+                problems:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/AuditProblem'
+                    description: The first 100 problems. Empty if the log is intact.
+            description: AuditLogReport is the result of verifying the log of one node.
+        AuditProblem:
+            type: object
+            properties:
+                file:
+                    type: string
+                    description: The name of a file in the audit directory, and a line in it, if the problem has a location.
+                line:
+                    type: string
+                sequence:
+                    type: string
+                    description: The sequence number of the first affected entry.
+                message:
+                    type: string
+            description: AuditProblem describes damage to a log.
+        AuditWarning:
+            type: object
+            properties:
+                node:
+                    type: string
+                message:
+                    type: string
+            description: AuditWarning describes a node whose log is unavailable or at risk.
         Backend:
             type: object
             properties:
@@ -6525,6 +6787,26 @@ components:
                     items:
                         type: string
                     description: If `remove` is set, warnings as in RemovePeerResponse.
+        ListAuditEntriesResponse:
+            type: object
+            properties:
+                entries:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/AuditEntry'
+                next_page_token:
+                    type: string
+                    description: Empty on the last page.
+                follow_token:
+                    type: string
+                    description: |-
+                        The page token that lists, oldest first, the entries that were recorded after this listing. It
+                         is set on the last page, or on the first page with `newest_first`.
+                warnings:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/AuditWarning'
+                    description: The nodes whose entries are missing or not on disk.
         ListChannelsResponse:
             type: object
             properties:
@@ -9729,6 +10011,22 @@ components:
             properties:
                 incarnation:
                     type: string
+        VerifyAuditLogResponse:
+            type: object
+            properties:
+                logs:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/AuditLogReport'
+                warnings:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/AuditWarning'
+                unreachable:
+                    type: array
+                    items:
+                        type: string
+                    description: The nodes that did not respond, so that their logs are not verified.
         VerifyRequest:
             type: object
             properties:
@@ -10118,6 +10416,8 @@ components:
 tags:
     - name: AdoptionService
       description: AdoptionService moves a placement to a new home together with its records.
+    - name: AuditService
+      description: AuditService reads the audit logs of the nodes of a region.
     - name: BackupService
       description: |-
         BackupService reports the status of backup schedules. Use ResourceService with the kind
