@@ -29,6 +29,8 @@ const (
 	// keysName is a folder in which `supercluster dev` keeps the keys of its region; this package leaves it alone.
 	keysName  = "identity"
 	stateName = "state"
+	// auditName is the default directory of the audit log, which may be a mount point.
+	auditName = "audit"
 
 	// folderFormat is the layout of the folder; another one is refused.
 	folderFormat = 1
@@ -225,7 +227,7 @@ func holdsOnly(dir string, names ...string) error {
 	if err != nil {
 		return folderFault(dir, err)
 	}
-	names = append(names, lockName, keysName, "lost+found")
+	names = append(names, lockName, keysName, auditName, "lost+found")
 	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == historyName }); i >= 0 {
 		entries = slices.Concat(entries[:i], entries[i+1:], entries[i:i+1]) // name the log or the state first
 	}
