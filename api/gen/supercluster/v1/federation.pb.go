@@ -3549,14 +3549,18 @@ func (x *ListPlacementsResponse) GetPlacements() []*Placement {
 	return nil
 }
 
-// ForwardedCall is a write that another region forwards to the home region.
+// ForwardedCall is a call that a region forwards to the home region, or that a node relays to its
+// leader. It never contains a credential.
 type ForwardedCall struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Principal string                 `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	Role      string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
-	RequestId string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Method    string                 `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
-	Request   []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the caller.
+	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The built-in role that the sender claims for this call, without a scope. Releases up to 0.2.0
+	// read nothing else, so it is `anonymous` unless it gives them only what the sender has allowed.
+	Role      string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Method    string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
+	Request   []byte `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`
 	// The trace context of the call (W3C `traceparent`). Empty if there is none.
 	TraceParent string `protobuf:"bytes,6,opt,name=trace_parent,json=traceParent,proto3" json:"trace_parent,omitempty"`
 	// The ID of the request's tenant in the originating region. The home maps it to a local tenant
@@ -3567,7 +3571,15 @@ type ForwardedCall struct {
 	// A lower bound for the time at which the call was sent, on the home's clock as estimated by the
 	// origin. The home drops a call whose deadline has passed, so that a write is not applied long
 	// after the caller has given up. 0 if unknown.
-	Sent          int64 `protobuf:"varint,9,opt,name=sent,proto3" json:"sent,omitempty"`
+	Sent int64 `protobuf:"varint,9,opt,name=sent,proto3" json:"sent,omitempty"`
+	// The single sign-on groups of the caller. Set only between regions.
+	Groups []string `protobuf:"bytes,10,rep,name=groups,proto3" json:"groups,omitempty"`
+	// If set, it replaces `role`.
+	Scope *ForwardedScope `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The caller as bindings see it. Set only between the nodes of a region.
+	Identity *Identity `protobuf:"bytes,12,opt,name=identity,proto3" json:"identity,omitempty"`
+	// The accessor of the caller's token. Set only between the nodes of a region.
+	Accessor      string `protobuf:"bytes,13,opt,name=accessor,proto3" json:"accessor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3665,6 +3677,98 @@ func (x *ForwardedCall) GetSent() int64 {
 	return 0
 }
 
+func (x *ForwardedCall) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *ForwardedCall) GetScope() *ForwardedScope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
+func (x *ForwardedCall) GetIdentity() *Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *ForwardedCall) GetAccessor() string {
+	if x != nil {
+		return x.Accessor
+	}
+	return ""
+}
+
+// ForwardedScope limits a forwarded or relayed call to a tenant or a namespace.
+type ForwardedScope struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The built-in role that the sender claims for this call, within the scope.
+	Role string `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
+	// The tenant. Empty between regions, where it is always the linked tenant.
+	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The namespace. Empty for the whole tenant.
+	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForwardedScope) Reset() {
+	*x = ForwardedScope{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForwardedScope) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForwardedScope) ProtoMessage() {}
+
+func (x *ForwardedScope) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForwardedScope.ProtoReflect.Descriptor instead.
+func (*ForwardedScope) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *ForwardedScope) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *ForwardedScope) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ForwardedScope) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
 // JoinRequest introduces a region that accepts an invitation.
 type JoinRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3676,7 +3780,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3688,7 +3792,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3701,7 +3805,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{53}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *JoinRequest) GetSecret() []byte {
@@ -3727,7 +3831,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3739,7 +3843,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3752,7 +3856,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{54}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *JoinResponse) GetRegion() *SignedRegion {
@@ -3776,7 +3880,7 @@ type SignedRegion struct {
 
 func (x *SignedRegion) Reset() {
 	*x = SignedRegion{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3788,7 +3892,7 @@ func (x *SignedRegion) String() string {
 func (*SignedRegion) ProtoMessage() {}
 
 func (x *SignedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3801,7 +3905,7 @@ func (x *SignedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedRegion.ProtoReflect.Descriptor instead.
 func (*SignedRegion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{55}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SignedRegion) GetDocument() []byte {
@@ -3822,7 +3926,7 @@ var File_supercluster_v1_federation_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\n" +
-	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\x16\n" +
+	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\"\x16\n" +
 	"\x14GetFederationRequest\"\xa1\x04\n" +
 	"\x15GetFederationResponse\x12/\n" +
 	"\x06region\x18\x01 \x01(\v2\x17.supercluster.v1.RegionR\x06region\x12 \n" +
@@ -4075,7 +4179,7 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x16ListPlacementsResponse\x12:\n" +
 	"\n" +
 	"placements\x18\x01 \x03(\v2\x1a.supercluster.v1.PlacementR\n" +
-	"placements\"\x96\x02\n" +
+	"placements\"\xb8\x03\n" +
 	"\rForwardedCall\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1d\n" +
@@ -4086,7 +4190,16 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\ftrace_parent\x18\x06 \x01(\tR\vtraceParent\x12\x16\n" +
 	"\x06tenant\x18\a \x01(\fR\x06tenant\x123\n" +
 	"\atimeout\x18\b \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x12\n" +
-	"\x04sent\x18\t \x01(\x03R\x04sent\"b\n" +
+	"\x04sent\x18\t \x01(\x03R\x04sent\x12\x16\n" +
+	"\x06groups\x18\n" +
+	" \x03(\tR\x06groups\x125\n" +
+	"\x05scope\x18\v \x01(\v2\x1f.supercluster.v1.ForwardedScopeR\x05scope\x125\n" +
+	"\bidentity\x18\f \x01(\v2\x19.supercluster.v1.IdentityR\bidentity\x12\x1a\n" +
+	"\baccessor\x18\r \x01(\tR\baccessor\"Z\n" +
+	"\x0eForwardedScope\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"b\n" +
 	"\vJoinRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\x125\n" +
 	"\x06region\x18\x03 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06regionJ\x04\b\x02\x10\x03\"K\n" +
@@ -4144,7 +4257,7 @@ func file_supercluster_v1_federation_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_federation_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_supercluster_v1_federation_proto_goTypes = []any{
 	(Fence)(0),                       // 0: supercluster.v1.Fence
 	(ReachState)(0),                  // 1: supercluster.v1.ReachState
@@ -4201,116 +4314,120 @@ var file_supercluster_v1_federation_proto_goTypes = []any{
 	(*ListPlacementsRequest)(nil),    // 52: supercluster.v1.ListPlacementsRequest
 	(*ListPlacementsResponse)(nil),   // 53: supercluster.v1.ListPlacementsResponse
 	(*ForwardedCall)(nil),            // 54: supercluster.v1.ForwardedCall
-	(*JoinRequest)(nil),              // 55: supercluster.v1.JoinRequest
-	(*JoinResponse)(nil),             // 56: supercluster.v1.JoinResponse
-	(*SignedRegion)(nil),             // 57: supercluster.v1.SignedRegion
-	(*Region)(nil),                   // 58: supercluster.v1.Region
-	(*timestamppb.Timestamp)(nil),    // 59: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 60: google.protobuf.Duration
-	(*RegionCost)(nil),               // 61: supercluster.v1.RegionCost
-	(*Meta)(nil),                     // 62: supercluster.v1.Meta
+	(*ForwardedScope)(nil),           // 55: supercluster.v1.ForwardedScope
+	(*JoinRequest)(nil),              // 56: supercluster.v1.JoinRequest
+	(*JoinResponse)(nil),             // 57: supercluster.v1.JoinResponse
+	(*SignedRegion)(nil),             // 58: supercluster.v1.SignedRegion
+	(*Region)(nil),                   // 59: supercluster.v1.Region
+	(*timestamppb.Timestamp)(nil),    // 60: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 61: google.protobuf.Duration
+	(*RegionCost)(nil),               // 62: supercluster.v1.RegionCost
+	(*Meta)(nil),                     // 63: supercluster.v1.Meta
+	(*Identity)(nil),                 // 64: supercluster.v1.Identity
 }
 var file_supercluster_v1_federation_proto_depIdxs = []int32{
-	58, // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
+	59, // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
 	0,  // 1: supercluster.v1.GetFederationResponse.fence:type_name -> supercluster.v1.Fence
-	59, // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
+	60, // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
 	11, // 3: supercluster.v1.GetFederationResponse.peers:type_name -> supercluster.v1.Peer
 	10, // 4: supercluster.v1.GetFederationResponse.disagreements:type_name -> supercluster.v1.Disagreement
 	9,  // 5: supercluster.v1.GetFederationResponse.healing:type_name -> supercluster.v1.Healing
 	4,  // 6: supercluster.v1.GetFederationResponse.reachability:type_name -> supercluster.v1.Reachability
-	60, // 7: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
+	61, // 7: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
 	6,  // 8: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
 	7,  // 9: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
 	5,  // 10: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
-	60, // 11: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
+	61, // 11: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
 	1,  // 12: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
-	60, // 13: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
-	60, // 14: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
-	60, // 15: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
-	60, // 16: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
-	60, // 17: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
-	60, // 18: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
-	60, // 19: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
-	60, // 20: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
-	60, // 21: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
-	60, // 22: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
-	60, // 23: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
+	61, // 13: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
+	61, // 14: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
+	61, // 15: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
+	61, // 16: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
+	61, // 17: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
+	61, // 18: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
+	61, // 19: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
+	61, // 20: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
+	61, // 21: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
+	61, // 22: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
+	61, // 23: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
 	8,  // 24: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
-	59, // 25: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
-	60, // 26: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
-	59, // 27: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
-	58, // 28: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
-	60, // 29: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
-	59, // 30: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
-	60, // 31: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
+	60, // 25: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
+	61, // 26: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
+	60, // 27: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
+	59, // 28: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
+	61, // 29: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
+	60, // 30: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
+	61, // 31: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
 	13, // 32: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
 	15, // 33: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
 	16, // 34: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
-	60, // 35: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
+	61, // 35: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
 	17, // 36: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
 	16, // 37: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
 	16, // 38: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
-	60, // 39: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
+	61, // 39: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
 	23, // 40: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
 	15, // 41: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
 	28, // 42: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
-	60, // 43: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
-	59, // 44: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	61, // 43: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
+	60, // 44: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
 	31, // 45: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
 	31, // 46: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
 	11, // 47: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
 	11, // 48: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
-	60, // 49: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
-	61, // 50: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
-	58, // 51: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
-	62, // 52: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	61, // 49: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
+	62, // 50: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
+	59, // 51: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
+	63, // 52: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
 	47, // 53: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
 	47, // 54: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
 	47, // 55: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
-	60, // 56: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
-	57, // 57: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
-	57, // 58: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
-	2,  // 59: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	12, // 60: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	18, // 61: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	20, // 62: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	22, // 63: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	25, // 64: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	27, // 65: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	30, // 66: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	33, // 67: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	35, // 68: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	37, // 69: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	39, // 70: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	41, // 71: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	43, // 72: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	45, // 73: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	48, // 74: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	50, // 75: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	52, // 76: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,  // 77: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	14, // 78: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	19, // 79: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	21, // 80: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	24, // 81: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	26, // 82: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	29, // 83: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	32, // 84: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	34, // 85: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	36, // 86: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	38, // 87: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	40, // 88: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	42, // 89: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	44, // 90: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	46, // 91: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	49, // 92: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	51, // 93: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	53, // 94: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	77, // [77:95] is the sub-list for method output_type
-	59, // [59:77] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	61, // 56: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	55, // 57: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
+	64, // 58: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	58, // 59: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	58, // 60: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	2,  // 61: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	12, // 62: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	18, // 63: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	20, // 64: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	22, // 65: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	25, // 66: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	27, // 67: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	30, // 68: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	33, // 69: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	35, // 70: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	37, // 71: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	39, // 72: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	41, // 73: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	43, // 74: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	45, // 75: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	48, // 76: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	50, // 77: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	52, // 78: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,  // 79: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	14, // 80: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	19, // 81: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	21, // 82: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	24, // 83: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	26, // 84: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	29, // 85: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	32, // 86: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	34, // 87: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	36, // 88: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	38, // 89: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	40, // 90: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	42, // 91: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	44, // 92: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	46, // 93: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	49, // 94: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	51, // 95: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	53, // 96: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	79, // [79:97] is the sub-list for method output_type
+	61, // [61:79] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
@@ -4318,6 +4435,7 @@ func file_supercluster_v1_federation_proto_init() {
 	if File_supercluster_v1_federation_proto != nil {
 		return
 	}
+	file_supercluster_v1_rbac_proto_init()
 	file_supercluster_v1_resource_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4325,7 +4443,7 @@ func file_supercluster_v1_federation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_federation_proto_rawDesc), len(file_supercluster_v1_federation_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   56,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
