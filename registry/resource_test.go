@@ -40,6 +40,8 @@ func TestResources(t *testing.T) {
 		ref, stored := registry.RefTo(kind, "", "", "a"), "a"
 		if kind == record.KindPlacement {
 			stored = "id/default/a"
+		} else if kind == record.KindRole || kind == record.KindBinding {
+			stored = "00000001/a"
 		}
 		r, err := registry.ResourceAnswer(registry.Empty("dc1"), ref.NamespaceKey, &pb.Source{Revision: 7}, &record.Record{
 			Key: record.Key{Kind: kind, Name: stored}, Attributes: record.Attributes{Writer: record.Writer{Time: 1, Actor: "ann", Message: "why"}},

@@ -26,6 +26,12 @@ func TestDecide(t *testing.T) {
 		want[RoleOperator][kind] = all
 		want[RoleDev][kind] = all
 	}
+	for _, kind := range []Thing{record.KindRole, record.KindBinding, record.KindToken, KindIssuer, KindAudit} {
+		delete(want[RoleReader], kind)
+	}
+	for role := RoleProxy; role <= RoleDev; role++ {
+		want[role][KindSelf] = []Verb{VerbGet}
+	}
 	want[RoleReader][KindService] = append([]Verb{VerbDiscover}, read...)
 	want[RoleReader][KindBootstrap] = append([]Verb{VerbDiscover}, read...)
 
@@ -83,7 +89,7 @@ func TestRole_String(t *testing.T) {
 	}
 }
 
-// A principal of one tenant may do nothing about another; what names none is decided again when that is known.
+// A principal of one tenant may do nothing in another tenant, or in the whole region.
 func TestDecide_Tenant(t *testing.T) {
 	shop := Principal{Name: "edge", Role: RoleProxy, Tenant: "shop"}
 	prod := Principal{Name: "edge", Role: RoleProxy, Tenant: "shop", Namespace: "prod"}
@@ -92,7 +98,8 @@ func TestDecide_Tenant(t *testing.T) {
 		tenant, namespace string
 		want              bool
 	}{
-		{shop, "", "", true},
+		{shop, "", "", false},
+		{prod, "shop", "", false},
 		{shop, "shop", "prod", true},
 		{shop, "bank", "prod", false},
 		{prod, "shop", "prod", true},

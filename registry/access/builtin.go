@@ -10,7 +10,7 @@ const AdminRole = "admin"
 
 // BuiltInRoles returns the roles that exist in every tenant.
 func BuiltInRoles() []*pb.Role {
-	var all, read = []string{Wildcard}, []string{"get", "list", "watch"}
+	all, read := []string{Wildcard}, []string{"get", "list", "watch"}
 	notAccess := kindsWhere(func(t Thing) bool { return !guardsAccess(t) })
 	data := kindsWhere(func(t Thing) bool {
 		k, ok := t.(record.Kind)

@@ -1,7 +1,7 @@
 package access
 
 import (
-	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -51,26 +51,39 @@ func (r *Request) about() string {
 
 // String describes the permission that a request requires.
 func (r Request) String() string {
-	text := string(r.Verb) + " " + r.about()
+	text := make([]byte, 0, 128)
+	text = append(append(append(text, r.Verb...), ' '), r.about()...)
+	quoted := func(before, value string) { text = appendQuoted(append(text, before...), value) }
 	switch {
 	case r.Match == MatchAny || r.Name == "":
 	case r.isPrefix():
-		text += fmt.Sprintf(" %q", r.Name+"*")
+		quoted(" ", r.Name+Wildcard)
 	default:
-		text += fmt.Sprintf(" %q", r.Name)
+		quoted(" ", r.Name)
 	}
 	switch {
 	case RegionOnly(r.Verb, r.Kind) || r.Tenant == AllTenants || r.Tenant == "" && r.Match != MatchAny:
-		return text + " in the whole region"
+		text = append(text, " in the whole region"...)
 	case r.Tenant == "":
-		return text
 	case r.Namespace != "":
-		return text + fmt.Sprintf(" in tenant %q, namespace %q", r.Tenant, r.Namespace)
+		quoted(" in tenant ", r.Tenant)
+		quoted(", namespace ", r.Namespace)
 	case r.Match == MatchAny:
-		return text + fmt.Sprintf(" in tenant %q", r.Tenant)
+		quoted(" in tenant ", r.Tenant)
 	default:
-		return text + fmt.Sprintf(" in the whole tenant %q", r.Tenant)
+		quoted(" in the whole tenant ", r.Tenant)
 	}
+	return string(text)
+}
+
+// appendQuoted is strconv.AppendQuote with a fast path for names that contain nothing to escape.
+func appendQuoted(text []byte, s string) []byte {
+	for i := range len(s) {
+		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
+			return strconv.AppendQuote(text, s)
+		}
+	}
+	return append(append(append(text, '"'), s...), '"')
 }
 
 // Decision is the result of Decide.
@@ -165,7 +178,10 @@ func (p *Principal) denial(r Request) string {
 		return "nobody may " + string(r.Verb) + " " + r.about() + ": unknown verb or kind"
 	case p.Identity != nil && p.Role == RoleAnonymous:
 		text := "missing permission: " + r.String()
-		if prefixes := p.Rights.prefixes(&r, s); r.isPrefix() && len(prefixes) > 0 {
+		if !r.isPrefix() {
+			return text
+		}
+		if prefixes := p.Rights.prefixes(&r, s); len(prefixes) > 0 {
 			text += "; allowed prefixes: " + strings.Join(prefixes, ", ")
 		}
 		return text

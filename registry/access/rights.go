@@ -24,6 +24,7 @@ type Rights struct {
 	region   scope
 	tenants  map[string]*tenantRights
 	anywhere slots // of all scopes
+	copied   int   // permissions in the merged tables
 }
 
 type tenantRights struct {
@@ -34,18 +35,18 @@ type tenantRights struct {
 
 // scope holds the permissions in the region, in a tenant or in a namespace.
 type scope struct {
-	// merged holds the permissions of all small roles, so that many bindings cost one lookup.
+	// shared lists the first role, and any beyond maxCopied. Their own tables are used.
+	shared []*Source
+	// merged holds copies of the permissions of the other roles, so that they cost one lookup.
 	merged table
-	// large lists the other roles. Their tables are shared, so that the size of Rights does not
-	// grow with the product of rules and namespaces.
-	large []*Source
-	roles map[*RuleSet]bool
-	slots slots
-	full  bool
+	roles  map[*RuleSet]bool
+	slots  slots
+	full   bool
 }
 
-// maxMerged is the number of permissions up to which a role is copied into each scope.
-const maxMerged = 128
+// maxCopied bounds the size of Rights, which would otherwise grow with the product of rules and
+// namespaces.
+const maxCopied = 50_000
 
 // slots maps each slot to one source that has a permission in it.
 type slots map[slot]*Source
@@ -68,7 +69,7 @@ func NewRights(sources []Source) *Rights {
 				in.merged, in.roles, in.slots = table{}, map[*RuleSet]bool{}, slots{}
 				scopes = append(scopes, in)
 			}
-			in.add(s)
+			r.add(in, s)
 		}
 	}
 	for _, in := range scopes {
@@ -102,17 +103,18 @@ func (r *Rights) scopesOf(s *Source) []*scope {
 	return scopes
 }
 
-func (in *scope) add(s *Source) {
+func (r *Rights) add(in *scope, s *Source) {
 	if in.roles[s.Rules] {
 		return
 	}
 	in.roles[s.Rules] = true
 	in.full = in.full || s.Rules.Full()
 	in.slots.add(s)
-	if len(s.Rules.permissions) > maxMerged {
-		in.large = append(in.large, s)
+	if len(in.shared) == 0 || r.copied+len(s.Rules.permissions) > maxCopied {
+		in.shared = append(in.shared, s)
 		return
 	}
+	r.copied += len(s.Rules.permissions)
 	for i := range s.Rules.permissions {
 		in.merged.add(&s.Rules.permissions[i], s)
 	}
@@ -144,6 +146,9 @@ func (r *Rights) Sources() []*Source {
 	}
 	return r.sources
 }
+
+// Size estimates the memory that r uses, in units of about 100 bytes.
+func (r *Rights) Size() int { return 32*len(r.sources) + r.copied }
 
 // Includes reports whether a binding of a tenant selects the caller. With a namespace, the binding
 // must also apply to that namespace. Region-wide bindings do not count.
@@ -188,15 +193,12 @@ func (in *scope) find(req *Request, s slot) *Source {
 	case req.Match == MatchAny:
 		return in.slots.find(s)
 	}
-	if source := in.merged.find(req, s); source != nil {
-		return source
-	}
-	for _, source := range in.large {
+	for _, source := range in.shared {
 		if source.Rules.table.find(req, s) != nil {
 			return source
 		}
 	}
-	return nil
+	return in.merged.find(req, s)
 }
 
 // maxSuggested limits the prefixes in a denial.
@@ -222,7 +224,7 @@ func (r *Rights) prefixes(req *Request, s slot) []string {
 			continue
 		}
 		collect(in.merged)
-		for _, source := range in.large {
+		for _, source := range in.shared {
 			collect(source.Rules.table)
 		}
 	}
