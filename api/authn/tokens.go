@@ -7,7 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
@@ -22,8 +24,11 @@ type Tokens struct {
 	CatchUp func(context.Context) error
 	// JWT authenticates a bearer token that is a JWT. If it is nil, JWTs are rejected.
 	JWT func(ctx context.Context, token string) (access.Principal, error)
+	// Failures may be nil.
+	Failures *Failures
 
-	cache atomic.Pointer[principals]
+	cache  atomic.Pointer[principals]
+	limits failureLimits
 }
 
 // principals caches the compiled rights of tokens for one version of the roles and bindings.
@@ -70,39 +75,109 @@ func (t *Tokens) Or(withoutToken func(context.Context) (access.Principal, error)
 		token, err := Bearer(ctx)
 		switch {
 		case err != nil:
-			return access.Principal{}, err
+			return access.Principal{}, t.reject(ctx, reasonMalformed, err)
 		case token == "":
 			return withoutToken(ctx)
 		}
-		return t.Authenticate(ctx, token)
+		client := clientOf(ctx)
+		if inPlainText(client) {
+			return access.Principal{}, t.reject(ctx, reasonPlaintext, fault.New(fault.Unauthenticated, "a token is accepted only over TLS or on loopback").
+				WithHint("connect with TLS, and replace this token, because it was sent unencrypted"))
+		}
+		who, err := t.Authenticate(ctx, token)
+		if probation, ok := client.AuthInfo.(*Probation); ok && err == nil {
+			probation.end()
+		}
+		return who, err
 	}
+}
+
+// clientOf returns the connection of a call, which is empty for a call from within the process.
+func clientOf(ctx context.Context) *peer.Peer {
+	if client, ok := peer.FromContext(ctx); ok {
+		return client
+	}
+	return &peer.Peer{}
+}
+
+// inPlainText reports whether a call crossed a network without TLS.
+func inPlainText(client *peer.Peer) bool {
+	if client.AuthInfo != nil && client.AuthInfo.AuthType() == (credentials.TLSInfo{}).AuthType() {
+		return false
+	}
+	ip := addressOf(client.Addr)
+	return ip.IsValid() && !ip.IsLoopback()
 }
 
 // Authenticate returns the principal of a token. The error never contains the token.
 func (t *Tokens) Authenticate(ctx context.Context, token string) (access.Principal, error) {
 	policy := t.Policy()
-	stored := policy.Lookup(token)
-	if stored == nil {
-		if t.JWT != nil && strings.Count(token, ".") == 2 {
-			return t.JWT(ctx, token)
+	if stored := policy.Lookup(token); stored != nil {
+		who, reason, err := t.accept(policy, stored)
+		if err != nil {
+			err = t.reject(ctx, reason, err)
 		}
-		if err := rbac.CheckToken(token); err != nil {
-			return access.Principal{}, err
-		}
-		if policy = t.latest(ctx); policy.Lookup(token) == nil {
-			return access.Principal{}, unknownToken()
-		}
-		stored = policy.Lookup(token)
+		return who, err
 	}
-	who := t.principal(policy, stored)
+	if t.JWT != nil && strings.Count(token, ".") == 2 {
+		who, err := t.JWT(ctx, token)
+		if fault.Is(err, fault.Unauthenticated) {
+			err = t.reject(ctx, reasonJWT, err)
+		}
+		return who, err
+	}
+	if err := rbac.CheckToken(token); err != nil {
+		return access.Principal{}, t.reject(ctx, reasonMalformed, err)
+	}
+	return t.authenticateRecent(ctx, token)
+}
+
+// authenticateRecent authenticates a token that this node does not know, but that another node may
+// just have created. The wait for recent writes is charged like a failure.
+func (t *Tokens) authenticateRecent(ctx context.Context, token string) (access.Principal, error) {
+	if err := t.charge(ctx, unknownToken()); err != nil {
+		return access.Principal{}, err
+	}
+	policy := t.latest(ctx)
+	who, reason, err := t.accept(policy, policy.Lookup(token))
+	if err != nil {
+		t.Failures.Count(ctx, reason)
+	}
+	return who, err
+}
+
+// accept returns the principal of a stored token, which may be nil, or why the token is not valid.
+func (t *Tokens) accept(policy *rbac.Policy, stored *rbac.Token) (access.Principal, Reason, error) {
+	var who *access.Principal
+	if stored != nil {
+		who = t.principal(policy, stored)
+	}
 	switch {
 	case who == nil:
-		return access.Principal{}, unknownToken()
+		return access.Principal{}, reasonUnknown, unknownToken()
 	case who.Credential.Expires != 0 && time.Now().UnixNano() >= who.Credential.Expires:
-		return access.Principal{}, fault.New(fault.Unauthenticated, "the token of %q expired at %s", who.Name, stored.GetExpires().AsTime().Format(time.RFC3339)).
+		return access.Principal{}, reasonExpired, fault.New(fault.Unauthenticated, "the token of %q expired at %s", who.Name, stored.GetExpires().AsTime().Format(time.RFC3339)).
 			WithHint("run `supercluster login`, or create a new token with `supercluster token create`")
 	}
-	return *who, nil
+	return *who, "", nil
+}
+
+// reject records a failed authentication, and returns the error for the caller.
+func (t *Tokens) reject(ctx context.Context, reason Reason, cause error) error {
+	if err := t.charge(ctx, cause); err != nil {
+		return err
+	}
+	t.Failures.Count(ctx, reason)
+	return cause
+}
+
+// charge charges a failure to the address of a caller. It returns an error if that exceeds the limit.
+func (t *Tokens) charge(ctx context.Context, cause error) error {
+	if t.limits.allow(sourceOf(clientOf(ctx).Addr)) {
+		return nil
+	}
+	t.Failures.Count(ctx, reasonLimited)
+	return tooManyFailures(cause)
 }
 
 func unknownToken() error {

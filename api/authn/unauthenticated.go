@@ -4,6 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"net/netip"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,21 +18,22 @@ import (
 	"supercluster/internal/fault"
 )
 
-// Load balancers and Kubernetes probes have no client certificate. On a TLS listener, such an
-// unauthenticated client may call only health checks. Other calls are rejected before the body is read.
+// A TLS connection without a client certificate is unauthenticated until one of its calls presents a
+// valid token. Until then, it is subject to these limits.
 const (
-	// UnauthenticatedLifetime is how long the gRPC connection of an unauthenticated client stays
-	// open. A health check takes milliseconds, and its client reconnects.
+	// UnauthenticatedLifetime is how long an unauthenticated gRPC connection stays open. A health
+	// check takes milliseconds, and its client reconnects.
 	UnauthenticatedLifetime = time.Minute
-	// MaxUnauthenticated limits the concurrent gRPC connections of unauthenticated clients, so that
-	// they cannot crowd out other clients. Their HTTP connections close after one response.
+	// MaxUnauthenticated limits the concurrent unauthenticated gRPC connections. A further one
+	// replaces the oldest connection of the source that has the most, so that a flood cannot keep
+	// out a client that is about to send its token. HTTP connections close after one response.
 	MaxUnauthenticated = 256
 )
 
-// NoCertificateError returns the error for a call from an unauthenticated client.
-func NoCertificateError() error {
-	return fault.New(fault.Unauthenticated, "the caller is not authenticated: it presented no certificate signed by this server's CA").
-		WithHint("use a client certificate signed by tls.client-ca whose name is listed in operators, readers or proxies")
+// NoCredentialError returns the error for a call over TLS with neither a token nor a certificate.
+func NoCredentialError() error {
+	return fault.New(fault.Unauthenticated, "the caller is not authenticated: it presented no certificate signed by this server's CA, and no token").
+		WithHint("send a token with --token-file or `Authorization: Bearer`, or use a client certificate whose name is listed in operators, readers or proxies")
 }
 
 // Unauthenticated reports whether a connection uses TLS without a verified client certificate.
@@ -37,16 +41,33 @@ func Unauthenticated(state *tls.ConnectionState) bool {
 	return state != nil && len(state.VerifiedChains) == 0
 }
 
-// ServerOptions returns the options of a gRPC server that uses TLS and lets unauthenticated clients
-// call only the methods for which public returns true.
-func ServerOptions(config *tls.Config, public func(fullMethod string) bool) []grpc.ServerOption {
+// Probation is the credentials.AuthInfo of a TLS connection without a client certificate.
+type Probation struct {
+	credentials.TLSInfo
+	// Lift removes the limits of the connection. Tokens calls it once, at the first valid token.
+	Lift func()
+
+	lifted atomic.Bool
+}
+
+func (p *Probation) end() {
+	if !p.lifted.Load() && !p.lifted.Swap(true) {
+		p.Lift()
+	}
+}
+
+// ServerOptions returns the options of a gRPC server that uses TLS. A call with neither a client
+// certificate nor an Authorization header is rejected before its handler starts, unless public
+// returns true for its method.
+func ServerOptions(config *tls.Config, public func(fullMethod string) bool, failures *Failures) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(LimitUnauthenticated(credentials.NewTLS(config))),
 		grpc.InTapHandle(func(ctx context.Context, call *tap.Info) (context.Context, error) {
-			if public(call.FullMethodName) || clientCertificate(ctx) != nil {
+			if len(call.Header[Authorization]) > 0 || clientCertificate(ctx) != nil || public(call.FullMethodName) {
 				return ctx, nil
 			}
-			return nil, status.ToGRPC(NoCertificateError())
+			failures.Count(ctx, ReasonMissing)
+			return nil, status.ToGRPC(NoCredentialError())
 		}),
 	}
 }
@@ -54,12 +75,12 @@ func ServerOptions(config *tls.Config, public func(fullMethod string) bool) []gr
 // LimitUnauthenticated wraps server credentials to enforce MaxUnauthenticated and
 // UnauthenticatedLifetime.
 func LimitUnauthenticated(inner credentials.TransportCredentials) credentials.TransportCredentials {
-	return &limitedCredentials{TransportCredentials: inner, open: new(atomic.Int64)}
+	return &limitedCredentials{TransportCredentials: inner, open: &openConns{bySource: map[netip.Prefix]int{}}}
 }
 
 type limitedCredentials struct {
 	credentials.TransportCredentials
-	open *atomic.Int64
+	open *openConns
 }
 
 func (c *limitedCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
@@ -67,42 +88,80 @@ func (c *limitedCredentials) ServerHandshake(raw net.Conn) (net.Conn, credential
 	if err != nil {
 		return conn, info, err
 	}
-	if t, ok := info.(credentials.TLSInfo); !ok || !Unauthenticated(&t.State) {
+	tlsInfo, ok := info.(credentials.TLSInfo)
+	if !ok || !Unauthenticated(&tlsInfo.State) {
 		return conn, info, nil
 	}
-	if c.open.Add(1) > MaxUnauthenticated {
-		c.open.Add(-1)
-		_ = conn.Close()
-		return nil, nil, fault.New(fault.Busy, "the limit of %d connections without a client certificate is reached", MaxUnauthenticated)
-	}
-	s := &unauthenticatedConn{Conn: conn, open: c.open}
-	s.end = time.AfterFunc(UnauthenticatedLifetime, func() {
-		s.release()
-		_ = conn.Close()
-	})
-	return s, info, nil
+	limited := &unauthenticatedConn{Conn: conn, raw: raw, source: sourceOf(raw.RemoteAddr()), open: c.open}
+	c.open.add(limited)
+	return limited, &Probation{TLSInfo: tlsInfo, Lift: func() { c.open.remove(limited) }}, nil
 }
 
 func (c *limitedCredentials) Clone() credentials.TransportCredentials {
 	return &limitedCredentials{TransportCredentials: c.TransportCredentials.Clone(), open: c.open}
 }
 
-// unauthenticatedConn counts toward the limit until it is closed.
+// unauthenticatedConn counts toward the limit until it is closed or presents a valid token.
 type unauthenticatedConn struct {
 	net.Conn
-	open   *atomic.Int64
-	closed atomic.Bool
-	end    *time.Timer
+	// raw is the connection below TLS. Closing it does not wait for the client to read.
+	raw    net.Conn
+	source netip.Prefix
+	open   *openConns
+	expiry *time.Timer // guarded by open.mu
 }
 
-func (s *unauthenticatedConn) Close() error {
-	s.release()
-	s.end.Stop()
-	return s.Conn.Close()
+func (c *unauthenticatedConn) Close() error {
+	c.open.remove(c)
+	return c.Conn.Close()
 }
 
-func (s *unauthenticatedConn) release() {
-	if !s.closed.Swap(true) {
-		s.open.Add(-1)
+// evict closes the connection, unless it has been authenticated.
+func (c *unauthenticatedConn) evict() {
+	if c.open.remove(c) {
+		_ = c.raw.Close()
 	}
+}
+
+// openConns holds the unauthenticated connections of a listener.
+type openConns struct {
+	mu       sync.Mutex
+	byAge    []*unauthenticatedConn // oldest first
+	bySource map[netip.Prefix]int
+}
+
+func (o *openConns) add(c *unauthenticatedConn) {
+	o.mu.Lock()
+	o.byAge = append(o.byAge, c)
+	o.bySource[c.source]++
+	c.expiry = time.AfterFunc(UnauthenticatedLifetime, c.evict)
+	if len(o.byAge) <= MaxUnauthenticated {
+		o.mu.Unlock()
+		return
+	}
+	// MaxFunc returns the first of equal elements, which is the oldest.
+	victim := slices.MaxFunc(o.byAge, func(a, b *unauthenticatedConn) int { return o.bySource[a.source] - o.bySource[b.source] })
+	o.removeLocked(victim)
+	o.mu.Unlock()
+	_ = victim.raw.Close()
+}
+
+// remove lifts the limits from a connection, and reports whether it was subject to them.
+func (o *openConns) remove(c *unauthenticatedConn) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.removeLocked(c)
+}
+
+func (o *openConns) removeLocked(c *unauthenticatedConn) bool {
+	i := slices.Index(o.byAge, c)
+	if i < 0 {
+		return false
+	}
+	o.byAge = slices.Delete(o.byAge, i, i+1)
+	if o.bySource[c.source]--; o.bySource[c.source] == 0 {
+		delete(o.bySource, c.source)
+	}
+	c.expiry.Stop()
+	return true
 }

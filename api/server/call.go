@@ -12,6 +12,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/registry/access"
+	"supercluster/registry/rbac"
 )
 
 // call is the state of one call in the chain.
@@ -61,7 +62,7 @@ const maxRequestID = 64
 
 // cleanRequestID gives the id if it may go into logs and headers, else "".
 func cleanRequestID(id string) string {
-	if id == "" || len(id) > maxRequestID {
+	if id == "" || len(id) > maxRequestID || rbac.RedactAll(id) != id {
 		return ""
 	}
 	for i := range len(id) {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
@@ -99,10 +100,16 @@ func (s *Server) check(r *row, in *envelope) error {
 		return fault.Wrap(fault.Invalid, in.err, "cannot decode the request: %v", in.err).
 			WithHint("strings must be valid UTF-8, and the message type must match the method")
 	}
-	if msg, ok := in.msg.(proto.Message); ok {
-		return s.validate(msg)
+	msg, ok := in.msg.(proto.Message)
+	if !ok {
+		return nil
 	}
-	return nil
+	if r.Class == core.ClassWrite && !r.Public {
+		if err := authn.CheckWrite(msg); err != nil {
+			return err
+		}
+	}
+	return s.validate(msg)
 }
 
 // oversized names what is too large in a request, where one part alone is.

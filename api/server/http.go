@@ -8,11 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
-
-	"supercluster/api/authn"
 	"supercluster/api/core"
 	"supercluster/api/gen"
 	"supercluster/api/status"
@@ -33,6 +28,7 @@ type httpHandler struct {
 	s       *Server
 	guard   *guard
 	gateway http.Handler
+	routes  map[string]*row
 }
 
 func (s *Server) newHTTP() (http.Handler, error) {
@@ -40,7 +36,7 @@ func (s *Server) newHTTP() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &httpHandler{s: s, guard: newGuard(s.cfg.Hosts), gateway: gateway}, nil
+	return &httpHandler{s: s, guard: newGuard(s.cfg.Hosts), gateway: gateway, routes: s.rowsByRoute()}, nil
 }
 
 // ServeHTTP guards, names and bounds a request, then routes it. Routing is by hand: a ServeMux would redirect
@@ -53,20 +49,19 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("X-Request-Id", id)
 	header.Set("X-Content-Type-Options", "nosniff")
-	if authn.Unauthenticated(r.TLS) {
-		header.Set("Connection", "close")
-	}
 	plain := w
 	w = newDeadlineWriter(plain, h.s.cfg.Limits.RequestTimeout)
+	ctx := h.withCredentials(r.Context(), plain, r)
+	if err := h.checkCredentials(plain, r); err != nil {
+		writeError(w, r, err, id)
+		return
+	}
 	switch r.URL.Path {
 	case "/healthz":
 		writeJSON(w, http.StatusOK, map[string]string{"status": "alive"})
 		return
 	case "/readyz":
 		h.readyz(w, r)
-		return
-	}
-	if rejectUnauthenticated(w, r, id) {
 		return
 	}
 	if err := h.guard.check(r); err != nil {
@@ -79,8 +74,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
 		call.writeQuery = r.URL.RawQuery
 	}
-	ctx := context.WithValue(r.Context(), httpCallKey{}, call)
-	r = r.WithContext(withPeer(ctx, r))
+	r = r.WithContext(context.WithValue(ctx, httpCallKey{}, call))
 	switch path := r.URL.Path; {
 	case path == "/openapi.yaml" || path == "/api/v1/openapi.yaml":
 		h.guarded(w, r, id, http.HandlerFunc(openAPI))
@@ -94,18 +88,6 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeError(w, r, fault.New(fault.NotFound, "path %s not found", path).
 			WithHint("the API is served under /api/v1 and described at /openapi.yaml"), id)
 	}
-}
-
-// rejectUnauthenticated responds with an error, and returns true, if a TLS client has no certificate.
-// The connection is closed without reading the body.
-func rejectUnauthenticated(w http.ResponseWriter, r *http.Request, id string) bool {
-	if !authn.Unauthenticated(r.TLS) {
-		return false
-	}
-	writeError(w, r, authn.NoCertificateError(), id)
-	// Keep net/http from reading the rest of a small body. This fails only without a connection.
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now())
-	return true
 }
 
 // api passes a request to the gateway. HEAD is GET without the body, which net/http leaves out by itself.
@@ -152,18 +134,6 @@ func openAPI(w http.ResponseWriter, _ *http.Request) {
 	_, _ = w.Write(gen.OpenAPI)
 }
 
-// withPeer shows the chain the client's certificate and token where gRPC would.
-func withPeer(ctx context.Context, r *http.Request) context.Context {
-	p := &peer.Peer{}
-	if r.TLS != nil {
-		p.AuthInfo = credentials.TLSInfo{State: *r.TLS}
-	}
-	if values := r.Header.Values(authn.Authorization); len(values) > 0 {
-		ctx = metadata.NewIncomingContext(ctx, metadata.MD{authn.Authorization: values})
-	}
-	return peer.NewContext(ctx, p)
-}
-
 func writeJSON(w http.ResponseWriter, code int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
@@ -177,6 +147,9 @@ func writeError(w http.ResponseWriter, r *http.Request, err error, id string) {
 	code := status.HTTP(fault.KindOf(status.FromGRPC(err)))
 	if kind, _ := fault.KindNamed(body.Kind); conditionFailed(r, kind) {
 		code = http.StatusPreconditionFailed
+	}
+	if code == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", challenge(r))
 	}
 	if body.RetryAfterSeconds > 0 {
 		w.Header().Set("Retry-After", strconv.FormatInt(body.RetryAfterSeconds, 10))

@@ -118,7 +118,7 @@ const (
 	windowSize       = 1 << 20
 )
 
-// public reports whether a method may be called without a certificate.
+// public reports whether a method may be called without credentials.
 func (s *Server) public(fullMethod string) bool {
 	r := s.rows[fullMethod]
 	return r != nil && r.Public
@@ -139,7 +139,7 @@ func (s *Server) serverOptions() []grpc.ServerOption {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
 	}
 	if s.cfg.TLS != nil {
-		opts = append(opts, authn.ServerOptions(s.cfg.TLS, s.public)...)
+		opts = append(opts, authn.ServerOptions(s.cfg.TLS, s.public, s.failures)...)
 	}
 	opts = append(opts, s.cfg.ServerOptions...)
 	return append(opts, grpc.ForceServerCodecV2(newCodec(s.cfg.Codec)))

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
@@ -121,6 +122,7 @@ type Server struct {
 	core      *core.Core
 	native    *native.API
 	metrics   *callMetrics
+	failures  *authn.Failures
 	forwarded metric.Int64Counter // calls that other regions handed to this one
 
 	services []service
@@ -194,6 +196,9 @@ func (s *Server) createMetrics() (err error) {
 	if s.metrics, err = newCallMetrics(s.cfg.Meter); err != nil {
 		return err
 	}
+	if s.failures, err = authn.NewFailures(s.cfg.Meter); err != nil {
+		return err
+	}
 	if s.forwarded, err = s.cfg.Meter.Int64Counter("supercluster.api.forwarded",
 		metric.WithDescription("Calls forwarded to this region by other regions, by origin and outcome.")); err != nil {
 		return err
@@ -203,3 +208,6 @@ func (s *Server) createMetrics() (err error) {
 
 // HTTP is the handler of the HTTP listener.
 func (s *Server) HTTP() http.Handler { return s.http }
+
+// Grants writes access control records, for the parts of a node that do so outside the API.
+func (s *Server) Grants() *core.Grants { return s.core.Grants }

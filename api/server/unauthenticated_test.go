@@ -2,7 +2,9 @@ package server
 
 import (
 	"crypto/tls"
+	"fmt"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,7 +12,6 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"supercluster/api/authn"
-	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
 )
 
@@ -23,47 +24,65 @@ func (handshakes) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, e
 	return c, credentials.TLSInfo{State: tls.ConnectionState{}}, nil
 }
 
-// TestStrangers_AreBounded: so many stay at once, each for a minute, and one that leaves makes room.
+// fromAddress is a connection with a remote address that records whether it was closed.
+type fromAddress struct {
+	net.Conn
+	ip     string
+	closed atomic.Bool
+}
+
+func (c *fromAddress) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.ip)} }
+
+func (c *fromAddress) Close() error {
+	c.closed.Store(true)
+	return nil
+}
+
+// A flood displaces its own connections, and only a valid token keeps one open beyond the lifetime.
 func TestStrangers_AreBounded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := authn.LimitUnauthenticated(handshakes{})
-		connect := func() (net.Conn, error) {
-			server, client := net.Pipe()
-			t.Cleanup(func() { client.Close() })
-			conn, _, err := c.ServerHandshake(server)
-			return conn, err
-		}
-		var all []net.Conn
-		for range authn.MaxUnauthenticated {
-			conn, err := connect()
+		limited := authn.LimitUnauthenticated(handshakes{})
+		connect := func(ip string) (*fromAddress, net.Conn, *authn.Probation) {
+			raw := &fromAddress{ip: ip}
+			conn, info, err := limited.ServerHandshake(raw)
 			if err != nil {
 				t.Fatal(err)
 			}
-			all = append(all, conn)
+			return raw, conn, info.(*authn.Probation)
 		}
-		if _, err := connect(); !fault.Is(err, fault.Busy) {
-			t.Errorf("one more: error = %v, want busy", err)
+		wantOpen := func(when string, conns []*fromAddress, want int) {
+			t.Helper()
+			open := 0
+			for _, c := range conns {
+				if !c.closed.Load() {
+					open++
+				}
+			}
+			if open != want {
+				t.Errorf("%s: %d of %d connections are open, want %d", when, open, len(conns), want)
+			}
 		}
-		all[0].Close()
-		all[0].Close()
-		if _, err := connect(); err != nil {
-			t.Errorf("after one left: %v", err)
+		slow, _, _ := connect("192.0.2.1")
+		var flood []*fromAddress
+		var last net.Conn
+		for i := range 2 * authn.MaxUnauthenticated {
+			raw, conn, _ := connect(fmt.Sprintf("2001:db8::%x", i))
+			flood, last = append(flood, raw), conn
 		}
+		wantOpen("another source during a flood", []*fromAddress{slow}, 1)
+		wantOpen("the older half of the flood", flood[:authn.MaxUnauthenticated], 0)
+		wantOpen("the flood", flood, authn.MaxUnauthenticated-1)
+
+		_, _ = last.Close(), last.Close()
+		withToken, _, probation := connect("2001:db8::ffff")
+		probation.Lift()
+		next, _, _ := connect("2001:db8::fffe")
+		flood = append(flood, next)
+		wantOpen("after one closed and one authenticated", flood, authn.MaxUnauthenticated-1)
+
 		time.Sleep(authn.UnauthenticatedLifetime)
 		synctest.Wait()
-		if _, err := all[1].Write([]byte("x")); err == nil {
-			t.Error("a connection outlives its minute")
-		}
-		// Exactly the whole limit is available again.
-		for n := range authn.MaxUnauthenticated {
-			conn, err := connect()
-			if err != nil {
-				t.Fatalf("connection %d after a minute: %v", n, err)
-			}
-			t.Cleanup(func() { _ = conn.Close() })
-		}
-		if _, err := connect(); !fault.Is(err, fault.Busy) {
-			t.Errorf("one more after a minute: error = %v, want busy", err)
-		}
+		wantOpen("after the lifetime", append(flood, slow), 0)
+		wantOpen("the connection with a token", []*fromAddress{withToken}, 1)
 	})
 }

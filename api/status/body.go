@@ -21,7 +21,7 @@ type Body struct {
 
 // NewBody makes the HTTP form of an error.
 func NewBody(err error, requestID string) Body {
-	e := Public(err)
+	e := printable(Public(err))
 	return Body{
 		Kind: e.Kind.String(), Message: e.Message, Field: e.Field, Hint: e.Hint, Revision: e.Revision, RequestID: requestID,
 		RetryAfterSeconds: int64(math.Ceil(e.RetryAfter.Seconds())),

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
@@ -16,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"supercluster/internal/fault"
+	"supercluster/registry/rbac"
 )
 
 // Domain is the domain of every ErrorInfo that this API sends.
@@ -67,16 +67,14 @@ func ToGRPCWithID(err error, requestID string) error {
 	return st.Err()
 }
 
-// printable gives the error in valid UTF-8: a detail with a name that is not would be lost, and the others with it.
+// printable returns the error without any token that it quotes from a request, and in valid UTF-8,
+// without which all its details would be lost.
 func printable(e *fault.Error) *fault.Error {
-	if utf8.ValidString(e.Message) && utf8.ValidString(e.Field) && utf8.ValidString(e.Hint) {
-		return e
+	clean := *e
+	for _, text := range []*string{&clean.Message, &clean.Field, &clean.Hint} {
+		*text = strings.ToValidUTF8(rbac.RedactAll(*text), "\ufffd")
 	}
-	valid := *e
-	for _, text := range []*string{&valid.Message, &valid.Field, &valid.Hint} {
-		*text = strings.ToValidUTF8(*text, "\ufffd")
-	}
-	return &valid
+	return &clean
 }
 
 func details(e *fault.Error, requestID string) []protoadapt.MessageV1 {

@@ -107,9 +107,9 @@ func newLog(cfg Config, level *slog.LevelVar) (*slog.Logger, error) {
 	options := &slog.HandlerOptions{Level: level}
 	switch cfg.Format {
 	case "text":
-		return slog.New(slog.NewTextHandler(cfg.Output, options)), nil
+		return slog.New(slog.NewTextHandler(redacted{cfg.Output}, options)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(visible{cfg.Output}, options)), nil
+		return slog.New(slog.NewJSONHandler(visible{redacted{cfg.Output}}, options)), nil
 	default:
 		return nil, fault.Field("log.format", "%q is not one of text, json", cfg.Format)
 	}

@@ -1,0 +1,99 @@
+package authn
+
+import (
+	"context"
+	"hash/maphash"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+	"golang.org/x/time/rate"
+
+	"supercluster/internal/fault"
+)
+
+// Reason says why an authentication failed.
+type Reason string
+
+// The values of the label `reason`.
+const (
+	ReasonMissing   Reason = "missing"
+	ReasonURL       Reason = "url"
+	reasonMalformed Reason = "malformed"
+	reasonUnknown   Reason = "unknown"
+	reasonExpired   Reason = "expired"
+	reasonJWT       Reason = "jwt"
+	reasonPlaintext Reason = "plaintext"
+	reasonLimited   Reason = "limited"
+)
+
+// Failures counts failed authentications. A nil Failures counts nothing.
+type Failures struct{ counter metric.Int64Counter }
+
+// NewFailures creates the metric. All values that are created from one meter share it.
+func NewFailures(meter metric.Meter) (*Failures, error) {
+	counter, err := meter.Int64Counter("supercluster.authn.failures", metric.WithDescription(
+		"Failed authentications of API callers, by reason: missing, malformed, unknown, expired, jwt, plaintext, url, or limited after too many failures."))
+	return &Failures{counter}, err
+}
+
+// Count counts one failure.
+func (f *Failures) Count(ctx context.Context, reason Reason) {
+	if f != nil {
+		f.counter.Add(ctx, 1, metric.WithAttributes(attribute.String("reason", string(reason))))
+	}
+}
+
+// Limits on the rejected tokens of one source address. Valid tokens are never limited.
+const (
+	FailuresPerSecond = 10
+	FailureBurst      = 500
+)
+
+// failureLimits has a fixed number of token buckets, so that many sources can use neither unbounded
+// memory nor an unbounded total rate. Sources with the same hash share a bucket.
+type failureLimits struct {
+	once    sync.Once
+	seed    maphash.Seed
+	buckets [256]*rate.Limiter
+}
+
+// allow charges one failure to a source, and reports whether the source is within its limit.
+func (l *failureLimits) allow(source netip.Prefix) bool {
+	l.once.Do(func() {
+		l.seed = maphash.MakeSeed()
+		for i := range l.buckets {
+			l.buckets[i] = rate.NewLimiter(FailuresPerSecond, FailureBurst)
+		}
+	})
+	return l.buckets[maphash.Comparable(l.seed, source)%uint64(len(l.buckets))].Allow()
+}
+
+// tooManyFailures replaces the error of a failed authentication. It can be retried, because a new
+// token from the same address may only be missing on this node.
+func tooManyFailures(cause error) error {
+	e := fault.New(fault.Busy, "too many failed authentications from this address").WithRetryAfter(time.Second)
+	if last, ok := fault.As(cause); ok {
+		e.Message, e.Hint = e.Message+": "+last.Message, last.Hint
+	}
+	return e
+}
+
+// addressOf returns the IP address of a client, or the zero address if it has none.
+func addressOf(addr net.Addr) netip.Addr {
+	tcp, ok := addr.(*net.TCPAddr)
+	if !ok {
+		return netip.Addr{}
+	}
+	return tcp.AddrPort().Addr().Unmap()
+}
+
+// sourceOf returns the unit by which clients are limited: an IPv4 address or an IPv6 /64 network.
+func sourceOf(addr net.Addr) netip.Prefix {
+	ip := addressOf(addr)
+	source, _ := ip.Prefix(min(ip.BitLen(), 64)) // the length is always in range
+	return source
+}

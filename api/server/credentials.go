@@ -1,0 +1,97 @@
+package server
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+
+	"supercluster/api/authn"
+	"supercluster/api/rpc"
+	"supercluster/internal/fault"
+)
+
+// Limits on the body of a request from a TLS client that has not authenticated.
+const (
+	unauthenticatedBody        = rpc.Medium
+	unauthenticatedBodyTimeout = 10 * time.Second
+)
+
+// withCredentials adds the address, the certificate and the token of an HTTP client to a context,
+// where gRPC would put them. A TLS connection without a certificate is closed after the response,
+// and has little time to send its body, unless the request turns out to have a valid token.
+func (h *httpHandler) withCredentials(ctx context.Context, w http.ResponseWriter, r *http.Request) context.Context {
+	client := &peer.Peer{}
+	if addr, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
+		client.Addr = net.TCPAddrFromAddrPort(addr)
+	}
+	switch {
+	case authn.Unauthenticated(r.TLS):
+		w.Header().Set("Connection", "close")
+		setBodyTimeout(w, r, min(unauthenticatedBodyTimeout, h.s.cfg.Limits.RequestTimeout))
+		client.AuthInfo = &authn.Probation{TLSInfo: credentials.TLSInfo{State: *r.TLS}, Lift: func() {
+			w.Header().Del("Connection")
+			setBodyTimeout(w, r, h.s.cfg.Limits.RequestTimeout)
+		}}
+	case r.TLS != nil:
+		client.AuthInfo = credentials.TLSInfo{State: *r.TLS}
+	}
+	if values := r.Header.Values(authn.Authorization); len(values) > 0 {
+		ctx = metadata.NewIncomingContext(ctx, metadata.MD{authn.Authorization: values})
+	}
+	return peer.NewContext(ctx, client)
+}
+
+// setBodyTimeout bounds the time to read the body of a request. Without a body it does nothing,
+// because net/http would cancel the request at the deadline.
+func setBodyTimeout(w http.ResponseWriter, r *http.Request, timeout time.Duration) {
+	if r.ContentLength != 0 {
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(timeout)) // fails only without a connection
+	}
+}
+
+// checkCredentials rejects a request with a token in its URL. It also rejects a request from a TLS
+// client with neither a certificate nor an Authorization header, unless its route is public.
+func (h *httpHandler) checkCredentials(w http.ResponseWriter, r *http.Request) error {
+	if err := authn.CheckURL(r.URL); err != nil {
+		h.s.failures.Count(r.Context(), authn.ReasonURL)
+		return err
+	}
+	switch {
+	case !authn.Unauthenticated(r.TLS) || r.URL.Path == "/healthz" || r.URL.Path == "/readyz":
+	case h.isPublic(r):
+		if r.ContentLength > unauthenticatedBody {
+			return fault.Oversized("", "a request without credentials", int(r.ContentLength), unauthenticatedBody)
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, unauthenticatedBody)
+	case r.Header.Get(authn.Authorization) == "":
+		h.s.failures.Count(r.Context(), authn.ReasonMissing)
+		setBodyTimeout(w, r, 0) // the response does not wait for the body
+		return authn.NoCredentialError()
+	}
+	return nil
+}
+
+// isPublic reports whether a request calls a public method. Such routes have no path parameters.
+func (h *httpHandler) isPublic(r *http.Request) bool {
+	method := r.Method
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	row := h.routes[method+" "+r.URL.Path]
+	return row != nil && row.Public
+}
+
+// challenge returns the WWW-Authenticate header of a response with status 401, as in RFC 6750.
+func challenge(r *http.Request) string {
+	const bearer = `Bearer realm="supercluster"`
+	if r.Header.Get(authn.Authorization) == "" {
+		return bearer
+	}
+	return bearer + `, error="invalid_token"`
+}
