@@ -20,6 +20,10 @@ const unreachableRounds = 3
 // executed or its outcome is unknown.
 func (c *Client) Invoke(ctx context.Context, method string, request, reply any, opts ...grpc.CallOption) error {
 	_, write := request.(interface{ GetOptions() *pb.WriteOptions })
+	ctx, _, err := c.authorize(ctx)
+	if err != nil {
+		return err
+	}
 	if c.config.NoForward {
 		ctx = metadata.AppendToOutgoingContext(ctx, "x-forward", "never")
 	}
@@ -99,7 +103,7 @@ func (c *Client) PrepareWrite(ctx context.Context, options *pb.WriteOptions) err
 		r, err := pb.NewTenantServiceClient(c).ListTenants(ctx, &pb.ListTenantsRequest{
 			PageSize: 1, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
 		})
-		if err != nil {
+		if err != nil && !fault.Is(err, fault.Denied) { // the write itself may be allowed
 			return err
 		}
 		options.SeenRevision = r.GetHeader().GetRevision()

@@ -38,6 +38,9 @@ type Config struct {
 	Servers []string
 	// TLS enables TLS. If it is nil, connections are not encrypted.
 	TLS *tls.Config
+	// Token, if set, provides the bearer token that every call sends. It requires TLS, unless all
+	// servers are loopback addresses. A server that receives a token ignores the client certificate.
+	Token TokenSource
 	// UserAgent identifies the program to the servers.
 	UserAgent string
 	// ConnectTimeout is how long a server has to accept a connection, including the TLS handshake,
@@ -55,8 +58,10 @@ type Config struct {
 // Hints tell the user of a program how to fix a connection error, for example which flag to set.
 // Every field is optional.
 type Hints struct {
-	// TLS is for a failed handshake and for a missing client certificate.
+	// TLS is for a failed handshake, and for missing credentials if Credentials is empty.
 	TLS string
+	// Credentials is for a server that requires a client certificate or a token.
+	Credentials string
 	// Plaintext is for a server that does not accept gRPC without TLS.
 	Plaintext string
 	// Unreachable is for an address that cannot be dialed.
@@ -108,6 +113,8 @@ func newConn(server string, config *Config) (*grpc.ClientConn, error) {
 	creds := insecure.NewCredentials()
 	if config.TLS != nil {
 		creds = credentials.NewTLS(config.TLS)
+	} else if config.Token != nil && !IsLoopback(server) {
+		return nil, fault.New(fault.Invalid, "a token is not sent to %s without TLS, because that is not a loopback address", server)
 	}
 	conn, err := grpc.NewClient("passthrough:///"+server,
 		grpc.WithTransportCredentials(creds),

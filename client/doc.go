@@ -11,6 +11,8 @@
 // A write is retried even if its outcome is unknown. Use [Client.PrepareWrite] to give it a request
 // ID, which the region applies at most once.
 //
+// Set Config.Token to authenticate with an API token or a JWT instead of a client certificate.
+//
 // An error that a server returned wraps its gRPC status, so status.Code and status.FromError work.
 //
 // The package keeps no cache, reads no files or environment variables, prints nothing, and imports

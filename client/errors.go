@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"strings"
 
 	"google.golang.org/grpc/status"
@@ -8,6 +9,10 @@ import (
 	apistatus "supercluster/api/status"
 	"supercluster/internal/fault"
 )
+
+// noCredentials starts the message of a server for a caller without credentials. Other messages of
+// the same kind, such as that of a failed login, are passed on.
+const noCredentials = "the caller is not authenticated"
 
 // Temporary reports whether an error of a [Client] may be caused by a server restart or a leader
 // election. A long-running program should try again after such an error.
@@ -33,7 +38,7 @@ func Temporary(err error) bool {
 // failures.
 func (c *Client) convert(at int, err error, write bool) error {
 	server, hints, secure := c.config.Servers[at], &c.config.Hints, c.config.TLS != nil
-	anonymous := secure && len(c.config.TLS.Certificates) == 0 && c.config.TLS.GetClientCertificate == nil
+	anonymous := secure && c.config.Token == nil && len(c.config.TLS.Certificates) == 0 && c.config.TLS.GetClientCertificate == nil
 	text, unsent := status.Convert(err).Message(), apistatus.Unsent(err)
 	if write {
 		err = apistatus.FromGRPCWrite(err)
@@ -42,8 +47,9 @@ func (c *Client) convert(at int, err error, write bool) error {
 	}
 	e, ok := fault.As(err)
 	switch {
-	case ok && e.Kind == fault.Unauthenticated && anonymous:
-		return fault.New(fault.Unauthenticated, "%s requires a client certificate", server).WithHint("%s", hints.TLS)
+	case ok && e.Kind == fault.Unauthenticated && anonymous && (!fromServer(e) || strings.HasPrefix(e.Message, noCredentials)):
+		return fault.New(fault.Unauthenticated, "%s requires a client certificate or a token", server).
+			WithHint("%s", cmp.Or(hints.Credentials, hints.TLS))
 	case !ok || fromServer(e):
 		return err
 	case e.Kind == fault.Unsupported && (strings.HasPrefix(text, "unknown service ") || strings.HasPrefix(text, "unknown method ")):

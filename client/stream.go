@@ -40,13 +40,19 @@ type stream struct {
 	grpc.ClientStream
 	client *Client
 	at     int
+	// token is the token with which the stream was opened, if any.
+	token string
 }
 
 func (c *Client) open(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (*stream, error) {
+	ctx, token, err := c.authorize(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for at, failures := c.index(), 1; ; failures++ {
 		s, err := c.conns[at].NewStream(ctx, desc, method, opts...)
 		if err == nil {
-			return &stream{ClientStream: s, client: c, at: at}, nil
+			return &stream{ClientStream: s, client: c, at: at, token: token}, nil
 		}
 		err = c.convert(at, err, false)
 		if at = c.advance(at); failures >= len(c.conns) || ctx.Err() != nil {
@@ -68,7 +74,10 @@ func (s *stream) RecvMsg(m any) error {
 // server even if unary calls have moved on in the meantime.
 func (s *stream) fail(err error) error {
 	s.client.current.Store(int64(s.at))
-	return s.client.convert(s.at, err, false)
+	if err = s.client.convert(s.at, err, false); s.client.superseded(s.token, err) {
+		return fault.New(fault.Unavailable, "the token of the stream was replaced")
+	}
+	return err
 }
 
 // WatchOnce opens one watch stream and calls handle with each response. It calls opened, if that is
@@ -77,7 +86,8 @@ func (s *stream) fail(err error) error {
 //
 // WatchOnce advances the position in request after each response. If the error is [Temporary],
 // pause, call [Client.Next] and call WatchOnce with the same request to resume. With several
-// servers, it also requests progress responses, and fails if its server has no leader.
+// servers, it also requests progress responses, and fails if its server has no leader. If the token
+// of the stream expires or is revoked after Config.Token has replaced it, the error is temporary.
 func (c *Client) WatchOnce(
 	ctx context.Context, request *pb.WatchRequest, opened func(header metadata.MD) error, handle func(*pb.WatchResponse) error,
 ) error {

@@ -8,6 +8,7 @@ import (
 	"supercluster/cmd/supercluster/cli/federation"
 	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/cmd/supercluster/cli/security"
 	"supercluster/cmd/supercluster/cli/traffic"
 )
 
@@ -27,6 +28,10 @@ func rootCommand(a *cli.App) *cobra.Command {
 		Config: []*cobra.Command{
 			resource.ConfigCommand(a), resource.SchemaCommand(a), resource.TxnCommand(a),
 			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),
+		},
+		Access: []*cobra.Command{
+			security.TokenCommand(a), security.WhoAmICommand(a),
+			security.RBACCommand(a),
 		},
 		Operate: []*cobra.Command{
 			operate.StatusCommand(a), operate.MembersCommand(a), operate.UpgradeCommand(a), backup,

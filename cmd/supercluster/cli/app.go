@@ -33,6 +33,10 @@ type App struct {
 	stdout *checkedWriter
 	// stdinRead is set once the standard input was read to its end.
 	stdinRead bool
+	// token caches the result of TokenSource.
+	token *tokenState
+	// members, if set, replaces the configured servers. See AtServers.
+	members []string
 }
 
 // Flags holds the values of the global flags.
@@ -40,6 +44,7 @@ type Flags struct {
 	Server, context   string
 	tenant, Namespace string
 	ca, cert, key     string
+	token, tokenFile  string
 	Timeout           time.Duration
 	Output            string
 	// How reads are answered, and whether writes may go on to another region.
@@ -50,7 +55,7 @@ type Flags struct {
 
 // Commands are the top-level commands, by their section in the help of the root command.
 type Commands struct {
-	Run, Registry, Resources, Config, Operate []*cobra.Command
+	Run, Registry, Resources, Config, Access, Operate []*cobra.Command
 }
 
 // New returns the root command with the given commands, the commands of this package and the global
@@ -59,7 +64,7 @@ func New(a *App, commands Commands) *cobra.Command {
 	a.terminal = isTerminal(a.Out)
 	a.colour = a.terminal && a.Getenv("NO_COLOR") == "" && a.Getenv("TERM") != "dumb"
 	a.stdout = &checkedWriter{Writer: a.Out}
-	a.Out = a.stdout
+	a.Out, a.token = a.stdout, &tokenState{}
 	root := &cobra.Command{
 		Use:   "supercluster",
 		Short: "A service registry and service mesh control plane for multiple datacenters",
@@ -67,6 +72,9 @@ func New(a *App, commands Commands) *cobra.Command {
 
 The server address is taken from --server, then SUPERCLUSTER_SERVER, then the current context, and defaults to
 127.0.0.1:8502. Multiple comma-separated servers are tried in order.
+
+The token is taken from --token or --token-file, then SUPERCLUSTER_TOKEN, then SUPERCLUSTER_TOKEN_FILE, then a saved
+login, then the current context.
 
 ` + exitCodes(),
 		Example: `  supercluster dev
@@ -86,12 +94,14 @@ The server address is taken from --server, then SUPERCLUSTER_SERVER, then the cu
 	root.AddGroup(
 		&cobra.Group{ID: groupRun, Title: "Run a region:"}, &cobra.Group{ID: groupRegistry, Title: "Services and traffic:"},
 		&cobra.Group{ID: groupRecords, Title: "Resources of any kind:"},
-		&cobra.Group{ID: groupConfig, Title: "Configuration:"}, &cobra.Group{ID: groupOperate, Title: "Operate:"},
+		&cobra.Group{ID: groupConfig, Title: "Configuration:"}, &cobra.Group{ID: groupAccess, Title: "Access control:"},
+		&cobra.Group{ID: groupOperate, Title: "Operate:"},
 	)
 	add(root, groupRun, commands.Run...)
 	add(root, groupRegistry, commands.Registry...)
 	add(root, groupRecords, commands.Resources...)
 	add(root, groupConfig, commands.Config...)
+	add(root, groupAccess, commands.Access...)
 	add(root, groupOperate, commands.Operate...)
 	add(root, groupOperate, a.contextCommand(), a.versionCommand(), manualCommand())
 	addBuiltins(root)
@@ -132,6 +142,7 @@ const (
 	groupRegistry = "registry"
 	groupRecords  = "records"
 	groupConfig   = "config"
+	groupAccess   = "access"
 	groupOperate  = "operate"
 )
 
@@ -152,6 +163,8 @@ func (a *App) addFlags(root *cobra.Command) {
 	f.StringVar(&a.Flags.ca, "ca", "", "PEM file of the CA that issued the server's certificate")
 	f.StringVar(&a.Flags.cert, "cert", "", "PEM file of the client certificate")
 	f.StringVar(&a.Flags.key, "key", "", "PEM file of the certificate's private key")
+	f.StringVar(&a.Flags.token, "token", "", "API token or JWT; other users can see it in the process list, so prefer --token-file or SUPERCLUSTER_TOKEN")
+	f.StringVar(&a.Flags.tokenFile, "token-file", "", "file that contains the API token or JWT, or - for standard input; it is read again when it changes")
 	f.DurationVar(&a.Flags.Timeout, "timeout", 10*time.Second, "timeout for each call, including retries")
 	f.StringVarP(&a.Flags.Output, "output", "o", "table", "output format: table, json or yaml")
 	f.StringVar(&a.Flags.level, "level", "", "read consistency: local, linearizable, bounded, session or home (the default depends on the command)")
@@ -162,7 +175,10 @@ func (a *App) addFlags(root *cobra.Command) {
 
 // ClientFlags are the names of the flags that only client verbs take.
 func ClientFlags() []string {
-	return []string{"server", "context", "tenant", "namespace", "ca", "cert", "key", "timeout", "output", "level", "max-age", "session", "no-forward"}
+	return []string{
+		"server", "context", "tenant", "namespace", "ca", "cert", "key", "token", "token-file",
+		"timeout", "output", "level", "max-age", "session", "no-forward",
+	}
 }
 
 // Group returns a command that only holds subcommands.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"net"
+	"net/http"
 	"strings"
 	"time"
 
@@ -27,6 +28,7 @@ const (
 // connectionHints name the flags that fix connection errors.
 var connectionHints = client.Hints{
 	TLS:          tlsHint,
+	Credentials:  "specify --cert and --key, or a token with --token-file or SUPERCLUSTER_TOKEN, or run `supercluster login`",
 	Plaintext:    "if this is the HTTP port, use the gRPC port instead, 8502 by default; if the server requires TLS, " + tlsHint,
 	Unreachable:  "start a server with `supercluster dev`, or specify another with --server or SUPERCLUSTER_SERVER",
 	Unresponsive: "check whether its process is hung or a firewall is dropping packets; --server accepts a comma-separated list of servers",
@@ -54,6 +56,7 @@ type Client struct {
 	Proxies    pb.ProxyServiceClient
 	Firewall   pb.FirewallServiceClient
 	Federation pb.FederationServiceClient
+	RBAC       pb.RBACServiceClient
 
 	// Read holds --level, --max-age and --session. It is nil if none of them is set.
 	Read *pb.ReadOptions
@@ -94,16 +97,47 @@ func (a *App) dial() (*Client, error) {
 			return nil, err
 		}
 	}
+	if config.Token, err = a.tokenFor(s, s.Servers...); err != nil {
+		return nil, err
+	}
 	if c.Conn, err = client.New(config); err != nil {
 		return nil, err
 	}
 	w := forwardReporter{Client: c.Conn, noForward: a.Flags.noForward, say: a.Remark, request: &c.request}
 	c.Writes = w
 	c.Tenants, c.Registry, c.Configs = pb.NewTenantServiceClient(w), pb.NewRegistryServiceClient(w), pb.NewConfigServiceClient(w)
-	c.Resources, c.Rollouts = pb.NewResourceServiceClient(w), pb.NewRolloutServiceClient(w)
+	c.Resources, c.Rollouts, c.RBAC = pb.NewResourceServiceClient(w), pb.NewRolloutServiceClient(w), pb.NewRBACServiceClient(w)
 	c.Cluster, c.Proxies = pb.NewClusterServiceClient(c.Conn), pb.NewProxyServiceClient(c.Conn)
 	c.Federation, c.Firewall = pb.NewFederationServiceClient(c.Conn), pb.NewFirewallServiceClient(c.Conn)
 	return c, nil
+}
+
+// tokenFor returns the source of the token for some addresses, or nil if there is no token. It fails
+// if the token would travel unencrypted.
+func (a *App) tokenFor(s Settings, addresses ...string) (client.TokenSource, error) {
+	source, err := a.TokenSource()
+	if err == nil && source != nil && s.TLS.Empty() {
+		err = checkPlaintext(addresses...)
+	}
+	return source, err
+}
+
+// Authorize adds the token, if there is one, to a request for the HTTP API of a member of the
+// region.
+func (a *App) Authorize(r *http.Request) error {
+	s, err := a.Settings()
+	if err != nil {
+		return err
+	}
+	source, err := a.tokenFor(s, r.URL.Host)
+	if err != nil || source == nil {
+		return err
+	}
+	token, err := source()
+	if err == nil {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	return err
 }
 
 // reportRetry tells the user why a call is taking long.
@@ -145,9 +179,10 @@ func (a *App) ReadOptions() (*pb.ReadOptions, error) {
 	return o, nil
 }
 
-// AtServers returns a copy of the App that connects to other servers.
+// AtServers returns a copy of the App that connects to other members of the same region, with the
+// same token. The addresses must come from that region.
 func (a *App) AtServers(servers ...string) *App {
 	other := *a
-	other.Flags.Server = strings.Join(servers, ",")
+	other.members = servers
 	return &other
 }

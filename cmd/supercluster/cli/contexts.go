@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"io/fs"
 	"maps"
@@ -42,21 +43,52 @@ type Settings struct {
 	TLS               tlsfiles.Files
 }
 
+// target is the selected context, and the servers that the flags, the environment or that context
+// specify.
+type target struct {
+	context string
+	place   place
+	servers []string
+}
+
+func (a *App) target() (target, error) {
+	file, err := a.readContexts()
+	if err != nil {
+		return target{}, err
+	}
+	t := target{context: cmp.Or(a.Flags.context, a.Getenv("SUPERCLUSTER_CONTEXT"), file.Current)}
+	if t.context != "" {
+		var ok bool
+		if t.place, ok = file.Contexts[t.context]; !ok {
+			return t, noContext(file, t.context)
+		}
+	}
+	t.servers = splitServers(cmp.Or(a.Flags.Server, a.Getenv("SUPERCLUSTER_SERVER"), t.place.Server, DefaultServer))
+	if len(t.servers) == 0 {
+		return t, fault.New(fault.Invalid, "no server specified").WithHint("use --server HOST:PORT")
+	}
+	return t, nil
+}
+
+// splitServers returns the addresses in a comma-separated list.
+func splitServers(list string) (servers []string) {
+	for server := range strings.SplitSeq(list, ",") {
+		if server = strings.TrimSpace(server); server != "" {
+			servers = append(servers, server)
+		}
+	}
+	return servers
+}
+
 // Settings resolves each setting from the flags, then the environment, then the context.
 func (a *App) Settings() (Settings, error) {
-	var p place
-	file, err := a.readContexts()
+	t, err := a.target()
 	if err != nil {
 		return Settings{}, err
 	}
-	name := cmp.Or(a.Flags.context, a.Getenv("SUPERCLUSTER_CONTEXT"), file.Current)
-	if name != "" {
-		var ok bool
-		if p, ok = file.Contexts[name]; !ok {
-			return Settings{}, noContext(file, name)
-		}
-	}
+	p := t.place
 	s := Settings{
+		Servers:   t.servers,
 		tenant:    cmp.Or(a.Flags.tenant, a.Getenv("SUPERCLUSTER_TENANT"), p.Tenant),
 		namespace: cmp.Or(a.Flags.Namespace, a.Getenv("SUPERCLUSTER_NAMESPACE"), p.Namespace),
 	}
@@ -72,13 +104,8 @@ func (a *App) Settings() (Settings, error) {
 			return s, err
 		}
 	}
-	for server := range strings.SplitSeq(cmp.Or(a.Flags.Server, a.Getenv("SUPERCLUSTER_SERVER"), p.Server, DefaultServer), ",") {
-		if server = strings.TrimSpace(server); server != "" {
-			s.Servers = append(s.Servers, server)
-		}
-	}
-	if len(s.Servers) == 0 {
-		return s, fault.New(fault.Invalid, "no server specified").WithHint("use --server HOST:PORT")
+	if len(a.members) > 0 {
+		s.Servers = slices.Clone(a.members)
 	}
 	return s, nil
 }
@@ -134,19 +161,25 @@ func (a *App) writeContexts(file contexts) error {
 	if err != nil {
 		return err
 	}
-	data, err := yaml.Marshal(file)
+	return writePrivate(path, "context file", file)
+}
+
+// writePrivate atomically replaces a YAML file with one of mode 0600.
+func writePrivate(path, what string, content any) error {
+	data, err := yaml.Marshal(content)
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "cannot encode the contexts")
+		return fault.Wrap(fault.Internal, err, "cannot encode the %s", what)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fault.Wrap(fault.Invalid, err, "cannot create the directory for the context file")
+		return fault.Wrap(fault.Invalid, err, "cannot create the directory for the %s", what)
 	}
-	next := path + ".new"
-	if err := os.WriteFile(next, data, 0o600); err != nil {
-		return fault.Wrap(fault.Invalid, err, "cannot write the context file")
+	next, err := NewSecretFile(path + "." + rand.Text()[:8])
+	if err != nil {
+		return err
 	}
-	if err := os.Rename(next, path); err != nil {
-		return fault.Wrap(fault.Invalid, err, "cannot replace the context file")
+	defer next.Close()
+	if err := next.WriteAs(path, string(data)); err != nil {
+		return fault.Wrap(fault.Invalid, errors.Unwrap(err), "cannot write the %s", what)
 	}
 	return nil
 }
@@ -158,53 +191,79 @@ func (a *App) contextCommand() *cobra.Command {
 
 func (a *App) contextAddCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "add NAME", Short: "Save --server, --tenant, --namespace and the TLS flags as a context; the first context becomes the current one",
-		Example: "  supercluster context add prod --server n1:8502,n2:8502 --ca ca.pem --cert me.pem --key me.key",
-		Args:    Args(1, 1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if a.Flags.Server == "" {
-				return fault.New(fault.Invalid, "a context requires a server").WithHint("specify --server HOST:PORT")
-			}
-			for server := range strings.SplitSeq(a.Flags.Server, ",") {
-				if server = strings.TrimSpace(server); server != "" {
-					if err := checkServer(server); err != nil {
-						return err
-					}
-				}
-			}
-			file, err := a.readContexts()
-			if err != nil {
-				return err
-			}
-			p := place{Server: a.Flags.Server, Tenant: a.Flags.tenant, Namespace: a.Flags.Namespace}
-			for _, f := range []struct {
-				to   *string
-				from string
-			}{{&p.CA, a.Flags.ca}, {&p.Cert, a.Flags.cert}, {&p.Key, a.Flags.key}} {
-				if f.from == "" {
-					continue
-				}
-				path, err := config.Path(f.from)
-				if err != nil {
-					return err
-				}
-				// A context is used from any folder.
-				if *f.to, err = filepath.Abs(path); err != nil {
-					return fault.Wrap(fault.Invalid, err, "cannot resolve %s to an absolute path", f.from)
-				}
-			}
-			if file.Contexts == nil {
-				file.Contexts = map[string]place{}
-			}
-			file.Contexts[args[0]] = p
-			file.Current = cmp.Or(file.Current, args[0])
-			if err := a.writeContexts(file); err != nil {
-				return err
-			}
-			a.Say("context %s added", args[0])
-			return nil
-		},
+		Use: "add NAME", Short: "Save --server, --tenant, --namespace, the TLS flags and the token flags as a context; the first context becomes the current one",
+		Long: `Save --server, --tenant, --namespace, the TLS flags and the token flags as a context. The first context becomes the
+current one. An existing context of the same name is replaced, including its token and its login.
+
+--token and --token-file - save the token itself; --token-file FILE saves the path. The token is sent only to the
+servers of the context.`,
+		Example: `  supercluster context add prod --server n1:8502,n2:8502 --ca ca.pem --cert me.pem --key me.key
+  supercluster context add shop --server n1:8502,n2:8502 --ca ca.pem -t shop --token-file shop.token`,
+		Args: Args(1, 1),
+		RunE: func(_ *cobra.Command, args []string) error { return a.addContext(args[0]) },
 	}
+}
+
+func (a *App) addContext(name string) error {
+	if name == "" {
+		return fault.Field("NAME", "is empty")
+	}
+	p, err := a.flagPlace()
+	if err != nil {
+		return err
+	}
+	secret, err := a.flagCredential(name, p)
+	if err != nil {
+		return err
+	}
+	file, err := a.readContexts()
+	if err != nil {
+		return err
+	}
+	if err := a.updateCredentials(func(saved *credentials) { saved.replace(secret) }); err != nil {
+		return err
+	}
+	if file.Contexts == nil {
+		file.Contexts = map[string]place{}
+	}
+	file.Contexts[name] = p
+	file.Current = cmp.Or(file.Current, name)
+	if err := a.writeContexts(file); err != nil {
+		return err
+	}
+	a.Say("context %s added", name)
+	return nil
+}
+
+// flagPlace returns the context that the flags describe.
+func (a *App) flagPlace() (p place, err error) {
+	if a.Flags.Server == "" {
+		return p, fault.New(fault.Invalid, "a context requires a server").WithHint("specify --server HOST:PORT")
+	}
+	for _, server := range splitServers(a.Flags.Server) {
+		if err := checkServer(server); err != nil {
+			return p, err
+		}
+	}
+	p = place{Server: a.Flags.Server, Tenant: a.Flags.tenant, Namespace: a.Flags.Namespace, CA: a.Flags.ca, Cert: a.Flags.cert, Key: a.Flags.key}
+	for _, path := range []*string{&p.CA, &p.Cert, &p.Key} {
+		if *path != "" && err == nil {
+			*path, err = absolutePath(*path)
+		}
+	}
+	return p, err
+}
+
+// absolutePath expands a path for a context, which is used from any directory.
+func absolutePath(given string) (string, error) {
+	path, err := config.Path(given)
+	if err != nil {
+		return "", err
+	}
+	if path, err = filepath.Abs(path); err != nil {
+		return "", fault.Wrap(fault.Invalid, err, "cannot resolve %s to an absolute path", given)
+	}
+	return path, nil
 }
 
 func (a *App) contextListCommand() *cobra.Command {
@@ -215,7 +274,14 @@ func (a *App) contextListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			saved, err := a.readCredentials()
+			if err != nil {
+				return err
+			}
 			t := Table{Header: []string{"", "NAME", "SERVER", "TENANT", "NAMESPACE", "TLS"}}
+			if len(saved.Credentials) > 0 {
+				t.Header = append(t.Header, "CREDENTIAL")
+			}
 			for _, name := range slices.Sorted(maps.Keys(file.Contexts)) {
 				p, mark, secure := file.Contexts[name], "", "no"
 				if name == file.Current {
@@ -224,7 +290,7 @@ func (a *App) contextListCommand() *cobra.Command {
 				if p.CA != "" || p.Cert != "" {
 					secure = "yes"
 				}
-				t.Add(mark, name, p.Server, cmp.Or(p.Tenant, "default"), cmp.Or(p.Namespace, "default"), secure)
+				t.Add(mark, name, p.Server, cmp.Or(p.Tenant, "default"), cmp.Or(p.Namespace, "default"), secure, saved.ofContext(name).kind())
 			}
 			return a.PrintPlain(file, &t)
 		},

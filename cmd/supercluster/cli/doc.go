@@ -2,7 +2,7 @@
 //
 // It owns the root command, global flags, contexts, connection setup, watching, and the output of
 // responses and errors. It never validates a request that the server validates, and keeps no state
-// except the context file.
+// except the context file and the credentials file.
 //
 // Invariants:
 //
@@ -10,6 +10,7 @@
 //	   code comes from the table in package api/status.
 //	I2 A write is only repeated with its original request ID.
 //	I3 Output for scripts (-o json, -o yaml) has the format of the API. Only terminals get color.
+//	I4 A saved token is sent only to the region that it was saved for, and is never printed.
 //
 // An App belongs to one goroutine.
 package cli

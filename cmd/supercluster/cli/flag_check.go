@@ -16,7 +16,7 @@ import (
 // checkFlags runs before every command. It rejects flags that the command would ignore, and values
 // that it would take for "not given" or for something else.
 func (a *App) checkFlags(cmd *cobra.Command, args []string) error {
-	var err error
+	err := checkTokenFlags(cmd)
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if err == nil {
 			err = a.checkValue(cmd, f)
@@ -39,7 +39,13 @@ func (a *App) checkFlags(cmd *cobra.Command, args []string) error {
 	if err := a.CheckOutput(); err != nil {
 		return err
 	}
-	return a.checkScope(cmd, args)
+	if err := a.checkScope(cmd, args); err != nil {
+		return err
+	}
+	if a.Flags.tokenFile == "-" && !inGroup(cmd, "context") && !inGroup(cmd, localCommands...) {
+		_, err = a.TokenSource() // before the command, or a copy of the App, reads the standard input
+	}
+	return err
 }
 
 // zeroHints lists the flags for which 0 would mean "not given", each with what to write instead.
@@ -139,7 +145,9 @@ func CheckLocalPath(field, path string) error {
 }
 
 // exclusiveFlags are pairs of flags of which a command can honour only one.
-var exclusiveFlags = [][2]string{{"watch", "wait"}, {"watch", "revision"}, {"watch", "explain"}, {"region", "all-regions"}}
+var exclusiveFlags = [][2]string{
+	{"watch", "wait"}, {"watch", "revision"}, {"watch", "explain"}, {"region", "all-regions"}, {"token", "token-file"},
+}
 
 func checkExclusive(cmd *cobra.Command) error {
 	for _, pair := range exclusiveFlags {

@@ -14,6 +14,7 @@ var (
 	readCommands = []string{
 		"get", "history", "diff", "apply", "lookup", "explain", "schema check", "backup create",
 		"config get", "config ls", "config history", "config diff", "service get", "service ls", "route ls", "tenant ls", "namespace ls",
+		"token list", "rbac roles",
 	}
 	// localCommands ask no server.
 	localCommands = []string{"tls", "region init", "manual", "version", "context ls", "context use", "backup ls", "backup verify"}
@@ -21,10 +22,10 @@ var (
 	regionCommands = []string{
 		"status", "members", "upgrade", "backup", "doctor", "support-bundle", "region", "tenant", "proxy ls", "proxy status",
 		"federation status", "federation links", "federation lag", "federation channels", "federation channel", "federation verify",
-		"federation import", "federation quarantine",
+		"federation import", "federation quarantine", "whoami",
 	}
 	// tenantCommands are about a tenant as a whole.
-	tenantCommands = []string{"namespace", "placement ls", "auth"}
+	tenantCommands = []string{"namespace", "placement ls", "auth", "token", "rbac roles"}
 )
 
 // inGroup reports whether a command is one of those named, or below one.
@@ -47,14 +48,17 @@ func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 && inGroup(cmd, "get", "put", "delete", "history", "diff", "rollback") {
 		kind = KindName(args[0])
 	}
+	if err := a.useRegionWide(cmd, kind); err != nil {
+		return err
+	}
 	switch {
 	case inGroup(cmd, localCommands...):
-		unused = []string{"server", "context", "tenant", "namespace"}
+		unused = []string{"server", "context", "tenant", "namespace", "token", "token-file"}
 	case inGroup(cmd, "context add"):
 		unused = []string{"context"}
 	case inGroup(cmd, regionCommands...), kind == "tenant", kind == "backup-schedule":
 		unused = []string{"tenant", "namespace"}
-	case inGroup(cmd, tenantCommands...), kind == "namespace":
+	case inGroup(cmd, tenantCommands...), kind == "namespace", kind == "role", kind == "binding":
 		unused = []string{"namespace"}
 	}
 	if !inGroup(cmd, readCommands...) {

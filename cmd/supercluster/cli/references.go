@@ -80,3 +80,11 @@ func knownTopic(cmd *cobra.Command, topic []string) error {
 	}
 	return UnknownCommand(found, rest)
 }
+
+// May reports whether the caller has a permission. A command asks before an optional call, so that
+// it causes no denial in the audit log. If the server cannot tell, the answer is true and the call
+// itself decides.
+func (c *Client) May(ctx context.Context, request *pb.CheckAccessRequest) bool {
+	r, err := c.RBAC.CheckAccess(ctx, request)
+	return err != nil || r.GetAllowed()
+}

@@ -14,14 +14,25 @@ import (
 
 	"supercluster/api/status"
 	"supercluster/internal/fault"
+	"supercluster/registry/rbac"
 )
 
+// Exit is the error of a command that has printed a negative result. Report returns the exit code
+// of its kind and prints nothing.
+type Exit fault.Kind
+
+func (e Exit) Error() string { return fault.Kind(e).String() }
+
 // Report prints an error as one line (a list of problems as one line each) and gives the exit code.
+// It redacts tokens, because an error may quote an argument.
 func Report(w io.Writer, err error) int {
 	if err == nil {
 		return 0
 	}
-	kind, text := fault.KindOf(err), strings.TrimRight(ErrorText(err), "\n")
+	if exit := Exit(0); errors.As(err, &exit) {
+		return status.ExitCode(fault.Kind(exit))
+	}
+	kind, text := fault.KindOf(err), rbac.Redact(strings.TrimRight(ErrorText(err), "\n"))
 	problems := []string{fault.Visible(text)}
 	if e, ok := fault.As(err); ok {
 		problems = e.Lines(text)

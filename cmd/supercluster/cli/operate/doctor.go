@@ -57,6 +57,9 @@ func examine(a *cli.App, cmd *cobra.Command, e *examination) error {
 	if c := e.local.Config; c != nil && a.Flags.Server == "" && len(s.Servers) == 1 && s.Servers[0] == cli.DefaultServer {
 		a.Flags.Server = cmp.Or(c.Advertise.GRPC, c.Listen.GRPC)
 	}
+	if _, err := a.TokenSource(); err != nil {
+		return err
+	}
 	e.survey = surveyRegion(a, cmd)
 	e.survey.Local = e.local
 	e.findings = append(e.findings, doctor.Region(e.survey)...)

@@ -102,7 +102,7 @@ func bundleLocal(ctx context.Context, a *cli.App, b doctor.Bundle, l doctor.Loca
 	defer cancel()
 	for _, profile := range []string{"goroutine", "heap"} {
 		// debug=2 would print the arguments of calls.
-		text, _, err := getPage(ctx, &http.Transport{}, "http://"+l.Config.Listen.Admin+"/debug/pprof/"+profile+"?debug=1")
+		text, _, err := getPage(ctx, &http.Transport{}, "http://"+l.Config.Listen.Admin+"/debug/pprof/"+profile+"?debug=1", nil)
 		b.Add("local/"+profile+".txt", text, err)
 	}
 }

@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +23,10 @@ func surveyRegion(a *cli.App, cmd *cobra.Command) *doctor.Survey {
 	s := &doctor.Survey{Now: time.Now()}
 	ask := func(server string, fn func(context.Context, *cli.Client) error) error {
 		one := *a
-		one.Err, one.Flags.Server = io.Discard, cmp.Or(server, a.Flags.Server)
+		if server != "" {
+			one = *a.AtServers(server)
+		}
+		one.Err = io.Discard
 		ctx, cancel := context.WithTimeout(cmd.Context(), a.Flags.Timeout)
 		defer cancel()
 		return one.Connect(func(c *cli.Client) error { return fn(ctx, c) })
@@ -93,15 +95,19 @@ func surveyNode(ctx context.Context, a *cli.App, c *cli.Client, regionID string,
 		transport.ForceAttemptHTTP2 = true
 	}
 	n.Sent = time.Now()
-	text, date, err := getPage(ctx, transport, scheme+n.Member.GetNode().GetHttpAddress()+"/metrics")
+	text, date, err := getPage(ctx, transport, scheme+n.Member.GetNode().GetHttpAddress()+"/metrics", a.Authorize)
 	n.Metrics, n.Date, n.Received = string(text), date, time.Now()
 	return err
 }
 
 // getPage reads at most doctor.MaxFile bytes of a page, and the server's time. It follows no redirect.
-func getPage(ctx context.Context, transport *http.Transport, url string) (text []byte, date time.Time, err error) {
+// authorize may be nil.
+func getPage(ctx context.Context, transport *http.Transport, url string, authorize func(*http.Request) error) (text []byte, date time.Time, err error) {
 	defer transport.CloseIdleConnections()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err == nil && authorize != nil {
+		err = authorize(request)
+	}
 	if err != nil {
 		return nil, date, err
 	}

@@ -86,7 +86,7 @@ The fields of each kind are documented in docs/reference/kinds. --schema prints 
 			return run.apply(cmd.Context(), all)
 		})
 	}
-	return cmd
+	return cli.RegionWideFlag(cmd)
 }
 
 // printApplySchema implements `apply --schema`.

@@ -3,6 +3,7 @@ package resource
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,10 +19,14 @@ import (
 // KindCommands returns the commands that work on every kind: get, put, delete, history, diff and
 // rollback.
 func KindCommands(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{
+	all := []*cobra.Command{
 		resourceGetCommand(a), resourcePutCommand(a), resourceDeleteCommand(a), resourceHistoryCommand(a), resourceDiffCommand(a),
 		resourceRollbackCommand(a),
 	}
+	for _, cmd := range all {
+		cli.RegionWideFlag(cmd)
+	}
+	return all
 }
 
 func kindHelp() string {
@@ -120,8 +125,9 @@ func listResources(ctx context.Context, a *cli.App, c *cli.Client, kind, prefix 
 	}
 	return header, cli.PrintList(a, all, func(t *cli.Table) {
 		t.Header = []string{"NAME", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
+		t.Header = slices.Insert(t.Header, 1, kindHeaders[cli.KindName(kind)]...)
 		for _, r := range all {
-			t.Add(resourceRow(r)...)
+			t.Add(slices.Insert(resourceRow(r), 1, kindCells(r)...)...)
 		}
 	})
 }

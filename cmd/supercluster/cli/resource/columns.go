@@ -1,0 +1,45 @@
+package resource
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+)
+
+// kindHeaders are the columns that the list of a kind shows after the name. kindCells fills them.
+var kindHeaders = map[string][]string{
+	"role":    {"RULES", "KINDS"},
+	"binding": {"ROLES", "SUBJECTS", "NAMESPACES"},
+}
+
+func kindCells(r *pb.Resource) []string {
+	var names []string
+	switch role, binding := r.GetRole(), r.GetBinding(); {
+	case role != nil:
+		for _, rule := range role.GetRules() {
+			names = append(names, rule.GetKinds()...)
+		}
+		slices.Sort(names)
+		return []string{fmt.Sprint(len(role.GetRules())), shortList(slices.Compact(names))}
+	case binding != nil:
+		for _, s := range binding.GetSubjects() {
+			names = append(names, cli.SubjectText(s))
+		}
+		return []string{shortList(binding.GetRoles()), shortList(names), cmp.Or(shortList(binding.GetNamespaces()), "*")}
+	default:
+		return nil
+	}
+}
+
+// shortList joins the first entries of a list, and counts the rest.
+func shortList(all []string) string {
+	const shown = 4
+	if len(all) <= shown {
+		return strings.Join(all, ",")
+	}
+	return fmt.Sprintf("%s +%d more", strings.Join(all[:shown], ","), len(all)-shown)
+}

@@ -1,0 +1,192 @@
+package security
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/fault"
+	"supercluster/registry/access"
+	"supercluster/registry/rbac"
+)
+
+// TokenCommand returns the `token` command.
+func TokenCommand(a *cli.App) *cobra.Command {
+	return cli.Group("token", "Create, list and revoke API tokens",
+		"  supercluster token create ci -t shop --ttl 30d > ci.token\n  supercluster token revoke ci -t shop",
+		cli.RegionWideFlag(tokenCreateCommand(a)), cli.RegionWideFlag(tokenListCommand(a)), cli.RegionWideFlag(tokenRevokeCommand(a)))
+}
+
+func tokenCreateCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "create NAME", Short: "Create an API token and print it once",
+		Long: `Create an API token in the tenant of -t, and print it on standard output. The region stores only its hash, so it cannot
+be shown again. It is valid only in this region.
+
+A token has no permissions until a binding of its tenant names it as a subject (token: NAME). If such bindings already
+exist, you must have every permission that they grant. See docs/guides/roles.md.`,
+		Example: `  supercluster token create ci -t shop --ttl 30d > ci.token
+  supercluster token create monitoring --region-wide --description 'Prometheus in dc1' -o json`,
+		Args: cli.Args(1, 1),
+	}
+	var ttl lifetime
+	cmd.Flags().Var(&ttl, "ttl", "lifetime of the token, such as 24h or 30d (by default, it does not expire)")
+	description := cmd.Flags().String("description", "", "what the token is for, shown in the list of tokens")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var r *pb.CreateTokenResponse
+		err := a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			options, err := c.WriteOptions(ctx, "")
+			if err != nil {
+				return err
+			}
+			r, err = c.RBAC.CreateToken(ctx, &pb.CreateTokenRequest{
+				Tenant: c.Tenant, Name: args[0], Ttl: cli.OptionalDuration(time.Duration(ttl)), Description: *description, Options: options,
+			})
+			if err != nil {
+				return err
+			}
+			return printCreated(a, r)
+		})
+		if e, ok := fault.As(err); ok && (r != nil || e.Kind == fault.OutcomeUnknown) { // the secret is lost
+			return e.WithHint("if `supercluster token list` shows %s, revoke it and create it again", args[0])
+		}
+		return err
+	}
+	return cmd
+}
+
+func printCreated(a *cli.App, r *pb.CreateTokenResponse) error {
+	if err := a.Print(r, func(t *cli.Table) { t.Note("%s", r.GetSecret()) }); err != nil {
+		return err
+	}
+	token, expiry := r.GetToken(), "does not expire"
+	if token.GetExpires() != nil {
+		expiry = "expires at " + cli.TimeText(token.GetExpires())
+	}
+	if a.Flags.Output == cli.OutputTable {
+		a.Remark("token %s created in %s; it %s and cannot be shown again", token.GetName(), scopeText(token.GetTenant()), expiry)
+	}
+	if len(token.GetRoles()) == 0 {
+		a.Remark("note: no binding names this token yet, so it has no permissions: apply one with the subject `token: %s`", token.GetName())
+	}
+	return nil
+}
+
+func tokenListCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the tokens of a tenant, without their secrets",
+		Example: "  supercluster token list -t shop\n  supercluster token list --region-wide -o json\n  supercluster token list --logins",
+		Args:    cli.Args(0, 0),
+	}
+	logins := cmd.Flags().Bool("logins", false, "list the single sign-on logins of the region instead; requires a region-wide role")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			request := &pb.ListTokensRequest{Tenant: tenantOf(cmd, c, *logins), Logins: *logins, PageSize: cli.PageSize, Read: c.Read}
+			all, _, err := cli.ListAll(ctx, c.RBAC.ListTokens, request, (*pb.ListTokensResponse).GetTokens)
+			if err != nil {
+				return err
+			}
+			return cli.PrintList(a, all, func(t *cli.Table) {
+				t.Header = []string{"NAME", "ACCESSOR", "ROLES", "EXPIRES", "CREATED", "CREATOR", "DESCRIPTION"}
+				for _, token := range all {
+					t.Add(token.GetName(), token.GetAccessor(), cli.OrDash(roleNames(token.GetRoles())), expiryText(token.GetExpires()),
+						cli.TimeText(token.GetCreated()), cli.OrDash(token.GetCreator()), token.GetDescription())
+				}
+			})
+		})
+	}
+	return cmd
+}
+
+func tokenRevokeCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "revoke NAME", Short: "Revoke a token and end the streams that use it",
+		Long: `Revoke a token. Its open watches and xDS streams end within a second. Bindings that name it are kept, and apply to a new
+token of the same name.
+
+NAME is the name of a token, its accessor, or the token itself, of which only the accessor is sent. With --region-wide,
+an accessor selects a token of any tenant. The name of a single sign-on user revokes all logins of that user.`,
+		Example: `  supercluster token revoke ci -t shop
+  supercluster token revoke mfrggzdfmztwq2lk --region-wide
+  supercluster token revoke oidc:corporate/dev@example.com`,
+		Args: cli.Args(1, 1),
+	}
+	message := cli.MessageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		name := args[0]
+		if rest, isSecret := strings.CutPrefix(strings.TrimSpace(name), rbac.TokenPrefix); isSecret {
+			name, _, _ = strings.Cut(rest, "_")
+		}
+		isLogin := strings.HasPrefix(name, "oidc:") || strings.HasPrefix(name, "kubernetes:")
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			options, err := c.WriteOptions(ctx, *message)
+			if err != nil {
+				return err
+			}
+			r, err := c.RBAC.RevokeToken(ctx, &pb.RevokeTokenRequest{Tenant: tenantOf(cmd, c, isLogin), Name: name, Options: options})
+			if err != nil {
+				return err
+			}
+			return a.Print(r, func(t *cli.Table) {
+				for _, token := range r.GetTokens() {
+					t.Note("%s revoked", tokenText(token))
+				}
+			})
+		})
+	}
+	return cmd
+}
+
+// tenantOf returns the tenant of a request. Logins belong to no tenant, so the tenant of a context
+// does not apply to them.
+func tenantOf(cmd *cobra.Command, c *cli.Client, logins bool) string {
+	if logins && !cli.FlagIsSet(cmd, "tenant") {
+		return access.AllTenants
+	}
+	return c.Tenant
+}
+
+func tokenText(t *pb.Token) string {
+	if t.GetLogin() {
+		return fmt.Sprintf("login %s of %s", t.GetAccessor(), t.GetName())
+	}
+	return fmt.Sprintf("token %s of %s", t.GetName(), scopeText(t.GetTenant()))
+}
+
+func scopeText(tenant string) string {
+	if tenant == access.AllTenants {
+		return "the whole region"
+	}
+	return "tenant " + tenant
+}
+
+func expired(expires *timestamppb.Timestamp) bool {
+	return expires != nil && expires.AsTime().Before(time.Now())
+}
+
+func expiryText(expires *timestamppb.Timestamp) string {
+	switch {
+	case expires == nil:
+		return "never"
+	case expired(expires):
+		return cli.TimeText(expires) + " (expired)"
+	default:
+		return cli.TimeText(expires)
+	}
+}
+
+func roleNames(grants []*pb.RoleGrant) string {
+	var names []string
+	for _, g := range grants {
+		names = append(names, g.GetRole())
+	}
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), ",")
+}
