@@ -3066,6 +3066,66 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/tenants/{tenant}/quota:
+        get:
+            tags:
+                - QuotaService
+            description: |-
+                GetTenantQuota returns the limits of a tenant and its usage. Every caller with a permission in
+                 the tenant can read them.
+            operationId: QuotaService_GetTenantQuota
+            parameters:
+                - name: tenant
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetTenantQuotaResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        post:
+            tags:
+                - QuotaService
+            description: |-
+                SetTenantQuota changes some limits of a tenant. It requires a region-wide `admin` permission on
+                 `tenant`. A limit can be lower than the usage: nothing is deleted or disconnected, but the usage
+                 cannot grow.
+            operationId: QuotaService_SetTenantQuota
+            parameters:
+                - name: tenant
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/SetTenantQuotaRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/SetTenantQuotaResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/tokens:
         get:
             tags:
@@ -6215,6 +6275,13 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/SecretsStatus'
                     description: Absent if the node's version does not report it.
+        GetTenantQuotaResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                quota:
+                    $ref: '#/components/schemas/TenantQuota'
         Hash:
             type: object
             properties:
@@ -7809,6 +7876,25 @@ components:
                     description: One of `collision`, `not-home` and `malformed`.
                 sequence:
                     type: string
+        QuotaUsage:
+            type: object
+            properties:
+                used:
+                    type: string
+                    description: The usage. For a limit that applies per node, it is the usage on the busiest node.
+                limit:
+                    type: string
+                    description: The limit, or 0 if there is none.
+                exceeded:
+                    type: boolean
+                    description: True if the usage is above the limit.
+                per_node:
+                    type: boolean
+                    description: True if each node enforces the limit separately, false if it applies to the whole region.
+                node:
+                    type: string
+                    description: The busiest node, if the limit applies per node and the usage is not 0.
+            description: QuotaUsage is one limit of a tenant and its usage.
         Rate:
             type: object
             properties:
@@ -9217,6 +9303,56 @@ components:
                     items:
                         $ref: '#/components/schemas/RegionCost'
                     description: All configured costs, by region.
+        SetTenantQuotaRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                max_entries:
+                    type: string
+                    description: |-
+                        The number of entries in the region.
+                         Limit: at most 1,000,000,000.
+                max_bytes:
+                    type: string
+                    description: |-
+                        The number of bytes in the region.
+                         Limit: at most 1 PiB.
+                max_instances:
+                    type: string
+                    description: |-
+                        The number of instances in the region.
+                         Limit: at most 1,000,000,000.
+                max_requests:
+                    type: string
+                    description: |-
+                        The number of API calls per second on each node.
+                         Limit: at most 1,000,000,000.
+                max_watches:
+                    type: string
+                    description: |-
+                        The number of open watches on each node.
+                         Limit: at most 1,000,000,000.
+                max_proxies:
+                    type: string
+                    description: |-
+                        The number of open xDS streams on each node.
+                         Limit: at most 1,000,000,000.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+            description: A limit that is omitted keeps its value, and 0 removes a limit. At least one must be present.
+        SetTenantQuotaResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                quota:
+                    $ref: '#/components/schemas/TenantQuota'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: A human-readable warning for each limit that is below its usage.
         Source:
             type: object
             properties:
@@ -9535,6 +9671,38 @@ components:
                 A tenant is the unit of isolation, with its own namespaces, quotas and policies. Creating a
                  tenant also creates its `default` namespace. Writing an existing tenant updates only its
                  description.
+        TenantQuota:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                entries:
+                    allOf:
+                        - $ref: '#/components/schemas/QuotaUsage'
+                    description: Config entries, service definitions, routes, policies and other documents, except instances.
+                bytes:
+                    allOf:
+                        - $ref: '#/components/schemas/QuotaUsage'
+                    description: The size of the names and current values of entries, instances and health checks.
+                instances:
+                    allOf:
+                        - $ref: '#/components/schemas/QuotaUsage'
+                    description: Registered service instances.
+                requests:
+                    allOf:
+                        - $ref: '#/components/schemas/QuotaUsage'
+                    description: API calls per second. The usage is the number of calls accepted in the last full second.
+                watches:
+                    allOf:
+                        - $ref: '#/components/schemas/QuotaUsage'
+                    description: Open watches.
+                proxies:
+                    allOf:
+                        - $ref: '#/components/schemas/QuotaUsage'
+                    description: Open xDS streams.
+            description: |-
+                TenantQuota holds the limits of a tenant and its usage. Records that were imported from other
+                 regions are not counted.
         Term:
             type: object
             properties:
@@ -10439,6 +10607,8 @@ tags:
          is safe to repeat.
     - name: ProxyService
       description: ProxyService reports on xDS clients and provides their bootstrap settings.
+    - name: QuotaService
+      description: QuotaService limits how much of a region each tenant can use.
     - name: RBACService
       description: |-
         RBACService manages API tokens and explains authorization decisions. Roles and bindings are

@@ -133,6 +133,9 @@ func encodedSize(op *record.Op) int {
 	if t := op.Tenancy; t != nil {
 		size += len(t.Tenant) + len(t.Namespace) + len(t.Value) + len(t.Writer.Actor) + len(t.Writer.Message)
 	}
+	if q := op.SetQuota; q != nil {
+		size += 2*envelope + len(q.Tenant) + len(q.Writer.Actor) + len(q.Writer.Message)
+	}
 	if op.Identity != nil {
 		size += len(op.Identity.Name)
 	}

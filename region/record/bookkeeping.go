@@ -8,11 +8,19 @@ type Counters struct {
 	Keys    uint64 // live records
 	Bytes   uint64 // rows of live records
 	History uint64 // rows of older versions and of tombstones
-	// MaxKeys and MaxBytes are the quota of a tenant; 0 is no limit. Only the row of a tenant has them, and no
-	// operation of level 1 sets them.
+	// MaxKeys and MaxBytes are part of the row's format. No operation sets them, and they have no effect.
 	MaxKeys  uint64
 	MaxBytes uint64
+	// Quota holds the limits of a tenant. Usage is stored only while one of them is set.
+	Quota Quota
+	Usage Usage
 }
+
+// HasQuota reports whether any limit is set.
+func (n *Counters) HasQuota() bool { return n.Quota != Quota{} }
+
+// quotaCountersFormat is the format of the counters row of a tenant with a quota.
+const quotaCountersFormat = 2
 
 // AppendCountersKey appends the key of a counters row.
 func AppendCountersKey(dst []byte, tenant, namespace uint32) []byte {
@@ -30,6 +38,10 @@ func DecodeCountersKey(b []byte) (tenant, namespace uint32, err error) {
 
 // AppendCounters appends the value of a counters row.
 func AppendCounters(dst []byte, n *Counters) []byte {
+	if n.HasQuota() {
+		dst = appendNumbers(append(dst, quotaCountersFormat), []uint64{n.Keys, n.Bytes, n.History})
+		return appendNumbers(appendNumbers(dst, n.Quota[:]), n.Usage[:])
+	}
 	dst = binary.AppendUvarint(append(dst, rowFormat), n.Keys)
 	dst = binary.AppendUvarint(dst, n.Bytes)
 	dst = binary.AppendUvarint(dst, n.History)
@@ -39,6 +51,15 @@ func AppendCounters(dst []byte, n *Counters) []byte {
 
 // DecodeCounters reads the value of a counters row.
 func DecodeCounters(b []byte) (n Counters, err error) {
+	if len(b) > 0 && b[0] == quotaCountersFormat {
+		c := cursor{b: b[1:]}
+		n = Counters{Keys: c.uint64(), Bytes: c.uint64(), History: c.uint64()}
+		c.numbers(n.Quota[:])
+		if c.numbers(n.Usage[:]); !n.HasQuota() {
+			c.fail()
+		}
+		return n, c.endOf("counters", len(b))
+	}
 	c, err := rowCursor(b, "counters")
 	if err != nil {
 		return Counters{}, err

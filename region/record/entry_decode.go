@@ -84,6 +84,8 @@ func (d *opDecoder) body(c *cursor, op *Op) error {
 		op.Identity = &Identity{RegionID: c.id(), Name: c.string()}
 	case OpRaise:
 		op.Raise = &Raise{Level: c.uint32()}
+	case OpSetQuota:
+		op.SetQuota = c.setQuota()
 	default:
 		ok, err := c.feedOp(op)
 		if err == nil && !ok {

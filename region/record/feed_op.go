@@ -274,6 +274,8 @@ func (op *Op) Level() uint32 {
 		return op.Txn.level(t)
 	case op.Raise != nil:
 		return max(op.Raise.Level, LevelRaise)
+	case t == OpSetQuota:
+		return LevelHardened
 	case op.Place != nil && op.Place.From != [16]byte{}:
 		return LevelAdoption
 	case op.SetChannel != nil && op.SetChannel.Channel.Generation > 0:

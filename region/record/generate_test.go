@@ -146,7 +146,7 @@ func genTxn() *rapid.Generator[record.Txn] {
 func genOp() *rapid.Generator[record.Op] {
 	return rapid.Custom(func(t *rapid.T) record.Op {
 		op := record.Op{
-			Type: record.OpType(rapid.IntRange(1, int(record.OpRaise)).Draw(t, "type")), Tenant: rapid.Uint32().Draw(t, "tenant"),
+			Type: record.OpType(rapid.IntRange(1, int(record.OpSetQuota)).Draw(t, "type")), Tenant: rapid.Uint32().Draw(t, "tenant"),
 			RequestID: genName().Draw(t, "request"), Seen: rapid.Uint64().Draw(t, "seen"),
 		}
 		u64 := func(name string) uint64 { return rapid.Uint64().Draw(t, name) }
@@ -166,6 +166,14 @@ func genOp() *rapid.Generator[record.Op] {
 			op.Alarm = &record.Alarm{Kind: record.AlarmNoSpace, Replica: u64("replica"), Raised: rapid.Bool().Draw(t, "raised")}
 		case record.OpRaise:
 			op.Raise = &record.Raise{Level: rapid.Uint32().Draw(t, "level")}
+		case record.OpSetQuota:
+			op.SetQuota = &record.SetQuota{
+				Tenant: genName().Draw(t, "tenant name"), Given: rapid.Uint8().Draw(t, "given"),
+				Writer: genWriter().Draw(t, "writer"), Trace: genTrace().Draw(t, "trace"),
+			}
+			for l := range record.LimitCount {
+				op.SetQuota.Quota[l] = u64("limit")
+			}
 		case record.OpIdentity:
 			op.Identity = &record.Identity{RegionID: genID().Draw(t, "region"), Name: genName().Draw(t, "name")}
 		case record.OpCreateTenant, record.OpDeleteTenant, record.OpCreateNamespace, record.OpDeleteNamespace:

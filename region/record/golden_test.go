@@ -146,6 +146,7 @@ func TestGolden_Rows(t *testing.T) {
 	}
 	id := record.Identity{RegionID: [16]byte{1, 15: 2}, Name: "dc1"}
 	n := record.Counters{Keys: 1, Bytes: 200, History: 70000, MaxKeys: 10, MaxBytes: 1 << 30}
+	limited := record.Counters{Keys: 1, Bytes: 200, History: 70000, Quota: record.Quota{5, 1 << 30, 0, 100, 2, 300}, Usage: record.Usage{1, 150, 0}}
 	g := record.Group{Sequence: 9, Before: record.Positions{System: 2, Data: 300}, Outcomes: []byte{0x80, 0xc0, 3}}
 	request := record.Request{Order: 5, Revision: 300, Outcome: 0x80}
 	requests := record.RequestHead{Next: 6, Count: 2, Horizon: 299}
@@ -174,6 +175,8 @@ func TestGolden_Rows(t *testing.T) {
 		row("request-head", record.AppendRequestHead(nil, &requests), requests, func(b []byte) (any, error) { return record.DecodeRequestHead(b) }),
 		row("request-age", record.AppendRequestAge(nil, &age), age, func(b []byte) (any, error) { return record.DecodeRequestAge(b) }),
 		{name: "mark", bytes: record.Mark()},
+		row("counters-with-quota", record.AppendCounters(nil, &limited), limited, func(b []byte) (any, error) { return record.DecodeCounters(b) }),
+		row("quota", record.AppendQuota(nil, &limited.Quota), limited.Quota, func(b []byte) (any, error) { return record.DecodeQuota(b) }),
 	})
 }
 
@@ -243,6 +246,9 @@ func TestGolden_Entries(t *testing.T) {
 		lines = append(lines, of(1, names[i], op))
 	}
 	lines = append(lines, of(5, "raise", record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: 5}}))
+	lines = append(lines, of(6, "set-quota", record.Op{Type: record.OpSetQuota, SetQuota: &record.SetQuota{
+		Tenant: "shop", Given: 0b100011, Quota: record.Quota{5, 1 << 30, 0, 0, 0, 300}, Writer: goldenWriter,
+	}}))
 	checkGolden(t, "entries.golden", lines)
 }
 

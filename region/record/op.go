@@ -36,6 +36,9 @@ const (
 
 	// OpRaise raises the feature level of the region. It requires the level that it raises to, at least 5.
 	OpRaise OpType = 25
+
+	// OpSetQuota changes the quota of a tenant. It requires LevelHardened.
+	OpSetQuota OpType = 26
 )
 
 // Op is one operation of a log entry. Only the field for its Type is set.
@@ -57,6 +60,7 @@ type Op struct {
 	Alarm    *Alarm
 	Identity *Identity
 	Raise    *Raise
+	SetQuota *SetQuota
 
 	Peer       *Peer
 	Link       *Link

@@ -44,4 +44,6 @@ func (r *Result) Fault(op *Op) error {
 // race reports whether a stale operation only lost a race, which is normal for ticks, claims and operations of
 // federation. A stale write belongs to a group that is too old, or to an earlier start of its node, and it is unknown
 // whether it ran before.
-func (op *Op) race() bool { return op.Type == OpClaim || op.Type == OpTick || op.Type >= OpPeer }
+func (op *Op) race() bool {
+	return op.Type == OpClaim || op.Type == OpTick || op.Type >= OpPeer && op.Type != OpSetQuota
+}

@@ -219,6 +219,8 @@ func (m *machine) dispatch(op *record.Op, r *record.Result) error {
 		return m.identity(op, r)
 	case op.Type == record.OpRaise && op.Raise != nil:
 		return m.raise(op.Raise)
+	case op.Type == record.OpSetQuota && op.SetQuota != nil:
+		return m.setQuota(op, r)
 	default:
 		if known, err := m.dispatchFeed(op, r); known {
 			return err

@@ -9,6 +9,9 @@ func (m *machine) commit() error {
 	if len(p.changes) == 0 {
 		return nil
 	}
+	if err := m.chargeGrowth(); err != nil {
+		return err
+	}
 	events := m.takeEvents(len(p.changes))
 	m.changes = m.changes[:0]
 	for i := range p.changes {

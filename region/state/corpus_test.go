@@ -38,6 +38,7 @@ func TestCorpus(t *testing.T) {
 		"level5-copies.txt":  func(t *testing.T) []record.Entry { return proposed(historyOfPair(t).receiver.kept) },
 		"level5-kinds.txt":   kindEntries,
 
+		"level6-quota.txt":         func(t *testing.T) []record.Entry { return proposed(quotaHistory(t).kept) },
 		"level6-alarm.txt":         func(t *testing.T) []record.Entry { return proposed(alarmHistory(t).kept) },
 		"level6-alarm-imports.txt": func(t *testing.T) []record.Entry { return proposed(alarmImportHistory(t).kept) },
 	}

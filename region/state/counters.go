@@ -8,8 +8,8 @@ type tally struct {
 	tenant, namespace uint32
 	exists, dirty     bool
 	n                 record.Counters
-	// What the current transaction would add, for the quota.
-	plannedKeys, plannedBytes uint64
+	// growth is what the current plan adds to the usage of a tenant with a quota.
+	growth record.Usage
 }
 
 // tally returns the counters of a namespace. The pointer is valid until the next call.
@@ -103,37 +103,4 @@ func (m *machine) drop(tenant, namespace uint32) error {
 		Tenant: tenant, Namespace: namespace, Revision: m.head.Positions.Data,
 	})
 	return m.kv.Set(m.key, record.Mark())
-}
-
-// withinQuota reports whether the planned changes stay within the quotas of their tenants.
-func (m *machine) withinQuota(r *record.Result) (bool, error) {
-	for i := range m.tallies {
-		m.tallies[i].plannedKeys, m.tallies[i].plannedBytes = 0, 0
-	}
-	for i := range m.plan.changes {
-		c := &m.plan.changes[i]
-		if c.record.Deleted || c.record.Key.Shard == record.ShardSystem {
-			continue
-		}
-		t, err := m.tally(c.record.Key.Tenant, 0)
-		if err != nil {
-			return false, err
-		}
-		if t.n.MaxKeys == 0 && t.n.MaxBytes == 0 {
-			continue
-		}
-		if !c.before.live() {
-			t.plannedKeys++
-		}
-		t.plannedBytes += uint64(len(c.record.Key.Name) + len(c.record.Value))
-		if t.n.MaxKeys > 0 && t.plannedKeys > 0 && t.n.Keys+t.plannedKeys > t.n.MaxKeys {
-			refuse(r, record.StatusQuota, "the tenant has %d records; its quota is %d", t.n.Keys, t.n.MaxKeys)
-			return false, nil
-		}
-		if t.n.MaxBytes > 0 && t.n.Bytes+t.plannedBytes > t.n.MaxBytes {
-			refuse(r, record.StatusQuota, "the tenant has %d bytes; its quota is %d", t.n.Bytes, t.n.MaxBytes)
-			return false, nil
-		}
-	}
-	return true, nil
 }

@@ -131,20 +131,6 @@ func TestRefusalsForRoom_AreNotRemembered(t *testing.T) {
 		record.StatusOK, record.StatusNoSpace, record.StatusOK, record.StatusOK)
 }
 
-func TestQuota(t *testing.T) {
-	w := newRegion(t)
-	set := func(n record.Counters) {
-		if err := w.kv.Set(record.AppendCountersKey(nil, 1, 0), record.AppendCounters(nil, &n)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	set(record.Counters{MaxKeys: 2})
-	checkStatuses(t, w.smallLines(t, "put a 1", "txn then put b 1 ; put c 1", "put b 1", "put c 1", "put a 2", "del a", "put c 1"),
-		record.StatusOK, record.StatusQuota, record.StatusOK, record.StatusQuota, record.StatusOK, record.StatusOK, record.StatusOK)
-	set(record.Counters{MaxBytes: 100})
-	checkStatuses(t, w.smallLines(t, "put x "+strings.Repeat("x", 101), "put x 1"), record.StatusQuota, record.StatusOK)
-}
-
 // Every 16th put removes compacted versions that have 32 newer ones.
 func TestHistory_KeepsTheLastVersions(t *testing.T) {
 	for _, name := range []string{"config:app", "service:app", "route:app"} {

@@ -214,6 +214,9 @@ func (m *machine) deleteTenant(op *record.Op, tenant uint32, r *record.Result) e
 			return err
 		}
 	}
+	if err := m.planQuotaDelete(tenant, t.Tenant); err != nil {
+		return err
+	}
 	if err := m.dropFederated(tenant, id); err != nil {
 		return err
 	}

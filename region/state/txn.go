@@ -21,6 +21,7 @@ type plan struct {
 	answered int                // bytes of records returned
 	home     [16]byte           // home region of imported changes; zero for local ones
 	homeAt   record.Position
+	measured bool // the growth in the tallies is that of these changes
 }
 
 // change is the new state of one record.
@@ -91,7 +92,7 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 			return err
 		}
 	}
-	if ok, err := m.withinQuota(r); err != nil || !ok {
+	if ok, err := m.withinQuota(op, r); err != nil || !ok {
 		return err
 	}
 	if off, err := m.fencedOff(op, r); err != nil || off {
