@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"supercluster/internal/config"
 	"supercluster/region/backup"
@@ -12,10 +13,11 @@ import (
 	"supercluster/region/roster"
 	rowstate "supercluster/region/state"
 	"supercluster/registry"
+	"supercluster/registry/rbac"
 )
 
-// inspectedKinds are the records of a backup that are compared with the node's configuration.
-var inspectedKinds = []record.Kind{record.KindTenant, record.KindNamespace, record.KindNode, record.KindCertificate}
+// inspectedKinds are the records of a backup that can cause a warning.
+var inspectedKinds = []record.Kind{record.KindTenant, record.KindNamespace, record.KindNode, record.KindCertificate, record.KindToken, record.KindBinding}
 
 // inspectedRows keeps the newest version of each such record.
 type inspectedRows struct {
@@ -41,7 +43,9 @@ func (r *inspectedRows) add(key, value []byte) error {
 // warnings says what will not work as expected on the restored node.
 func (r *inspectedRows) warnings(c config.Server, h *backup.Header) (all []string, err error) {
 	b := registry.NewBuilder(h.Region)
+	grantsAccess := false
 	if err := rowstate.Load(r.rows, inspectedKinds, func(rec record.Record) error {
+		grantsAccess = grantsAccess || rbac.Holds(rec.Key)
 		b.Add(rec)
 		return nil
 	}); err != nil {
@@ -61,6 +65,10 @@ func (r *inspectedRows) warnings(c config.Server, h *backup.Header) (all []strin
 	}
 	if roster.Role(c.Role) == roster.Standby {
 		all = append(all, "role: standby has no effect on a restore: every restored member is a voter; add a standby afterwards with `supercluster members add`")
+	}
+	if grantsAccess {
+		all = append(all, fmt.Sprintf("tokens, roles and bindings are restored as of %s, so any that were revoked or removed later are valid again; "+
+			"review `supercluster token list` and the bindings before clients can reach the region", h.Time.UTC().Format(time.RFC3339)))
 	}
 	key, err := loadSecretsKey(c.Secrets.Key)
 	if err != nil {
