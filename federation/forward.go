@@ -37,6 +37,11 @@ type ForwardedCall struct {
 	// Tenant is the number of the tenant that the request is about: of the origin's tenant there, of the linked tenant at the home.
 	Tenant  uint32
 	Timeout time.Duration // how much longer the client waits; 0 if unknown
+	// Groups are the single sign-on groups of the caller in the origin.
+	Groups []string
+	// Scope, if set, replaces Role and limits the call to the linked tenant or to one of its
+	// namespaces. Releases up to 0.2.0 ignore it.
+	Scope *pb.ForwardedScope
 }
 
 // Homes is what the API needs for records with a home in another region: which region that is, how far its data has arrived here, and forwarding.
@@ -94,6 +99,7 @@ func hopTime(ctx context.Context) time.Duration {
 func (f *Federation) encodeForward(ctx context.Context, c *ForwardedCall) ([]byte, error) {
 	m := &pb.ForwardedCall{
 		Principal: c.Principal, Role: c.Role, RequestId: c.RequestID, Method: c.Method, Request: c.Request, TraceParent: c.TraceParent,
+		Groups: c.Groups, Scope: c.Scope,
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		m.Timeout = durationpb.New(time.Until(deadline))
@@ -164,6 +170,7 @@ func (f *Federation) answerForward(ctx context.Context, from [16]byte, payload [
 	return f.cfg.Forward(ctx, &ForwardedCall{
 		Origin: from, OriginName: f.peers.Name(from), RuleName: f.peers.RuleName(from), Principal: m.GetPrincipal(), Role: m.GetRole(), RequestID: m.GetRequestId(),
 		Method: m.GetMethod(), Request: m.GetRequest(), TraceParent: m.GetTraceParent(), Tenant: tenant, Timeout: timeout,
+		Groups: m.GetGroups(), Scope: m.GetScope(),
 	})
 }
 

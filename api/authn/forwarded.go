@@ -2,10 +2,8 @@ package authn
 
 import (
 	"encoding/hex"
-	"fmt"
 
 	"supercluster/federation"
-	"supercluster/internal/fault"
 	"supercluster/registry/access"
 )
 
@@ -39,29 +37,4 @@ func ForwardedAs(operators, readers []string) RoleMapper {
 // own region, up to a maximum.
 func ForwardedUpTo(most access.Role) RoleMapper {
 	return func(_ *federation.ForwardedCall, claimed access.Role) access.Role { return min(claimed, most) }
-}
-
-// ForwardedPrincipal returns the principal of a call from another region, named NAME@REGION. A nil
-// mapper rejects all such calls.
-func ForwardedPrincipal(f *federation.ForwardedCall, mapRole RoleMapper) (access.Principal, error) {
-	if mapRole == nil {
-		return access.Principal{}, fault.New(fault.Unsupported, "this region does not accept calls from other regions")
-	}
-	claimed, _ := access.RoleNamed(f.Role)
-	if claimed == access.RoleAuthenticator { // ranks below a reader but can write instances, so it is valid only in its own region
-		claimed = access.RoleAnonymous
-	}
-	return access.Principal{Name: f.Principal + "@" + f.OriginName, Role: mapRole(f, claimed)}, nil
-}
-
-// ForwardedHint describes the configuration that localRegion needs to admit a denied caller from
-// another region.
-func ForwardedHint(f *federation.ForwardedCall, localRegion string) string {
-	region, why := f.OriginName, ""
-	if f.RuleName != f.OriginName {
-		region = hex.EncodeToString(f.Origin[:])
-		why = "; the region is identified by its ID because its name is ambiguous or has changed since it joined"
-	}
-	return fmt.Sprintf("to allow this, an operator of region %q must add `operators: [%q]` to the configuration of each of its servers, "+
-		"or %q for all callers from region %q; use `readers` for read-only access%s", localRegion, f.Principal+"@"+region, "*@"+region, f.OriginName, why)
 }

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/noderpc"
 )
@@ -66,7 +66,8 @@ func (api *API) askLeader(ctx context.Context, c *core.Call, req, resp proto.Mes
 	if cancel != nil {
 		defer cancel()
 	}
-	m := &pb.ForwardedCall{Principal: c.Principal.Name, Role: c.Principal.Role.String(), RequestId: c.ID(), Method: c.Method}
+	m := authn.Relay(&c.Principal)
+	m.RequestId, m.Method = c.ID(), c.Method
 	if m.Request, err = proto.Marshal(req); err != nil {
 		return false, fault.Wrap(fault.Internal, err, "cannot forward the call to node %q", leader)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
@@ -14,22 +15,22 @@ import (
 
 // HandleAsk serves a call that another node of the region relays to this node, the leader. That node,
 // identified by its certificate on the Raft port, has already authenticated the caller, charged the
-// quota and logged the call. It is trusted only for the caller's name and role, and only for methods
-// whose row allows relaying. This node authorizes the call again.
+// quota and logged the call. It is trusted only for who the caller is, and only for methods whose row
+// allows relaying. This node authorizes the call again, with its own roles and bindings.
 func (s *Server) HandleAsk(ctx context.Context, from string, payload []byte) (answer []byte, err error) {
 	m := &pb.ForwardedCall{}
 	if err := proto.Unmarshal(payload, m); err != nil {
 		return nil, fault.New(fault.Invalid, "cannot decode a call from node %q", from)
 	}
 	u, ok := s.unaries[m.GetMethod()]
-	role, known := access.RoleNamed(m.GetRole())
-	known = known && (role != access.RoleDev || s.cfg.Dev) // no configuration gives that role
+	who, known := authn.Relayed(m)
+	known = known && (who.Role != access.RoleDev || s.cfg.Dev) // no configuration gives that role
 	if !ok || !known || !u.row.Relayed {
 		return nil, fault.New(fault.Unsupported, "this node does not accept forwarded calls to %s for role %q", m.GetMethod(), m.GetRole()).
 			WithHint("check whether the nodes run different versions")
 	}
 	c := newCall(u.row, nil)
-	c.Principal, c.RequestID = access.Principal{Name: m.GetPrincipal(), Role: role}, cleanRequestID(m.GetRequestId())
+	c.Principal, c.RequestID = who, cleanRequestID(m.GetRequestId())
 	c.shared.Relayed = true
 	defer func() {
 		if p := recover(); p != nil {
@@ -40,6 +41,9 @@ func (s *Server) HandleAsk(ctx context.Context, from string, payload []byte) (an
 	if cancel != nil {
 		defer cancel()
 	}
+	if err := s.addRights(ctx, &c.Principal); err != nil {
+		return nil, err
+	}
 	resp, err := u.call(u.impl, core.WithCall(ctx, &c.shared), func(req any) error {
 		c.in = envelope{msg: req, size: len(m.GetRequest()), err: proto.Unmarshal(m.GetRequest(), req.(proto.Message))}
 		return s.check(c.row, &c.in)
@@ -48,4 +52,22 @@ func (s *Server) HandleAsk(ctx context.Context, from string, payload []byte) (an
 		return nil, err
 	}
 	return proto.Marshal(resp.(proto.Message))
+}
+
+// addRights gives a relayed caller the rights that its identity has on this node. The view catches up
+// first, because the other node may be ahead of it.
+func (s *Server) addRights(ctx context.Context, who *access.Principal) error {
+	if who.Identity == nil {
+		return nil
+	}
+	if err := s.core.Reads.CatchUp(ctx); err != nil {
+		return err
+	}
+	policy := s.cfg.Views.View().Policy()
+	if _, exists := policy.Token(who.Credential.Accessor); who.Credential.Accessor != "" && !exists {
+		return fault.New(fault.Unauthenticated, "the token of %q was revoked", who.Name).
+			WithHint("run `supercluster login`, or create a new token with `supercluster token create`")
+	}
+	who.Rights = policy.Rights(who.Identity)
+	return nil
 }

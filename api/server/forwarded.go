@@ -13,7 +13,16 @@ import (
 	"supercluster/api/status"
 	"supercluster/federation"
 	"supercluster/internal/fault"
+	"supercluster/registry/rbac"
 )
+
+// newPeerCallers returns the authenticator of callers from other regions.
+func (s *Server) newPeerCallers() *authn.PeerCallers {
+	return &authn.PeerCallers{
+		Region: s.cfg.RegionName, MapRole: s.cfg.ForwardedRole, CatchUp: s.core.Reads.CatchUp,
+		Policy: func() *rbac.Policy { return s.cfg.Views.View().Policy() },
+	}
+}
 
 // Forwarded serves a call from another region with the authorization, validation and quotas of this
 // region. The call is never forwarded again.
@@ -28,7 +37,7 @@ func (s *Server) serveForwarded(ctx context.Context, f *federation.ForwardedCall
 	if !ok { // the calling region matches the start of this message
 		return nil, fault.New(fault.Unsupported, "there is no method %s in region %q", f.Method, s.cfg.RegionName)
 	}
-	p, err := authn.ForwardedPrincipal(f, s.cfg.ForwardedRole)
+	p, err := s.peers.Principal(ctx, f)
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +45,7 @@ func (s *Server) serveForwarded(ctx context.Context, f *federation.ForwardedCall
 	if f.TraceParent != "" {
 		header.Set("Traceparent", f.TraceParent)
 	}
-	hint := func() string { return authn.ForwardedHint(f, s.cfg.RegionName) }
+	hint := func() string { return s.peers.Hint(f) }
 	h := &httpCall{requestID: cleanRequestID(f.RequestID), header: header, forwarded: &p, listing: hint}
 	resp, err := s.serveUnary(ctx, u, func(e *envelope) error {
 		e.size = len(f.Request)

@@ -123,6 +123,7 @@ type Server struct {
 	native    *native.API
 	metrics   *callMetrics
 	failures  *authn.Failures
+	peers     *authn.PeerCallers
 	forwarded metric.Int64Counter // calls that other regions handed to this one
 
 	services []service
@@ -182,6 +183,7 @@ func (s *Server) createAPIs() (err error) {
 	}); err != nil {
 		return err
 	}
+	s.peers = s.newPeerCallers()
 	s.native, err = native.New(native.Config{
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
 		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Federation: cfg.Federation, Adopter: cfg.Adopter,

@@ -17,7 +17,6 @@ import (
 	"supercluster/federation/link/shaper"
 	"supercluster/health"
 	"supercluster/internal/fault"
-	"supercluster/registry/access"
 	"supercluster/secrets/ca"
 )
 
@@ -52,10 +51,7 @@ func (p *process) makeFederation() (err error) {
 		},
 		ProbeAddresses: p.probeAddresses, Probe: p.askProbe(),
 		View: p.live.View, Forward: p.answerForward, SendOnce: !c.Federation.Copies,
-		Operator: func(c *federation.ForwardedCall) bool {
-			return p.forwardedRole()(c, access.RoleOperator) >= access.RoleOperator
-		},
-		Log: log, Meter: t.Meter("federation"),
+		Operator: p.mayAdopt, Log: log, Meter: t.Meter("federation"),
 	})
 	if err != nil {
 		return err

@@ -28,23 +28,32 @@ func (p *process) answerForward(ctx context.Context, c *federation.ForwardedCall
 	}
 }
 
-// forwardedRole says what callers of other regions may do here, as principal does for those of this one. Without certificates
-// whoever reaches the API is on this machine and an operator; of the regions that reach the federation port from other machines that
-// says nothing, so they read, and write once they are listed.
-func (p *process) forwardedRole() func(f *federation.ForwardedCall, claimed access.Role) access.Role {
-	listed := authn.ForwardedAs(p.config.Operators, p.config.Readers)
+// forwardedRole returns the built-in bindings of callers from other regions. They get a role from the
+// lists `operators` and `readers`. Until `rbac init`, a server without TLS also admits unlisted ones:
+// as operators if only this machine can reach its federation port, and otherwise as readers.
+func (p *process) forwardedRole() authn.RoleMapper {
+	listed, unlisted := authn.ForwardedAs(p.config.Operators, p.config.Readers), access.RoleReader
 	switch {
 	case p.dev:
 		return authn.ForwardedUpTo(access.RoleDev)
 	case p.tlsFiles != nil:
 		return listed
 	case config.Loopback(p.config.Listen.Federation):
-		return authn.ForwardedUpTo(access.RoleOperator)
-	default:
-		return func(f *federation.ForwardedCall, claimed access.Role) access.Role {
-			return max(listed(f, claimed), min(claimed, access.RoleReader))
-		}
+		unlisted = access.RoleOperator
 	}
+	return func(f *federation.ForwardedCall, claimed access.Role) access.Role {
+		if p.live != nil && p.live.View().Policy().Initialized() {
+			return listed(f, claimed)
+		}
+		return max(listed(f, claimed), min(claimed, unlisted))
+	}
+}
+
+// mayAdopt reports whether this region follows the adoptions that a caller of another region orders.
+// That region has already required a region-wide permission for them.
+func (p *process) mayAdopt(c *federation.ForwardedCall) bool {
+	who := access.Principal{Role: p.forwardedRole()(c, access.RoleOperator), Rights: p.live.View().Policy().Rights(authn.PeerIdentity(c))}
+	return who.RegionWide(access.VerbPut, access.KindPlacement)
 }
 
 // isRegion reports whether the rules of this region mean another one by a name or id.

@@ -108,6 +108,7 @@ func (d *round) follow(r state.Reader, s *space, c *claim) error {
 		d.ops = append(d.ops, record.Op{Type: record.OpTxn, Txn: &record.Txn{Writer: w, Then: []record.TxnOp{{Type: record.TxnPut, Key: mark, Value: []byte(id)}}}})
 	case s.Home(c.prefix).Home != c.from || s.overtaken(c):
 	case s.find(c.from, c.home, c.prefix) == nil && !d.cfg.Operator(s.id(c.by), c.stored.GetPrincipal()):
+		d.waits = true // a binding can allow it later, and takes effect a moment after its commit
 	case !c.arrived:
 		d.waits = true
 	default:
