@@ -2,7 +2,6 @@ package auth
 
 import (
 	"bytes"
-	"context"
 	"crypto/ed25519"
 	"encoding/base64"
 	"errors"
@@ -133,43 +132,6 @@ const (
 	issuerURL    = "https://id.example"
 	discoveryURL = issuerURL + "/.well-known/openid-configuration"
 )
-
-func TestIssuers_BadDocuments(t *testing.T) {
-	for want, text := range map[string]string{
-		"specifies the issuer":       `{"issuer": "https://other.example"}`,
-		"is not an https URL":        `{"issuer": "https://id.example", "jwks_uri": "http://id.example/keys"}`,
-		"not return a JWKS document": `{"issuer": "https://id.example", "jwks_uri": "` + discoveryURL + `"}`,
-		"not return valid JSON":      `<html>`,
-		"of at most 256 KiB":         strings.Repeat(" ", maxDocument) + `{}`,
-	} {
-		s := newServer(t, Config{Issuers: documents{discoveryURL: text}})
-		if _, err := s.issuers.provider(t.Context(), source{issuer: issuerURL}, time.Minute, ""); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want %q", err, want)
-		}
-	}
-}
-
-func TestIssuers_Hanging(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s, began := newServer(t, Config{Issuers: documents{}}), time.Now()
-		ask := func() error {
-			_, err := s.issuers.provider(context.Background(), source{issuer: issuerURL}, time.Minute, "")
-			return err
-		}
-		var waiting sync.WaitGroup
-		for range maxPending {
-			waiting.Go(func() { _ = ask() })
-		}
-		synctest.Wait()
-		if err := ask(); !fault.Is(err, fault.Exhausted) {
-			t.Errorf("one more: %v", err)
-		}
-		waiting.Wait()
-		if err := ask(); !fault.Is(err, fault.Unavailable) || time.Since(began) != issuerTime {
-			t.Errorf("%v after %v", err, time.Since(began))
-		}
-	})
-}
 
 func secretsOf(t *testing.T, keys ...byte) *Secrets {
 	t.Helper()

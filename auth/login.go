@@ -18,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/oidc"
 	"supercluster/registry"
 )
 
@@ -77,8 +78,8 @@ func (s *Server) bySession(ctx context.Context, r *request) (*authv3.CheckRespon
 	}
 }
 
-func (s *Server) providerOf(ctx context.Context, l *pb.Login) (*provider, error) {
-	return s.issuers.provider(ctx, source{issuer: l.GetIssuer()}, registry.DefaultKeepKeys, "")
+func (s *Server) providerOf(ctx context.Context, l *pb.Login) (*oidc.Provider, error) {
+	return s.issuers.Get(ctx, oidc.Source{Issuer: l.GetIssuer()}, registry.DefaultKeepKeys, "")
 }
 
 // beginLogin sends a browser to the provider.
@@ -126,7 +127,7 @@ func (s *Server) completeLogin(ctx context.Context, r *request, a attempt, query
 	}
 	var claims []byte
 	var idToken string
-	if err := s.issuers.bounded(source{issuer: issuer}, func() (err error) {
+	if err := s.issuers.Bounded(oidc.Source{Issuer: issuer}, func() (err error) {
 		claims, idToken, err = s.redeem(ctx, r, a, query.Get("code"))
 		return err
 	}); err != nil {
@@ -149,12 +150,12 @@ func (s *Server) redeem(ctx context.Context, r *request, a attempt, code string)
 		return nil, "", err
 	}
 	form := url.Values{"grant_type": {"authorization_code"}, "code": {code}, "redirect_uri": {r.origin() + l.GetCallback()}, "code_verifier": {a.verifier}}
-	credentials := p.identify(form, l.GetClientId(), r.secrets.clients[client{r.policy.GetTenant(), l.GetIssuer(), l.GetClientId()}])
+	credentials := identify(p, form, l.GetClientId(), r.secrets.clients[client{r.policy.GetTenant(), l.GetIssuer(), l.GetClientId()}])
 	var tokens struct {
 		ID     string `json:"id_token"`
 		Access string `json:"access_token"`
 	}
-	if err := s.issuers.ask(ctx, p.Token, credentials, form.Encode(), &tokens); err != nil {
+	if err := s.issuers.Ask(ctx, p.Token, credentials, form.Encode(), &tokens); err != nil {
 		return nil, "", err
 	}
 	payload, err := s.verify(ctx, &pb.Jwt{Issuer: l.GetIssuer(), Audiences: []string{l.GetClientId()}}, tokens.ID, s.cfg.Now())
@@ -174,7 +175,7 @@ func (s *Server) redeem(ctx context.Context, r *request, a attempt, code string)
 }
 
 // identify names the client in a form, or returns the header `authorization` that does. Without a secret it is a public client.
-func (p *provider) identify(form url.Values, id, secret string) string {
+func identify(p *oidc.Provider, form url.Values, id, secret string) string {
 	if secret != "" && (len(p.AuthMethods) == 0 || slices.Contains(p.AuthMethods, "client_secret_basic")) {
 		return "Basic " + base64.StdEncoding.EncodeToString([]byte(url.QueryEscape(id)+":"+url.QueryEscape(secret)))
 	}
@@ -193,12 +194,12 @@ func (c claimSet) text(name string) (text string) {
 }
 
 // withUserinfo adds the claims that many providers leave out of the ID token, such as email. The login goes on without them: rules only allow.
-func (s *Server) withUserinfo(ctx context.Context, p *provider, accessToken string, claims claimSet) claimSet {
+func (s *Server) withUserinfo(ctx context.Context, p *oidc.Provider, accessToken string, claims claimSet) claimSet {
 	if p.Userinfo == "" {
 		return claims
 	}
 	var more claimSet
-	if err := s.issuers.ask(ctx, p.Userinfo, "Bearer "+accessToken, "", &more); err != nil || more.text("sub") != claims.text("sub") {
+	if err := s.issuers.Ask(ctx, p.Userinfo, "Bearer "+accessToken, "", &more); err != nil || more.text("sub") != claims.text("sub") {
 		s.cfg.Log.Warn("auth: userinfo failed or returned a different subject; the session has only the claims of the ID token", "issuer", p.Issuer, "error", err)
 		return claims
 	}

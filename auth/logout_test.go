@@ -119,7 +119,7 @@ func TestLogout_EndsTheProvidersSession(t *testing.T) {
 func TestIssuers_SeveralTenants(t *testing.T) {
 	provider := runMockProvider(t, "", 0)
 	s := newServer(t, Config{Issuers: provider.Client().Transport})
-	_, err := s.issuers.provider(t.Context(), source{issuer: provider.URL + "/common"}, time.Minute, "")
+	_, err := s.providerOf(t.Context(), &pb.Login{Issuer: provider.URL + "/common"})
 	if err == nil || !strings.Contains(err.Error(), "issuer of a single tenant") {
 		t.Errorf("got %v", err)
 	}

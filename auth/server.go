@@ -23,6 +23,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/oidc"
 	"supercluster/registry"
 )
 
@@ -47,7 +48,7 @@ type Server struct {
 	secrets   atomic.Pointer[Secrets]
 	consumers consumers
 	passwords *passwords
-	issuers   *issuers
+	issuers   *oidc.Providers
 	checked   metric.Float64Histogram
 	logged    *rate.Limiter // strangers cause the lines
 }
@@ -64,7 +65,10 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Meter == nil {
 		cfg.Meter = noop.Meter{}
 	}
-	s := &Server{cfg: cfg, passwords: newPasswords(cfg.AtOnce), issuers: newIssuers(cfg), logged: rate.NewLimiter(1, 10)}
+	issuers := oidc.NewProviders(oidc.Config{Transport: cfg.Issuers, Now: cfg.Now, OnError: func(issuer string, err error) {
+		cfg.Log.Warn("auth: cannot fetch the keys of an issuer", "issuer", issuer, "error", err)
+	}})
+	s := &Server{cfg: cfg, passwords: newPasswords(cfg.AtOnce), issuers: issuers, logged: rate.NewLimiter(1, 10)}
 	s.secrets.Store(cfg.Secrets)
 	var errs [3]error
 	s.checked, errs[0] = cfg.Meter.Float64Histogram("supercluster.auth.duration", metric.WithUnit("s"),
@@ -87,7 +91,7 @@ func (s *Server) Register(g *grpc.Server) { authv3.RegisterAuthorizationServer(g
 func (s *Server) SetSecrets(secrets *Secrets) { s.secrets.Store(secrets) }
 
 // Close ends the requests to issuers and waits for them.
-func (s *Server) Close() { s.issuers.close() }
+func (s *Server) Close() { s.issuers.Close() }
 
 // Check says who sent a request, or how to answer it.
 func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.CheckResponse, error) {

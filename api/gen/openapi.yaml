@@ -1287,6 +1287,197 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/issuers:
+        get:
+            tags:
+                - LoginService
+            description: ListIssuers returns all issuers, sorted by name. A region has at most 64.
+            operationId: LoginService_ListIssuers
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListIssuersResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/issuers/{issuer.name}:
+        put:
+            tags:
+                - LoginService
+            description: PutIssuer adds or replaces an issuer.
+            operationId: LoginService_PutIssuer
+            parameters:
+                - name: issuer.name
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/PutIssuerRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/PutIssuerResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/issuers/{name}:
+        get:
+            tags:
+                - LoginService
+            description: GetIssuer returns one issuer.
+            operationId: LoginService_GetIssuer
+            parameters:
+                - name: name
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetIssuerResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        delete:
+            tags:
+                - LoginService
+            description: DeleteIssuer deletes an issuer and ends its logins.
+            operationId: LoginService_DeleteIssuer
+            parameters:
+                - name: name
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+                - name: options.request_id
+                  in: query
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
+                  schema:
+                    type: string
+                - name: options.seen_revision
+                  in: query
+                  description: The highest revision that the client had seen when it first sent this request ID.
+                  schema:
+                    type: string
+                - name: options.message
+                  in: query
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/DeleteIssuerResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/login:
+        get:
+            tags:
+                - LoginService
+            description: |-
+                ListLoginProviders returns what a client needs to start an interactive login. It requires no
+                 credentials.
+            operationId: LoginService_ListLoginProviders
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListLoginProvidersResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        post:
+            tags:
+                - LoginService
+            description: |-
+                Login exchanges an ID token, the JWT of a CI job or a Kubernetes service account token for an
+                 API token. It requires no other credentials.
+            operationId: LoginService_Login
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/LoginRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/LoginResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/logout:
+        post:
+            tags:
+                - LoginService
+            description: Logout revokes the token of the call, which must have been issued by Login.
+            operationId: LoginService_Logout
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/LogoutRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/LogoutResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/lookup/{service}:
         get:
             tags:
@@ -5192,6 +5383,11 @@ components:
             properties:
                 header:
                     $ref: '#/components/schemas/WriteHeader'
+        DeleteIssuerResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
         DeleteNamespaceResponse:
             type: object
             properties:
@@ -6126,6 +6322,11 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Reachability'
                     description: The regions that this region can reach, and the regions that each of them reports as reachable.
+        GetIssuerResponse:
+            type: object
+            properties:
+                issuer:
+                    $ref: '#/components/schemas/Issuer'
         GetProxyResponse:
             type: object
             properties:
@@ -6420,6 +6621,23 @@ components:
                 output:
                     type: string
             description: HeartbeatTarget identifies the TTL check to renew.
+        Identity:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: The name in logs and history, such as `shop/token:ci` or `oidc:corporate/USER`.
+                tenant:
+                    type: string
+                    description: |-
+                        The tenant of a named token, or `*`. Only the bindings of that tenant apply. Empty for other
+                         callers, whom any binding can select.
+                subjects:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Subject'
+                    description: The subjects that select this caller. A region subject has the region's ID as its name.
+            description: Identity is an authenticated caller, as bindings see it.
         Instance:
             type: object
             properties:
@@ -6586,6 +6804,104 @@ components:
                         format: bytes
                     description: The region's CA certificates, in DER format. `fingerprint` refers to the first one.
             description: Invitation is the content of the file that an operator transfers to the other region.
+        Issuer:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: |-
+                        The name that bindings refer to, in `oidc.issuer` or `kubernetes.cluster`.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
+                type:
+                    type: integer
+                    description: 'Default: `ISSUER_TYPE_OIDC`.'
+                    format: enum
+                url:
+                    type: string
+                    description: |-
+                        The exact value of the `iss` claim. Unless `keys` or `jwks_url` is set, it must be an https
+                         URL that serves an OpenID Connect discovery document.
+                         Required.
+                         Limit: at most 512 bytes.
+                audiences:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The `aud` claim must contain one of these values.
+                         Required.
+                         Limit: at most 16 entries.
+                client_id:
+                    type: string
+                    description: |-
+                        The ID of a public OAuth client, which enables interactive logins. It must be one of
+                         `audiences`.
+                public_client_secret:
+                    type: string
+                    description: |-
+                        The secret that some providers assign even to public clients. ListLoginProviders reveals it to
+                         anyone, so never use the secret of a confidential client.
+                scopes:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The scopes that an interactive login requests in addition to `openid`.
+                         Limit: at most 16 entries.
+                redirect_url:
+                    type: string
+                    description: |-
+                        The loopback URL that the provider redirects the browser to. Without a port, a free port is
+                         used.
+                         Default: `http://127.0.0.1/callback`.
+                user_claim:
+                    type: string
+                    description: |-
+                        The claim with the name of the user. A leading `/` makes a claim name a JSON pointer.
+                         Default: `sub`.
+                groups_claim:
+                    type: string
+                    description: |-
+                        The claim with the groups of the user, a string or a list of strings.
+                         Default: `groups`.
+                required_claims:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: |-
+                        The claims that a JWT must have, and their values. A trailing `*` matches any suffix. If the
+                         claim is a list, one of its elements must match.
+                         Limit: at most 16 entries.
+                ca:
+                    type: string
+                    description: |-
+                        The PEM certificates of the CAs that issue the provider's TLS certificate.
+                         Default: the CAs of the operating system.
+                         Limit: at most 32 KiB.
+                jwks_url:
+                    type: string
+                    description: The https URL of the key set, for an issuer without discovery.
+                keys:
+                    type: string
+                    description: |-
+                        Static public keys, as a JWKS document or in PEM format. If set, no keys are fetched.
+                         Limit: at most 32 keys and 32 KiB.
+                algorithms:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The accepted signature algorithms.
+                         Default: RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512 and EdDSA.
+                token_ttl:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The lifetime of the API tokens that Login issues.
+                         Default: `12h` if `client_id` is set, otherwise `1h`.
+                         Limit: 1s to 12h.
+            description: An issuer is an identity provider, CI system or Kubernetes cluster whose JWTs a region accepts.
         Jwt:
             type: object
             properties:
@@ -6926,6 +7242,13 @@ components:
                 next_page_token:
                     type: string
                     description: The token for the next page. Empty on the last page.
+        ListIssuersResponse:
+            type: object
+            properties:
+                issuers:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Issuer'
         ListLinksResponse:
             type: object
             properties:
@@ -6936,6 +7259,13 @@ components:
                 node:
                     type: string
                     description: The node that holds the links. Other nodes respond on its behalf.
+        ListLoginProvidersResponse:
+            type: object
+            properties:
+                providers:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/LoginProvider'
         ListMembersResponse:
             type: object
             properties:
@@ -7195,6 +7525,69 @@ components:
             description: |-
                 Browser login with the OpenID Connect authorization code flow and PKCE. The client secret is not
                  part of the policy: `supercluster auth` reads it from its `--secrets` file.
+        LoginProvider:
+            type: object
+            properties:
+                name:
+                    type: string
+                url:
+                    type: string
+                client_id:
+                    type: string
+                public_client_secret:
+                    type: string
+                scopes:
+                    type: array
+                    items:
+                        type: string
+                redirect_url:
+                    type: string
+                ca:
+                    type: string
+            description: |-
+                LoginProvider holds the public settings of an issuer that has a client ID. See Issuer for the
+                 fields.
+        LoginRequest:
+            type: object
+            properties:
+                jwt:
+                    type: string
+                    description: |-
+                        The JWT, in compact form.
+                         Limit: at most 32 KiB.
+                issuer:
+                    type: string
+                    description: |-
+                        The name of the issuer.
+                         Default: the only issuer that accepts the JWT.
+                ttl:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        Shortens the lifetime of the API token.
+                         Default: the `token_ttl` of the issuer, which is also the limit.
+        LoginResponse:
+            type: object
+            properties:
+                token:
+                    type: string
+                    description: The secret API token, which is returned only once.
+                expires:
+                    type: string
+                    format: date-time
+                identity:
+                    $ref: '#/components/schemas/Identity'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Problems that did not prevent the login, such as an identity that no binding matches.
+        LogoutRequest:
+            type: object
+            properties: {}
+        LogoutResponse:
+            type: object
+            properties: {}
         LookupResponse:
             type: object
             properties:
@@ -7749,6 +8142,30 @@ components:
                     items:
                         type: string
                     description: Warnings about policies that the selector hides although their targets are visible.
+        PutIssuerRequest:
+            type: object
+            properties:
+                issuer:
+                    $ref: '#/components/schemas/Issuer'
+                create:
+                    type: boolean
+                    description: Fails the call if the issuer exists.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        PutIssuerResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                issuer:
+                    allOf:
+                        - $ref: '#/components/schemas/Issuer'
+                    description: The issuer, with defaults filled in.
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Problems that did not prevent the write, such as keys that cannot be fetched.
         PutPlacementRequest:
             type: object
             properties:
@@ -10600,6 +11017,10 @@ tags:
       description: FederationService inspects and configures replication between this region and its peers.
     - name: FirewallService
       description: FirewallService collects and lists firewall events.
+    - name: LoginService
+      description: |-
+        LoginService manages the issuers that a region trusts, and exchanges their JWTs for API tokens.
+         Issuers do not belong to a tenant and are never replicated to other regions.
     - name: MemberService
       description: |-
         MemberService changes the membership of the region. A call returns once the change is recorded;

@@ -9,6 +9,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/sso"
 	"supercluster/federation/adoption"
 	"supercluster/internal/fault"
 	"supercluster/secrets/envelope"
@@ -26,6 +27,7 @@ type Config struct {
 	Schedules  Schedules         // nil if no backup schedules run
 	Federation Federation        // nil if the region has no identity
 	Adopter    *adoption.Adopter // set together with Federation
+	Issuers    *sso.Verifier     // nil to fetch the keys of issuers only on demand
 
 	// RegionName, Node, Version, Dev and TLS describe this node in responses.
 	RegionName string
@@ -54,6 +56,7 @@ type API struct {
 	cfg      Config
 	core     *core.Core
 	backups  *backupMetrics
+	login    pb.LoginServiceServer
 	findings findings
 	started  time.Time
 	whole    sync.Mutex // held while a backup or a state hash reads the whole state
@@ -65,5 +68,9 @@ func New(cfg Config) (*API, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
 	}
-	return &API{cfg: cfg, core: cfg.Core, backups: backups, started: time.Now()}, nil
+	login, err := newLoginService(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &API{cfg: cfg, core: cfg.Core, backups: backups, login: login, started: time.Now()}, nil
 }

@@ -112,6 +112,21 @@ var services = []struct {
 		},
 	},
 	{
+		desc: &pb.LoginService_ServiceDesc,
+		impl: func(api *API) any { return api.login },
+		http: rpc.Gateway(pb.RegisterLoginServiceHandlerClient, pb.NewLoginServiceClient),
+		// The handlers of the public methods limit the rate of each address themselves.
+		methods: []rpc.Method{
+			rpc.Row("PutIssuer", access.VerbPut, access.KindIssuer, core.ClassWrite, rpc.Medium, slog.LevelInfo),
+			rpc.Row("GetIssuer", access.VerbGet, access.KindIssuer, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListIssuers", access.VerbList, access.KindIssuer, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("DeleteIssuer", access.VerbDelete, access.KindIssuer, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListLoginProviders", access.VerbList, access.Part("login"), core.ClassFree, rpc.Small, slog.LevelDebug).WithoutAuth(),
+			rpc.Row("Login", access.VerbCreate, access.Part("login"), core.ClassFree, 4*rpc.Small, slog.LevelInfo).WithoutAuth(),
+			rpc.Row("Logout", access.VerbGet, access.KindSelf, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		},
+	},
+	{
 		desc: &pb.ConsumerService_ServiceDesc,
 		impl: func(api *API) any { return consumerService{api: api} },
 		methods: []rpc.Method{

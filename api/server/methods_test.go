@@ -69,7 +69,11 @@ func TestTable_EveryHTTPRouteIsServed(t *testing.T) {
 	variable := regexp.MustCompile(`{.*?}`)
 	for route := range h.rowsByRoute() {
 		method, path, _ := strings.Cut(route, " ")
-		if a := h.do(t, method, variable.ReplaceAllString(path, "route"), ""); a.status != http.StatusUnauthorized {
+		want, public := map[string]int{"GET /api/v1/login": http.StatusOK, "POST /api/v1/login": http.StatusBadRequest}[route]
+		if !public {
+			want = http.StatusUnauthorized
+		}
+		if a := h.do(t, method, variable.ReplaceAllString(path, "route"), ""); a.status != want {
 			t.Errorf("%s: %d %s", route, a.status, a.text)
 		}
 	}
@@ -94,8 +98,9 @@ func TestTable_EveryRegisteredMethodHasARow(t *testing.T) {
 		if !registered[r.fullName] {
 			t.Errorf("the row of %s is of no registered method", r.fullName)
 		}
-		if r.Public != strings.HasPrefix(r.fullName, "/grpc.health.") {
-			t.Errorf("%s: open is %v; health alone asks nobody", r.fullName, r.Public)
+		startsLogin := r.fullName == pb.LoginService_Login_FullMethodName || r.fullName == pb.LoginService_ListLoginProviders_FullMethodName
+		if r.Public != (startsLogin || strings.HasPrefix(r.fullName, "/grpc.health.")) {
+			t.Errorf("%s: public is %v; only health checks and logins need no credentials", r.fullName, r.Public)
 		}
 		if !r.Public && (!slices.Contains(access.Verbs(), r.Verb) || !slices.Contains(access.Things(), r.Kind)) {
 			t.Errorf("%s: verb %q or kind %q is not known to the decision function", r.fullName, r.Verb, r.Kind)

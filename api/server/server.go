@@ -20,6 +20,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
+	"supercluster/api/sso"
 	"supercluster/federation"
 	"supercluster/federation/adoption"
 	"supercluster/internal/fault"
@@ -34,6 +35,8 @@ type Config struct {
 	Schedules native.Schedules
 	// Adopter is set together with Federation.
 	Adopter *adoption.Adopter
+	// Issuers verifies the JWTs of logins. If it is nil, their keys are fetched only on demand.
+	Issuers *sso.Verifier
 
 	Region     native.Region
 	Views      native.Views
@@ -186,7 +189,7 @@ func (s *Server) createAPIs() (err error) {
 	s.peers = s.newPeerCallers()
 	s.native, err = native.New(native.Config{
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
-		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Federation: cfg.Federation, Adopter: cfg.Adopter,
+		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,
 		Certificates: cfg.Certificates, Secrets: cfg.Secrets, Stopping: s.stopping, Log: cfg.Log, Meter: cfg.Meter,
 		SendTimeout: cfg.Limits.SendTimeout, BackupTimeout: cfg.Limits.BackupTimeout,

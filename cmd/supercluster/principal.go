@@ -21,6 +21,7 @@ func (p *process) principal() func(context.Context) (access.Principal, error) {
 			return nil
 		},
 		Failures: failures,
+		JWT:      p.issuers.Authenticate,
 	}
 	return tokens.Or(p.withoutToken(failures))
 }

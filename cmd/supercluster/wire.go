@@ -13,6 +13,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/server"
+	"supercluster/api/sso"
 	"supercluster/dns"
 	"supercluster/federation"
 	"supercluster/federation/link/shaper"
@@ -74,6 +75,7 @@ type process struct {
 	federation *federation.Federation
 
 	schedules *schedule.Runner
+	issuers   *sso.Verifier
 
 	region *region.Region
 	live   *live.Runner
@@ -116,6 +118,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "live view", Run: p.live.Run, Ready: p.live.Ready()},
 		{Name: "secrets check", Run: p.checkSecrets},
 		{Name: "backup schedules", Run: p.runSchedules},
+		{Name: "issuer keys", Run: p.issuers.Run},
 		{Name: "health", Run: p.health.Run},
 		{Name: "dns", Run: p.dns.Run},
 		{Name: "xds", Run: p.xds.Run},
@@ -227,7 +230,7 @@ func (p *process) makeParts() error {
 	} else if err != nil {
 		return portFault(err, "listen.dns", "--dns", c.Listen.DNS)
 	}
-	if err := errors.Join(p.makeFederation(), p.makeSchedules()); err != nil {
+	if err := errors.Join(p.makeFederation(), p.makeSchedules(), p.makeIssuers()); err != nil {
 		return err
 	}
 	p.region.Handle(health.HeartbeatMethod, p.health.HandleHeartbeat)
@@ -248,7 +251,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 	p.api, err = server.New(server.Config{
 		Region: p.region, Views: p.live, Proxies: p.xds, Heartbeats: p.health, Sources: p.sources(), Reach: p.reaches().Reach, Federation: p.exchange(),
 		Rollouts: p.rollouts, Members: p.region.Members(), Homes: p.homes(), ForwardedRole: p.forwardedRole(), Schedules: p.schedules, Adopter: p.federation.Adopter(),
-		Principal: p.principal(), NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
+		Principal: p.principal(), Issuers: p.issuers, NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
 		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Hosts: hosts(c), Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),
 		Limits: server.Limits{Limits: core.Limits{
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),

@@ -1,0 +1,87 @@
+package sso
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/registry/rbac"
+	"supercluster/registry/valid"
+)
+
+const (
+	maxGroups            = 1000
+	serviceAccountPrefix = "system:serviceaccount:"
+)
+
+func rejected(format string, args ...any) *fault.Error {
+	return fault.New(fault.Unauthenticated, format, args...)
+}
+
+// identityOf returns the identity that the claims of a JWT have at an issuer.
+func identityOf(i *pb.Issuer, c claims) (*pb.Identity, error) {
+	if i.GetType() == pb.IssuerType_ISSUER_TYPE_KUBERNETES {
+		return serviceAccount(i.GetName(), c)
+	}
+	user := c.text(i.GetUserClaim())
+	if user == "" {
+		return nil, rejected("the JWT has no %q claim, which issuer %s uses as the name of the user", i.GetUserClaim(), i.GetName()).
+			WithHint("configure the provider to put the claim into the token, or change the scopes or the user claim of the issuer")
+	}
+	if valid.Line("", user, maxText) != nil {
+		return nil, rejected("the %q claim must be at most %d bytes long and have no control characters", i.GetUserClaim(), maxText)
+	}
+	groups := slices.Compact(slices.Sorted(slices.Values(c.texts(i.GetGroupsClaim()))))
+	if len(groups) > maxGroups {
+		return nil, rejected("the JWT has %d groups; the limit is %d", len(groups), maxGroups).WithHint("configure the provider to send only the groups that bindings use")
+	}
+	id := &pb.Identity{Name: "oidc:" + i.GetName() + "/" + user, Subjects: []*pb.Subject{oidcSubject(i.GetName(), user, "")}}
+	for _, group := range groups {
+		if valid.Line("", group, maxText) == nil { // no binding can name any other group
+			id.Subjects = append(id.Subjects, oidcSubject(i.GetName(), "", group))
+		}
+	}
+	return id, nil
+}
+
+func oidcSubject(issuer, user, group string) *pb.Subject {
+	return &pb.Subject{Type: &pb.Subject_Oidc{Oidc: &pb.OIDCSubject{Issuer: issuer, User: user, Group: group}}}
+}
+
+func serviceAccount(cluster string, c claims) (*pb.Identity, error) {
+	rest, isAccount := strings.CutPrefix(c.text("sub"), serviceAccountPrefix)
+	namespace, name, _ := strings.Cut(rest, ":")
+	account := namespace + "/" + name
+	subject := &pb.Subject{Type: &pb.Subject_Kubernetes{Kubernetes: &pb.KubernetesSubject{Cluster: cluster, Account: account}}}
+	if !isAccount || rbac.CheckSubject("", subject) != nil {
+		return nil, rejected("the JWT is not a service account token: its sub claim must have the form %sNAMESPACE:NAME", serviceAccountPrefix)
+	}
+	return &pb.Identity{Name: "kubernetes:" + cluster + "/" + account, Subjects: []*pb.Subject{subject}}, nil
+}
+
+// issuerOf returns the name of the issuer that an identity logged in with, if any.
+func issuerOf(id *pb.Identity) string {
+	for _, s := range id.GetSubjects() {
+		if name := s.GetOidc().GetIssuer() + s.GetKubernetes().GetCluster(); name != "" {
+			return name
+		}
+	}
+	return ""
+}
+
+// checkClaims checks the claims that an issuer requires. Its errors do not reveal the required
+// values, because any customer of a shared issuer can see them.
+func checkClaims(i *pb.Issuer, c claims) error {
+	for _, name := range slices.Sorted(maps.Keys(i.GetRequiredClaims())) {
+		if !c.matches(name, i.GetRequiredClaims()[name]) {
+			return rejected("the %q claim of the JWT is missing or does not have the value that issuer %s requires", name, i.GetName())
+		}
+	}
+	// Many providers let users enter any address, and report separately whether they verified it.
+	if i.GetUserClaim() == "email" && c.find("email_verified") != nil && c.text("email_verified") != "true" {
+		return rejected("the provider has not verified the email address in the JWT").WithHint("verify the address at the provider, and log in again")
+	}
+	return nil
+}
