@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -35,6 +36,25 @@ func guard(t *record.Txn, k record.Key, revision uint64) {
 		c = unchanged(k, revision)
 	}
 	t.Compare, t.Else = append(t.Compare, c), append(t.Else, peek(k))
+}
+
+// PinPolicy makes a transaction fail if a policy differs from the view, or has a rollout that the view
+// lacks. The steps of a known rollout do not matter.
+func PinPolicy(v *View, t *record.Txn, ref Ref) error {
+	key, err := ResourceKey(v, ref)
+	if err != nil {
+		return err
+	}
+	pin := func(k record.Key, revision uint64) {
+		if !slices.ContainsFunc(t.Compare, func(c record.Compare) bool { return c.Key == k && c.Number == revision }) {
+			guard(t, k, revision)
+		}
+	}
+	pin(key, v.WrittenAt(ref))
+	if _, ok := v.Rollout(ref); !ok {
+		pin(rolloutKey(key), 0)
+	}
+	return nil
 }
 
 // stage changes the put of a traffic policy into the start of a rollout, if the policy asks for one and differs from the stable version.

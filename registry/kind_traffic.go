@@ -194,6 +194,23 @@ func TrafficKinds() []record.Kind {
 	return slices.DeleteFunc(record.Kinds(), func(k record.Kind) bool { return !isTraffic(k) })
 }
 
+// IsTrafficKind reports whether a kind is a kind of traffic policies.
+func IsTrafficKind(k record.Kind) bool { return isTraffic(k) }
+
+// IsForTenant reports whether a record is a policy for the whole tenant, in its stored version or in
+// the candidate of its rollout.
+func (v *View) IsForTenant(ref Ref) bool {
+	if ref.Namespace != DefaultNamespace || !isTraffic(ref.Kind) {
+		return false
+	}
+	whole := ForTenant(ref.Tenant)
+	if p, ok := findPolicy[*PolicyView](v, ref.Kind, ref.Tenant, ref.Namespace, ref.Name); ok && p.Target == whole {
+		return true
+	}
+	r, ok := v.Rollout(ref)
+	return ok && r.Candidate.Target == whole
+}
+
 func isTraffic(k record.Kind) bool {
 	d := KindOf(k).Document
 	if d == nil {

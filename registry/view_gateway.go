@@ -103,9 +103,24 @@ func (v *View) Serves(own, proxy, tenant string) (serves bool) {
 	return serves
 }
 
+// ServedByOthers reports whether a gateway of another tenant serves hosts of a tenant.
+func (v *View) ServedByOthers(tenant string) (served bool) {
+	v.sharing.Scan(func(_ string, g sharedGateway) bool {
+		c, ok := v.contentsByID.Get(g.in.packed())
+		served = ok && c.key.Tenant != tenant && slices.ContainsFunc(g.serves, func(e *pb.ServedHosts) bool { return e.GetTenant() == tenant })
+		return !served
+	})
+	return served
+}
+
 // NotServed says which gateways of several namespaces do not serve hosts by the routes of one of them, since the hosts belong to others there.
 // It does not say to whom.
 func (v *View) NotServed(in NamespaceKey, hosts []string) []string {
+	return v.NotServedNaming(in, hosts, func(NamespaceKey) bool { return true })
+}
+
+// NotServedNaming is NotServed, but it names only the gateways of the namespaces that named selects.
+func (v *View) NotServedNaming(in NamespaceKey, hosts []string, named func(NamespaceKey) bool) []string {
 	var all []string
 	v.sharing.Scan(func(_ string, g sharedGateway) bool {
 		c, ok := v.contentsByID.Get(g.in.packed())
@@ -122,7 +137,11 @@ func (v *View) NotServed(in NamespaceKey, hosts []string) []string {
 			}
 		}
 		if len(others) > 0 {
-			all = append(all, fmt.Sprintf("gateway %q of tenant %q does not serve this route for %s, which it assigns to another namespace", g.name, c.key.Tenant, strings.Join(others, ", ")))
+			gateway := "a shared gateway"
+			if named(c.key) {
+				gateway = fmt.Sprintf("gateway %q of tenant %q", g.name, c.key.Tenant)
+			}
+			all = append(all, fmt.Sprintf("%s does not serve this route for %s, which it assigns to another namespace", gateway, strings.Join(others, ", ")))
 		}
 		return true
 	})

@@ -10,9 +10,14 @@ import (
 // Handlers authorize again for the specific resource. The zero Rule denies every caller.
 type Rule struct {
 	Verb access.Verb
+	// OrVerb, if set, admits a caller who lacks Verb.
+	OrVerb access.Verb
 	// Kind is nil if it depends on the request.
 	Kind  access.Thing
 	Class Class
+	// AnyRole admits every caller to whom a binding gives a role. The handler reduces the response to
+	// what the caller may see.
+	AnyRole bool
 	// Public methods skip authentication and authorization. Only health checks are public.
 	Public bool
 }
@@ -40,7 +45,15 @@ func (c *Core) authorize(caller *Caller, r *Rule) error {
 	if r.Public {
 		return nil
 	}
-	err := caller.Decide(access.Request{Verb: r.Verb, Kind: r.Kind, Match: access.MatchAny})
+	// Without a kind, only the handler can name the permission that is missing.
+	if (r.AnyRole || r.Kind == nil && r.Verb != "") && len(caller.Principal.Rights.Sources()) > 0 {
+		return nil
+	}
+	request := access.Request{Verb: r.Verb, Kind: r.Kind, Match: access.MatchAny}
+	if r.OrVerb != "" && caller.Principal.Allows(access.Request{Verb: r.OrVerb, Kind: r.Kind, Match: access.MatchAny}) {
+		request.Verb = r.OrVerb
+	}
+	err := caller.Decide(request)
 	if err == nil {
 		return nil
 	}

@@ -10,21 +10,16 @@ import (
 	"supercluster/registry/access"
 )
 
-// MayWrite authorizes the write of one item, as the call of its kind does.
-func MayWrite(c *Caller, x registry.Item) error {
-	if err := c.Decide(About(access.VerbPut, x.Ref)); err != nil {
-		return err
-	}
-	gateway, _ := x.Message.(*pb.Gateway)
-	return mayServe(c, x.Ref, gateway)
-}
-
 // Items writes items in one transaction. It returns the indexes of the policies that are left to a
 // rollout.
 func (w *Writes) Items(ctx context.Context, c *Caller, items []registry.Item, atOnce bool, o *pb.WriteOptions) (record.Result, []uint32, error) {
+	var policies []registry.Ref
 	for i, x := range items {
-		if err := MayWrite(c, x); err != nil {
+		if err := MayWrite(c, w.cfg.Views.View(), x); err != nil {
 			return record.Result{}, nil, registry.InDocument(i, err)
+		}
+		if dependsOnStored(c, access.VerbPut, x.Ref) {
+			policies = append(policies, x.Ref)
 		}
 	}
 	// An earlier transaction of the same file may have gone through another node.
@@ -33,10 +28,10 @@ func (w *Writes) Items(ctx context.Context, c *Caller, items []registry.Item, at
 	}
 	var rolling []uint32
 	with := w.Of(ctx, c, o)
-	build := func(v *registry.View) (op record.Op, err error) {
+	build := Replacing(c, access.VerbPut, func(v *registry.View) (op record.Op, err error) {
 		op, rolling, err = registry.PutItemsOp(v, items, atOnce, with)
 		return op, err
-	}
+	}, policies...)
 	res, err := w.Rewrite(ctx, build)
 	if fault.Is(err, fault.Exists) { // another node started a rollout of one of the policies
 		if err := w.reads.CatchUp(ctx); err != nil {

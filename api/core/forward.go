@@ -65,14 +65,13 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	if !ok || p.write == nil && consistencyOf(p.read) != pb.Consistency_CONSISTENCY_HOME {
 		return nil, nil
 	}
+	// Homes, and the errors about them, would reveal that a tenant exists.
+	if err := p.authorize(c.Caller, f.cfg.Views.View()); err != nil {
+		return nil, err
+	}
 	home, err := f.homeOf(&p)
 	if err != nil || home.Here {
 		return nil, err
-	}
-	for _, r := range p.checks() {
-		if err := c.Decide(r); err != nil {
-			return nil, err
-		}
 	}
 	switch {
 	case c.Forwarded():

@@ -36,7 +36,11 @@ type Instances struct {
 
 // Register creates or updates an instance and returns it as stored.
 func (i *Instances) Register(ctx context.Context, c *Caller, in *pb.Instance, o *pb.WriteOptions) (record.Result, *pb.Instance, error) {
-	if err := c.Decide(On(access.VerbPut, access.KindInstance, in.GetTenant(), in.GetNamespace(), in.GetService()+"/"+in.GetId())); err != nil {
+	ref := registry.RefTo(record.KindInstance, in.GetTenant(), in.GetNamespace(), in.GetService()+"/"+in.GetId())
+	if in != nil && in.GetId() == "" {
+		ref = registry.ItemOf(record.KindInstance, in).Ref // with the ID that the server chooses
+	}
+	if err := mayWrite(c, access.VerbPut, ref, nil); err != nil {
 		return record.Result{}, nil, err
 	}
 	var written *pb.Instance

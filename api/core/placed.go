@@ -1,6 +1,8 @@
 package core
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -14,6 +16,9 @@ type placed struct {
 	verb              access.Verb
 	name              string // or the prefix of names
 	prefix            bool
+	exact             bool            // a list of the versions or the status of one record
+	rollback          bool            // the write also reads the record
+	content           proto.Message   // of a put, if it can imply further permissions
 	txn               *pb.TxnRequest  // names more than one
 	items             []registry.Item // of a request with several documents; the fields above name the first
 	// regional: the records are of the region that the request names, not of a home.
@@ -34,13 +39,13 @@ func placedOf(msg any) (placed, bool) {
 			return placed{}, false
 		}
 		return placed{
-			tenant: &m.Config.Tenant, namespace: &m.Config.Namespace, kind: access.KindConfig, verb: access.VerbPut,
+			tenant: &m.Config.Tenant, namespace: &m.Config.Namespace, kind: access.KindConfig, verb: putVerb(m.GetCreateOnly()),
 			name: m.Config.GetName(), write: &m.Options,
 		}, true
 	case *pb.DeleteConfigRequest:
 		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindConfig, verb: access.VerbDelete, name: m.Name, write: &m.Options}, true
 	case *pb.RollbackConfigRequest:
-		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindConfig, verb: access.VerbPut, name: m.Name, write: &m.Options}, true
+		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindConfig, verb: access.VerbPut, name: m.Name, write: &m.Options, rollback: true}, true
 	case *pb.TxnRequest:
 		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindConfig, txn: m, write: &m.Options}, true
 	case *pb.ApplyResourcesRequest:
@@ -51,7 +56,7 @@ func placedOf(msg any) (placed, bool) {
 		}
 		return placed{
 			tenant: &m.Route.Tenant, namespace: &m.Route.Namespace, kind: access.KindRoute, verb: access.VerbPut,
-			name: m.Route.GetName(), write: &m.Options,
+			name: m.Route.GetName(), content: m.Route, write: &m.Options,
 		}, true
 	case *pb.DeleteRouteRequest:
 		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindRoute, verb: access.VerbDelete, name: m.Name, write: &m.Options}, true
@@ -82,7 +87,7 @@ func placedRead(msg any) (placed, bool) {
 			tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindConfig, verb: access.VerbList, name: m.Prefix, prefix: true, read: m.Read,
 		}, true
 	case *pb.ListConfigHistoryRequest:
-		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindConfig, verb: access.VerbList, name: m.Name, read: m.Read}, true
+		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindConfig, verb: access.VerbList, name: m.Name, exact: true, read: m.Read}, true
 	case *pb.GetRouteRequest:
 		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindRoute, verb: access.VerbGet, name: m.Name, read: m.Read}, true
 	case *pb.ListRoutesRequest:
@@ -113,19 +118,34 @@ func placedRead(msg any) (placed, bool) {
 	}
 }
 
-// checks lists what the caller must be allowed to do, as the handler asks for it too.
-func (p *placed) checks() []access.Request {
+// authorize decides a request as its handler does, for a call that another region may answer.
+func (p *placed) authorize(c *Caller, v *registry.View) error {
 	if p.txn != nil {
-		return TxnRequests(p.txn)
+		return c.DecideAll(TxnRequests(p.txn))
 	}
-	if p.items != nil {
-		all := make([]access.Request, len(p.items))
-		for i, x := range p.items {
-			all[i] = About(p.verb, x.Ref)
+	for i, x := range p.items {
+		if err := MayWrite(c, v, x); err != nil {
+			return registry.InDocument(i, err)
 		}
-		return all
 	}
-	return []access.Request{On(p.verb, p.kind, *p.tenant, *p.namespace, p.name)}
+	ref := registry.RefTo(p.kind, *p.tenant, *p.namespace, p.name)
+	switch {
+	case p.items != nil:
+		return nil
+	case p.kind == access.KindInstance:
+		return c.Decide(InstancesOf(ref.Tenant, ref.Namespace, p.name))
+	case p.exact:
+		return c.Decide(ListOne(ref))
+	}
+	if err := mayWrite(c, p.verb, ref, p.content); err != nil || p.write == nil {
+		return err
+	}
+	if p.rollback {
+		if err := c.Decide(About(access.VerbGet, ref)); err != nil {
+			return err
+		}
+	}
+	return mayReplace(c, v, p.verb, ref)
 }
 
 // TxnRequests lists what a transaction may touch, in either of its branches: a comparison reads.
@@ -148,6 +168,10 @@ func TxnRequests(req *pb.TxnRequest) []access.Request {
 				add(access.VerbDelete, op.Delete.GetName())
 			}
 		}
+	}
+	if len(all) == 0 { // even an empty transaction reveals whether its namespace exists
+		add(access.VerbPut, "")
+		all[0].Match = access.MatchAny
 	}
 	return all
 }

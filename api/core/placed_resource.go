@@ -20,22 +20,25 @@ func placedResource(msg any) (placed, bool) {
 		}
 		tenant, namespace := placeIn(m.GetResource())
 		staged := registry.WantsRollout(m.GetResource())
-		return placed{tenant: tenant, namespace: namespace, kind: ref.Kind, verb: access.VerbPut, name: ref.Name, write: &m.Options, staged: staged}, true
+		return placed{
+			tenant: tenant, namespace: namespace, kind: ref.Kind, verb: putVerb(m.GetCreateOnly()), name: ref.Name,
+			content: contentOf(ref.Kind, m.GetResource()), write: &m.Options, staged: staged,
+		}, true
 	case *pb.DeleteResourceRequest:
 		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbDelete, name: m.Name, write: &m.Options})
 	case *pb.RollbackResourceRequest:
-		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbPut, name: m.Name, write: &m.Options})
+		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbPut, name: m.Name, write: &m.Options, rollback: true})
 	case *pb.GetResourceRequest:
 		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbGet, name: m.Name, read: m.Read})
 	case *pb.ListResourcesRequest:
 		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbList, name: m.Prefix, prefix: true, read: m.Read})
 	case *pb.ListResourceHistoryRequest:
-		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbList, name: m.Name, read: m.Read})
+		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbList, name: m.Name, exact: true, read: m.Read})
 	case *pb.ControlRolloutRequest:
 		return ofKind(m.GetKind(), placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbPut, name: m.Name, write: &m.Options})
 	case *pb.ListRolloutsRequest: // homes do not depend on the kind, so one stands for all
 		return ofKind(cmp.Or(m.GetKind(), record.KindResilience.Name()),
-			placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbList, name: m.Name, prefix: m.Name == "", read: m.Read})
+			placed{tenant: &m.Tenant, namespace: &m.Namespace, verb: access.VerbList, name: m.Name, prefix: m.Name == "", exact: m.Name != "", read: m.Read})
 	default:
 		return placed{}, false
 	}

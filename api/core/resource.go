@@ -15,19 +15,6 @@ import (
 // What callers do with records of any kind: each call decides whether they may, makes this node show what they ask for, and leaves to its API
 // how the answer looks.
 
-// About names a record, or for lists those with a prefix, for the decision function. A tenant is its own, and so is a namespace.
-func About(verb access.Verb, ref registry.Ref) access.Request {
-	r := access.Request{Verb: verb, Kind: ref.Kind, Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name}
-	switch {
-	case verb == access.VerbList || !ref.Kind.Numbered():
-	case ref.Tenant == "":
-		r.Tenant = ref.Name
-	default:
-		r.Namespace = ref.Name
-	}
-	return r
-}
-
 // Read gives a record as it is, or was at a revision.
 func (e *Records) Read(ctx context.Context, c *Caller, ref registry.Ref, revision uint64, o *pb.ReadOptions) (*Reading, *pb.ReadHeader, record.Record, error) {
 	if err := c.Decide(About(access.VerbGet, ref)); err != nil {
@@ -106,7 +93,7 @@ func (e *Records) List(ctx context.Context, c *Caller, l Listing, o *pb.ReadOpti
 
 // Versions reads the kept versions of a record, newest first.
 func (e *Records) Versions(ctx context.Context, c *Caller, ref registry.Ref, limit int, o *pb.ReadOptions) (*Reading, *pb.ReadHeader, []record.Record, error) {
-	if err := c.Decide(About(access.VerbList, ref)); err != nil {
+	if err := c.Decide(ListOne(ref)); err != nil {
 		return nil, nil, nil, err
 	}
 	if _, err := e.reads.Level(ctx, o, record.LevelLinearizable, ref.Kind.Row().Class); err != nil {
@@ -152,10 +139,8 @@ type Written struct {
 
 // Resource writes a record of any kind, named by ref.
 func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *pb.Resource, cond registry.Condition, o *pb.WriteOptions) (Written, error) {
-	if err := c.Decide(About(access.VerbPut, ref)); err != nil {
-		return Written{}, err
-	}
-	if err := mayServe(c, ref, in.GetGateway()); err != nil {
+	verb := putVerb(cond.CreateOnly)
+	if err := mayWrite(c, verb, ref, contentOf(ref.Kind, in)); err != nil {
 		return Written{}, err
 	}
 	staged := !cond.AtOnce && registry.WantsRollout(in)
@@ -171,12 +156,12 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 		return op, err
 	}
 	var err error
-	out.Op, out.Result, err = w.reviewed(ctx, c, ref.Kind, build)
+	out.Op, out.Result, err = w.replace(ctx, c, verb, ref, build)
 	if fault.Is(err, fault.Exists) && !cond.CreateOnly || staged && fault.Is(err, fault.Conflict) { // another node made it, or took a step, a moment ago
 		if err := w.reads.CatchUp(ctx); err != nil {
 			return out, err
 		}
-		out.Op, out.Result, err = w.reviewed(ctx, c, ref.Kind, build)
+		out.Op, out.Result, err = w.replace(ctx, c, verb, ref, build)
 	}
 	if err == nil && registry.Viewed(ref.Kind) {
 		w.Settle(ctx, out.Op, out.Result)
@@ -184,20 +169,12 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 	return out, err
 }
 
-// mayServe decides whether a caller may write a gateway that serves other namespaces: its proxies learn their routes and services.
-func mayServe(c *Caller, ref registry.Ref, g *pb.Gateway) error {
-	for _, in := range registry.ServedNamespaces(ref.NamespaceKey, g) {
-		if in.Tenant != ref.Tenant && c.Forwarded() {
-			return fault.Field("gateway.serves", "refers to tenant %q, and that name may identify a different tenant in this region", in.Tenant).
-				WithHint("send the gateway directly to a server of this region")
-		}
-		for _, kind := range []access.Thing{access.KindRoute, access.KindService} {
-			if err := c.Decide(On(access.VerbList, kind, in.Tenant, in.Namespace, "")); err != nil {
-				return err
-			}
-		}
+// putVerb returns the verb that a put requires. `put` includes `create`.
+func putVerb(createOnly bool) access.Verb {
+	if createOnly {
+		return access.VerbCreate
 	}
-	return nil
+	return access.VerbPut
 }
 
 // Delete removes a record of any kind.
@@ -206,7 +183,7 @@ func (w *Writes) Delete(ctx context.Context, c *Caller, ref registry.Ref, expect
 		return record.Result{}, err
 	}
 	with := w.Of(ctx, c, o)
-	op, res, err := w.reviewed(ctx, c, ref.Kind, func(v *registry.View) (record.Op, error) { return registry.DeleteResourceOp(v, ref, expect, with) })
+	op, res, err := w.replace(ctx, c, access.VerbDelete, ref, func(v *registry.View) (record.Op, error) { return registry.DeleteResourceOp(v, ref, expect, with) })
 	if err == nil && registry.Viewed(ref.Kind) {
 		w.Settle(ctx, op, res)
 	}

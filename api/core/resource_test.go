@@ -11,7 +11,7 @@ import (
 )
 
 // Who writes a gateway that serves other namespaces must be allowed to read their routes and services.
-func TestMayServe(t *testing.T) {
+func TestMayWrite_GatewayThatServesOthers(t *testing.T) {
 	ref := registry.RefTo(record.KindGateway, "shop", "", "edge")
 	everything, ofShop := access.Principal{Name: "root", Role: access.RoleOperator}, access.Principal{Name: "ann", Role: access.RoleOperator, Tenant: "shop"}
 	ofProd := ofShop
@@ -32,7 +32,7 @@ func TestMayServe(t *testing.T) {
 		{"a role that reads neither", Caller{Principal: access.Principal{Name: "p", Role: access.RoleProxy}}, []*pb.ServedHosts{own}, "role proxy may not list route"},
 		{"by another region", Caller{Principal: everything, Admission: there}, []*pb.ServedHosts{other}, "may identify a different tenant in this region"},
 	} {
-		err := mayServe(&tt.caller, ref, &pb.Gateway{Name: "edge", Serves: tt.serves})
+		err := mayImply(&tt.caller, access.VerbPut, ref, &pb.Gateway{Name: "edge", Serves: tt.serves})
 		if got := errorText(err); tt.want == "" && err != nil || !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}

@@ -10,6 +10,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/access"
 )
 
 // Listed finds a kept version by the revision that the history shows of it: that of the region which wrote it. It looks in the history
@@ -129,6 +130,15 @@ func (f *Forwards) writeAgain(
 	unlisted := fault.Is(err, fault.NotFound)
 	if err != nil && !unlisted {
 		return nil, err
+	}
+	if !unlisted && ref.Kind != record.KindConfig {
+		in, err := registry.ResourceAnswer(nil, ref.NamespaceKey, nil, &old)
+		if err == nil {
+			err = mayImply(c.Caller, access.VerbPut, ref, contentOf(ref.Kind, in))
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	if unlisted || old.Origin.Home == home.Region {
 		resp, err := f.hand(ctx, c, p, home, c.Method, r)

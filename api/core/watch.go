@@ -11,7 +11,6 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
-	"supercluster/registry/access"
 )
 
 // Bounds of the time between progress marks.
@@ -61,10 +60,8 @@ func (w *Watches) Open() int { return w.counts.all() }
 // Watch gives a client what it asks for until the client leaves or the watch has to end; the error says why, and where to go on.
 func (w *Watches) Watch(client context.Context, c *Caller, req *pb.WatchRequest, to Watcher) error {
 	ns := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
-	for _, kind := range watched(req.GetKind()) {
-		if err := c.Decide(On(access.VerbWatch, kind, ns.Tenant, ns.Namespace, req.GetPrefix())); err != nil {
-			return err
-		}
+	if err := c.DecideAll(watchRequests(req)); err != nil {
+		return err
 	}
 	filter, err := w.filter(client, ns, req)
 	if err != nil {

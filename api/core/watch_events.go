@@ -39,13 +39,19 @@ type eventFilter struct {
 	nextAt         record.Positions
 }
 
-// watched gives what must be allowed for a watch of a kind: the watch itself, and everything that it shows. A watch over all kinds shows
-// config values, so whoever may not watch these names the kinds that they may.
-func watched(kind pb.Kind) []access.Thing {
-	if k := registry.WatchedAs(kind); k != 0 {
-		return []access.Thing{access.KindEvents, registry.KindOf(k).Watch.Access}
+// watchRequests returns the permissions that a watch requires: one for each kind that it shows.
+func watchRequests(req *pb.WatchRequest) (all []access.Request) {
+	kind, things := registry.WatchedAs(req.GetKind()), registry.WatchedTogether()
+	if registry.IsResource(kind) { // some of these are in no namespace, or in no tenant
+		return []access.Request{About(access.VerbWatch, registry.RefTo(kind, req.GetTenant(), req.GetNamespace(), req.GetPrefix()))}
 	}
-	return append([]access.Thing{access.KindEvents}, registry.WatchedTogether()...)
+	if kind != 0 {
+		things = []access.Thing{registry.KindOf(kind).Watch.Access}
+	}
+	for _, thing := range things {
+		all = append(all, On(access.VerbWatch, thing, req.GetTenant(), req.GetNamespace(), req.GetPrefix()))
+	}
+	return all
 }
 
 // apiKind gives the API's kind of a record; unspecified for kinds that watches do not show.

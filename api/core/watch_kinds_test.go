@@ -16,6 +16,12 @@ func TestWatch_DecidedForEachKind(t *testing.T) {
 		pb.Kind_KIND_SUMMARY: access.KindService, pb.Kind_KIND_CHECK: access.KindInstance, pb.Kind_KIND_CHECK_STATUS: access.KindInstance,
 		pb.Kind_KIND_NODE: access.KindCluster,
 	}
+	watched := func(kind pb.Kind) (all []access.Thing) {
+		for _, r := range watchRequests(&pb.WatchRequest{Kind: kind}) {
+			all = append(all, r.Kind)
+		}
+		return all
+	}
 	all := watched(pb.Kind_KIND_UNSPECIFIED)
 	everything := eventFilter{shard: record.ShardData}
 	for _, stored := range record.Kinds() {
@@ -27,7 +33,7 @@ func TestWatch_DecidedForEachKind(t *testing.T) {
 		if whole, part := parts[api]; part {
 			kind = whole
 		}
-		if got := watched(api); !slices.Equal(got, []access.Thing{access.KindEvents, kind}) {
+		if got := watched(api); !slices.Equal(got, []access.Thing{kind}) {
 			t.Errorf("%s is decided for %q", api, got)
 		}
 		if shard, _ := stored.Shard(); shard == everything.shard && everything.selects(&record.Key{Kind: stored}) && !slices.Contains(all, kind) {

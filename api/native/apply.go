@@ -14,7 +14,6 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
-	"supercluster/registry/access"
 )
 
 func (r resourceService) ApplyResources(ctx context.Context, req *pb.ApplyResourcesRequest) (*pb.ApplyResourcesResponse, error) {
@@ -35,7 +34,7 @@ func (r resourceService) CheckResources(ctx context.Context, req *pb.CheckResour
 		return nil, err
 	}
 	for i, x := range items { // errors and warnings reveal stored records
-		if err := core.CallFrom(ctx).Decide(core.About(access.VerbGet, x.Ref)); err != nil {
+		if err := core.MayRehearse(core.CallFrom(ctx).Caller, x); err != nil {
 			return nil, registry.InDocument(i, err)
 		}
 	}
@@ -58,7 +57,7 @@ func (r resourceService) CheckResources(ctx context.Context, req *pb.CheckResour
 	for i, x := range items {
 		// A denial comes last, so that a reader can validate files.
 		if c.results[i].GetError() == nil {
-			c.results[i].Error = documentError(cmp.Or(core.MayWrite(core.CallFrom(ctx).Caller, x), c.denied[i]))
+			c.results[i].Error = documentError(cmp.Or(core.MayWrite(core.CallFrom(ctx).Caller, r.api.cfg.Views.View(), x), c.denied[i]))
 		}
 	}
 	return &pb.CheckResourcesResponse{Results: c.results, Steps: steps}, nil

@@ -39,9 +39,9 @@ func (api *API) warnOfItems(ctx context.Context, v *registry.View, items []accep
 		case *pb.Instance:
 			continue
 		case *pb.Route:
-			x.result.Warnings = api.routeWarnings(v, m, overlaps[x.NamespaceKey])
+			x.result.Warnings = api.routeWarnings(ctx, v, m, overlaps[x.NamespaceKey])
 		default:
-			x.result.Warnings = api.warningsOf(v, x.Resource())
+			x.result.Warnings = api.warningsOf(ctx, v, x.Resource())
 		}
 		x.result.Warnings = append(x.result.Warnings, ofVersions(x.Resource())...)
 		if x.rollsOut && v.WrittenAt(x.Ref) == 0 {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/access"
 )
 
 // Schedules runs backup schedules. Package region/schedule implements it.
@@ -20,6 +22,9 @@ type backupService struct {
 }
 
 func (b backupService) ListScheduleStatus(ctx context.Context, _ *pb.ListScheduleStatusRequest) (*pb.ListScheduleStatusResponse, error) {
+	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbGet, Kind: access.KindCluster}); err != nil {
+		return nil, err
+	}
 	if b.api.cfg.Schedules == nil {
 		return &pb.ListScheduleStatusResponse{}, nil
 	}

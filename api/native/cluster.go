@@ -26,7 +26,11 @@ type clusterService struct {
 }
 
 func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.GetStatusResponse, error) {
-	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbGet, Kind: access.KindCluster}); err != nil {
+	c, full := core.CallFrom(ctx), access.Request{Verb: access.VerbGet, Kind: access.KindCluster}
+	if hasRoles(&c.Principal) && !c.Principal.Allows(full) && !req.GetStateHash() {
+		return k.basicStatus(), nil
+	}
+	if err := c.Decide(full); err != nil {
 		return nil, err
 	}
 	st := k.api.cfg.Region.Status()
@@ -55,6 +59,21 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 		return resp, k.hashState(ctx, resp)
 	}
 	return resp, nil
+}
+
+// basicStatus tells a caller without `get cluster` whether the region works. It omits everything that
+// describes the data or the proxies of all tenants. Clients recognize it by the absence of Started.
+func (k clusterService) basicStatus() *pb.GetStatusResponse {
+	st := k.api.cfg.Region.Status()
+	resp := &pb.GetStatusResponse{
+		Region: st.Region, RegionId: hex.EncodeToString(st.RegionID[:]), Node: st.Node, Version: k.api.cfg.Version, Leader: st.Leader,
+		Revision: st.Positions.Data, CompactedRevision: st.Compacted.Data, PurgedRevision: st.Purged.Data,
+		Age: durationpb.New(st.Age), Dev: k.api.cfg.Dev, FeatureLevel: st.FeatureLevel,
+	}
+	if st.Leaderless > 0 {
+		resp.Leaderless = durationpb.New(st.Leaderless)
+	}
+	return resp
 }
 
 func (k clusterService) ListMembers(ctx context.Context, _ *pb.ListMembersRequest) (*pb.ListMembersResponse, error) {

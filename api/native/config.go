@@ -166,10 +166,8 @@ func (s configService) RollbackConfig(ctx context.Context, req *pb.RollbackConfi
 
 func (s configService) Txn(ctx context.Context, req *pb.TxnRequest) (*pb.TxnResponse, error) {
 	c := core.CallFrom(ctx)
-	for _, r := range core.TxnRequests(req) {
-		if err := c.Decide(r); err != nil {
-			return nil, err
-		}
+	if err := c.DecideAll(core.TxnRequests(req)); err != nil {
+		return nil, err
 	}
 	dropped := [2][]string{s.droppedFormats(ctx, req, req.GetThen()), s.droppedFormats(ctx, req, req.GetElse())}
 	op, res, err := s.api.core.Writes.Txn(ctx, func(v *registry.View) (record.Op, error) {

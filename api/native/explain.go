@@ -35,7 +35,10 @@ func (r registryService) Explain(ctx context.Context, req *pb.ExplainRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	e := explainer{Planned: p, instance: req.GetInstance()}
+	e := explainer{Planned: p, instance: req.GetInstance(), output: seesCheckOutput(ctx, req.GetTenant(), req.GetNamespace(), req.GetService())}
+	if !e.output {
+		hideCheckOutput(&p.Plan)
+	}
 	return e.answer(), p.Bounded()
 }
 
@@ -43,6 +46,7 @@ func (r registryService) Explain(ctx context.Context, req *pb.ExplainRequest) (*
 type explainer struct {
 	*core.Planned
 	instance string
+	output   bool // whether the output of checks is shown
 	resp     *pb.ExplainResponse
 }
 
@@ -161,7 +165,7 @@ func (e *explainer) records(ep *plan.Endpoint) []*pb.ExplainedRecord {
 	var out []*pb.ExplainedRecord
 	for _, w := range in.Written() {
 		out = append(out, &pb.ExplainedRecord{
-			Kind: w.Kind.Name(), Name: w.Name, Says: recordSays(in, w),
+			Kind: w.Kind.Name(), Name: w.Name, Says: e.recordSays(in, w),
 			Source: e.Reading.Source(ep.Scope, ep.Region, w.Revision, w.Incarnation),
 		})
 	}
@@ -169,7 +173,7 @@ func (e *explainer) records(ep *plan.Endpoint) []*pb.ExplainedRecord {
 }
 
 // recordSays is what a record of an instance says, for people.
-func recordSays(in *registry.InstanceView, w registry.Written) string {
+func (e *explainer) recordSays(in *registry.InstanceView, w registry.Written) string {
 	if w.Kind == record.KindInstance {
 		text := fmt.Sprintf("%s port %d, weight %d", in.Instance.GetAddress(), in.Instance.GetPort(), in.Instance.GetWeight())
 		if in.Instance.GetDraining() {
@@ -183,7 +187,11 @@ func recordSays(in *registry.InstanceView, w registry.Written) string {
 		case w.Kind == record.KindCheck:
 			return strings.ToLower(strings.TrimPrefix(check.GetType().String(), "CHECK_TYPE_")) + " " + check.GetPath()
 		case status != nil:
-			return strings.ToLower(strings.TrimPrefix(status.GetHealth().String(), "HEALTH_")) + colon(status.GetOutput())
+			text := strings.ToLower(strings.TrimPrefix(status.GetHealth().String(), "HEALTH_"))
+			if e.output {
+				text += colon(status.GetOutput())
+			}
+			return text
 		}
 	}
 	return "the status of a check that does not exist"

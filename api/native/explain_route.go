@@ -42,10 +42,14 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 	}
 	resp := &pb.ExplainRouteResponse{Header: header}
 	if len(by) == 0 {
-		resp.Warnings = v.NotServed(ns, []string{ir.PlainHost(req.GetHost())})
+		resp.Warnings = v.NotServedNaming(ns, []string{ir.PlainHost(req.GetHost())}, mayName(ctx, ns.Tenant, record.KindGateway))
 	} else if owner, _ := v.OwnersOf(registry.GatewayKey{NamespaceKey: ns, Name: req.GetGateway()}).Of(ir.PlainHost(req.GetHost())); owner != ns {
 		if owner.Tenant == "" {
 			resp.Warnings = []string{"the host belongs to another tenant, and a gateway serves other tenants only in the region where it was written"}
+			return resp, nil
+		}
+		if !mayName(ctx, ns.Tenant, record.KindRoute)(owner) {
+			resp.Warnings = []string{"the host belongs to another tenant, whose routes you may not list"}
 			return resp, nil
 		}
 		if err := mayExplain(ctx, owner); err != nil {

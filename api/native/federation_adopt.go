@@ -22,7 +22,9 @@ type adoptionService struct {
 // begin decides whether the caller may do something with the placements of a namespace, and finds it.
 func (a adoptionService) begin(ctx context.Context, verb access.Verb, in registry.NamespaceKey, prefix string) (adoption.Space, error) {
 	f := federationService{api: a.api}
-	if _, _, err := f.begin(ctx, core.On(verb, access.KindPlacement, in.Tenant, in.Namespace, prefix)); err != nil {
+	request := core.On(verb, access.KindPlacement, in.Tenant, in.Namespace, prefix)
+	request.Match = access.MatchPrefix
+	if _, _, err := f.begin(ctx, request); err != nil {
 		return adoption.Space{}, err
 	}
 	tenant, namespace, err := f.placeOf(ctx, "", in.Tenant, in.Namespace)
@@ -75,7 +77,8 @@ func (a adoptionService) ListSuperseded(ctx context.Context, req *pb.ListSuperse
 	resp.Header = header
 	show := func(rec *record.Record) (*pb.Resource, error) {
 		ref := registry.RefTo(rec.Key.Kind, in.Tenant, in.Namespace, rec.Key.Name)
-		if err := core.CallFrom(ctx).Decide(core.About(access.VerbGet, ref)); err != nil {
+		// A denial names the prefix of the request, not the record.
+		if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, ref.Kind, in.Tenant, in.Namespace, req.GetPrefix())); err != nil {
 			return nil, err
 		}
 		return resourceService{api: a.api}.answer(v, ref, rec)

@@ -108,7 +108,7 @@ func (f federationService) PutPlacement(ctx context.Context, req *pb.PutPlacemen
 			made = p
 		}
 	}
-	return &pb.PutPlacementResponse{Placement: made, Warnings: f.api.warningsOf(f.api.cfg.Views.View(), registry.ResourceOf(ref.Kind, made))}, nil
+	return &pb.PutPlacementResponse{Placement: made, Warnings: f.api.warningsOf(ctx, f.api.cfg.Views.View(), registry.ResourceOf(ref.Kind, made))}, nil
 }
 
 func (f federationService) DeletePlacement(ctx context.Context, req *pb.DeletePlacementRequest) (*pb.DeletePlacementResponse, error) {
@@ -127,7 +127,7 @@ func notFederated(err error, ref registry.Ref) error {
 }
 
 func (f federationService) ListPlacements(ctx context.Context, req *pb.ListPlacementsRequest) (*pb.ListPlacementsResponse, error) {
-	_, fed, err := f.begin(ctx, access.Request{Verb: access.VerbList, Kind: access.KindPlacement, Tenant: req.GetTenant()})
+	_, fed, err := f.begin(ctx, access.Request{Verb: access.VerbList, Kind: access.KindPlacement, Tenant: req.GetTenant(), Match: access.MatchAny})
 	if err != nil {
 		return nil, err
 	}
@@ -145,9 +145,9 @@ func (f federationService) ListPlacements(ctx context.Context, req *pb.ListPlace
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.ListPlacementsResponse{}
+	resp, visible := &pb.ListPlacementsResponse{}, visibleTo(ctx, access.VerbList, access.KindPlacement)
 	for _, p := range all {
-		if req.GetTenant() == "" || p.GetTenant() == req.GetTenant() {
+		if (req.GetTenant() == "" || p.GetTenant() == req.GetTenant()) && visible.one(p.GetTenant(), p.GetNamespace(), p.GetPrefix()) {
 			resp.Placements = append(resp.Placements, p)
 		}
 	}

@@ -20,6 +20,7 @@ const (
 	keptFindings   = 10_000
 	tenantFindings = keptFindings / 4
 	shownFindings  = 100
+	mostFindings   = 1000
 )
 
 // findings are the last events of firewalls, by tenant, the oldest first.
@@ -110,9 +111,40 @@ func (f firewallService) ReportFirewallEvents(ctx context.Context, req *pb.Repor
 }
 
 func (f firewallService) ListFirewallEvents(ctx context.Context, req *pb.ListFirewallEventsRequest) (*pb.ListFirewallEventsResponse, error) {
-	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy, Tenant: req.GetTenant(), Namespace: req.GetNamespace()}); err != nil {
+	visible, err := visibleIn(ctx, access.VerbList, access.KindProxy, req.GetTenant(), req.GetNamespace())
+	if err != nil {
 		return nil, err
 	}
+	var all []*pb.FirewallEvent
+	for _, part := range f.narrowed(req, visible) {
+		events, err := f.ofAllNodes(ctx, part)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, slices.DeleteFunc(events, func(e *pb.FirewallEvent) bool { return !visible.all(e.GetTenant(), e.GetNamespace()) })...)
+	}
+	return &pb.ListFirewallEventsResponse{Events: newest(all, req.GetLimit())}, nil
+}
+
+// narrowed splits a request by the tenants that the caller may see. Each node applies the limit, so
+// the events of other tenants would otherwise displace the caller's.
+func (f firewallService) narrowed(req *pb.ListFirewallEventsRequest, visible visibility) (parts []*pb.ListFirewallEventsRequest) {
+	if visible.all(req.GetTenant(), req.GetNamespace()) {
+		return append(parts, req)
+	}
+	for t := range f.api.cfg.Views.View().Tenants() {
+		if name := t.GetName(); (req.GetTenant() == "" || req.GetTenant() == name) && visible.some(name) {
+			part := proto.CloneOf(req)
+			if part.Tenant = name; !visible.all(name, req.GetNamespace()) {
+				part.Limit = mostFindings // some namespaces are filtered out afterwards
+			}
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+func (f firewallService) ofAllNodes(ctx context.Context, req *pb.ListFirewallEventsRequest) ([]*pb.FirewallEvent, error) {
 	question, err := proto.Marshal(req)
 	if err != nil {
 		return nil, err
@@ -124,7 +156,7 @@ func (f firewallService) ListFirewallEvents(ctx context.Context, req *pb.ListFir
 		all = append(all, list.GetEvents()...)
 		return err
 	})
-	return &pb.ListFirewallEventsResponse{Events: newest(all, req.GetLimit())}, nil
+	return all, nil
 }
 
 // HandleFirewall returns the firewall events of this node to another node of the region.

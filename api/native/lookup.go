@@ -18,13 +18,16 @@ func (r registryService) Lookup(ctx context.Context, req *pb.LookupRequest) (*pb
 	if err != nil {
 		return nil, err
 	}
-	checks := core.On(access.VerbGet, access.KindInstance, req.GetTenant(), req.GetNamespace(), req.GetService())
-	if !access.Decide(core.CallFrom(ctx).Principal, checks).Allow {
-		for i := range p.Plan.Excluded {
-			p.Plan.Excluded[i].Output = ""
-		}
+	if !seesCheckOutput(ctx, req.GetTenant(), req.GetNamespace(), req.GetService()) {
+		hideCheckOutput(&p.Plan)
 	}
 	return planAnswer(p.Reading, p.Plan, p.Header), p.Bounded()
+}
+
+func hideCheckOutput(p *plan.Plan) {
+	for i := range p.Excluded {
+		p.Excluded[i].Output = ""
+	}
 }
 
 func endpointAnswer(v *core.Reading, e *plan.Endpoint, priority uint32) *pb.Endpoint {

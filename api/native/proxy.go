@@ -22,24 +22,26 @@ type proxyService struct {
 }
 
 func (p proxyService) ListProxies(ctx context.Context, req *pb.ListProxiesRequest) (*pb.ListProxiesResponse, error) {
-	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
+	visible, err := visibleIn(ctx, access.VerbList, access.KindProxy, "", "")
+	if err != nil {
 		return nil, err
 	}
 	page, err := pageOf(req.GetPageSize(), req.GetPageToken(), "proxies")
 	if err != nil {
 		return nil, err
 	}
-	proxies, next := collect(page, 0, slices.Values(p.allProxies(ctx)), proxyOrder,
+	proxies, next := collect(page, 0, slices.Values(p.visibleProxies(ctx, visible)), proxyOrder,
 		func(p *pb.Proxy) *pb.Proxy { return p })
 	return &pb.ListProxiesResponse{Proxies: proxies, NextPageToken: next}, nil
 }
 
 func (p proxyService) GetProxy(ctx context.Context, req *pb.GetProxyRequest) (*pb.GetProxyResponse, error) {
-	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbGet, Kind: access.KindProxy, Name: req.GetId()}); err != nil {
+	visible, err := visibleIn(ctx, access.VerbGet, access.KindProxy, "", "")
+	if err != nil {
 		return nil, err
 	}
 	resp := &pb.GetProxyResponse{}
-	for _, proxy := range p.allProxies(ctx) {
+	for _, proxy := range p.visibleProxies(ctx, visible) {
 		if proxy.GetId() == req.GetId() {
 			resp.Proxies = append(resp.Proxies, proxy)
 		}
@@ -55,7 +57,7 @@ func (p proxyService) GetProxy(ctx context.Context, req *pb.GetProxyRequest) (*p
 
 func (p proxyService) MakeBootstrap(ctx context.Context, _ *pb.MakeBootstrapRequest) (*pb.MakeBootstrapResponse, error) {
 	c := core.CallFrom(ctx)
-	if err := c.Decide(access.Request{Verb: access.VerbDiscover, Kind: access.KindBootstrap}); err != nil {
+	if err := c.Decide(access.Request{Verb: access.VerbDiscover, Kind: access.KindBootstrap, Match: access.MatchAny}); err != nil {
 		return nil, err
 	}
 	resp := &pb.MakeBootstrapResponse{Region: p.api.cfg.RegionName, Tls: p.api.cfg.TLS, Role: c.Principal.Role.String()}
@@ -91,6 +93,11 @@ func (p proxyService) ownCount() int {
 		return counter.ProxyCount()
 	}
 	return len(p.ownProxies())
+}
+
+// visibleProxies is allProxies without those that the caller may not see.
+func (p proxyService) visibleProxies(ctx context.Context, visible visibility) []*pb.Proxy {
+	return slices.DeleteFunc(p.allProxies(ctx), func(x *pb.Proxy) bool { return !visible.one(x.GetTenant(), x.GetNamespace(), x.GetId()) })
 }
 
 // allProxies lists the proxies of every node that answers, in one order on every node.

@@ -82,6 +82,11 @@ func (r rbacService) CheckAccess(ctx context.Context, req *pb.CheckAccessRequest
 		}
 	}
 	d := access.Decide(who, request)
+	for _, further := range r.implied(&who, request) {
+		if more := access.Decide(who, further); d.Allow && !more.Allow {
+			d = more
+		}
+	}
 	resp := &pb.CheckAccessResponse{Allowed: d.Allow, Reason: d.Reason}
 	switch {
 	case d.Source != nil:
@@ -104,15 +109,37 @@ func requestToCheck(req *pb.CheckAccessRequest) (access.Request, error) {
 	}
 	name, prefix := strings.CutSuffix(req.GetName(), access.Wildcard)
 	request := core.On(verb, kind, req.GetTenant(), req.GetNamespace(), name)
-	if k, ok := kind.(record.Kind); ok && registry.IsResource(k) {
+	switch k, _ := kind.(record.Kind); {
+	case registry.IsResource(k) && prefix: // no single tenant or namespace
+		request = core.About(access.VerbList, registry.RefTo(k, req.GetTenant(), req.GetNamespace(), name))
+		request.Verb = verb
+	case registry.IsResource(k):
 		request = core.About(verb, registry.RefTo(k, req.GetTenant(), req.GetNamespace(), name))
-	} else if kind == record.KindToken || kind == access.KindAudit {
+	case kind == record.KindToken || kind == access.KindAudit:
 		request.Namespace = ""
+	case kind == access.KindBootstrap:
+		return access.Request{Verb: verb, Kind: kind, Match: access.MatchAny}, nil
+	case kind == record.KindInstance && verb == access.VerbList && !prefix && name != "" && !strings.Contains(name, "/"):
+		request = core.InstancesOf(req.GetTenant(), req.GetNamespace(), name)
 	}
 	if prefix || name == "" {
 		request.Match = access.MatchPrefix
 	}
 	return request, nil
+}
+
+// implied returns the further permissions that a write requires regardless of its new content.
+func (r rbacService) implied(who *access.Principal, request access.Request) []access.Request {
+	kind, ok := request.Kind.(record.Kind)
+	if !ok || request.Verb != access.VerbPut && request.Verb != access.VerbDelete {
+		return nil
+	}
+	ref := registry.RefTo(kind, request.Tenant, request.Namespace, request.Name)
+	all := core.Implied(who, request.Verb, ref, nil)
+	if further, needed := core.Replaced(r.api.cfg.Views.View(), request.Verb, ref); needed {
+		all = append(all, further)
+	}
+	return all
 }
 
 // impersonate returns a principal that matches the subjects of a request. It has only the roles

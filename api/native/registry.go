@@ -51,7 +51,7 @@ func (r registryService) PutService(ctx context.Context, req *pb.PutServiceReque
 	ref := registry.RefTo(record.KindService, in.GetTenant(), in.GetNamespace(), in.GetName())
 	header, answer, err := resourceService{api: r.api}.put(ctx, ref, &pb.Resource{Value: &pb.Resource_Service{Service: in}},
 		registry.Condition{ExpectRevision: req.GetExpectRevision()}, req.GetOptions(), false)
-	return &pb.PutServiceResponse{Header: header, Service: answer.GetService(), Warnings: r.api.warningsOf(r.api.cfg.Views.View(), answer)}, err
+	return &pb.PutServiceResponse{Header: header, Service: answer.GetService(), Warnings: r.api.warningsOf(ctx, r.api.cfg.Views.View(), answer)}, err
 }
 
 func (r registryService) GetService(ctx context.Context, req *pb.GetServiceRequest) (*pb.GetServiceResponse, error) {
@@ -72,18 +72,18 @@ func (r registryService) GetService(ctx context.Context, req *pb.GetServiceReque
 	resp := &pb.GetServiceResponse{
 		Header: header, Service: serviceAnswer(v, sv), Defined: sv.Definition != nil, Summaries: summariesOf(v, sv),
 	}
+	show := instanceShower(ctx, v, sv.Key)
 	if req.GetPageSize() > 0 || req.GetPageToken() != "" {
 		p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "service", sv.Key.Tenant, sv.Key.Namespace, sv.Key.Name)
 		if err != nil {
 			return nil, err
 		}
-		resp.Instances, resp.NextPageToken = collect(p, header.GetRevision(), slices.Values(sv.Instances), instancePlace,
-			func(in *registry.InstanceView) *pb.Instance { return v.InstanceMessage(in) })
+		resp.Instances, resp.NextPageToken = collect(p, header.GetRevision(), slices.Values(sv.Instances), instancePlace, show)
 		return resp, nil
 	}
 	left := maxAnswer - proto.Size(resp)
 	for _, in := range sv.Instances {
-		answer := v.InstanceMessage(in)
+		answer := show(in)
 		if left -= proto.Size(answer); left < 0 {
 			return nil, fault.New(fault.TooLarge, "the combined size of the %d instances of %q exceeds %s", len(sv.Instances), req.GetName(), fault.Size(maxAnswer)).
 				WithHint("use the paginated list: GET /api/v1/services/%s/instances", req.GetName())
@@ -91,6 +91,20 @@ func (r registryService) GetService(ctx context.Context, req *pb.GetServiceReque
 		resp.Instances = append(resp.Instances, answer)
 	}
 	return resp, nil
+}
+
+// instanceShower returns the function that converts the instances of a service for the caller.
+func instanceShower(ctx context.Context, v *core.Reading, service registry.ServiceKey) func(*registry.InstanceView) *pb.Instance {
+	if seesCheckOutput(ctx, service.Tenant, service.Namespace, service.Name) {
+		return v.InstanceMessage
+	}
+	return func(in *registry.InstanceView) *pb.Instance {
+		m := v.InstanceMessage(in)
+		for _, status := range m.GetCheckStatus() {
+			status.Output = ""
+		}
+		return m
+	}
 }
 
 func (r registryService) ListServices(ctx context.Context, req *pb.ListServicesRequest) (*pb.ListServicesResponse, error) {
@@ -137,7 +151,7 @@ func (r registryService) DeleteService(ctx context.Context, req *pb.DeleteServic
 
 func (r registryService) ListInstances(ctx context.Context, req *pb.ListInstancesRequest) (*pb.ListInstancesResponse, error) {
 	ns := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
-	if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, access.KindInstance, ns.Tenant, ns.Namespace, req.GetService())); err != nil {
+	if err := core.CallFrom(ctx).Decide(core.InstancesOf(ns.Tenant, ns.Namespace, req.GetService())); err != nil {
 		return nil, err
 	}
 	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "instances", ns.Tenant, ns.Namespace, req.GetService(),

@@ -37,7 +37,7 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 		return nil, err
 	}
 	v := r.api.cfg.Views.View()
-	resp := &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: append(dropped, r.api.warningsOf(v, answer)...)}
+	resp := &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: append(dropped, r.api.warningsOf(ctx, v, answer)...)}
 	resp.Warnings = append(resp.Warnings, r.api.scheduleWarnings(ctx, answer.GetBackupSchedule())...)
 	resp.Warnings = append(resp.Warnings, r.api.versionWarner(ctx, v)(answer)...)
 	resp.RollingOut = !cond.AtOnce && registry.WantsRollout(answer) && registry.ResourceRecord(answer).GetMeta() == nil // it is not stored yet
@@ -62,7 +62,8 @@ func (r resourceService) put(
 	}
 	header := core.WriteHeader(done.Result)
 	r.api.core.Writes.Stamp(header, ref.Kind)
-	if registry.RollsOut(done.Op) {
+	// A repeated request ID may belong to the write of another record, so this one is only read.
+	if registry.RollsOut(done.Op) || done.Result.Duplicate && done.Message != nil && !c.Principal.Allows(core.About(access.VerbGet, ref)) {
 		return header, registry.ResourceOf(ref.Kind, done.Message), nil
 	}
 	v := r.api.core.Reads.Written()
@@ -187,12 +188,12 @@ func (r resourceService) RollbackResource(ctx context.Context, req *pb.RollbackR
 	if err != nil {
 		return nil, err
 	}
-	return &pb.RollbackResourceResponse{Header: header, Resource: answer, Warnings: r.api.warningsOf(r.api.cfg.Views.View(), answer)}, nil
+	return &pb.RollbackResourceResponse{Header: header, Resource: answer, Warnings: r.api.warningsOf(ctx, r.api.cfg.Views.View(), answer)}, nil
 }
 
-// version gives a kept version of a record as it was written, to whoever may write that again.
+// version gives a kept version of a record as it was written, to whoever may read and write the record.
 func (r resourceService) version(ctx context.Context, ref registry.Ref, revision uint64) (*pb.Resource, error) {
-	if err := core.CallFrom(ctx).Decide(core.About(access.VerbPut, ref)); err != nil {
+	if err := core.CallFrom(ctx).DecideAll([]access.Request{core.About(access.VerbPut, ref), core.About(access.VerbGet, ref)}); err != nil {
 		return nil, err
 	}
 	old, err := r.api.core.Records.Listed(ctx, ref, revision)

@@ -48,7 +48,7 @@ func (x rolloutService) ListRollouts(ctx context.Context, req *pb.ListRolloutsRe
 	if err != nil {
 		return nil, err
 	}
-	if err := mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace()); err != nil {
+	if err := mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace(), req.GetName()); err != nil {
 		return nil, err
 	}
 	page, err := pageOf(req.GetPageSize(), req.GetPageToken(), "rollouts", req.GetTenant(), req.GetNamespace(), req.GetKind(), req.GetName())
@@ -96,9 +96,9 @@ func (x rolloutService) ControlRollout(ctx context.Context, req *pb.ControlRollo
 		return nil, err
 	}
 	with := x.api.core.Writes.Of(ctx, c, req.GetOptions())
-	res, err := x.api.core.Writes.Rewrite(ctx, func(v *registry.View) (record.Op, error) {
+	res, err := x.api.core.Writes.Rewrite(ctx, core.Replacing(c, access.VerbPut, func(v *registry.View) (record.Op, error) {
 		return registry.ControlRolloutOp(v, ref, req.GetAction(), with)
-	})
+	}, ref))
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func (r registryService) PutRoute(ctx context.Context, req *pb.PutRouteRequest) 
 	if err != nil {
 		return nil, err
 	}
-	return &pb.PutRouteResponse{Header: header, Route: answer.GetRoute(), Warnings: r.api.warningsOf(r.api.cfg.Views.View(), answer)}, nil
+	return &pb.PutRouteResponse{Header: header, Route: answer.GetRoute(), Warnings: r.api.warningsOf(ctx, r.api.cfg.Views.View(), answer)}, nil
 }
 
 // routesOf lists the routes of a namespace by name.

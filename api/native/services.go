@@ -37,10 +37,10 @@ var services = []struct {
 		http: rpc.Gateway(pb.RegisterTenantServiceHandlerClient, pb.NewTenantServiceClient),
 		methods: []rpc.Method{
 			rpc.Row("CreateTenant", access.VerbCreate, access.KindTenant, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("ListTenants", access.VerbList, access.KindTenant, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListTenants", access.VerbList, access.KindTenant, core.ClassRead, rpc.Small, slog.LevelDebug).OrAnyRole(),
 			rpc.Row("DeleteTenant", access.VerbDelete, access.KindTenant, core.ClassWrite, rpc.Small, slog.LevelInfo),
 			rpc.Row("CreateNamespace", access.VerbCreate, access.KindNamespace, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("ListNamespaces", access.VerbList, access.KindNamespace, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListNamespaces", access.VerbList, access.KindNamespace, core.ClassRead, rpc.Small, slog.LevelDebug).OrAnyRole(),
 			rpc.Row("DeleteNamespace", access.VerbDelete, access.KindNamespace, core.ClassWrite, rpc.Small, slog.LevelInfo),
 		},
 	},
@@ -72,31 +72,30 @@ var services = []struct {
 		http: rpc.Gateway(pb.RegisterConfigServiceHandlerClient, pb.NewConfigServiceClient),
 		// Config writes are frequent, so they are logged at debug level. The history of an entry is its audit trail.
 		methods: []rpc.Method{
-			rpc.Row("PutConfig", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.OneValue, slog.LevelDebug),
+			rpc.Row("PutConfig", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.OneValue, slog.LevelDebug).Or(access.VerbCreate),
 			rpc.Row("GetConfig", access.VerbGet, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("ListConfigs", access.VerbList, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("DeleteConfig", access.VerbDelete, access.KindConfig, core.ClassWrite, rpc.Small, slog.LevelDebug),
 			rpc.Row("ListConfigHistory", access.VerbList, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("RollbackConfig", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("Txn", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.LogEntry, slog.LevelDebug),
+			rpc.Row("Txn", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.LogEntry, slog.LevelDebug).Or(access.VerbDelete),
 		},
 	},
 	{
 		desc: &pb.ResourceService_ServiceDesc,
 		impl: func(api *API) any { return resourceService{api: api} },
 		http: rpc.Gateway(pb.RegisterResourceServiceHandlerClient, pb.NewResourceServiceClient),
-		// The kind depends on the request. The rows use the most restricted kind, and the handlers
-		// authorize the actual kind.
+		// The kind depends on the request.
 		methods: []rpc.Method{
-			rpc.Row("PutResource", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.OneValue, slog.LevelDebug),
-			rpc.Row("CheckResources", access.VerbGet, access.KindConfig, core.ClassRead, rpc.Batch, slog.LevelDebug),
-			rpc.Row("ApplyResources", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.LogEntry, slog.LevelInfo),
-			rpc.Row("GetResource", access.VerbGet, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
-			rpc.Row("ListResources", access.VerbList, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
-			rpc.Row("DeleteResource", access.VerbDelete, access.KindConfig, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("ListResourceHistory", access.VerbList, access.KindConfig, core.ClassRead, rpc.Small, slog.LevelDebug),
-			rpc.Row("RollbackResource", access.VerbPut, access.KindConfig, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("WatchResources", access.VerbWatch, access.KindConfig, core.ClassOpen, rpc.Small, slog.LevelDebug),
+			rpc.Row("PutResource", access.VerbPut, nil, core.ClassWrite, rpc.OneValue, slog.LevelDebug).Or(access.VerbCreate),
+			rpc.Row("CheckResources", access.VerbGet, nil, core.ClassRead, rpc.Batch, slog.LevelDebug).Or(access.VerbPut),
+			rpc.Row("ApplyResources", access.VerbPut, nil, core.ClassWrite, rpc.LogEntry, slog.LevelInfo),
+			rpc.Row("GetResource", access.VerbGet, nil, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListResources", access.VerbList, nil, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("DeleteResource", access.VerbDelete, nil, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListResourceHistory", access.VerbList, nil, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("RollbackResource", access.VerbPut, nil, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("WatchResources", access.VerbWatch, nil, core.ClassOpen, rpc.Small, slog.LevelDebug),
 		},
 	},
 	{
@@ -145,7 +144,7 @@ var services = []struct {
 		desc: &pb.WatchService_ServiceDesc,
 		impl: func(api *API) any { return watchService{api: api} },
 		methods: []rpc.Method{
-			rpc.Row("Watch", access.VerbWatch, access.KindEvents, core.ClassOpen, rpc.Small, slog.LevelDebug),
+			rpc.Row("Watch", access.VerbWatch, nil, core.ClassOpen, rpc.Small, slog.LevelDebug),
 		},
 	},
 	{
@@ -164,7 +163,7 @@ var services = []struct {
 		impl: func(api *API) any { return clusterService{api: api} },
 		http: rpc.Gateway(pb.RegisterClusterServiceHandlerClient, pb.NewClusterServiceClient),
 		methods: []rpc.Method{
-			rpc.Row("GetStatus", access.VerbGet, access.KindCluster, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("GetStatus", access.VerbGet, access.KindCluster, core.ClassRead, rpc.Small, slog.LevelDebug).OrAnyRole(),
 			rpc.Row("ListMembers", access.VerbList, access.KindCluster, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("Compact", access.VerbAdmin, access.KindCluster, core.ClassWrite, rpc.Small, slog.LevelInfo),
 			rpc.Row("Backup", access.VerbAdmin, access.KindCluster, core.ClassOpen, rpc.Small, slog.LevelInfo),
@@ -201,8 +200,8 @@ var services = []struct {
 		impl: func(api *API) any { return rolloutService{api: api} },
 		http: rpc.Gateway(pb.RegisterRolloutServiceHandlerClient, pb.NewRolloutServiceClient),
 		methods: []rpc.Method{
-			rpc.Row("ListRollouts", access.VerbList, access.KindProxy, core.ClassRead, rpc.Small, slog.LevelDebug),
-			rpc.Row("ControlRollout", access.VerbPut, record.KindResilience, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListRollouts", access.VerbList, nil, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ControlRollout", access.VerbPut, nil, core.ClassWrite, rpc.Small, slog.LevelInfo),
 		},
 	},
 	{

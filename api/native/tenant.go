@@ -24,8 +24,11 @@ func (t tenantService) CreateTenant(ctx context.Context, req *pb.CreateTenantReq
 }
 
 func (t tenantService) ListTenants(ctx context.Context, req *pb.ListTenantsRequest) (*pb.ListTenantsResponse, error) {
-	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindTenant}); err != nil {
-		return nil, err
+	c := core.CallFrom(ctx)
+	if !hasRoles(&c.Principal) {
+		if err := c.Decide(access.Request{Verb: access.VerbList, Kind: access.KindTenant}); err != nil {
+			return nil, err
+		}
 	}
 	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "tenants")
 	if err != nil {
@@ -35,7 +38,11 @@ func (t tenantService) ListTenants(ctx context.Context, req *pb.ListTenantsReque
 	if err != nil {
 		return nil, err
 	}
-	tenants, next := collect(p, header.GetRevision(), v.Tenants(), (*pb.Tenant).GetName,
+	listed := visibleTo(ctx, access.VerbList, access.KindTenant)
+	own := where(v.Tenants(), func(t *pb.Tenant) bool {
+		return c.Principal.Rights.Includes(t.GetName(), "") || listed.one(t.GetName(), "", t.GetName())
+	})
+	tenants, next := collect(p, header.GetRevision(), own, (*pb.Tenant).GetName,
 		func(t *pb.Tenant) *pb.Tenant { return t })
 	return &pb.ListTenantsResponse{Header: header, Tenants: tenants, NextPageToken: next}, nil
 }
@@ -55,8 +62,12 @@ func (t tenantService) CreateNamespace(ctx context.Context, req *pb.CreateNamesp
 
 func (t tenantService) ListNamespaces(ctx context.Context, req *pb.ListNamespacesRequest) (*pb.ListNamespacesResponse, error) {
 	tenant := registry.NamespaceOf(req.GetTenant(), "").Tenant
-	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindNamespace, Tenant: tenant}); err != nil {
-		return nil, err
+	c, all := core.CallFrom(ctx), access.Request{Verb: access.VerbList, Kind: access.KindNamespace, Tenant: tenant}
+	filtered := !c.Principal.Allows(all) && c.Principal.Rights.Includes(tenant, "")
+	if !filtered {
+		if err := c.Decide(all); err != nil {
+			return nil, err
+		}
 	}
 	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "namespaces", tenant)
 	if err != nil {
@@ -69,7 +80,8 @@ func (t tenantService) ListNamespaces(ctx context.Context, req *pb.ListNamespace
 	if _, err := v.Resolve("", tenant, ""); err != nil {
 		return nil, err
 	}
-	namespaces, next := collect(p, header.GetRevision(), v.Namespaces(tenant), (*pb.Namespace).GetName,
+	own := where(v.Namespaces(tenant), func(n *pb.Namespace) bool { return !filtered || c.Principal.Rights.Includes(tenant, n.GetName()) })
+	namespaces, next := collect(p, header.GetRevision(), own, (*pb.Namespace).GetName,
 		func(n *pb.Namespace) *pb.Namespace { return n })
 	return &pb.ListNamespacesResponse{Header: header, Namespaces: namespaces, NextPageToken: next}, nil
 }

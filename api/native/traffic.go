@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/noderpc"
@@ -18,7 +17,8 @@ import (
 const mostTraffic = 1000
 
 func (p proxyService) ListTraffic(ctx context.Context, req *pb.ListTrafficRequest) (*pb.ListTrafficResponse, error) {
-	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
+	visible, err := visibleIn(ctx, access.VerbList, access.KindProxy, req.GetTenant(), req.GetNamespace())
+	if err != nil {
 		return nil, err
 	}
 	if req.GetBy() == pb.TrafficBy_TRAFFIC_BY_UNSPECIFIED {
@@ -35,7 +35,7 @@ func (p proxyService) ListTraffic(ctx context.Context, req *pb.ListTrafficReques
 		all = append(all, list.GetTraffic()...)
 		return err
 	})
-	all = figures.Merge(all)
+	all = figures.Merge(slices.DeleteFunc(all, func(t *pb.Traffic) bool { return !visible.all(t.GetTenant(), t.GetNamespace()) }))
 	most := int(req.GetLimit())
 	if most == 0 {
 		most = mostTraffic

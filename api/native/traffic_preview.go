@@ -22,47 +22,64 @@ const previewTimeout = 5 * time.Second
 
 // PreviewTraffic says what would change for the clients of all nodes if some records were written.
 func (p proxyService) PreviewTraffic(ctx context.Context, req *pb.PreviewTrafficRequest) (*pb.PreviewTrafficResponse, error) {
-	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
+	question, err := p.previewable(ctx, req)
+	if err != nil {
 		return nil, err
-	}
-	v, question := p.api.cfg.Views.View(), &pb.PreviewTrafficRequest{}
-	for _, r := range req.GetResources() {
-		ref, err := registry.ResourceRef(r)
-		if err != nil {
-			return nil, err
-		}
-		if err := core.CallFrom(ctx).Decide(core.On(access.VerbGet, ref.Kind, ref.Tenant, ref.Namespace, ref.Name)); err != nil {
-			return nil, err
-		}
-		if _, there := v.Namespace(ref.Tenant, ref.Namespace); there && slices.Contains(registry.ProxyKinds(), ref.Kind) { // nobody is in a new one
-			question.Resources = append(question.Resources, r)
-		}
 	}
 	payload, err := proto.Marshal(question)
 	if err != nil {
 		return nil, err
 	}
 	resp, answered := &pb.PreviewTrafficResponse{}, map[string]bool{p.api.cfg.Node: true}
-	p.addPreview(resp, p.api.preview(ctx, question))
+	p.addPreview(ctx, resp, p.api.preview(ctx, question))
 	p.api.askPeersWithin(ctx, previewTimeout, noderpc.Preview, payload, func(node string, answer []byte) error {
 		var of pb.PreviewTrafficResponse
 		if err := proto.Unmarshal(answer, &of); err != nil {
 			return err
 		}
 		answered[node] = true
-		p.addPreview(resp, &of)
+		p.addPreview(ctx, resp, &of)
 		return nil
 	})
 	resp.SilentNodes = slices.DeleteFunc(p.api.cfg.Region.Alive(), func(node string) bool { return answered[node] })
 	return resp, nil
 }
 
-// addPreview adds what one node says. The same change for clients of several nodes is one.
-func (p proxyService) addPreview(to, of *pb.PreviewTrafficResponse) {
+// previewable authorizes the resources that configure proxies, and returns those that can have any.
+func (p proxyService) previewable(ctx context.Context, req *pb.PreviewTrafficRequest) (*pb.PreviewTrafficRequest, error) {
+	c, v, question := core.CallFrom(ctx), p.api.cfg.Views.View(), &pb.PreviewTrafficRequest{}
+	for _, r := range req.GetResources() {
+		ref, err := registry.ResourceRef(r)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(registry.ProxyKinds(), ref.Kind) {
+			continue
+		}
+		if err := c.Decide(core.On(access.VerbList, access.KindProxy, ref.Tenant, ref.Namespace, "")); err != nil {
+			return nil, err
+		}
+		m, _ := registry.ResourceRecord(r).(proto.Message)
+		if err := core.MayRehearse(c.Caller, registry.Item{Ref: ref, Message: m}); err != nil {
+			return nil, err
+		}
+		if _, exists := v.Namespace(ref.Tenant, ref.Namespace); exists { // nobody is in a new one
+			question.Resources = append(question.Resources, r)
+		}
+	}
+	return question, nil
+}
+
+// addPreview adds what one node says. The same change for clients of several nodes is one. Clients
+// that the caller may not list, such as those of a shared gateway, are only counted.
+func (p proxyService) addPreview(ctx context.Context, to, of *pb.PreviewTrafficResponse) {
 	if to.GetNotComputed() == "" {
 		to.NotComputed = of.GetNotComputed()
 	}
 	for _, c := range of.GetChanges() {
+		if !visibleTo(ctx, access.VerbList, access.KindProxy).all(c.GetTenant(), c.GetNamespace()) {
+			c.Tenant, c.Namespace, c.Gateway = "", "", ""
+		}
 		clients := c.GetClients()
 		c.Clients = 0
 		at := slices.IndexFunc(to.GetChanges(), func(o *pb.TrafficChange) bool {

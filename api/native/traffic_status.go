@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -24,7 +25,10 @@ func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTraffic
 	if err != nil {
 		return nil, err
 	}
-	if err := mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace()); err != nil {
+	if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, access.KindProxy, req.GetTenant(), req.GetNamespace(), "")); err != nil {
+		return nil, err
+	}
+	if err := mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace(), req.GetName()); err != nil {
 		return nil, err
 	}
 	page, err := pageOf(req.GetPageSize(), req.GetPageToken(), "status", req.GetTenant(), req.GetNamespace(), req.GetKind(), req.GetName())
@@ -46,23 +50,47 @@ func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTraffic
 	}
 	resp := &pb.ListTrafficStatusResponse{}
 	resp.Statuses, resp.NextPageToken = collect(page, 0, slices.Values(all), statusOrder, func(r registry.ProxyRecord) *pb.TrafficStatus {
-		return p.statusOf(v, r, req.GetName() != "")
+		return p.statusOf(ctx, v, r, req.GetName() != "")
 	})
 	resp.SilentNodes = p.countApplied(ctx, resp.GetStatuses())
+	p.hideForeignRejections(ctx, v, ns.Tenant, resp.GetStatuses())
 	return resp, nil
 }
 
-// mayListStatus decides whether the caller may see records of some kinds together with the proxies that have them.
-func mayListStatus(ctx context.Context, kinds []record.Kind, tenant, namespace string) error {
-	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbList, Kind: access.KindProxy}); err != nil {
-		return err
-	}
+// mayListStatus authorizes a list of the status of all records of some kinds, or of those with a name.
+func mayListStatus(ctx context.Context, kinds []record.Kind, tenant, namespace, name string) error {
 	for _, kind := range kinds {
-		if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, kind, tenant, namespace, "")); err != nil {
+		r := core.On(access.VerbList, kind, tenant, namespace, name)
+		if name != "" {
+			r.Match = access.MatchName
+		}
+		if err := core.CallFrom(ctx).Decide(r); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// hideForeignRejections removes the details of rejections by the gateways of other tenants. Their
+// errors can quote the configuration of any tenant that they serve.
+func (p proxyService) hideForeignRejections(ctx context.Context, v *registry.View, tenant string, all []*pb.TrafficStatus) {
+	visible := visibleTo(ctx, access.VerbList, access.KindProxy)
+	if visible.all("", "") || !v.ServedByOthers(tenant) {
+		return
+	}
+	proxies := sync.OnceValue(func() []*pb.Proxy { return p.allProxies(ctx) })
+	for _, x := range all {
+		for i, r := range x.GetRejections() {
+			same := func(o *pb.Proxy) bool { return o.GetId() == r.GetProxy() && o.GetNode() == r.GetNode() }
+			foreign := func(o *pb.Proxy) bool { return same(o) && !visible.some(o.GetTenant()) }
+			if !slices.ContainsFunc(proxies(), same) || slices.ContainsFunc(proxies(), foreign) {
+				x.Rejections[i] = &pb.TrafficRejection{
+					Proxy: "(hidden)", Node: r.GetNode(), Type: r.GetType(), Time: r.GetTime(), HeldBack: r.GetHeldBack(),
+					Reason: "the proxy may belong to a shared gateway; a region-wide reader can see the error",
+				}
+			}
+		}
+	}
 }
 
 // catchUp waits a moment for the writes that other nodes acknowledged. Without a quorum there are none.
@@ -95,7 +123,7 @@ func statusKinds(name string) ([]record.Kind, error) {
 func statusOrder(r registry.ProxyRecord) string { return r.Kind.Name() + "\x00" + r.Name }
 
 // statusOf says what the view alone tells. To compare a route with all others takes too long for a list.
-func (p proxyService) statusOf(v *registry.View, r registry.ProxyRecord, alone bool) *pb.TrafficStatus {
+func (p proxyService) statusOf(ctx context.Context, v *registry.View, r registry.ProxyRecord, alone bool) *pb.TrafficStatus {
 	out := &pb.TrafficStatus{Kind: r.Kind.Name(), Tenant: r.Tenant, Namespace: r.Namespace, Name: r.Name}
 	if r.Policy != nil {
 		out.State, out.Conflicts = ir.PolicyState(v, time.Now(), r.Policy)
@@ -107,7 +135,7 @@ func (p proxyService) statusOf(v *registry.View, r registry.ProxyRecord, alone b
 		}
 	}
 	if alone || r.Kind != record.KindRoute {
-		out.Warnings = p.api.warningsOf(v, registry.ResourceOf(r.Kind, r.Message))
+		out.Warnings = p.api.warningsOf(ctx, v, registry.ResourceOf(r.Kind, r.Message))
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -14,18 +15,18 @@ import (
 
 // warningsOf says of a record that was written what is probably not meant, or not honoured by all
 // clients or on all paths.
-func (api *API) warningsOf(v *registry.View, answer *pb.Resource) []string {
+func (api *API) warningsOf(ctx context.Context, v *registry.View, answer *pb.Resource) []string {
 	if m := answer.GetRoute(); m != nil {
-		return api.routeWarnings(v, m, overlapsOf(v, m))
+		return api.routeWarnings(ctx, v, m, overlapsOf(v, m))
 	}
-	return slices.Concat(ownWarnings(v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
+	return slices.Concat(ownWarnings(ctx, v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
 		ir.GapWarnings(v, registry.ResourceRecord(answer)), api.regionWarnings(v, answer))
 }
 
 // routeWarnings is warningsOf for a route whose overlaps are known.
-func (api *API) routeWarnings(v *registry.View, m *pb.Route, overlaps ir.Overlaps) []string {
+func (api *API) routeWarnings(ctx context.Context, v *registry.View, m *pb.Route, overlaps ir.Overlaps) []string {
 	ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
-	return slices.Concat(overlaps.Warnings(m, targetsIn(v, ns)), v.NotServed(ns, m.GetHosts()),
+	return slices.Concat(overlaps.Warnings(m, targetsIn(v, ns)), v.NotServedNaming(ns, m.GetHosts(), mayName(ctx, ns.Tenant, record.KindGateway)),
 		overlaps.Unguarded(v, m), overlaps.LoginWarnings(v, m), ir.GapWarnings(v, m), api.regionWarnings(v, registry.ResourceOf(record.KindRoute, m)))
 }
 
@@ -35,7 +36,7 @@ func (api *API) leftBehind(deleted registry.Ref) []string {
 }
 
 // ownWarnings returns the warnings that depend on the kind of a record.
-func ownWarnings(v *registry.View, answer *pb.Resource) []string {
+func ownWarnings(ctx context.Context, v *registry.View, answer *pb.Resource) []string {
 	switch m := registry.ResourceRecord(answer).(type) {
 	case *pb.Service:
 		return resources.Warnings(m)
@@ -50,7 +51,7 @@ func ownWarnings(v *registry.View, answer *pb.Resource) []string {
 			return ok
 		})
 	case *pb.Gateway:
-		return append(missingCertificates(v, m), missingNamespaces(v, m)...)
+		return append(missingCertificates(v, m), missingNamespaces(ctx, v, m)...)
 	case *pb.TLSCertificate:
 		return registry.CertificateWarnings(m, time.Now())
 	case *pb.Consumer:
@@ -61,9 +62,11 @@ func ownWarnings(v *registry.View, answer *pb.Resource) []string {
 }
 
 // missingNamespaces says which namespaces a gateway serves that are not there.
-func missingNamespaces(v *registry.View, g *pb.Gateway) (all []string) {
-	for _, in := range registry.ServedNamespaces(registry.NamespaceOf(g.GetTenant(), g.GetNamespace()), g) {
-		if _, ok := v.Namespace(in.Tenant, in.Namespace); !ok {
+func missingNamespaces(ctx context.Context, v *registry.View, g *pb.Gateway) (all []string) {
+	own := registry.NamespaceOf(g.GetTenant(), g.GetNamespace())
+	named := mayName(ctx, own.Tenant, record.KindRoute)
+	for _, in := range registry.ServedNamespaces(own, g) {
+		if _, ok := v.Namespace(in.Tenant, in.Namespace); !ok && named(in) {
 			all = append(all, fmt.Sprintf("tenant %q has no namespace %q: requests for its hosts get 404 until it has routes", in.Tenant, in.Namespace))
 		}
 	}

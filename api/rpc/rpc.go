@@ -66,6 +66,18 @@ func Row(name string, verb access.Verb, kind access.Thing, class core.Class, max
 	return Method{Name: name, Rule: core.Rule{Verb: verb, Kind: kind, Class: class}, MaxBytes: maxBytes, Level: level}
 }
 
+// Or returns the row with OrVerb set.
+func (m Method) Or(verb access.Verb) Method {
+	m.OrVerb = verb
+	return m
+}
+
+// OrAnyRole returns the row with AnyRole set.
+func (m Method) OrAnyRole() Method {
+	m.AnyRole = true
+	return m
+}
+
 // WithRelay returns the row with Relayed set.
 func (m Method) WithRelay() Method {
 	m.Relayed = true

@@ -77,9 +77,9 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = r.WithContext(context.WithValue(ctx, httpCallKey{}, call))
 	switch path := r.URL.Path; {
 	case path == "/openapi.yaml" || path == "/api/v1/openapi.yaml":
-		h.guarded(w, r, id, http.HandlerFunc(openAPI))
+		h.guarded(w, r, id, access.KindSelf, http.HandlerFunc(openAPI))
 	case path == "/metrics" && h.s.cfg.Metrics != nil:
-		h.guarded(w, r, id, h.s.cfg.Metrics)
+		h.guarded(w, r, id, access.KindCluster, h.s.cfg.Metrics)
 	case (path == "/api/v1/watch" || strings.HasPrefix(path, watchKindPath)) && r.Method == http.MethodGet:
 		h.s.watchHTTP(plain, r)
 	case strings.HasPrefix(path, "/api/v1/"):
@@ -102,11 +102,11 @@ func (h *httpHandler) api(w http.ResponseWriter, r *http.Request) {
 	h.gateway.ServeHTTP(w, r)
 }
 
-// guarded serves what is no method of the API, to those who may see the region's status.
-func (h *httpHandler) guarded(w http.ResponseWriter, r *http.Request, id string, next http.Handler) {
+// guarded serves a path that is not a method of the API, to callers who may get a kind.
+func (h *httpHandler) guarded(w http.ResponseWriter, r *http.Request, id string, kind access.Thing, next http.Handler) {
 	p, err := h.s.cfg.Principal(r.Context())
 	if err == nil {
-		err = (&core.Caller{Principal: p}).Decide(access.Request{Verb: access.VerbGet, Kind: access.KindCluster, Name: r.URL.Path})
+		err = (&core.Caller{Principal: p}).Decide(access.Request{Verb: access.VerbGet, Kind: kind, Name: r.URL.Path})
 	}
 	if err != nil {
 		writeError(w, r, err, id)

@@ -40,10 +40,10 @@ var externalServices = []struct {
 		rpc.Row("Watch", access.VerbWatch, access.Part("health"), core.ClassFree, rpc.Small, slog.LevelDebug).WithoutAuth(),
 	}},
 	{"grpc.reflection.v1.ServerReflection", []rpc.Method{
-		rpc.Row("ServerReflectionInfo", access.VerbGet, access.KindCluster, core.ClassOpen, rpc.Small, slog.LevelDebug),
+		rpc.Row("ServerReflectionInfo", access.VerbGet, access.KindSelf, core.ClassOpen, rpc.Small, slog.LevelDebug),
 	}},
 	{"grpc.reflection.v1alpha.ServerReflection", []rpc.Method{
-		rpc.Row("ServerReflectionInfo", access.VerbGet, access.KindCluster, core.ClassOpen, rpc.Small, slog.LevelDebug),
+		rpc.Row("ServerReflectionInfo", access.VerbGet, access.KindSelf, core.ClassOpen, rpc.Small, slog.LevelDebug),
 	}},
 }
 

@@ -102,7 +102,7 @@ func TestTable_EveryRegisteredMethodHasARow(t *testing.T) {
 		if r.Public != (startsLogin || strings.HasPrefix(r.fullName, "/grpc.health.")) {
 			t.Errorf("%s: public is %v; only health checks and logins need no credentials", r.fullName, r.Public)
 		}
-		if !r.Public && (!slices.Contains(access.Verbs(), r.Verb) || !slices.Contains(access.Things(), r.Kind)) {
+		if !r.Public && (!slices.Contains(access.Verbs(), r.Verb) || r.Kind != nil && !slices.Contains(access.Things(), r.Kind)) {
 			t.Errorf("%s: verb %q or kind %q is not known to the decision function", r.fullName, r.Verb, r.Kind)
 		}
 		if r.MaxBytes <= 0 || r.MaxBytes > maxMessage {
