@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry"
@@ -49,14 +50,16 @@ func TestFollowConsumers(t *testing.T) {
 	}
 }
 
-// Beyond what anybody may, an authenticator reaches three methods at most. Two of them then decide by the name of the service.
+// An authenticator reaches three methods beyond those of every caller, and the writes of any kind.
+// Their handlers then decide by the kind and the name.
 func TestAuthorization_Authenticator(t *testing.T) {
 	h := newMatrixHarness(t, access.RoleAuthenticator)
 	for _, r := range h.s.declaredRows() {
 		switch r.fullName {
 		case pb.ConsumerService_FollowConsumers_FullMethodName, pb.RegistryService_RegisterInstance_FullMethodName, pb.RegistryService_DeregisterInstance_FullMethodName:
 		default:
-			if got := h.tries(t, r.fullName); !r.Public && got != "deny" {
+			anyKind := r.Kind == nil && (r.Class == core.ClassWrite || r.OrVerb == access.VerbPut)
+			if got := h.tries(t, r.fullName); !r.Public && r.Kind != access.KindSelf && !anyKind && got != "deny" {
 				t.Errorf("%s: %s", r.fullName, got)
 			}
 		}
@@ -66,4 +69,6 @@ func TestAuthorization_Authenticator(t *testing.T) {
 	if !fault.Is(fromGRPC(err), fault.Denied) {
 		t.Errorf("an instance of another service: %v", err)
 	}
+	_, err = pb.NewResourceServiceClient(served.conn).DeleteResource(t.Context(), &pb.DeleteResourceRequest{Kind: "service", Name: access.AuthService})
+	wantFault(t, err, fault.Denied, "")
 }

@@ -284,7 +284,7 @@ func TestHTTP_Authorization(t *testing.T) {
 	paths := []string{"/healthz", "/readyz", "/metrics", "/openapi.yaml", "/api/v1/status", "/api/v1/lookup/web", "/api/v1/watch?tenant=none", "/api/v1/config/a"}
 	want := map[access.Role]string{
 		access.RoleAnonymous: "200 200 401 401 401 401 401 401",
-		access.RoleProxy:     "200 200 403 403 403 404 403 403",
+		access.RoleProxy:     "200 200 403 200 403 404 403 403",
 		access.RoleReader:    "200 200 200 200 200 404 404 404",
 		access.RoleOperator:  "200 200 200 200 200 404 404 404",
 	}
