@@ -206,6 +206,9 @@ func (f *Forwards) forward(ctx context.Context, c *Call, p *placed, home federat
 
 // hand makes a call of the caller's in its home.
 func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation.Home, method string, msg proto.Message) (any, error) {
+	if err := c.DecideAll(p.alsoRequired(msg)); err != nil {
+		return nil, err
+	}
 	v, ns := f.cfg.Views.View(), registry.NamespaceOf(*p.tenant, *p.namespace)
 	tenant, _, _ := v.NamespaceIDs(ns.Tenant, ns.Namespace)
 	request := proto.Clone(msg)
@@ -221,9 +224,8 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot encode the request")
 	}
-	call := &federation.ForwardedCall{
-		Principal: c.Principal.Name, Role: c.Principal.Role.String(), RequestID: c.ID(), Method: method, Request: body, Tenant: tenant,
-	}
+	call := p.claim(&c.Principal, msg)
+	call.RequestID, call.Method, call.Request, call.Tenant = c.ID(), method, body, tenant
 	if f.cfg.Traced {
 		carrier := propagation.MapCarrier{}
 		propagation.TraceContext{}.Inject(ctx, carrier)
@@ -235,14 +237,7 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 		err = fault.Wrap(fault.Unavailable, err, "region %q did not respond", home.Name).
 			WithHint("use consistency level local to read this region's copy and its age")
 	}
-	if e, ok := fault.As(err); ok && e.Kind == fault.Unsupported && strings.HasPrefix(e.Message, "there is no method ") {
-		err = fault.Wrap(fault.Unsupported, err, "region %q runs a version that does not support this call", home.Name).
-			WithHint("upgrade that region, or use a kind-specific command such as `config put`")
-	}
-	if e, ok := fault.As(err); ok && guarded && e.Field == "route.hosts" {
-		err = fault.Wrap(fault.Unsupported, err, "region %q runs a version that supports only the route fields hosts, prefix, service and port", home.Name).
-			WithHint("upgrade that region first")
-	}
+	err = explainOlder(err, home, call, guarded)
 	f.metrics.count(ctx, home.Name, p.write != nil, err, time.Since(began))
 	if err != nil {
 		return nil, err
@@ -254,8 +249,30 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 	if h, ok := resp.(interface{ GetHeader() *pb.WriteHeader }); ok && h.GetHeader() != nil {
 		h.GetHeader().Forwarded = true
 	}
+	if call.Scope != nil {
+		hideOtherTenants(resp)
+	}
 	called(resp, ns.Tenant)
 	return resp, nil
+}
+
+// explainOlder replaces the errors with which a home on an older release rejects a call.
+func explainOlder(err error, home federation.Home, call *federation.ForwardedCall, guarded bool) error {
+	e, ok := fault.As(err)
+	switch {
+	case !ok:
+		return err
+	case e.Kind == fault.Unsupported && strings.HasPrefix(e.Message, "there is no method "):
+		return fault.Wrap(fault.Unsupported, err, "region %q runs a version that does not support this call", home.Name).
+			WithHint("upgrade that region, or use a kind-specific command such as `config put`")
+	case guarded && e.Field == "route.hosts":
+		return fault.Wrap(fault.Unsupported, err, "region %q runs a version that supports only the route fields hosts, prefix, service and port", home.Name).
+			WithHint("upgrade that region first")
+	case call.Role == access.RoleAnonymous.String() && strings.Contains(e.Message, ": role anonymous may not "):
+		return fault.Wrap(fault.Unsupported, err, "region %q runs a version that cannot limit this call to the permissions of %q; nothing was changed", home.Name, call.Principal).
+			WithHint("upgrade that region, or send the request directly to one of its servers")
+	}
+	return err
 }
 
 // guardRoutes has a home that does not know all of a route refuse it, where it would store one that takes more requests than are meant.
