@@ -30,6 +30,10 @@ const (
 	reasonLimited   Reason = "limited"
 )
 
+func (r Reason) label() metric.AddOption {
+	return metric.WithAttributes(attribute.String("reason", string(r)))
+}
+
 // Failures counts failed authentications. A nil Failures counts nothing.
 type Failures struct{ counter metric.Int64Counter }
 
@@ -37,13 +41,20 @@ type Failures struct{ counter metric.Int64Counter }
 func NewFailures(meter metric.Meter) (*Failures, error) {
 	counter, err := meter.Int64Counter("supercluster.authn.failures", metric.WithDescription(
 		"Failed authentications of API callers, by reason: missing, malformed, unknown, expired, jwt, plaintext, url, or limited after too many failures."))
-	return &Failures{counter}, err
+	if err != nil {
+		return nil, err
+	}
+	// A counter that first appears at 1 does not increase for Prometheus.
+	for _, reason := range []Reason{ReasonMissing, ReasonURL, reasonMalformed, reasonUnknown, reasonExpired, reasonJWT, reasonPlaintext, reasonLimited} {
+		counter.Add(context.Background(), 0, reason.label())
+	}
+	return &Failures{counter}, nil
 }
 
 // Count counts one failure.
 func (f *Failures) Count(ctx context.Context, reason Reason) {
 	if f != nil {
-		f.counter.Add(ctx, 1, metric.WithAttributes(attribute.String("reason", string(reason))))
+		f.counter.Add(ctx, 1, reason.label())
 	}
 }
 

@@ -118,6 +118,9 @@ func (s *Server) startSpan(ctx context.Context, c *call) (context.Context, trace
 		carrier = mdCarrier(md)
 	}
 	ctx = propagation.TraceContext{}.Extract(ctx, carrier)
+	if state := carrier.Get("tracestate"); rbac.RedactAll(state) != state { // it is exported with each span
+		ctx = trace.ContextWithRemoteSpanContext(ctx, trace.SpanContextFromContext(ctx).WithTraceState(trace.TraceState{}))
+	}
 	return s.cfg.Tracer.Start(ctx, c.row.fullName, trace.WithSpanKind(trace.SpanKindServer))
 }
 

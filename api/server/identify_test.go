@@ -217,7 +217,7 @@ func wantKind(t *testing.T, what string, err error, want fault.Kind) {
 }
 
 // runServer runs a server on two loopback ports until stop is called.
-func runServer(t *testing.T, s *Server) (grpcAddr, httpAddr string, stop func()) {
+func runServer(t testing.TB, s *Server) (grpcAddr, httpAddr string, stop func()) {
 	t.Helper()
 	var lis [2]net.Listener
 	for i := range lis {

@@ -40,7 +40,7 @@ const statusClientClosed = 499
 var table = [...]Row{
 	fault.Internal:           {codes.Internal, http.StatusInternalServerError, exitInternal, "A bug in the server. Report it with the request ID; the server log contains the cause."},
 	fault.Invalid:            {codes.InvalidArgument, http.StatusBadRequest, exitUsage, "The request is invalid, and retrying it cannot succeed. `field` identifies the part to change."},
-	fault.Unauthenticated:    {codes.Unauthenticated, http.StatusUnauthorized, exitDenied, "The server cannot identify the caller. Use a client certificate that the server accepts."},
+	fault.Unauthenticated:    {codes.Unauthenticated, http.StatusUnauthorized, exitDenied, "The server cannot identify the caller. Send a valid token, or use a client certificate that the server accepts."},
 	fault.Denied:             {codes.PermissionDenied, http.StatusForbidden, exitDenied, "The caller lacks permission. Ask an operator to assign another role to the name in the certificate."},
 	fault.NotFound:           {codes.NotFound, http.StatusNotFound, exitNotFound, "The resource does not exist. Check its name, tenant and namespace."},
 	fault.Exists:             {codes.AlreadyExists, http.StatusConflict, exitConflict, "The resource already exists. Use another name, or update the existing resource."},

@@ -18,6 +18,7 @@ import (
 	"supercluster/chaos/drive"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/schedule"
+	"supercluster/internal/testutil/procs"
 )
 
 const (
@@ -113,7 +114,7 @@ func (w *world) oldData(ctx context.Context, n *schedule.Nemesis) (string, error
 
 func (s *site) copyFolders(suffix string) error {
 	for _, folder := range s.Folders {
-		if err := errors.Join(os.RemoveAll(folder+suffix), os.CopyFS(folder+suffix, os.DirFS(folder)), durable(folder+suffix)); err != nil {
+		if err := errors.Join(os.RemoveAll(folder+suffix), procs.CopyData(folder+suffix, folder), durable(folder+suffix)); err != nil {
 			return err
 		}
 	}

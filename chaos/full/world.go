@@ -16,6 +16,7 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/lan"
 	"supercluster/chaos/wan"
+	"supercluster/internal/testutil/procs"
 )
 
 const (
@@ -155,10 +156,10 @@ func (w *world) Keep(dir string) {
 	}
 	for _, r := range w.fleet.Regions {
 		for i, folder := range r.Folders {
-			_ = os.CopyFS(filepath.Join(dir, "data", r.Name+"-"+r.Nodes[i]), os.DirFS(folder))
+			_ = procs.CopyData(filepath.Join(dir, "data", r.Name+"-"+r.Nodes[i]), folder)
 		}
 	}
-	_ = os.CopyFS(filepath.Join(dir, "group"), os.DirFS(w.fleet.Group.Dir))
+	_ = procs.CopyData(filepath.Join(dir, "group"), w.fleet.Group.Dir)
 }
 
 func (w *world) find(name string) *site {

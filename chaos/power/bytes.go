@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/damage"
 	"supercluster/chaos/tally"
+	"supercluster/internal/testutil/procs"
 )
 
 const (
@@ -100,7 +101,7 @@ func (v *victim) flip(ctx context.Context, n int) (c damage.Change, outcome stri
 		return c, "", err
 	}
 	folder, good := v.Folders[v.node], v.Folders[v.node]+".good"
-	if err := errors.Join(os.RemoveAll(good), os.CopyFS(good, os.DirFS(folder))); err != nil {
+	if err := errors.Join(os.RemoveAll(good), procs.CopyData(good, folder)); err != nil {
 		return c, "", err
 	}
 	if n%tearEvery == tearEvery-1 {

@@ -59,7 +59,7 @@ func (g *region) close(r *runner, failedBefore int) {
 			to, _ = os.MkdirTemp("", "supercluster-chaos-")
 		}
 		for i, folder := range g.Folders {
-			_ = os.CopyFS(filepath.Join(to, g.Nodes[i]), os.DirFS(folder))
+			_ = procs.CopyData(filepath.Join(to, g.Nodes[i]), folder)
 		}
 		for _, p := range g.Servers {
 			_ = os.WriteFile(filepath.Join(to, p.Name+".log"), []byte(p.Tail()), 0o600)

@@ -31,7 +31,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		},
 		Access: []*cobra.Command{
 			security.TokenCommand(a), security.WhoAmICommand(a),
-			security.RBACCommand(a),
+			security.RBACCommand(a, operate.RBACInitCommand(a), operate.RBACResetCommand(a)),
 		},
 		Operate: []*cobra.Command{
 			operate.StatusCommand(a), operate.MembersCommand(a), operate.UpgradeCommand(a), backup,

@@ -33,8 +33,9 @@ rejected. The files must be the same on every node: create them once with ` + "`
 
 SIGHUP reloads the tls.* certificates and the log level. Without SIGHUP, new certificate files are loaded within a minute.
 
-Without TLS files, HTTP, gRPC and Raft bind only to loopback. With TLS files, they accept only clients with a certificate
-issued by tls.client-ca. The DNS and probe listeners accept any client and can bind to any address. The federation port
+Without TLS files, HTTP, gRPC and Raft bind only to loopback, and callers without a token are operators until
+` + "`supercluster rbac init`" + `. With TLS files, HTTP and gRPC require a token or a certificate issued by tls.client-ca,
+and Raft a certificate. The DNS and probe listeners accept any client and can bind to any address. The federation port
 can also bind to any address, and authenticates the servers of other regions by the identities exchanged during peering.
 The admin listener always binds to loopback.`,
 		Example: "  supercluster server --config n1.yaml --bootstrap   # first start, or any start in a multi-node region\n  supercluster server --config n1.yaml               # later starts",

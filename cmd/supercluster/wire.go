@@ -123,6 +123,8 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "dns", Run: p.dns.Run},
 		{Name: "xds", Run: p.xds.Run},
 		{Name: "rollouts", Run: p.rollouts.Run},
+		p.tokenSweepPart(),
+		p.adminSocketPart(),
 		{Name: "api", Run: p.runAPI, Ready: p.serving},
 		// The API would wait for these streams: their clients never end them.
 		{Name: "xds streams", Run: p.xds.Drain},

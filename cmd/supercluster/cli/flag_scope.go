@@ -17,7 +17,9 @@ var (
 		"token list", "rbac roles",
 	}
 	// localCommands ask no server.
-	localCommands = []string{"tls", "region init", "manual", "version", "context ls", "context use", "backup ls", "backup verify"}
+	localCommands = []string{
+		"tls", "region init", "manual", "version", "context ls", "context use", "backup ls", "backup verify", "rbac init", "rbac reset",
+	}
 	// regionCommands are about the region as a whole.
 	regionCommands = []string{
 		"status", "members", "upgrade", "backup", "doctor", "support-bundle", "region", "tenant", "proxy ls", "proxy status",

@@ -39,7 +39,8 @@ func (b Bundle) Write(w io.Writer, now time.Time) error {
 		regexp.MustCompile(`(://)[^/\s"]+@`),
 		regexp.MustCompile(`(://[^\s"?]+\?)[^\s"\\]+`),
 		regexp.MustCompile(`(://)[^\s"]+@`), // a password with a slash; after queries, which may have an @
-		regexp.MustCompile(`(?i)(bearer |authorization: basic |AGE-SECRET-KEY-|\bscj1_|\bsck_)[\w.+/=~-]+`),
+		regexp.MustCompile(`(?i)(bearer |authorization: basic |AGE-SECRET-KEY-|\bscj1_|\bsck_|sct_[a-z2-7]{16}_)[\w.+/=~-]+`),
+		regexp.MustCompile(`()eyJ[\w-]{8,}\.[\w-]{3,}\.[\w-]*`), // a JWT
 		regexp.MustCompile(`(?i)((?:password|token|secret|secret_access_key)\\?"? ?[:=] ?\\?"?)[^\s"\\]+`),
 	}
 	zipped := gzip.NewWriter(w)

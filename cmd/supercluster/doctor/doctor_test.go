@@ -33,6 +33,9 @@ func TestRegion_FindsEachFaultAndNothingElse(t *testing.T) {
 	metric := func(line string) func(*Survey) {
 		return func(s *Survey) { s.Nodes[1].Metrics = line + "\n" + s.Nodes[1].Metrics }
 	}
+	rbac := func(initialized, expiry string) func(*Survey) {
+		return metric("supercluster_rbac_initialized " + initialized + "\nsupercluster_rbac_administrator_expiry_seconds " + expiry)
+	}
 	for i, c := range []struct {
 		want  string
 		spoil func(*Survey)
@@ -57,6 +60,14 @@ func TestRegion_FindsEachFaultAndNothingElse(t *testing.T) {
 		{"secrets failed", func(s *Survey) { s.Status.Secrets.Problems = []string{"certificate shop"} }},
 		{"secrets warning", func(s *Survey) { s.Status.Secrets.KeyId = "other" }},
 		{"secrets skipped", func(s *Survey) { s.Status.Secrets = nil }},
+		{"", rbac("0", "0")},
+		{"", rbac("1", "+Inf")},
+		{"", rbac("1", "1.001e+09")},
+		{"administrator warning", rbac("1", "1.0001e+09")},
+		{"administrator warning", rbac("1", "0")},
+		{"administrator warning", rbac("0", "+Inf")}, // without TLS, loopback is still open
+		{"", func(s *Survey) { rbac("0", "+Inf")(s); s.Status.Certificates[0].Use = "server" }},
+		{"", func(s *Survey) { rbac("1", "0")(s); s.Status.Dev = true }},
 		{"peers warning", func(s *Survey) { s.Federation.Peers[0].Link = "connecting" }},
 		{"peers failed", func(s *Survey) { s.Federation.Peers[0].Age = nil }},
 		{"peers failed", func(s *Survey) { s.Federation.Fence = pb.Fence_FENCE_CLONE }},

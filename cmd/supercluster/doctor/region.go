@@ -41,7 +41,8 @@ func Region(s *Survey) []Finding {
 	}
 	return slices.Concat(
 		run("members", s.members), run("ports", s.ports), run("clock", s.clock), run("disk room", s.room), run("file limits", s.files),
-		run("certificates", s.certificates), run("secrets", s.secrets), run("peers", s.peers), run("backups", s.backups), run("versions", s.versions))
+		run("certificates", s.certificates), run("secrets", s.secrets), run("administrator", s.administrator),
+		run("peers", s.peers), run("backups", s.backups), run("versions", s.versions))
 }
 
 func (s *Survey) members(c *check) {

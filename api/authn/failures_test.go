@@ -1,0 +1,140 @@
+package authn
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
+	"supercluster/region/record"
+	"supercluster/registry/rbac"
+)
+
+// listener authenticates calls against a policy that a test fills.
+type listener struct {
+	Tokens
+	policy   *rbac.Policy
+	catchUps int
+	metrics  *sdkmetric.ManualReader
+}
+
+func newListener(t *testing.T) *listener {
+	l := &listener{policy: rbac.Empty("dc1"), metrics: sdkmetric.NewManualReader()}
+	l.Policy = func() *rbac.Policy { return l.policy }
+	l.CatchUp = func(context.Context) error { l.catchUps++; return nil }
+	var err error
+	if l.Failures, err = NewFailures(sdkmetric.NewMeterProvider(sdkmetric.WithReader(l.metrics)).Meter("")); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func (l *listener) issue(t *testing.T, id byte, ttl time.Duration) string {
+	token, txn := rbac.FormatToken(rbac.Entropy{id}), rbac.NewTxn()
+	if err := l.policy.AddToken(txn, token, &pb.StoredToken{Name: fmt.Sprint("t", id), Expires: timestamppb.New(time.Now().Add(ttl))}); err != nil {
+		t.Fatal(err)
+	}
+	l.policy.Put(&record.Record{Key: txn.Then[0].Key, Value: txn.Then[0].Value})
+	return token
+}
+
+// call authenticates a call from an address. The connection is a value and is never dialed.
+func (l *listener) call(t *testing.T, ip string, info credentials.AuthInfo, token string) error {
+	ctx := peer.NewContext(t.Context(), &peer.Peer{Addr: &net.TCPAddr{IP: net.ParseIP(ip)}, AuthInfo: info})
+	_, err := l.Or(Dev())(metadata.NewIncomingContext(ctx, metadata.Pairs(Authorization, "Bearer "+token)))
+	return err
+}
+
+func (l *listener) wantFailures(t *testing.T, want map[Reason]int64) {
+	t.Helper()
+	var data metricdata.ResourceMetrics
+	if err := l.metrics.Collect(t.Context(), &data); err != nil {
+		t.Fatal(err)
+	}
+	got := map[Reason]int64{}
+	for _, point := range data.ScopeMetrics[0].Metrics[0].Data.(metricdata.Sum[int64]).DataPoints {
+		if reason, _ := point.Attributes.Value("reason"); point.Value > 0 {
+			got[Reason(reason.AsString())] = point.Value
+		}
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("failures = %v, want %v", got, want)
+	}
+}
+
+func TestTokens_OnlyAValidTokenLiftsTheLimits(t *testing.T) {
+	l := newListener(t)
+	valid, lifts := l.issue(t, 1, time.Hour), 0
+	conn := &Probation{Lift: func() { lifts++ }}
+	for want, token := range map[string]string{
+		"bad checksum":   strings.Replace(valid, "_a", "_b", 1),
+		"another region": rbac.FormatToken(rbac.Entropy{9}),
+		"expired at":     l.issue(t, 2, -time.Second),
+	} {
+		if err := l.call(t, "192.0.2.1", conn, token); !fault.Is(err, fault.Unauthenticated) || !strings.Contains(err.Error(), want) || lifts != 0 {
+			t.Errorf("error = %v after %d lifts, want %q", err, lifts, want)
+		}
+	}
+	for range 2 {
+		if err := l.call(t, "192.0.2.1", conn, valid); err != nil || lifts != 1 {
+			t.Errorf("valid token: error = %v after %d lifts", err, lifts)
+		}
+	}
+	l.wantFailures(t, map[Reason]int64{reasonMalformed: 1, reasonUnknown: 1, reasonExpired: 1})
+}
+
+func TestTokens_PlainTextOnlyOnLoopback(t *testing.T) {
+	l := newListener(t)
+	token := l.issue(t, 1, time.Hour)
+	for ip, accepted := range map[string]bool{"127.0.0.1": true, "::1": true, "192.0.2.1": false, "2001:db8::1": false} {
+		if err := l.call(t, ip, nil, token); (err == nil) != accepted {
+			t.Errorf("from %s: error = %v, want accepted = %t", ip, err, accepted)
+		}
+	}
+	l.wantFailures(t, map[Reason]int64{reasonPlaintext: 2})
+}
+
+func TestTokens_FailuresAreLimitedPerAddress(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l, secure := newListener(t), credentials.TLSInfo{}
+		valid, unknown := l.issue(t, 1, time.Hour), rbac.FormatToken(rbac.Entropy{9})
+		var last error
+		for range FailureBurst + 3 {
+			last = l.call(t, "192.0.2.1", secure, unknown)
+		}
+		if !fault.Is(last, fault.Busy) || !strings.Contains(last.Error(), "not valid in this region") || l.catchUps != FailureBurst {
+			t.Errorf("error = %v after %d waits, want busy after %d", last, l.catchUps, FailureBurst)
+		}
+		l.wantFailures(t, map[Reason]int64{reasonUnknown: FailureBurst, reasonLimited: 3})
+		if err := l.call(t, "192.0.2.1", secure, valid); err != nil {
+			t.Errorf("a valid token from the same address: %v", err)
+		}
+		limited := 0
+		for i := range 100 { // 1 in 256 shares the bucket
+			if fault.Is(l.call(t, fmt.Sprint("198.51.100.", i), secure, unknown), fault.Busy) {
+				limited++
+			}
+		}
+		if limited > 20 {
+			t.Errorf("%d of 100 other addresses are limited", limited)
+		}
+		time.Sleep(time.Second)
+		l.CatchUp = func(context.Context) error { l.issue(t, 9, time.Hour); return nil }
+		if err := l.call(t, "192.0.2.1", secure, unknown); err != nil {
+			t.Errorf("a token that another node has just created: %v", err)
+		}
+	})
+}

@@ -1,0 +1,36 @@
+package rbac
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+// Whatever surrounds a credential, it is found and removed, and the surrounding text is not.
+func TestRedactAll_AnyContext(t *testing.T) {
+	const jwt = "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJjaSJ9.c2lnbmF0dXJl"
+	fragments := []string{" ", `"`, "/", "=", "\n", "é", "sct_ ", "eyJ ", "sct_productionsecret/", "a.b.c "}
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 500 {
+		var entropy Entropy
+		for i := range entropy {
+			entropy[i] = byte(random.Uint32())
+		}
+		token, filler := FormatToken(entropy), ""
+		for range 1 + random.IntN(4) {
+			filler += fragments[random.IntN(len(fragments))]
+		}
+		filler = " " + filler
+		if ContainsToken(filler) || ContainsJWT(filler) || RedactAll(filler) != filler {
+			t.Fatalf("%q is taken for a credential", filler)
+		}
+		text := filler + token[:len(token)-random.IntN(30)] + filler + jwt + filler
+		want := filler + token[:secretStart] + "[redacted]" + filler + "[redacted]" + filler
+		if got := RedactAll(text); got != want || !ContainsToken(text) || !ContainsJWT(text) {
+			t.Fatalf("RedactAll(%q) = %q, want %q", text, got, want)
+		}
+	}
+	if name := TokenPrefix + strings.Repeat("a", accessorLength) + "_v2"; ContainsToken(name) {
+		t.Errorf("%q is taken for a token", name)
+	}
+}
