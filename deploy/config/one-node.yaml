@@ -13,7 +13,7 @@ data-dir: /var/lib/supercluster
 members:
   n1: 127.0.0.1:8300
 
-# Without tls, HTTP and gRPC listen on loopback only, and every user of this machine is an operator.
+# Without tls, HTTP and gRPC listen on loopback only, and every user of this machine is an operator until `supercluster rbac init`.
 listen:
   http: 127.0.0.1:8500 # JSON API, /metrics, /readyz
   grpc: 127.0.0.1:8502 # command line, proxies

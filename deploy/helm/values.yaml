@@ -23,7 +23,8 @@ federation:
   # Image that copies the identity, because the server rejects group-readable keys such as mounted secrets. Requires sh and cp.
   initImage: busybox:1.37
 
-# Additional keys from docs/configuration.md. A change triggers a rolling restart.
+# Additional keys from docs/configuration.md. A change triggers a rolling restart. The lists contain the names of client certificates.
+# Set them to [] if all clients use tokens.
 config:
   operators: [ops]
   readers: [prometheus]
@@ -45,6 +46,12 @@ storage:
   size: 20Gi
   className: "" # defaults to the cluster's default storage class
 
+# The audit log is on the data volume, where it uses up to config.audit.max-size. Set a size to give it a volume of its own.
+# This cannot change after the first installation.
+auditStorage:
+  size: ""
+  className: ""
+
 # DoNotSchedule or ScheduleAnyway. DoNotSchedule for zones requires a zone label on the Kubernetes nodes.
 spread:
   zones: ScheduleAnyway
@@ -65,7 +72,9 @@ networkPolicy:
 
 serviceMonitor:
   enabled: false
-  # Secret with tls.crt, tls.key and ca.crt for a name in config.readers.
+  # Secret with tls.crt, tls.key and ca.crt for a name in config.readers. With tokenSecret, only ca.crt is used, by default that of the servers.
   tlsSecret: ""
+  # Secret whose key `token` is a region-wide token with the role reader. It replaces the client certificate.
+  tokenSecret: ""
   interval: 15s
   labels: {}

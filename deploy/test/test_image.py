@@ -53,7 +53,7 @@ class Image(unittest.TestCase):
 
     def test_chart_fits_the_schemas(self):
         at, chart = folder(), f"{ROOT}/deploy/helm --set image=i:1,tlsSecret=t"
-        everything = ",replicas=5,keySecret=k,backupSecret=b,federation.identitySecret=i,storage.className=s,networkPolicy.peers[0].ipBlock.cidr=10.2.0.0/16"
+        everything = ",replicas=5,keySecret=k,backupSecret=b,federation.identitySecret=i,storage.className=s,auditStorage.size=2Gi,networkPolicy.peers[0].ipBlock.cidr=10.2.0.0/16"
         for values in "", everything:
             sh(f"helm lint --strict {chart}{values}; helm template sc {chart}{values} > sc.yaml", at)
             self.assertEqual(7, sh("kubernetes-validate --strict sc.yaml", at).count("passed for resource"))
@@ -63,6 +63,9 @@ class Image(unittest.TestCase):
         monitor = yaml.safe_load(sh(f"helm template sc {chart},serviceMonitor.enabled=true,serviceMonitor.tlsSecret=p -s templates/servicemonitor.yaml", at))
         self.assertIn(f"name: {monitor['spec']['endpoints'][0]['port']}, port: 8500", (at / "sc.yaml").read_text())
         self.assertIn({"sourceLabels": ["__meta_kubernetes_pod_name"], "targetLabel": "instance"}, monitor["spec"]["endpoints"][0]["relabelings"])
+        monitor = yaml.safe_load(sh(f"helm template sc {chart},serviceMonitor.enabled=true,serviceMonitor.tokenSecret=p -s templates/servicemonitor.yaml", at))
+        self.assertEqual({"name": "p", "key": "token"}, monitor["spec"]["endpoints"][0]["authorization"]["credentials"])
+        self.assertNotIn("keySecret", monitor["spec"]["endpoints"][0]["tlsConfig"])
         # The budget must not count a pod that is cut off, and DNS must outlast the loss of the leader.
         self.assertIn('path: "/readyz",', sh(f"helm template sc {chart}", at))
         self.assertIn('path: "/readyz?local",', sh(f"helm template sc {chart},readiness=local", at))

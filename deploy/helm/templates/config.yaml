@@ -13,6 +13,9 @@ tls: {cert: /secrets/tls/tls.crt, key: /secrets/tls/tls.key, client-ca: /secrets
 {{- if .Values.federation.identitySecret }}
 identity: {dir: /secrets/identity}
 {{- end }}
+{{- if (.Values.auditStorage).size }}
+audit: {dir: /var/log/supercluster/audit}
+{{- end }}
 {{- if .Values.keySecret }}
 secrets: {key: /secrets/key/secrets.key}
 {{- end }}

@@ -1,5 +1,7 @@
 {{- if .Values.serviceMonitor.enabled }}
-{{- $secret := required "serviceMonitor.tlsSecret is required: /metrics requires a reader certificate" .Values.serviceMonitor.tlsSecret | quote }}
+{{- $token := .Values.serviceMonitor.tokenSecret }}
+{{- $secret := .Values.serviceMonitor.tlsSecret | default (ternary .Values.tlsSecret "" (not (empty $token))) }}
+{{- $secret = required "serviceMonitor.tlsSecret or serviceMonitor.tokenSecret is required: /metrics requires the role reader" $secret | quote }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -23,6 +25,11 @@ spec:
       tlsConfig:
         serverName: {{ .Release.Name }}.{{ .Release.Namespace }}.svc
         ca: {secret: {name: {{ $secret }}, key: ca.crt}}
+      {{- if not $token }}
         cert: {secret: {name: {{ $secret }}, key: tls.crt}}
         keySecret: {name: {{ $secret }}, key: tls.key}
+      {{- else }}
+      authorization:
+        credentials: {name: {{ quote $token }}, key: token}
+      {{- end }}
 {{- end }}

@@ -99,6 +99,9 @@ spec:
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/supercluster}
+            {{- if (.Values.auditStorage).size }}
+            - {name: audit, mountPath: /var/log/supercluster}
+            {{- end }}
             - {name: tmp, mountPath: /tmp}
             - {name: config, mountPath: /etc/supercluster, readOnly: true}
             {{- range $name, $secret := merge (dict "identity" $identity) $secrets }}{{ if $secret }}
@@ -114,11 +117,16 @@ spec:
         - {name: identity, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
         {{- end }}
   volumeClaimTemplates:
-    - metadata: {name: data}
+    {{- range $name := list "data" "audit" }}
+    {{- $storage := get (dict "data" $.Values.storage "audit" $.Values.auditStorage) $name | default dict }}
+    {{- if or (eq $name "data") $storage.size }}
+    - metadata: {name: {{ $name }}}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
+        {{- with $storage.className }}
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.storage.size }}}
+          requests: {storage: {{ $storage.size }}}
+    {{- end }}
+    {{- end }}
