@@ -16,15 +16,15 @@ func TestCheckURL(t *testing.T) {
 	token := rbac.FormatToken(rbac.Entropy{1, 2, 3})
 	escaped := strings.ReplaceAll(token, "_", "%5F")
 	for target, rejected := range map[string]bool{
-		"/api/v1/status?token=" + token:      true,
-		"/api/v1/status?a=1&x=" + escaped:    true,
-		"/api/v1/status?a=%zz;b=" + token:    true,
-		"/api/v1/status?" + token:            true,
-		"/api/v1/config/" + escaped:          true,
-		"/api/v1/status?access_token=opaque": true,
+		"/api/v1/status?token=" + token:                           true,
+		"/api/v1/status?a=1&x=" + escaped:                         true,
+		"/api/v1/status?a=%zz;b=" + token:                         true,
+		"/api/v1/status?" + token:                                 true,
+		"/api/v1/config/" + escaped:                               true,
+		"/api/v1/status?access_token=opaque":                      true,
 		"/api/v1/status?id=eyJhbGciOiJub25lIn0.eyJzdWIiOiJjaSJ9.": true,
-		"/api/v1/config/sct_limits?page_token=eyJhIjoxfQ":          false,
-		"/api/v1/tokens/" + rbac.Accessor(token):                   false,
+		"/api/v1/config/sct_limits?page_token=eyJhIjoxfQ":         false,
+		"/api/v1/tokens/" + rbac.Accessor(token):                  false,
 	} {
 		u, err := url.Parse(target)
 		if err != nil {

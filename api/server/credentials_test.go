@@ -198,9 +198,10 @@ func BenchmarkTokenReads(b *testing.B) {
 	n := newTLSNode(b, stub.Region, stub.Views)
 	clients := [2]pb.ConfigServiceClient{pb.NewConfigServiceClient(n.dial(b, "op")), pb.NewConfigServiceClient(n.dial(b, ""))}
 	contexts := [2]context.Context{b.Context(), sendingToken(b.Context(), n.token)}
-	round := func(side int) time.Duration {
+	var took, cpu [2]time.Duration
+	round := func(side int) {
 		var calls sync.WaitGroup
-		began := time.Now()
+		began, cpuBefore := time.Now(), cpuTime(b)
 		for range callers {
 			calls.Go(func() {
 				for range callsEach {
@@ -212,17 +213,20 @@ func BenchmarkTokenReads(b *testing.B) {
 			})
 		}
 		calls.Wait()
-		return time.Since(began)
+		took[side] += time.Since(began)
+		cpu[side] += cpuTime(b) - cpuBefore
 	}
 	round(0)
 	round(1)
-	var took [2]time.Duration
+	clear(took[:])
+	clear(cpu[:])
 	for first := 0; b.Loop(); first = 1 - first {
-		took[first] += round(first)
-		took[1-first] += round(1 - first)
+		round(first)
+		round(1 - first)
 	}
 	reads := float64(b.N * callers * callsEach)
 	b.ReportMetric(reads/took[0].Seconds(), "without-reads/s")
 	b.ReportMetric(reads/took[1].Seconds(), "token-reads/s")
 	b.ReportMetric(100*took[0].Seconds()/took[1].Seconds(), "token-%")
+	b.ReportMetric(100*cpu[0].Seconds()/cpu[1].Seconds(), "token-%-by-cpu")
 }

@@ -66,7 +66,9 @@ func (n *plainNode) whileServing(t *testing.T, fn func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var out lockedBuffer
 	code := make(chan int, 1)
-	go func() { code <- run(ctx, []string{"server", "--bootstrap", "--config", n.config}, strings.NewReader(""), &out, &n.seen) }()
+	go func() {
+		code <- run(ctx, []string{"server", "--bootstrap", "--config", n.config}, strings.NewReader(""), &out, &n.seen)
+	}()
 	defer func() {
 		if cancel(); <-code != 0 {
 			t.Errorf("the server failed: %s", n.seen.String())
