@@ -69,6 +69,8 @@ type Client struct {
 	Remark func(format string, args ...any)
 	// longRunning is set once --timeout does not end the command.
 	longRunning bool
+	// hasToken is set if calls send a token.
+	hasToken bool
 }
 
 // dial creates the client that the flags, the environment and the context describe. It does not
@@ -104,7 +106,7 @@ func (a *App) dial() (*Client, error) {
 		return nil, err
 	}
 	w := forwardReporter{Client: c.Conn, noForward: a.Flags.noForward, say: a.Remark, request: &c.request}
-	c.Writes = w
+	c.Writes, c.hasToken = w, config.Token != nil
 	c.Tenants, c.Registry, c.Configs = pb.NewTenantServiceClient(w), pb.NewRegistryServiceClient(w), pb.NewConfigServiceClient(w)
 	c.Resources, c.Rollouts, c.RBAC = pb.NewResourceServiceClient(w), pb.NewRolloutServiceClient(w), pb.NewRBACServiceClient(w)
 	c.Cluster, c.Proxies = pb.NewClusterServiceClient(c.Conn), pb.NewProxyServiceClient(c.Conn)

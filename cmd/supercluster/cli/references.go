@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/access"
 )
 
 // references lists the commands whose server call succeeds for names that refer to nothing, each
@@ -27,6 +28,9 @@ func (a *App) finish(cmd *cobra.Command, _ []string) error {
 		err := a.Call(cmd, func(ctx context.Context, c *Client) error {
 			if name == "" {
 				return c.CheckScope(ctx, cmp.Or(c.Tenant, "default"))
+			}
+			if !c.May(ctx, access.VerbGet, r.kind, c.Tenant, c.Namespace, name) {
+				return nil
 			}
 			_, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{
 				Kind: r.kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name,
@@ -61,6 +65,9 @@ func (c *Client) CheckNamespace(ctx context.Context, tenant, namespace string) e
 	}
 	var missing error
 	for _, t := range tenants {
+		if !c.May(ctx, access.VerbList, "route", t.GetName(), namespace, "") {
+			return nil
+		}
 		_, missing = c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{Tenant: t.GetName(), Namespace: namespace, PageSize: 1})
 		if !fault.Is(missing, fault.NotFound) {
 			return nil
@@ -81,10 +88,13 @@ func knownTopic(cmd *cobra.Command, topic []string) error {
 	return UnknownCommand(found, rest)
 }
 
-// May reports whether the caller has a permission. A command asks before an optional call, so that
-// it causes no denial in the audit log. If the server cannot tell, the answer is true and the call
-// itself decides.
-func (c *Client) May(ctx context.Context, request *pb.CheckAccessRequest) bool {
-	r, err := c.RBAC.CheckAccess(ctx, request)
+// May reports whether the caller has a permission in a tenant and a namespace. A command asks before
+// an optional call, so that it causes no denial in the audit log. The answer is true without a
+// token, or if the server cannot tell: the call itself then decides.
+func (c *Client) May(ctx context.Context, verb access.Verb, kind, tenant, namespace, name string) bool {
+	if !c.hasToken {
+		return true
+	}
+	r, err := c.RBAC.CheckAccess(ctx, &pb.CheckAccessRequest{Tenant: tenant, Namespace: namespace, Verb: string(verb), Kind: kind, Name: name})
 	return err != nil || r.GetAllowed()
 }

@@ -17,6 +17,7 @@ import (
 	"supercluster/client"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
+	"supercluster/registry/access"
 )
 
 // pollEvery is how often --watch asks for what has no events.
@@ -230,6 +231,9 @@ func (a *App) warnNoService(ctx context.Context, c *Client, name string) {
 	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
 	service, _, _ := strings.Cut(name, "/")
+	if !c.May(ctx, access.VerbGet, "service", c.Tenant, c.Namespace, service) {
+		return
+	}
 	_, err := c.Registry.GetService(ctx, &pb.GetServiceRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: service, PageSize: 1})
 	if fault.Is(err, fault.NotFound) {
 		a.Remark("warning: service %q does not exist yet; its changes are shown once it is registered", service)

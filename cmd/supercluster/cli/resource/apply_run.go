@@ -13,6 +13,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/access"
 )
 
 // applyRun is one run of `apply`.
@@ -225,13 +226,26 @@ func (r *applyRun) await(ctx context.Context, step applyStep, written *pb.WriteH
 	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 	defer cancel()
 	x := step.documents[0]
-	in := x.item()
-	_, err := r.c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{
-		Tenant: in.Tenant, Namespace: in.Namespace, PageSize: 1, Read: &pb.ReadOptions{Session: written.GetSessionToken()},
-	})
+	err := r.readAtSession(ctx, x.item().Ref, written.GetSessionToken())
 	if e, ok := fault.As(err); ok {
 		err = r.stopped(e.WithHint("the policies written in region %q have not been replicated here yet, so the documents that they protect were not written: "+
 			"run the command again", written.GetRegion()), x)
+	}
+	return err
+}
+
+// readAtSession makes a read in the namespace of a resource, which waits for the write of a session.
+func (r *applyRun) readAtSession(ctx context.Context, ref registry.Ref, session string) error {
+	read := &pb.ReadOptions{Session: session}
+	if r.c.May(ctx, access.VerbList, "route", ref.Tenant, ref.Namespace, "") {
+		_, err := r.c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{Tenant: ref.Tenant, Namespace: ref.Namespace, PageSize: 1, Read: read})
+		return err
+	}
+	_, err := r.c.Resources.GetResource(ctx, &pb.GetResourceRequest{
+		Kind: ref.Kind.Name(), Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Read: read,
+	})
+	if fault.Is(err, fault.NotFound) { // a new policy that is still rolling out
+		return nil
 	}
 	return err
 }

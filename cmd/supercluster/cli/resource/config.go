@@ -13,6 +13,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
+	"supercluster/registry/access"
 )
 
 // ConfigCommand returns the `config` command.
@@ -97,12 +98,18 @@ func putConfig(ctx context.Context, a *cli.App, c *cli.Client, request *pb.PutCo
 // storedFormat returns the format of an entry; unspecified if there is none or it cannot be read.
 // If a put then drops a format, the server warns of it.
 func storedFormat(ctx context.Context, c *cli.Client, name string) pb.Format {
-	r, _ := c.Configs.ListConfigs(ctx, &pb.ListConfigsRequest{
-		Tenant: c.Tenant, Namespace: c.Namespace, Prefix: name, KeysOnly: true, PageSize: 1,
-		Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
-	})
-	if all := r.GetConfigs(); len(all) > 0 && all[0].GetName() == name {
-		return all[0].GetFormat()
+	read := &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL}
+	switch {
+	case c.May(ctx, access.VerbList, "config", c.Tenant, c.Namespace, name): // a list does not transfer the value
+		r, _ := c.Configs.ListConfigs(ctx, &pb.ListConfigsRequest{
+			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: name, KeysOnly: true, PageSize: 1, Read: read,
+		})
+		if all := r.GetConfigs(); len(all) > 0 && all[0].GetName() == name {
+			return all[0].GetFormat()
+		}
+	case c.May(ctx, access.VerbGet, "config", c.Tenant, c.Namespace, name):
+		r, _ := c.Configs.GetConfig(ctx, &pb.GetConfigRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: read})
+		return r.GetConfig().GetFormat()
 	}
 	return pb.Format_FORMAT_UNSPECIFIED
 }

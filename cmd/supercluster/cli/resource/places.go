@@ -9,6 +9,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
+	"supercluster/registry/access"
 )
 
 // space is the namespace that a document needs; false: none.
@@ -70,6 +71,9 @@ func checkPlaces(ctx context.Context, a *cli.App, c *cli.Client, all []applied, 
 func missingNamespace(ctx context.Context, a *cli.App, c *cli.Client, k registry.NamespaceKey) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
+	if !c.May(ctx, access.VerbList, "route", k.Tenant, k.Namespace, "") {
+		return "", nil
+	}
 	_, err := c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{
 		Read:   &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEARIZABLE},
 		Tenant: k.Tenant, Namespace: k.Namespace, PageSize: 1,

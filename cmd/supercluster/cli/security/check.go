@@ -122,7 +122,7 @@ func checkToken(ctx context.Context, c *cli.Client, request *pb.CheckAccessReque
 // tokenExists reports whether a tenant has an unexpired token. known is false if the caller cannot
 // find out.
 func tokenExists(ctx context.Context, c *cli.Client, tenant, name string) (exists, known bool) {
-	if !c.May(ctx, &pb.CheckAccessRequest{Tenant: tenant, Verb: string(access.VerbList), Kind: "token"}) {
+	if !c.May(ctx, access.VerbList, "token", tenant, "", "") {
 		return false, false
 	}
 	all, _, err := cli.ListAll(ctx, c.RBAC.ListTokens, &pb.ListTokensRequest{Tenant: tenant, PageSize: cli.PageSize}, (*pb.ListTokensResponse).GetTokens)

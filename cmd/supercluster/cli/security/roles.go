@@ -46,12 +46,12 @@ built-in roles have an empty tenant.`,
 func listRoles(ctx context.Context, c *cli.Client) ([]*pb.Role, error) {
 	all := access.BuiltInRoles()
 	for _, tenant := range slices.Compact([]string{cmp.Or(c.Tenant, registry.DefaultTenant), access.AllTenants}) {
-		if !c.May(ctx, &pb.CheckAccessRequest{Tenant: tenant, Verb: string(access.VerbList), Kind: "role"}) {
+		if !c.May(ctx, access.VerbList, "role", tenant, "", "") {
 			continue
 		}
 		request := &pb.ListResourcesRequest{Kind: "role", Tenant: tenant, Read: c.Read, PageSize: cli.PageSize}
 		stored, _, err := cli.ListAll(ctx, c.Resources.ListResources, request, (*pb.ListResourcesResponse).GetResources)
-		if err != nil {
+		if err != nil && !fault.Is(err, fault.Denied) {
 			return nil, err
 		}
 		for _, r := range stored {
