@@ -94,6 +94,7 @@ class Packages(unittest.TestCase):
         nodes[0].until("supercluster doctor | grep '✓ versions'")
         typed("backup")
         typed("monitor")
+        self.assertIn("token:ops", typed("access"))
         report = typed("check")
         for want in "✓ members", "✓ ports", "✓ clock", "✓ certificates", "✓ backups", "support/node-n3/metrics.txt":
             self.assertIn(want, report)

@@ -35,6 +35,17 @@ func WatchFlag(cmd *cobra.Command) *bool {
 // Show runs a view once. With watch, it runs the view again whenever a record of the kind and with
 // the name prefix changes.
 func (a *App) Show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, v View) error {
+	return a.show(cmd, watch, kind, prefix, v, kind == pb.Kind_KIND_UNSPECIFIED)
+}
+
+// ShowOne is Show for one record.
+func (a *App) ShowOne(cmd *cobra.Command, watch bool, kind pb.Kind, name string, v View) error {
+	return a.show(cmd, watch, kind, name, v, true)
+}
+
+// show implements Show. wider is true if the watch covers more kinds or names than the view shows.
+// A caller who is denied such a watch gets the view by polling.
+func (a *App) show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, v View, wider bool) error {
 	if !watch {
 		return a.Call(cmd, func(ctx context.Context, c *Client) error {
 			_, err := v(ctx, c)
@@ -42,30 +53,43 @@ func (a *App) Show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, 
 		})
 	}
 	return a.Connect(func(c *Client) error {
-		ctx, r := cmd.Context(), a.redrawAtChanges(v)
+		ctx, r, polling := cmd.Context(), a.redrawAtChanges(v), false
 		return r.repeat(ctx, c, func(at *pb.ReadHeader, o *Outage) error {
-			request := &pb.WatchRequest{
+			if polling {
+				o.Reset()
+				retry.Sleep(ctx, pollEvery/2)
+				return nil
+			}
+			err := r.drawChanges(ctx, c, o, &pb.WatchRequest{
 				Tenant: c.Tenant, Namespace: c.Namespace, Kind: kind, Prefix: prefix,
 				FromRevision: at.GetRevision() + 1, FromIncarnation: at.GetIncarnation(),
-			}
-			if a.readsAway() {
-				request.FromRevision, request.FromIncarnation = 0, 0 // the answer may have the revision of another region
-			}
-			return c.Conn.WatchOnce(ctx, request, func(metadata.MD) error {
-				if o.Reset(); request.GetFromRevision() == 0 {
-					return r.catchUp(ctx, c, 0)
-				}
-				return nil
-			}, func(w *pb.WatchResponse) error {
-				switch {
-				case len(w.GetEvents()) == 0:
-					return nil
-				case a.readsAway():
-					return r.catchUp(ctx, c, 0)
-				}
-				return r.catchUp(ctx, c, w.GetRevision())
 			})
+			if polling = wider && fault.Is(err, fault.Denied); polling {
+				return nil // the next drawing fails if the view is denied as well
+			}
+			return err
 		})
+	})
+}
+
+// drawChanges draws the view after each event of a watch, until the stream ends.
+func (r *redraw) drawChanges(ctx context.Context, c *Client, o *Outage, request *pb.WatchRequest) error {
+	if r.app.readsAway() {
+		request.FromRevision, request.FromIncarnation = 0, 0 // the answer may have the revision of another region
+	}
+	return c.Conn.WatchOnce(ctx, request, func(metadata.MD) error {
+		if o.Reset(); request.GetFromRevision() == 0 {
+			return r.catchUp(ctx, c, 0)
+		}
+		return nil
+	}, func(w *pb.WatchResponse) error {
+		switch {
+		case len(w.GetEvents()) == 0:
+			return nil
+		case r.app.readsAway():
+			return r.catchUp(ctx, c, 0)
+		}
+		return r.catchUp(ctx, c, w.GetRevision())
 	})
 }
 

@@ -166,7 +166,7 @@ func configGetCommand(a *cli.App) *cobra.Command {
 	}
 	revision, watch := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest"), cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Show(cmd, *watch, pb.Kind_KIND_CONFIG, args[0], func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
+		return a.ShowOne(cmd, *watch, pb.Kind_KIND_CONFIG, args[0], func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			r, err := getConfig(ctx, c, args[0], *revision)
 			if err != nil {
 				return nil, err

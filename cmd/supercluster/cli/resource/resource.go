@@ -78,7 +78,7 @@ func resourceGetCommand(a *cli.App) *cobra.Command {
 		if err := cli.RejectFlags(cmd, "filters a list and cannot be used with a NAME", "prefix"); err != nil {
 			return err
 		}
-		return a.Show(cmd, *watch, watchedKind(args[0]), args[1], func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
+		return a.ShowOne(cmd, *watch, watchedKind(args[0]), args[1], func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			return getResource(ctx, a, c, args[0], args[1], *revision)
 		})
 	}
