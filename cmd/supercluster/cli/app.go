@@ -261,7 +261,7 @@ func (a *App) Connect(fn func(c *Client) error) error {
 		return err
 	}
 	defer func() { _ = c.Conn.Close() }()
-	return fn(c)
+	return c.withTenantHint(fn(c))
 }
 
 func isTerminal(w io.Writer) bool {

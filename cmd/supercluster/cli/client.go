@@ -64,13 +64,13 @@ type Client struct {
 	request writeID
 	// AtOnce writes policies without a rollout.
 	AtOnce bool
+	// HasToken is true if calls send a token.
+	HasToken bool
 
 	// Remark prints a line on the standard error.
 	Remark func(format string, args ...any)
 	// longRunning is set once --timeout does not end the command.
 	longRunning bool
-	// hasToken is set if calls send a token.
-	hasToken bool
 }
 
 // dial creates the client that the flags, the environment and the context describe. It does not
@@ -106,7 +106,7 @@ func (a *App) dial() (*Client, error) {
 		return nil, err
 	}
 	w := forwardReporter{Client: c.Conn, noForward: a.Flags.noForward, say: a.Remark, request: &c.request}
-	c.Writes, c.hasToken = w, config.Token != nil
+	c.Writes, c.HasToken = w, config.Token != nil
 	c.Tenants, c.Registry, c.Configs = pb.NewTenantServiceClient(w), pb.NewRegistryServiceClient(w), pb.NewConfigServiceClient(w)
 	c.Resources, c.Rollouts, c.RBAC = pb.NewResourceServiceClient(w), pb.NewRolloutServiceClient(w), pb.NewRBACServiceClient(w)
 	c.Cluster, c.Proxies = pb.NewClusterServiceClient(c.Conn), pb.NewProxyServiceClient(c.Conn)

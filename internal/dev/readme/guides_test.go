@@ -13,6 +13,10 @@ var guides = []struct {
 	page, server string
 	wants        []string
 }{
+	{"../getting-started/access-control", "dev", []string{
+		"admin in tenant shop (binding admins)", "another tenant: exit code 3", `allowed: binding "ci" of tenant "shop", role "web-config"`,
+		"check: exit code 3", "outside the role: exit code 3", `{"name":"shop/token:ci"`, "revoked: exit code 3",
+	}},
 	{"api-keys-and-jwt", "dev", []string{"no credentials: 401", "API key: 200", "token: 200", "wrong token: 401"}},
 	{"canary-release", "dev", []string{
 		"with the header: hello from web-next\n", "after the promotion: hello from web-next\n", "after the rollback: hello from web\n",
@@ -23,6 +27,7 @@ var guides = []struct {
 	{"https-gateway", "dev", []string{"\nhello from web\n", " https://shop.example:10443/\n"}},
 	{"rate-limiting", "dev", []string{"\n200 200 200 429", "x-ratelimit-limit: 3", "retry-after: "}},
 	{"regional-failover", "dev --regions 3", []string{"\nhello from dc2\n"}},
+	{"roles", "dev", []string{`allowed: binding "developers-edit"`, `denied: missing permission: put route "web"`, "registered cart/", "token:prometheus"}},
 	{"service-discovery", "dev", []string{"\n127.0.0.1\n", " 9002 7f000001.addr.sc.internal.", "404 File not found"}},
 }
 
@@ -34,7 +39,7 @@ func TestGuides(t *testing.T) {
 	abs := prepared(t, "curl", "dig", "openssl", "python3")
 	path := filepath.Join(abs, "bin") + ":" + filepath.Join(abs, ".tools", "bin") + ":" + os.Getenv("PATH")
 	for _, g := range guides {
-		t.Run(g.page, func(t *testing.T) {
+		t.Run(filepath.Base(g.page), func(t *testing.T) {
 			// The trace of commands would be interleaved with their output and repeat the expected texts.
 			script := "set +x\ntrap 'echo \"failed: $BASH_COMMAND\"' ERR\n" + commands(t, "docs/guides/"+g.page+".md", "guide")
 			typed(t, checkout(t, abs), []string{"PATH=" + path, "HOME=" + t.TempDir()}, fmt.Sprintf(harness, g.server, script), g.wants...)

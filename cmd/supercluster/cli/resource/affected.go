@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/registry"
+	"supercluster/registry/access"
 )
 
 // showAffected prints for which connected clients documents would change something, such as `12 proxies of gateway edge: routes of
@@ -21,6 +22,9 @@ func showAffected(ctx context.Context, a *cli.App, c *cli.Client, all []applied)
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
+	if !mayPreview(ctx, c, all) {
+		return
+	}
 	r, err := c.Proxies.PreviewTraffic(ctx, req)
 	switch {
 	case err != nil:
@@ -37,6 +41,19 @@ func showAffected(ctx context.Context, a *cli.App, c *cli.Client, all []applied)
 	for _, x := range r.GetChanges() {
 		a.Say("%s: %s", clientsText(x), changeText(x))
 	}
+}
+
+// mayPreview reports whether the caller may see the proxies in the namespace of some document.
+func mayPreview(ctx context.Context, c *cli.Client, all []applied) bool {
+	asked := map[registry.NamespaceKey]bool{}
+	for _, x := range all {
+		in := x.item().NamespaceKey
+		if !asked[in] && c.May(ctx, access.VerbList, "proxy", in.Tenant, in.Namespace, "") {
+			return true
+		}
+		asked[in] = true
+	}
+	return false
 }
 
 // clientsText names the clients for which something changes.

@@ -42,7 +42,8 @@ func (r *applyRun) plan(ctx context.Context, all []applied) ([]applyStep, error)
 		}
 		x, err := documentOf(part.documents, err)
 		e, _ := fault.As(err)
-		cannot := unknownMethod(err) || fault.Is(err, fault.Denied) && e.Field == ""
+		// A role may allow only some of the documents, and writing them one by one would apply a part.
+		cannot := unknownMethod(err) || fault.Is(err, fault.Denied) && e.Field == "" && !r.c.HasToken
 		if !cannot && (!r.dry || !fault.KindOf(err).Retryable() && !fault.Is(err, fault.Deadline)) {
 			return nil, r.stopped(err, x)
 		}
