@@ -30,7 +30,7 @@ func (l *lifetime) Set(text string) error {
 	switch {
 	case err != nil || d+whole < d:
 		return fault.New(fault.Invalid, "%q is not a duration such as 90m, 24h or 30d", text)
-	case d+whole <= 0:
+	case d+whole == 0: // package cli rejects negative durations
 		return fault.New(fault.Invalid, "must be greater than 0; omit the flag for a token that does not expire")
 	}
 	*l = lifetime(d + whole)

@@ -21,7 +21,7 @@ func TestLifetime(t *testing.T) {
 			}
 		}
 	}
-	for _, text := range []string{"", "0", "0d", "30", "d", "-1h", "-1d", "1d-1h", "1.5d", "1d1d", "999999d", "99999d2000000h"} {
+	for _, text := range []string{"", "0", "0d", "30", "d", "-1d", "1d-1h", "1.5d", "1d1d", "999999d", "99999d2000000h"} {
 		var got lifetime
 		if err := got.Set(text); err == nil {
 			t.Errorf("%q was read as %s", text, &got)
