@@ -180,7 +180,8 @@ func unknownKind(d document, kind string, at *yaml.Node) error {
 	if kind == "" {
 		return d.fail(d.node, `"kind" is required: use one of %s`, strings.Join(known, ", "))
 	}
-	if near := config.Nearest(strings.ToLower(kind), known); near != "" {
+	// Short names are all near each other: a kind `zone` of a later version is no misspelling of `role`.
+	if near := config.Nearest(strings.ToLower(kind), known); near != "" && (len(near) > 4 || strings.EqualFold(near[:1], kind[:1])) {
 		return d.fail(at, "unknown kind %q; did you mean %q?", kind, near)
 	}
 	return d.fail(at, "unknown kind %q; this version supports %s", kind, strings.Join(known, ", "))
