@@ -18,11 +18,11 @@ run: build ## build bin/supercluster and start a development region
 	bin/supercluster dev
 
 demo: build tools ## run a self-checking tour with Envoy under load: failing instances, policies, a partition, a lost region
-	go run -pgo=$(PGO) ./chaos demo --binary bin/supercluster
+	go run -pgo="$(PGO)" ./chaos demo --binary bin/supercluster
 
 build: ## build bin/supercluster
 	@mkdir -p bin
-	go build -pgo=$(PGO) -ldflags "-s -w -X main.version=$$(git describe --tags --always --dirty 2>/dev/null || echo dev) -X main.commit=$$(git rev-parse HEAD 2>/dev/null)" -o bin/supercluster ./cmd/supercluster
+	go build -pgo="$(PGO)" -ldflags "-s -w -X main.version=$$(git describe --tags --always --dirty 2>/dev/null || echo dev) -X main.commit=$$(git rev-parse HEAD 2>/dev/null)" -o bin/supercluster ./cmd/supercluster
 
 quick: ## vet everything, then lint and run the short tests of changed packages: BASE=COMMIT make quick
 	@tools/quick.sh
@@ -64,26 +64,26 @@ bench: build ## run a benchmark against its baseline: make bench BENCH=write|rea
 	tools/bench.sh $(BENCH)
 
 chaos: build tools ## run 20 fault plans in one process, then leader failures, upgrades, node replacement and a global rate limit (8 minutes)
-	go run -pgo=$(PGO) ./chaos inproc --seeds 20
-	go run -pgo=$(PGO) ./chaos leaders --binary bin/supercluster
+	go run -pgo="$(PGO)" ./chaos inproc --seeds 20
+	go run -pgo="$(PGO)" ./chaos leaders --binary bin/supercluster
 	test -x bin/supercluster-released || tools/released.sh bin/supercluster-released
-	go run -pgo=$(PGO) ./chaos members --binary bin/supercluster
+	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster
 	test -x bin/supercluster-level5 || tools/released.sh bin/supercluster-level5 810831a
-	go run -pgo=$(PGO) ./chaos members --binary bin/supercluster --released bin/supercluster-level5
-	go run -pgo=$(PGO) ./chaos catch-up --binary bin/supercluster --records 100000
-	go run -pgo=$(PGO) ./chaos rates --binary bin/supercluster --rate 500 --window 8s
+	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster --released bin/supercluster-level5
+	go run -pgo="$(PGO)" ./chaos catch-up --binary bin/supercluster --records 100000
+	go run -pgo="$(PGO)" ./chaos rates --binary bin/supercluster --rate 500 --window 8s
 
 chaos-full: build ## run 12 fault plans on real processes, and check that seeded bugs are found (25 minutes): SEEDS=n FROM=m make chaos-full
-	go run -pgo=$(PGO) ./chaos full --binary bin/supercluster --seeds $(SEEDS) --from $(FROM)
-	go run -pgo=$(PGO) ./chaos bugs
+	go run -pgo="$(PGO)" ./chaos full --binary bin/supercluster --seeds $(SEEDS) --from $(FROM)
+	go run -pgo="$(PGO)" ./chaos bugs
 
 chaos-scenes: build tools ## run scenarios on real processes: power loss, corrupted files, lost regions, crashes, a long partition
-	go run -pgo=$(PGO) ./chaos power --binary bin/supercluster --alone 10 --three 5 --flips 10 --seed $(FROM)
-	go run -pgo=$(PGO) ./chaos regions --binary bin/supercluster
-	go run -pgo=$(PGO) ./chaos federation --binary bin/supercluster
+	go run -pgo="$(PGO)" ./chaos power --binary bin/supercluster --alone 10 --three 5 --flips 10 --seed $(FROM)
+	go run -pgo="$(PGO)" ./chaos regions --binary bin/supercluster
+	go run -pgo="$(PGO)" ./chaos federation --binary bin/supercluster
 
 chaos-power: build ## inject 100 power losses and 100 corrupted bytes under write load
-	go run -pgo=$(PGO) ./chaos power --binary bin/supercluster --alone 60 --three 40 --flips 100 --seed $(FROM)
+	go run -pgo="$(PGO)" ./chaos power --binary bin/supercluster --alone 60 --three 40 --flips 100 --seed $(FROM)
 
 .PHONY: packages image release test-deploy
 packages: ## build deb and rpm packages in dist: PLATFORMS=linux/amd64 make packages
