@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 deploy/tools.sh --test
+tools/install.sh --promtool
 export PATH="$PWD/.tools/deploy/bin:$PWD/.tools/deploy/conda/bin:$PWD/.tools/bin:$PATH"
 ruff check --quiet --no-cache --select E4,E7,E9,F $(git ls-files '*.py')
 export PGO=off PLATFORMS=linux/$(go env GOHOSTARCH) WORK=$(mktemp -d)
