@@ -1,0 +1,221 @@
+package server
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+)
+
+// step is a call in the shop and what must come of it.
+type step struct {
+	caller, method, request string
+	// want is "ok" or an error kind. The response must contain has, and must not contain lacks.
+	want, has, lacks string
+}
+
+func (w *world) steps(t *testing.T, all ...step) {
+	t.Helper()
+	for _, s := range all {
+		c := w.callOf(t, sample{method: s.method, request: s.request})
+		c.route = "" // a write must run only once
+		o := w.call(t, c, s.caller, shop)[0]
+		if o.kind != strings.TrimPrefix(s.want, "ok") || !strings.Contains(o.text, s.has) || s.lacks != "" && strings.Contains(o.text, s.lacks) {
+			t.Errorf("%s %s as %s: %q\nwant %s with %q and without %q", s.method, s.request, s.caller, o.text, s.want, s.has, s.lacks)
+		}
+	}
+}
+
+// withRules creates a caller of the shop whose role has some rules.
+func (w *world) withRules(t *testing.T, name, rules string) {
+	t.Helper()
+	w.write(t, fmt.Sprintf(`{"role":{"tenant":"shop","name":%q,"rules":[%s]}}`, name, rules))
+	w.grant(t, name, shop, name, "")
+}
+
+func TestPermissions(t *testing.T) {
+	w := newWorld(t)
+	t.Run("lists show the caller's own", w.listsShowOwn)
+	t.Run("small roles", w.smallRoles)
+	t.Run("tenant-wide policies", w.tenantWidePolicies)
+	t.Run("shared gateways", w.sharedGateways)
+	t.Run("check output", w.checkOutput)
+}
+
+func (w *world) listsShowOwn(t *testing.T) {
+	w.withRules(t, "unbound", `{"verbs":["get"],"kinds":["config"]}`)
+	w.steps(t,
+		step{"publisher", "TenantService/ListTenants", `{"page_size":1}`, "ok", shop, "default"},
+		step{"root", "TenantService/ListTenants", `{}`, "ok", rivalMarker, ""},
+		step{"publisher", "TenantService/ListNamespaces", `{"tenant":"shop"}`, "ok", "prod", ""},
+		step{"namespace", "TenantService/ListNamespaces", `{"tenant":"shop"}`, "ok", "default", "prod"},
+		step{"reader", "ProxyService/ListProxies", `{}`, "ok", shopMarker, rivalMarker},
+		step{"reader", "ProxyService/GetProxy", `{"id":"topaz"}`, "not-found", "no connected proxy", ""},
+		step{"rival", "ProxyService/ListTraffic", `{"limit":1}`, "ok", rivalMarker, shopMarker},
+		step{"namespace", "ProxyService/ListTraffic", `{"namespace":"default"}`, "ok", shopMarker, rivalMarker},
+		step{"reader", "FirewallService/ListFirewallEvents", `{"limit":1}`, "ok", shopMarker, rivalMarker},
+		step{"rival", "FirewallService/ListFirewallEvents", `{"limit":1}`, "ok", rivalMarker, shopMarker},
+		step{"namespace", "FirewallService/ListFirewallEvents", `{}`, "ok", shopMarker, rivalMarker},
+		step{"namespace", "FederationService/ListPlacements", `{}`, "ok", shopMarker, rivalMarker},
+		step{"reader", "ClusterService/GetStatus", `{}`, "ok", "dc1", "no space"},
+		step{"root", "ClusterService/GetStatus", `{}`, "ok", "no space", ""},
+		step{"admin", "ResourceService/DeleteResource", `{"tenant":"shop","kind":"binding","name":"unbound"}`, "ok", "", ""},
+		step{"unbound", "TenantService/ListTenants", `{}`, "denied", "missing permission: list tenant", ""},
+		step{"unbound", "ClusterService/GetStatus", `{}`, "denied", "missing permission: get cluster", ""},
+	)
+}
+
+func (w *world) smallRoles(t *testing.T) {
+	w.withRules(t, "putter", `{"verbs":["put"],"kinds":["route","config"]}`)
+	w.withRules(t, "creator", `{"verbs":["create"],"kinds":["config","namespace"]}`)
+	w.withRules(t, "deleter", `{"verbs":["delete"],"kinds":["config"]}`)
+	w.withRules(t, "watcher", `{"verbs":["watch"],"kinds":["config"]}`)
+	w.withRules(t, "exact", `{"verbs":["list","put"],"kinds":["config","instance"],"names":["db/password","web/192-0-2-2-80"]}`)
+	const route = `{"documents":[{"resource":{"route":{` + webRoute + `,"service":"web"}}}]}`
+	w.steps(t,
+		step{"putter", "ResourceService/CheckResources", route, "ok", "", "denied"},
+		step{"putter", "ResourceService/ApplyResources", route, "ok", "", ""},
+		step{"reader", "ResourceService/CheckResources", route, "ok", `missing permission: put route "web-new"`, ""},
+		step{"reader", "ResourceService/DeleteResource", `{` + inTenant + `,"kind":"route","name":"web"}`, "denied", `delete route "web" in tenant "shop"`, ""},
+		step{"putter", "ConfigService/RollbackConfig", `{` + webLimits + `,"to_revision":2}`, "denied", `get config "web/limits"`, ""},
+		// The second write is a duplicate, and must not return what is stored under its name.
+		step{"putter", "RegistryService/PutRoute", `{"route":{` + webRoute + `,"service":"web"},"options":{"request_id":"same"}}`, "ok", "", ""},
+		step{"putter", "RegistryService/PutRoute", `{"route":{` + inTenant + `,"name":"web","hosts":["a.example"],"service":"web"},"options":{"request_id":"same"}}`, "ok", "", shopMarker},
+		step{"creator", "ConfigService/PutConfig", `{"config":{` + inTenant + `,"name":"once"},"create_only":true}`, "ok", "", ""},
+		step{"creator", "ConfigService/PutConfig", `{"config":{` + inTenant + `,"name":"once"}}`, "denied", `put config "once"`, ""},
+		step{"creator", "TenantService/CreateNamespace", `{"namespace":{` + inTenant + `,"name":"test"}}`, "ok", "", ""},
+		step{"deleter", "ConfigService/Txn", `{` + inTenant + `,"then":[{"delete":{"name":"once"}}]}`, "ok", "", ""},
+		step{"watcher", "WatchService/Watch", `{` + inTenant + `,"kind":"KIND_CONFIG","from_revision":1}`, "ok", "web/limits", ""},
+		step{"watcher", "WatchService/Watch", `{` + inTenant + `,"from_revision":1}`, "denied", "watch service", ""},
+		step{"exact", "ConfigService/ListConfigHistory", `{` + inTenant + `,"name":"db/password"}`, "ok", "db/password", ""},
+		step{"exact", "ConfigService/ListConfigs", `{` + inTenant + `,"prefix":"db/password"}`, "denied", `list config "db/password*"`, ""},
+		step{"exact", "RegistryService/RegisterInstance", `{"instance":{` + webInstance + `}}`, "ok", "web", ""},
+		step{"prefix", "ConfigService/ListConfigs", `{` + inTenant + `}`, "denied", `allowed prefixes: "web-", "web/"`, ""},
+	)
+}
+
+// A policy for the whole tenant is stored in the namespace `default`, but its editors may not touch it.
+func (w *world) tenantWidePolicies(t *testing.T) {
+	const (
+		denial  = `in the whole tenant "shop"`
+		wide    = `{"limit":{` + inTenant + `,"name":"new","target":{"kind":"TARGET_KIND_TENANT"},"rates":[{"requests":1,"per":"1s"}]`
+		narrow  = `{"resilience":{` + webPolicy + `,"name":"web-all","target":{"kind":"TARGET_KIND_NAMESPACE"}}}`
+		stored  = inTenant + `,"kind":"resilience","name":"web-all"`
+		rolling = inTenant + `,"kind":"limit","name":"new"`
+	)
+	revision := w.views.View().WrittenAt(registry.RefTo(record.KindResilience, shop, "", "web-all"))
+	w.steps(t,
+		step{"namespace", "ResourceService/PutResource", `{"resource":` + wide + `}}}`, "denied", denial, ""},
+		step{"namespace", "ResourceService/PutResource", `{"resource":` + narrow + `}`, "denied", denial, ""},
+		step{"namespace", "ResourceService/ApplyResources", `{"documents":[{"resource":` + narrow + `}]}`, "denied", denial, ""},
+		step{"namespace", "ResourceService/CheckResources", `{"documents":[{"resource":` + narrow + `}]}`, "ok", denial, ""},
+		step{"namespace", "ResourceService/DeleteResource", `{` + stored + `}`, "denied", denial, ""},
+		step{"admin", "ResourceService/PutResource", `{"resource":` + wide + `,"rollout":{}}}}`, "ok", "", ""},
+		step{"namespace", "RolloutService/ControlRollout", `{` + rolling + `,"action":"ROLLOUT_ACTION_PROMOTE"}`, "denied", denial, ""},
+		step{"namespace", "ResourceService/DeleteResource", `{` + rolling + `}`, "denied", denial, ""},
+		step{"admin", "ResourceService/PutResource", `{"resource":` + narrow + `}`, "ok", "", ""},
+		step{"namespace", "ResourceService/PutResource", `{"resource":` + narrow + `}`, "ok", "", ""},
+		step{"namespace", "ResourceService/ApplyResources", `{"documents":[{"resource":` + narrow + `}]}`, "ok", "", ""},
+		step{"namespace", "ResourceService/RollbackResource", fmt.Sprintf(`{%s,"to_revision":%d}`, stored, revision), "denied", denial, ""},
+		step{"namespace", "ResourceService/DeleteResource", `{` + stored + `}`, "ok", "", ""},
+		step{"namespace", "ResourceService/DeleteResource", `{` + stored + `}`, "not-found", "", ""},
+	)
+
+	// The policy appears between the decision and the commit.
+	editor := &core.Caller{Principal: access.Principal{Role: access.RoleOperator, Tenant: shop, Namespace: "default"}}
+	ref := registry.RefTo(record.KindResilience, shop, "", "late")
+	op, err := core.Replacing(editor, access.VerbDelete, func(v *registry.View) (record.Op, error) {
+		return registry.DeleteResourceOp(v, ref, 0, registry.Write{})
+	}, ref)(w.views.View())
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.write(t, `{"resilience":{"tenant":"shop","name":"late","target":{"kind":"TARGET_KIND_TENANT"},"timeouts":{"total":"9s"}}}`)
+	if _, err := w.core.Writes.Propose(t.Context(), op); !fault.Is(err, fault.Exists) || !w.views.View().IsForTenant(ref) {
+		t.Errorf("a delete that was authorized before the policy existed: %v", err)
+	}
+}
+
+func (w *world) sharedGateways(t *testing.T) {
+	const (
+		route   = `{"route":{` + webRoute + `,"service":"web"}}`
+		status  = `{` + inTenant + `,"kind":"route","name":"web"}`
+		request = `{"tenant":"rival","gateway":"topaz","host":"web.example"}`
+	)
+	w.write(t, `{"gateway":{"tenant":"rival","name":"spare","proxies":["*"],"listeners":[{"name":"http","port":80}],"serves":[{"tenant":"ghost","hosts":["a.example"]}]}}`)
+	w.steps(t,
+		step{"admin", "RegistryService/PutRoute", route, "ok", "a shared gateway does not serve this route", rival},
+		step{"root", "RegistryService/PutRoute", route, "ok", `gateway "topaz" of tenant "rival" does not serve`, ""},
+		step{"admin", "ProxyService/ListTrafficStatus", status, "ok", "rejected by " + shopMarker, rivalMarker},
+		step{"root", "ProxyService/ListTrafficStatus", status, "ok", rivalMarker, ""},
+		step{"root", "ProxyService/PreviewTraffic", `{"resources":[` + route + `]}`, "ok", rivalMarker, ""},
+		step{"rival", "RegistryService/ExplainRoute", request, "ok", "belongs to another tenant", shop},
+		step{"root", "RegistryService/ExplainRoute", request, "ok", shop, ""},
+		step{"rival", "ProxyService/ListTrafficStatus", `{"tenant":"rival","kind":"gateway"}`, "ok", "spare", "has no namespace"},
+		step{"root", "ProxyService/ListTrafficStatus", `{"tenant":"rival","kind":"gateway"}`, "ok", "has no namespace", ""},
+	)
+}
+
+func (w *world) checkOutput(t *testing.T) {
+	const output, service = "not checked yet", `{` + inTenant + `,"service":"db"}`
+	w.withRules(t, "no-instances", `{"verbs":["get","list"],"kinds":["service","route"]}`)
+	w.steps(t,
+		step{"admin", "RegistryService/RegisterInstance", `{"instance":{` + inTenant + `,"service":"db","id":"a","address":"192.0.2.3","port":80,"checks":[{"id":"c","type":"CHECK_TYPE_TCP"}]}}`, "ok", "", ""},
+		step{"reader", "RegistryService/GetService", `{` + inTenant + `,"name":"db"}`, "ok", output, ""},
+		step{"no-instances", "RegistryService/GetService", `{` + inTenant + `,"name":"db"}`, "ok", "192.0.2.3", output},
+		step{"reader", "RegistryService/Lookup", service, "ok", output, ""},
+		step{"no-instances", "RegistryService/Lookup", service, "ok", "192.0.2.3", output},
+		step{"reader", "RegistryService/Explain", service, "ok", output, ""},
+		step{"no-instances", "RegistryService/Explain", service, "ok", "192.0.2.3", output},
+	)
+}
+
+// The errors about homes must not reveal that a tenant exists.
+func TestPermissions_ComeBeforeHomes(t *testing.T) {
+	h := newHarness(t, func(c *Config) {
+		c.Principal = as(access.RoleProxy)
+		c.Homes = &exchange{self: "dc1", ids: map[string][16]byte{"dc1": {1}, "dc2": {2}}}
+	})
+	bound := access.Principal{Name: "ann", Role: access.RoleOperator, Tenant: shop}
+	for _, tenant := range []string{"default", ghost} {
+		_, err := h.core.Forwards.Elsewhere(t.Context(), core.Call{
+			Caller:  &core.Caller{Principal: bound},
+			Request: &pb.ListConfigsRequest{Tenant: tenant, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME}},
+		})
+		if !fault.Is(err, fault.Denied) {
+			t.Errorf("a prefix with two homes in tenant %s: %v", tenant, err)
+		}
+	}
+}
+
+// The reference has a table row for every method, which names the verb and the kind of its row.
+func TestPermissions_AreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/reference/permissions.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range withADS(t).declaredRows() {
+		service, _, _ := strings.Cut(r.fullName[strings.LastIndexByte(r.fullName, '.')+1:], "/")
+		line := regexp.MustCompile(`(?m)^\| ` + service + ` \|[^|]*\x60` + r.Name + `\x60[^|]*\|(.*)$`).FindSubmatch(page)
+		want := "`" + string(r.Verb) + " KIND"
+		switch {
+		case r.Public:
+			want = "Nothing"
+		case r.Kind == access.KindSelf:
+			want = "Any credential"
+		case r.Kind != nil:
+			want = "`" + string(r.Verb) + " " + r.Kind.Name()
+		}
+		if line == nil || !strings.Contains(string(line[1]), want) {
+			t.Errorf("docs/reference/permissions.md needs a row for %s that says %s", r.fullName, want)
+		}
+	}
+}
