@@ -53,9 +53,20 @@ func (s *Server) Sample(k registry.RolloutKey) (*pb.RolloutSample, error) {
 				p.Rejection += ": " + strings.Join(strings.Fields(why.GetReason()), " ")
 			}
 		}
+		if c.client.namespace.Tenant != k.Tenant {
+			anonymize(p)
+		}
 		out.Proxies = append(out.Proxies, p)
 	}
 	return out, nil
+}
+
+// anonymize hides the ID and the error of a proxy of another tenant's gateway, because the tenant of
+// the rollout can read them in its status. The error can quote the configuration of any tenant.
+func anonymize(p *pb.RolloutSample_Proxy) {
+	if p.Id = "a proxy of a shared gateway"; p.GetRejection() != "" {
+		p.Rejection = "its configuration"
+	}
 }
 
 // scopeOf selects the requests that a policy for a target applies to.

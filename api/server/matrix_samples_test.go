@@ -28,7 +28,6 @@ var samples = []sample{
 	{"/readyz", ``, ""},
 	{"/openapi.yaml", ``, ""},
 	{"/metrics", ``, "get cluster"},
-	{"/api/v1/watch/config?tenant=$T&prefix=web/&from_revision=1", ``, "watch config web/*"},
 
 	{"TenantService/CreateTenant", `{"tenant":{"name":"new"}}`, "create tenant new"},
 	{"TenantService/ListTenants", `{}`, ""},
@@ -37,7 +36,7 @@ var samples = []sample{
 	{"TenantService/ListNamespaces", `{` + inTenant + `}`, ""},
 	{"TenantService/DeleteNamespace", `{` + inTenant + `,"name":"new"}`, "delete namespace new"},
 
-	{"RegistryService/RegisterInstance", `{"instance":{` + webInstance + `}}`, "put instance web/192-0-2-2-80"},
+	{"RegistryService/RegisterInstance", `{"instance":{` + webInstance + `}}`, "put instance web/192.0.2.2-80"},
 	{"RegistryService/RegisterInstance db", `{"instance":{` + inTenant + `,"service":"db","id":"a","address":"192.0.2.2","port":80}}`, "put instance db/a"},
 	{"RegistryService/RegisterInstance auth", `{"instance":{` + inTenant + `,"service":"supercluster-auth","id":"a","address":"192.0.2.2","port":80}}`, "put instance supercluster-auth/a"},
 	{"RegistryService/DeregisterInstance", `{` + inTenant + `,"service":"web","id":"a"}`, "delete instance web/a"},
@@ -78,7 +77,7 @@ var samples = []sample{
 	{"ResourceService/PutResource tenant policy", `{"resource":{"resilience":{` + webPolicy + `,"name":"web-all","target":{"kind":"TARGET_KIND_TENANT"}}}}`, "put resilience web-all"},
 	{"ResourceService/PutResource role", `{"resource":{"role":{` + inTenant + `,"name":"new","rules":[{"verbs":["get"],"kinds":["config"]}]}}}`, "put role new"},
 	{"ResourceService/PutResource region-wide binding", `{"resource":{"binding":{"tenant":"*","name":"new","roles":["reader"],"subjects":[{"token":"new"}]}}}`, ""},
-	{"ResourceService/PutResource tenant", `{"resource":{"tenant":{"name":"$T"}}}`, "put tenant shop"},
+	{"ResourceService/PutResource tenant", `{"resource":{"tenant":{"name":"$T-2"}}}`, "put tenant shop-2"},
 	{"ResourceService/PutResource backup schedule", `{"resource":{"backup_schedule":{"name":"daily","to":"/backups","every":"86400s"}}}`, "put backup-schedule daily"},
 	{"ResourceService/CheckResources", `{"documents":[{"resource":{"route":{` + webRoute + `,"service":"web"}}}]}`, ""},
 	{"ResourceService/CheckResources instance", `{"documents":[{"instance":{` + webInstance + `}}]}`, ""},

@@ -131,7 +131,8 @@ func (w *world) matrixLine(t *testing.T, c matrixCall) string {
 		if c.check != "" && caller.name != "nobody" && w.check(t, caller.name, c.check) != decision {
 			t.Errorf("%s as %s: %s, but `rbac check %s` disagrees", c.method, caller.name, decision, c.check)
 		}
-		if caller.tenant == shop && strings.Contains(c.request+c.method, "$T") {
+		// The administrator has the permissions of all other callers. A reader's dry runs differ.
+		if (caller.name == "admin" || caller.name == "reader") && strings.Contains(c.request, "$T") {
 			w.wantIsolated(t, c, caller.name)
 		}
 	}
@@ -204,7 +205,7 @@ func (w *world) call(t *testing.T, c matrixCall, caller, tenant string) (all []o
 		all = append(all, w.overGRPC(ctx, t, c.row.fullName, request))
 	}
 	if c.route != "" {
-		all = append(all, w.overHTTP(ctx, t, caller, strings.ReplaceAll(c.route, "$T", tenant), request))
+		all = append(all, w.overHTTP(ctx, t, caller, c.route, request))
 	}
 	if ctx.Err() != nil {
 		t.Fatalf("%s as %s got no response", c.method, caller)

@@ -78,7 +78,9 @@ func (w *world) smallRoles(t *testing.T) {
 	w.withRules(t, "creator", `{"verbs":["create"],"kinds":["config","namespace"]}`)
 	w.withRules(t, "deleter", `{"verbs":["delete"],"kinds":["config"]}`)
 	w.withRules(t, "watcher", `{"verbs":["watch"],"kinds":["config"]}`)
-	w.withRules(t, "exact", `{"verbs":["list","put"],"kinds":["config","instance"],"names":["db/password","web/192-0-2-2-80"]}`)
+	w.withRules(t, "exact", `{"verbs":["list","put","watch"],"kinds":["config","instance"],"names":["db/password","web/192.0.2.2-80"]}`)
+	w.write(t, `{"role":{"tenant":"*","name":"one-placement","rules":[{"verbs":["delete"],"kinds":["placement"],"names":["web"]}]}}`)
+	w.grant(t, "one-placement", access.AllTenants, "one-placement", "")
 	const route = `{"documents":[{"resource":{"route":{` + webRoute + `,"service":"web"}}}]}`
 	w.steps(t,
 		step{"putter", "ResourceService/CheckResources", route, "ok", "", "denied"},
@@ -97,6 +99,8 @@ func (w *world) smallRoles(t *testing.T) {
 		step{"watcher", "WatchService/Watch", `{` + inTenant + `,"from_revision":1}`, "denied", "watch service", ""},
 		step{"exact", "ConfigService/ListConfigHistory", `{` + inTenant + `,"name":"db/password"}`, "ok", "db/password", ""},
 		step{"exact", "ConfigService/ListConfigs", `{` + inTenant + `,"prefix":"db/password"}`, "denied", `list config "db/password*"`, ""},
+		step{"exact", "WatchService/Watch", `{` + inTenant + `,"kind":"KIND_CONFIG","prefix":"db/password"}`, "denied", `watch config "db/password*"`, ""},
+		step{"one-placement", "AdoptionService/DiscardSuperseded", `{` + inTenant + `,"prefix":"web"}`, "denied", `delete placement "web*"`, ""},
 		step{"exact", "RegistryService/RegisterInstance", `{"instance":{` + webInstance + `}}`, "ok", "web", ""},
 		step{"prefix", "ConfigService/ListConfigs", `{` + inTenant + `}`, "denied", `allowed prefixes: "web-", "web/"`, ""},
 	)
@@ -165,10 +169,20 @@ func (w *world) sharedGateways(t *testing.T) {
 }
 
 func (w *world) checkOutput(t *testing.T) {
-	const output, service = "not checked yet", `{` + inTenant + `,"service":"db"}`
+	const output, service = "500: stack trace", `{` + inTenant + `,"service":"db"}`
 	w.withRules(t, "no-instances", `{"verbs":["get","list"],"kinds":["service","route"]}`)
 	w.steps(t,
 		step{"admin", "RegistryService/RegisterInstance", `{"instance":{` + inTenant + `,"service":"db","id":"a","address":"192.0.2.3","port":80,"checks":[{"id":"c","type":"CHECK_TYPE_TCP"}]}}`, "ok", "", ""},
+	)
+	instance, _ := w.views.View().Instance(registry.ServiceOf(shop, "", "db").Instance("a"))
+	op, err := registry.CheckStatusOp(instance, &pb.CheckStatus{CheckId: "c", Health: pb.Health_HEALTH_CRITICAL, Output: output}, registry.Write{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.region.Propose(t.Context(), op); err != nil {
+		t.Fatal(err)
+	}
+	w.steps(t,
 		step{"reader", "RegistryService/GetService", `{` + inTenant + `,"name":"db"}`, "ok", output, ""},
 		step{"no-instances", "RegistryService/GetService", `{` + inTenant + `,"name":"db"}`, "ok", "192.0.2.3", output},
 		step{"reader", "RegistryService/Lookup", service, "ok", output, ""},

@@ -39,6 +39,12 @@ func statusTable(t *cli.Table, s *pb.GetStatusResponse) {
 		leader = "none for " + cli.AgeText(s.GetLeaderless()) + ": the region cannot accept writes"
 	}
 	t.Add("leader", leader)
+	if s.GetStarted() == nil { // the caller lacks `get cluster`
+		t.Add("revision", fmt.Sprint(s.GetRevision()))
+		t.Add("age", cli.AgeText(s.GetAge()))
+		t.Add("version", fmt.Sprintf("%s, feature level %d", s.GetVersion(), s.GetFeatureLevel()))
+		return
+	}
 	t.Add("dead nodes", cmp.Or(strings.Join(s.GetDeadNodes(), ", "), "none"))
 	t.Add("term, index", fmt.Sprintf("%d, %d", s.GetTerm(), s.GetAppliedIndex()))
 	t.Add("revision", fmt.Sprintf("%d (compacted %d, purged %d)", s.GetRevision(), s.GetCompactedRevision(), s.GetPurgedRevision()))

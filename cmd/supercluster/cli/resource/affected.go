@@ -7,6 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
@@ -27,6 +28,8 @@ func showAffected(ctx context.Context, a *cli.App, c *cli.Client, all []applied)
 	}
 	r, err := c.Proxies.PreviewTraffic(ctx, req)
 	switch {
+	case fault.Is(err, fault.Denied): // the caller may not list proxies
+		return
 	case err != nil:
 		a.Remark("warning: cannot determine which proxies are affected: %s", cli.ErrorText(err))
 		return
@@ -72,7 +75,9 @@ func clientsText(x *pb.TrafficChange) string {
 	if x.GetGateway() != "" {
 		text += " of gateway " + x.GetGateway()
 	}
-	if x.GetNamespace() != registry.DefaultNamespace {
+	if x.GetTenant() == "" { // the server does not name what the caller may not list
+		text += " of another tenant or namespace"
+	} else if x.GetNamespace() != registry.DefaultNamespace {
 		text += " in namespace " + x.GetNamespace()
 	}
 	return text
