@@ -49,6 +49,7 @@ func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 	// A send that the handler gave up on may still hold the writer; its own deadline ends it.
 	out.mu.Lock()
 	defer out.mu.Unlock()
+	out.ended = true
 	switch {
 	case err == nil || ctx.Err() != nil || out.broken:
 	case !out.started:
@@ -71,6 +72,8 @@ type ndjson struct {
 	mu      sync.Mutex
 	started bool
 	broken  bool
+	// ended is set when the handler returns, after which the writer must not be used.
+	ended bool
 }
 
 var lineForm = protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true}
@@ -82,6 +85,9 @@ func (n *ndjson) SendMsg(m any) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.ended {
+		return fault.New(fault.Canceled, "the watch has ended")
+	}
 	return n.writeLine(line)
 }
 
