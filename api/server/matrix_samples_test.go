@@ -77,7 +77,7 @@ var samples = []sample{
 	{"ResourceService/PutResource tenant policy", `{"resource":{"resilience":{` + webPolicy + `,"name":"web-all","target":{"kind":"TARGET_KIND_TENANT"}}}}`, "put resilience web-all"},
 	{"ResourceService/PutResource role", `{"resource":{"role":{` + inTenant + `,"name":"new","rules":[{"verbs":["get"],"kinds":["config"]}]}}}`, "put role new"},
 	{"ResourceService/PutResource region-wide binding", `{"resource":{"binding":{"tenant":"*","name":"new","roles":["reader"],"subjects":[{"token":"new"}]}}}`, ""},
-	{"ResourceService/PutResource tenant", `{"resource":{"tenant":{"name":"$T-2"}}}`, "put tenant shop-2"},
+	{"ResourceService/PutResource tenant", `{"resource":{"tenant":{"name":"$T"}}}`, "put tenant shop"},
 	{"ResourceService/PutResource backup schedule", `{"resource":{"backup_schedule":{"name":"daily","to":"/backups","every":"86400s"}}}`, "put backup-schedule daily"},
 	{"ResourceService/CheckResources", `{"documents":[{"resource":{"route":{` + webRoute + `,"service":"web"}}}]}`, ""},
 	{"ResourceService/CheckResources instance", `{"documents":[{"instance":{` + webInstance + `}}]}`, ""},

@@ -116,6 +116,9 @@ var matrixCallers = []struct{ name, tenant, role, namespace string }{
 
 func (w *world) populate(t *testing.T) {
 	t.Helper()
+	if _, err := w.region.Propose(t.Context(), record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.FeatureLevel}}); err != nil {
+		t.Fatal(err)
+	}
 	for _, tenant := range [][2]string{{shop, shopMarker}, {rival, rivalMarker}} {
 		fill := strings.NewReplacer("$T", tenant[0], "MARKER", tenant[1]).Replace
 		for _, text := range tenantContents {

@@ -173,6 +173,7 @@ func (w *world) checkOutput(t *testing.T) {
 	w.withRules(t, "no-instances", `{"verbs":["get","list"],"kinds":["service","route"]}`)
 	w.steps(t,
 		step{"admin", "RegistryService/RegisterInstance", `{"instance":{` + inTenant + `,"service":"db","id":"a","address":"192.0.2.3","port":80,"checks":[{"id":"c","type":"CHECK_TYPE_TCP"}]}}`, "ok", "", ""},
+		step{"admin", "RegistryService/RegisterInstance", `{"instance":{` + inTenant + `,"service":"db","id":"b","address":"192.0.2.4","port":80}}`, "ok", "", ""},
 	)
 	instance, _ := w.views.View().Instance(registry.ServiceOf(shop, "", "db").Instance("a"))
 	op, err := registry.CheckStatusOp(instance, &pb.CheckStatus{CheckId: "c", Health: pb.Health_HEALTH_CRITICAL, Output: output}, registry.Write{})
