@@ -2,6 +2,8 @@ package core
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 
 	"google.golang.org/protobuf/proto"
 
@@ -10,6 +12,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/registry/rbac"
 )
 
 // What callers do with records of any kind: each call decides whether they may, makes this node show what they ask for, and leaves to its API
@@ -149,7 +152,7 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 			return Written{}, err
 		}
 	}
-	with := w.Of(ctx, c, o)
+	with := withinTenant(ref, w.Of(ctx, c, o))
 	out := Written{Writer: with.Writer}
 	build := func(v *registry.View) (op record.Op, err error) {
 		op, out.Message, err = registry.PutResourceOp(v, in, cond, with)
@@ -169,6 +172,16 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 	return out, err
 }
 
+// withinTenant makes the request ID of a role or a binding specific to its tenant. The store keeps
+// these IDs for the whole region, so one tenant's write would pass for a retry of another's.
+func withinTenant(ref registry.Ref, w registry.Write) registry.Write {
+	if w.RequestID != "" && rbac.Holds(record.Key{Kind: ref.Kind}) {
+		sum := sha256.Sum256([]byte(ref.Tenant + "/" + w.RequestID))
+		w.RequestID = hex.EncodeToString(sum[:16])
+	}
+	return w
+}
+
 // putVerb returns the verb that a put requires. `put` includes `create`.
 func putVerb(createOnly bool) access.Verb {
 	if createOnly {
@@ -182,7 +195,7 @@ func (w *Writes) Delete(ctx context.Context, c *Caller, ref registry.Ref, expect
 	if err := c.Decide(About(access.VerbDelete, ref)); err != nil {
 		return record.Result{}, err
 	}
-	with := w.Of(ctx, c, o)
+	with := withinTenant(ref, w.Of(ctx, c, o))
 	op, res, err := w.replace(ctx, c, access.VerbDelete, ref, func(v *registry.View) (record.Op, error) { return registry.DeleteResourceOp(v, ref, expect, with) })
 	if err == nil && registry.Viewed(ref.Kind) {
 		w.Settle(ctx, op, res)

@@ -48,6 +48,7 @@ func TestPermissions(t *testing.T) {
 	t.Run("tenant-wide policies", w.tenantWidePolicies)
 	t.Run("shared gateways", w.sharedGateways)
 	t.Run("check output", w.checkOutput)
+	t.Run("request IDs", w.requestIDs)
 }
 
 func (w *world) listsShowOwn(t *testing.T) {
@@ -191,6 +192,22 @@ func (w *world) checkOutput(t *testing.T) {
 		step{"reader", "RegistryService/Explain", service, "ok", output, ""},
 		step{"no-instances", "RegistryService/Explain", service, "ok", "192.0.2.3", output},
 	)
+}
+
+// Two tenants can use the same request ID, and a retry within one of them is still recognized.
+func (w *world) requestIDs(t *testing.T) {
+	for _, tt := range []struct {
+		caller, tenant string
+		duplicate      bool
+	}{{"admin", shop, false}, {"rival", rival, false}, {"rival", rival, true}} {
+		role := &pb.Role{Tenant: tt.tenant, Name: "deployer", Rules: []*pb.RoleRule{{Verbs: []string{"get"}, Kinds: []string{"config"}}}}
+		resp, err := pb.NewResourceServiceClient(w.conn).PutResource(w.as(t.Context(), tt.caller), &pb.PutResourceRequest{
+			Resource: registry.ResourceOf(record.KindRole, role), Options: &pb.WriteOptions{RequestId: "deploy-1"},
+		})
+		if err != nil || resp.GetHeader().GetDuplicate() != tt.duplicate {
+			t.Errorf("in tenant %s: %v, %v, want duplicate %v", tt.tenant, resp.GetHeader(), err, tt.duplicate)
+		}
+	}
 }
 
 // The errors about homes must not reveal that a tenant exists.
