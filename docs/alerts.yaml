@@ -208,3 +208,22 @@ groups:
         annotations:
           summary: "A backup started but did not complete ({{ $labels.outcome }})"
           runbook: docs/operations/backup.md
+  - name: supercluster-audit
+    rules:
+      - alert: AuditLogFailing
+        expr: supercluster_audit_failing > 0
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit log, and rejects writes when its buffer is full"
+          runbook: docs/operations/audit-log.md#audit-disk-full
+      - alert: AuditEntriesDropped
+        expr: increase(supercluster_audit_dropped_total[10m]) > 0
+        annotations:
+          summary: "{{ $labels.instance }} counts calls instead of recording them in its audit log"
+          runbook: docs/operations/audit-log.md#audit-disk-full
+      - alert: AuditExportFailing
+        expr: supercluster_audit_export_failing > 0
+        for: 10m
+        annotations:
+          summary: "{{ $labels.instance }} cannot export its audit log ({{ $labels.target }})"
+          runbook: docs/operations/audit-log.md#export-entries

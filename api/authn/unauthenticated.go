@@ -59,7 +59,10 @@ func (p *Probation) end() {
 // ServerOptions returns the options of a gRPC server that uses TLS. A call with neither a client
 // certificate nor an Authorization header is rejected before its handler starts, unless public
 // returns true for its method.
-func ServerOptions(config *tls.Config, public func(fullMethod string) bool, failures *Failures) []grpc.ServerOption {
+// rejected is told of each call that is rejected, and must not block.
+func ServerOptions(config *tls.Config, public func(fullMethod string) bool, failures *Failures,
+	rejected func(ctx context.Context, fullMethod string, err error),
+) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(LimitUnauthenticated(credentials.NewTLS(config))),
 		grpc.InTapHandle(func(ctx context.Context, call *tap.Info) (context.Context, error) {
@@ -67,7 +70,9 @@ func ServerOptions(config *tls.Config, public func(fullMethod string) bool, fail
 				return ctx, nil
 			}
 			failures.Count(ctx, ReasonMissing)
-			return nil, status.ToGRPC(NoCredentialError())
+			err := NoCredentialError()
+			rejected(ctx, call.FullMethodName, err)
+			return nil, status.ToGRPC(err)
 		}),
 	}
 }

@@ -99,7 +99,7 @@ func (c *Caller) Decided() (requests []Decided, omitted int) {
 }
 
 // maxDecided bounds the allowed requests that a call records, and separately the denied ones.
-const maxDecided = 256
+const maxDecided = 2048
 
 type trail struct {
 	mu      sync.Mutex

@@ -116,6 +116,7 @@ type Core struct {
 	Forwards  *Forwards
 	Instances *Instances
 	Grants    *Grants
+	Audit     Auditor
 }
 
 // New makes a core.
@@ -137,6 +138,7 @@ func New(cfg Config) (*Core, error) {
 		Forwards:  &Forwards{cfg: cfg, records: records, metrics: metrics},
 		Watches:   watches,
 		Grants:    &Grants{writes: writes},
+		Audit:     NoAudit{},
 		Instances: &Instances{cfg: cfg, reads: reads, writes: writes, drains: newDrains(cfg, writes)},
 	}, nil
 }

@@ -126,6 +126,15 @@ var services = []struct {
 		},
 	},
 	{
+		desc: &pb.AuditService_ServiceDesc,
+		impl: func(api *API) any { return auditService{api: api} },
+		http: rpc.Gateway(pb.RegisterAuditServiceHandlerClient, pb.NewAuditServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("ListAuditEntries", access.VerbList, access.KindAudit, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("VerifyAuditLog", access.VerbList, access.KindAudit, core.ClassRead, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
 		desc: &pb.ConsumerService_ServiceDesc,
 		impl: func(api *API) any { return consumerService{api: api} },
 		methods: []rpc.Method{

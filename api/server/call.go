@@ -25,13 +25,16 @@ type call struct {
 	http *httpCall
 	in   envelope
 	// tried is set for a delete of a record whose home is another region, which is tried here first.
-	tried *core.Away
+	tried   *core.Away
+	audited audited
 }
 
 // httpCall holds the parts of an HTTP request that the chain uses.
 type httpCall struct {
 	requestID string
 	header    http.Header
+	// origin is the region that forwarded the call.
+	origin string
 	// writeQuery is the query of a request with a body. The gateway decodes the query of other requests.
 	writeQuery string
 	// forwarded is who made the call, of a call that another region handed to this one; such a call has no other header

@@ -32,9 +32,13 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 		if p := recover(); p != nil {
 			resp, err = nil, s.recovered(c, p)
 		}
+		if err == nil {
+			c.audited.response = resp
+		}
 		err = s.finish(ctx, c, span, err)
 	}()
 	if err := s.admit(ctx, c); err != nil {
+		c.audited.target = decodeTarget(ctx, u, decode)
 		return nil, err
 	}
 	ctx = core.WithCall(ctx, &c.shared)
@@ -50,6 +54,9 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 			return err
 		}
 		if err := s.check(c.row, &c.in); err != nil {
+			return err
+		}
+		if err := s.reserveAudit(ctx, c); err != nil {
 			return err
 		}
 		var err error
@@ -128,6 +135,7 @@ func (s *Server) oversized(r *row, in *envelope) error {
 
 // finish logs, counts and converts the end of a call.
 func (s *Server) finish(ctx context.Context, c *call, span trace.Span, err error) error {
+	s.auditCall(ctx, c, err)
 	elapsed := time.Since(c.Began)
 	if err == nil {
 		s.metrics.record(ctx, c.row, nil, elapsed)
@@ -200,6 +208,9 @@ func (s *Server) serveStream(r *row, stream grpc.ServerStream, h *httpCall, hand
 		err = s.finish(ctx, c, span, err)
 	}()
 	if err := s.admit(ctx, c); err != nil {
+		return err
+	}
+	if err := s.auditStream(ctx, c); err != nil {
 		return err
 	}
 	// Services registered from outside find the principal where package access looks for it.

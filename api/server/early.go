@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"net/http"
 	"strings"
 
@@ -20,7 +19,7 @@ func (s *Server) rejectEarly() runtime.Middleware {
 		return func(w http.ResponseWriter, r *http.Request, params map[string]string) {
 			h, err := httpCallFrom(r.Context())
 			if row := rows[routeOf(r)]; err == nil && row != nil {
-				err = s.mayCall(r.Context(), row, h)
+				err = s.mayCall(r, params, row, h)
 			}
 			if err != nil {
 				writeError(w, r, err, w.Header().Get("X-Request-Id"))
@@ -32,8 +31,8 @@ func (s *Server) rejectEarly() runtime.Middleware {
 }
 
 // mayCall reports whether a call would be admitted. It charges only denied calls.
-func (s *Server) mayCall(ctx context.Context, r *row, h *httpCall) error {
-	c := newCall(r, h)
+func (s *Server) mayCall(req *http.Request, params map[string]string, r *row, h *httpCall) error {
+	ctx, c := req.Context(), newCall(r, h)
 	err := s.authenticate(ctx, c)
 	if err == nil {
 		err = s.core.MayAdmit(&c.Caller, &r.Rule)
@@ -41,6 +40,7 @@ func (s *Server) mayCall(ctx context.Context, r *row, h *httpCall) error {
 	if err == nil {
 		return nil
 	}
+	c.audited.target = urlTarget(req, params)
 	ctx, span := s.startSpan(ctx, c)
 	return s.finish(ctx, c, span, err)
 }

@@ -46,7 +46,7 @@ func (s *Server) serveForwarded(ctx context.Context, f *federation.ForwardedCall
 		header.Set("Traceparent", f.TraceParent)
 	}
 	hint := func() string { return s.peers.Hint(f) }
-	h := &httpCall{requestID: cleanRequestID(f.RequestID), header: header, forwarded: &p, listing: hint}
+	h := &httpCall{requestID: cleanRequestID(f.RequestID), header: header, origin: f.OriginName, forwarded: &p, listing: hint}
 	resp, err := s.serveUnary(ctx, u, func(e *envelope) error {
 		e.size = len(f.Request)
 		m, ok := e.msg.(proto.Message)

@@ -53,6 +53,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w = newDeadlineWriter(plain, h.s.cfg.Limits.RequestTimeout)
 	ctx := h.withCredentials(r.Context(), plain, r)
 	if err := h.checkCredentials(plain, r); err != nil {
+		h.s.auditHTTP(ctx, r, id, access.Principal{}, err)
 		writeError(w, r, err, id)
 		return
 	}
@@ -66,6 +67,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err := h.guard.check(r); err != nil {
 		h.s.log.Warn("rejected an HTTP request", "host", r.Host, "origin", r.Header.Get("Origin"), "request_id", id, "error", err)
+		h.s.auditHTTP(ctx, r, id, access.Principal{}, err)
 		writeError(w, r, err, id)
 		return
 	}
@@ -109,6 +111,7 @@ func (h *httpHandler) guarded(w http.ResponseWriter, r *http.Request, id string,
 		err = (&core.Caller{Principal: p}).Decide(access.Request{Verb: access.VerbGet, Kind: kind, Name: r.URL.Path})
 	}
 	if err != nil {
+		h.s.auditHTTP(r.Context(), r, id, p, err)
 		writeError(w, r, err, id)
 		return
 	}

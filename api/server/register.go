@@ -139,7 +139,7 @@ func (s *Server) serverOptions() []grpc.ServerOption {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
 	}
 	if s.cfg.TLS != nil {
-		opts = append(opts, authn.ServerOptions(s.cfg.TLS, s.public, s.failures)...)
+		opts = append(opts, authn.ServerOptions(s.cfg.TLS, s.public, s.failures, s.auditTap)...)
 	}
 	opts = append(opts, s.cfg.ServerOptions...)
 	return append(opts, grpc.ForceServerCodecV2(newCodec(s.cfg.Codec)))

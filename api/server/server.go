@@ -78,6 +78,8 @@ type Config struct {
 	Hosts []string
 	// Metrics serves /metrics; nil: not found.
 	Metrics http.Handler
+	// Audit is the audit log; the zero value records nothing.
+	Audit Audit
 	// Limits are the quotas; zero fields have defaults.
 	Limits Limits
 
@@ -187,6 +189,9 @@ func (s *Server) createAPIs() (err error) {
 		return err
 	}
 	s.peers = s.newPeerCallers()
+	if cfg.Audit.Log != nil {
+		s.core.Audit = cfg.Audit.Log
+	}
 	s.native, err = native.New(native.Config{
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
 		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/auditing"
 	"supercluster/cmd/supercluster/cli/catalog"
 	"supercluster/cmd/supercluster/cli/federation"
 	"supercluster/cmd/supercluster/cli/operate"
@@ -36,6 +37,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		Operate: []*cobra.Command{
 			operate.StatusCommand(a), operate.MembersCommand(a), operate.UpgradeCommand(a), backup,
 			operate.DoctorCommand(a), operate.SupportBundleCommand(a), federation.FederationCommand(a),
+			auditing.Command(a),
 		},
 	})
 }

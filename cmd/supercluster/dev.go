@@ -21,6 +21,7 @@ import (
 var devKeys = []string{
 	"data-dir", "listen.http", "listen.grpc", "listen.dns", "listen.raft", "listen.federation", "listen.probe", "listen.admin",
 	"dns.domain", "dns.aliases", "dns.rate", "dns.trusted", "http.hosts", "log.level", "log.format", "otlp.endpoint", "otlp.sample", "health.allow-link-local",
+	"audit.enabled", "audit.reads", "audit.export-file", "audit.export-otlp",
 }
 
 func devCommand() *cobra.Command {

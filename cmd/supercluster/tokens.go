@@ -15,7 +15,7 @@ func (p *process) adminSocketPart() lifecycle.Part {
 	ready := make(chan struct{})
 	return lifecycle.Part{Name: "admin socket", Ready: ready, Run: p.withAPI(func(ctx context.Context) error {
 		return adminsocket.New(adminsocket.Config{
-			DataDir: p.config.DataDir, Region: p.config.Region, Grants: p.api.Grants(),
+			DataDir: p.config.DataDir, Region: p.config.Region, Grants: p.api.Grants(), Audit: p.auditAdminSocket,
 			TokenRequired: !p.dev && p.tlsFiles == nil, Log: p.telemetry.Log().With("part", "rbac"),
 		}).Run(ctx, func() { close(ready) })
 	})}

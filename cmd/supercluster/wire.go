@@ -14,6 +14,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/server"
 	"supercluster/api/sso"
+	"supercluster/audit"
 	"supercluster/dns"
 	"supercluster/federation"
 	"supercluster/federation/link/shaper"
@@ -76,6 +77,7 @@ type process struct {
 
 	schedules *schedule.Runner
 	issuers   *sso.Verifier
+	audit     *audit.Log // nil if it is disabled
 
 	region *region.Region
 	live   *live.Runner
@@ -116,6 +118,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "join progress", Run: p.showProgress},
 		{Name: "region", Run: p.region.Run, Ready: p.region.Ready(), StopWithin: 15 * time.Second},
 		{Name: "live view", Run: p.live.Run, Ready: p.live.Ready()},
+		p.auditPart(),
 		{Name: "secrets check", Run: p.checkSecrets},
 		{Name: "backup schedules", Run: p.runSchedules},
 		{Name: "issuer keys", Run: p.issuers.Run},
@@ -232,7 +235,7 @@ func (p *process) makeParts() error {
 	} else if err != nil {
 		return portFault(err, "listen.dns", "--dns", c.Listen.DNS)
 	}
-	if err := errors.Join(p.makeFederation(), p.makeSchedules(), p.makeIssuers()); err != nil {
+	if err := errors.Join(p.makeFederation(), p.makeSchedules(), p.makeIssuers(), p.makeAudit()); err != nil {
 		return err
 	}
 	p.region.Handle(health.HeartbeatMethod, p.health.HandleHeartbeat)
@@ -259,7 +262,8 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),
 			Watches: c.Limits.Watches,
 		}},
-		Log: t.Log().With("part", "api"), Meter: t.Meter("api"), Tracer: t.Tracer("api"),
+		Audit: p.apiAudit(),
+		Log:   t.Log().With("part", "api"), Meter: t.Meter("api"), Tracer: t.Tracer("api"),
 	})
 	if err != nil {
 		return err

@@ -29,6 +29,7 @@ func (s *Server) Check() error {
 	c.scoped("proxies", "proxy", c.server.Proxies)
 	c.scoped("authenticators", "authenticator", c.server.Authenticators)
 	c.rest()
+	c.audit()
 	if len(c.problems) == 0 {
 		return nil
 	}

@@ -23,6 +23,7 @@ type Server struct {
 	TLS       TLS
 	Secrets   Secrets
 	Backup    Backup
+	Audit     Audit
 	HTTP      HTTP
 	// Operators, Readers, Authenticators and Proxies are names in client certificates (SANs), by what their owners may do.
 	Operators      []string
@@ -117,6 +118,7 @@ func Default() Server {
 		DNS:        DNS{Domain: "sc.internal", Rate: 5000, Trusted: []string{"127.0.0.0/8", "::1"}},
 		Federation: Federation{Copies: true},
 		Limits:     Limits{ReadRate: 500_000, WriteRate: 200_000, OpenRate: 5_000, Watches: 4096},
+		Audit:      defaultAudit(),
 		Log:        Log{Level: "info", Format: "text"},
 	}
 }

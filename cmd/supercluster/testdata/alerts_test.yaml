@@ -243,3 +243,21 @@ tests:
         exp_samples:
           - {labels: '{alertname="RolloutRolledBack"}', value: 1}
       - {eval_time: 35m, expr: *firing}
+  - name: the audit disk of n1 is full for ten minutes, and its collector is away for fifteen
+    interval: 1m
+    input_series:
+      - {series: 'supercluster_audit_failing{job="dc1",instance="n1"}', values: '0x4 1x9 0x30'}
+      - {series: 'supercluster_audit_dropped_total{job="dc1",instance="n1"}', values: '0x9 50x35'}
+      - {series: 'supercluster_audit_export_failing{job="dc1",instance="n1",target="otlp"}', values: '0x14 1x14 0x15'}
+    promql_expr_test:
+      - {eval_time: 4m, expr: *firing}
+      - eval_time: 12m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="AuditLogFailing"}', value: 1}
+          - {labels: '{alertname="AuditEntriesDropped"}', value: 1}
+      - eval_time: 27m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="AuditExportFailing"}', value: 1}
+      - {eval_time: 35m, expr: *firing}

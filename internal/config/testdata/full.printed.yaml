@@ -65,3 +65,14 @@ log:
 otlp:
   endpoint: http://127.0.0.1:4317
   sample: ""
+audit:
+  enabled: true
+  reads: false
+  dir: ""
+  file-size: 64MiB
+  file-age: 24h0m0s
+  max-size: 1GiB
+  retention: 2160h0m0s
+  buffer: 4MiB
+  export-file: ""
+  export-otlp: ""

@@ -1,0 +1,74 @@
+package server
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"supercluster/api/core"
+	"supercluster/api/status"
+	"supercluster/audit"
+	"supercluster/registry/access"
+)
+
+// auditFailure records a call that was denied, or rejected without effect, as one entry. These
+// entries are rate-limited.
+func (s *Server) auditFailure(c *call, e *audit.Entry, decided []core.Decided, err error) {
+	e.TenantUID = s.auditTenant(c, "", false)
+	if !s.cfg.Audit.Log.AllowFailure(e) {
+		return
+	}
+	oneTenant := true
+	if last, ok := lastRequest(decided); ok {
+		s.describeRequest(c, e, &last)
+		e.Names = appendName(nil, last.Name)
+		oneTenant = !last.Allowed || !slices.ContainsFunc(decided, func(d core.Decided) bool { return d.Tenant != last.Tenant })
+	} else if c.shared.Request == nil && c.audited.target != nil && c.Principal.Authenticated() {
+		s.describeTarget(c, e, c.audited.target())
+	} else {
+		s.describeTarget(c, e, targetOf(c.shared.Request))
+	}
+	if e.Denied { // other errors may quote a value
+		e.Reason = status.Public(err).Message
+	}
+	if !oneTenant { // the reason may be about another tenant
+		e.TenantUID = ""
+	}
+	s.cfg.Audit.Log.Record(e)
+}
+
+// lastRequest returns the request that was denied, or else the last one that was allowed. It returns
+// false if that was only a pre-check.
+func lastRequest(decided []core.Decided) (core.Decided, bool) {
+	for _, d := range slices.Backward(decided) {
+		if d.Match != access.MatchAny || !d.Allowed {
+			return d, d.Match != access.MatchAny
+		}
+	}
+	return core.Decided{}, false
+}
+
+// auditTap records a gRPC call that is rejected when its headers arrive.
+func (s *Server) auditTap(ctx context.Context, method string, err error) {
+	if r := s.rows[method]; r != nil {
+		s.auditCall(ctx, newCall(r, nil), err)
+	} else {
+		s.auditRejection(ctx, newCall(&row{}, nil), method, err)
+	}
+}
+
+// auditHTTP records an HTTP request that is rejected before it reaches a method. p is the caller, if
+// it is known. The query is omitted, because it may contain a secret.
+func (s *Server) auditHTTP(ctx context.Context, r *http.Request, id string, p access.Principal, err error) {
+	c := newCall(&row{}, &httpCall{requestID: id})
+	c.Principal = p
+	s.auditRejection(ctx, c, r.Method+" "+r.URL.Path, err)
+}
+
+func (s *Server) auditRejection(ctx context.Context, c *call, method string, err error) {
+	if s.cfg.Audit.Log != nil {
+		e := s.auditEntry(ctx, c)
+		e.Method, e.Outcome, e.Denied = method, kindOf(err).String(), true
+		s.auditFailure(c, &e, nil, err)
+	}
+}

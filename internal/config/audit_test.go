@@ -1,0 +1,43 @@
+package config
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+func TestSize_RoundTrips(t *testing.T) {
+	random := rand.New(rand.NewPCG(38, 6))
+	for range 1000 {
+		want := random.Int64N(1<<19) << random.IntN(41)
+		if got, err := parseSize(sizeText(want)); err != nil || got != want {
+			t.Fatalf("%d is written as %s and read as %d, %v", want, sizeText(want), got, err)
+		}
+	}
+	for _, text := range []string{"", "MiB", "-1KiB", "1.5GiB", "64MB", "99999999TiB"} {
+		if n, err := parseSize(text); err == nil {
+			t.Errorf("%q is read as %d", text, n)
+		}
+	}
+}
+
+func TestCheck_Audit(t *testing.T) {
+	for key, change := range map[string]func(*Audit){
+		"":                  func(a *Audit) { a.ExportOTLP, a.ExportFile = "https://collector:4317", "/data/audit.jsonl" },
+		"audit.file-size":   func(a *Audit) { a.FileSize = 0 },
+		"audit.max-size":    func(a *Audit) { a.MaxSize = a.FileSize },
+		"audit.buffer":      func(a *Audit) { a.Buffer = 0 },
+		"audit.file-age":    func(a *Audit) { a.FileAge = -1 },
+		"audit.retention":   func(a *Audit) { a.Retention = 0 },
+		"audit.export-otlp": func(a *Audit) { a.ExportOTLP = "https://user:password@collector:4317" },
+		"audit.export-file": func(a *Audit) { a.ExportFile = "/data/audit/head.json" },
+		"audit.enabled":     func(a *Audit) { a.Enabled, a.Reads = false, true },
+	} {
+		s := Default()
+		s.Node, s.DataDir, s.Members = "n1", "/data", map[string]string{"n1": "127.0.0.1:8300"}
+		change(&s.Audit)
+		if err := s.Check(); (err == nil) != (key == "") || err != nil && (!strings.HasPrefix(err.Error(), key+": ") || strings.Contains(err.Error(), "password")) {
+			t.Errorf("%q: %v", key, err)
+		}
+	}
+}
