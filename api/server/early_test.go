@@ -13,9 +13,9 @@ import (
 func TestEarly_BodiesOfOthersAreNotDecoded(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.Principal = as(access.RoleAnonymous) })
 	variable, bodies := regexp.MustCompile(`{.*?}`), 0
-	for route := range h.rowsByRoute() {
+	for route, row := range h.rowsByRoute() {
 		method, path, _ := strings.Cut(route, " ")
-		if method == "PUT" || method == "POST" {
+		if !row.Public && (method == "PUT" || method == "POST") {
 			bodies++
 			h.do(t, method, variable.ReplaceAllString(path, "x"), "{").wantError(t, 401, fault.Unauthenticated, "")
 		}
