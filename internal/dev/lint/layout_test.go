@@ -13,7 +13,7 @@ func TestPackages_HaveAtMost50Files(t *testing.T) {
 	tr, _ := loadAll(t)
 	count := map[string]int{}
 	for _, f := range tr.files {
-		if !f.test {
+		if !f.test && !f.generated() {
 			count[f.pkg]++
 		}
 	}
