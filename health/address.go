@@ -9,75 +9,35 @@ import (
 	"syscall"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/dialguard"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
-// metadataAddrs are the metadata services of cloud providers outside the link-local ranges.
-var metadataAddrs = [...]netip.Addr{
-	netip.AddrFrom4([4]byte{100, 100, 100, 200}), // Alibaba
-	netip.AddrFrom4([4]byte{192, 0, 0, 192}),     // Oracle
-	netip.AddrFrom4([4]byte{168, 63, 129, 16}),   // Azure
-}
-
-var (
-	// metadataV6 is the metadata service of EC2 over IPv6. It lies in the range of private addresses.
-	metadataV6 = netip.AddrFrom16([16]byte{0xfd, 0x00, 0x0e, 0xc2, 14: 0x02, 15: 0x54})
-	// nat64 is the well-known prefix that maps IPv4 addresses into IPv6 (RFC 6052).
-	nat64 = netip.PrefixFrom(netip.AddrFrom16([16]byte{0x00, 0x64, 0xff, 0x9b}), 96)
-)
-
-// refuse returns an error if checks must not connect to an address. Whoever registers an instance chooses its
-// address, and the node that probes may reach hosts that the registrant cannot.
-func refuse(addr netip.Addr, allowLinkLocal bool) error {
-	addr = addr.Unmap().WithZone("")
-	if nat64.Contains(addr) {
-		b := addr.As16()
-		addr = netip.AddrFrom4([4]byte(b[12:]))
-	}
-	switch {
-	case !addr.IsValid():
-		return refused(addr, "is not an IP address")
-	case addr.IsUnspecified():
-		return refused(addr, "is the unspecified address")
-	case addr.IsMulticast() || addr == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-		return refused(addr, "is a multicast address")
-	case allowLinkLocal:
-		return nil
-	case addr.IsLinkLocalUnicast():
-		return refused(addr, "is link-local")
-	case addr == metadataV6:
-		return refused(addr, "is a metadata service")
-	}
-	for _, m := range metadataAddrs {
-		if addr == m {
-			return refused(addr, "is a metadata service")
-		}
-	}
-	return nil
-}
-
-func refused(addr netip.Addr, why string) error {
-	return fault.New(fault.Denied, "health checks must not connect to %v: it %s", addr, why)
+func guard(allowLinkLocal bool) dialguard.Guard {
+	return dialguard.Guard{Who: "health checks", AllowLinkLocal: allowLinkLocal}
 }
 
 // Dialer returns a dialer for addresses that users supply. It refuses the addresses that checks must not connect to.
-func Dialer(allowLinkLocal bool) *net.Dialer {
-	return &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
-		to, err := netip.ParseAddrPort(address)
-		if err != nil {
-			return fault.Wrap(fault.Denied, err, "%s is not an IP address", address)
-		}
-		return refuse(to.Addr(), allowLinkLocal)
-	}}
-}
+func Dialer(allowLinkLocal bool) *net.Dialer { return guard(allowLinkLocal).Dialer() }
+
+// refuse returns an error if no check may connect to an address.
+func refuse(addr netip.Addr, allowLinkLocal bool) error { return guard(allowLinkLocal).Check(addr) }
 
 // addressFilter decides which addresses checks may connect to.
 type addressFilter struct {
 	allowLinkLocal bool
+	tenantBound    bool              // the filter is for checks that must not reach loopback
 	own            []netip.AddrPort  // listeners of this process
 	nodes          func() []*pb.Node // nodes of the region; may be nil
 	local          func(netip.Addr) bool
+}
+
+// prober returns a prober that connects through the filter.
+func (g *addressFilter) prober() prober {
+	strict := *g
+	strict.tenantBound = true
+	return prober{dial: g.dial, dialTenantBound: strict.dial}
 }
 
 // permit returns an error if a check of this type must not connect to an address. The output of HTTP and HTTPS checks
@@ -91,6 +51,13 @@ func (g *addressFilter) permit(kind pb.CheckType, address string) error {
 	}
 	if err := refuse(to.Addr(), g.allowLinkLocal); err != nil {
 		return err
+	}
+	if g.tenantBound {
+		strict := guard(g.allowLinkLocal)
+		strict.DenyLoopback = true
+		if err := strict.Check(to.Addr()); err != nil {
+			return err
+		}
 	}
 	if kind != pb.CheckType_CHECK_TYPE_HTTP && kind != pb.CheckType_CHECK_TYPE_HTTPS {
 		return nil

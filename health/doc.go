@@ -17,7 +17,8 @@
 //	I2 a transition is retried until it is written, a newer one replaces it, or its check is deleted or has another owner
 //	I3 a check that is deregistered or drains is not probed again once the view shows it
 //	I4 probes follow no redirect, use no proxy, and connect to no link-local or metadata address unless allowed; an
-//	   HTTP or HTTPS check never connects to a port of this process
+//	   HTTP or HTTPS check never connects to a port of this process, and a check that was written with a
+//	   tenant-bound credential never connects to loopback
 //	I5 memory, probes in flight, queues and messages are bounded, whatever targets and clients do
 //	I6 a pause of this process makes no instance critical: failures of probes that were in flight do not count, and TTL
 //	   checks that expire after the pause, or together with most others, get one more TTL, once

@@ -107,7 +107,7 @@ func New(cfg Config) *Runner {
 	g := &addressFilter{allowLinkLocal: cfg.AllowLinkLocal, own: cfg.Own, nodes: func() []*pb.Node { return cfg.Views.View().Nodes() }, local: onThisMachine}
 	r := &Runner{
 		cfg: cfg, log: cfg.Log, epoch: time.Now(),
-		probe:      prober{dial: g.dial}.probe,
+		probe:      g.prober().probe,
 		sessions:   newSessions(check.Guard{MaxGap: maxGap, Percent: 50, Minimum: 20}),
 		changes:    make(chan change),
 		results:    make(chan result, cfg.MaxProbes),

@@ -24,6 +24,8 @@ type target struct {
 	timeout time.Duration
 	every   time.Duration
 	policy  check.Policy
+	// tenantBound is set if the check was written with a tenant-bound credential.
+	tenantBound bool
 }
 
 // Limits of a probe's times. The API validates them, but a stored record may hold any value.
@@ -52,7 +54,7 @@ func targetOf(service *pb.Service, in *registry.InstanceView, def *pb.Check, dam
 	return target{
 		kind: def.GetType(), addr: netip.AddrPortFrom(in.Addr, uint16(port)),
 		path: def.GetPath(), host: def.GetHost(), verify: verificationOf(service, def), udp: datagramOf(def.GetUdp()),
-		timeout: min(timeout, every), every: every,
+		timeout: min(timeout, every), every: every, tenantBound: in.CheckTenantBound(def.GetId()),
 		policy: check.Policy{Rise: def.GetRise(), Fall: max(def.GetFall(), 1), Damping: damping},
 	}
 }
@@ -73,13 +75,17 @@ func failed(format string, args ...any) outcome {
 
 // prober runs single probes. It has no state: connections are passed in and returned.
 type prober struct {
-	dial func(ctx context.Context, kind pb.CheckType, addr string) (net.Conn, error)
+	// dialTenantBound replaces dial for tenant-bound targets.
+	dial, dialTenantBound func(ctx context.Context, kind pb.CheckType, addr string) (net.Conn, error)
 }
 
 // probe runs one probe within the target's time-out. conn is the connection that the last probe returned, or nil.
 func (p prober) probe(ctx context.Context, t target, conn io.Closer) outcome {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
+	if t.tenantBound {
+		p.dial = p.dialTenantBound
+	}
 	switch t.kind {
 	case pb.CheckType_CHECK_TYPE_HTTP, pb.CheckType_CHECK_TYPE_HTTPS:
 		return p.http(ctx, t, conn)

@@ -68,6 +68,11 @@ func RegisterOp(v *View, in *pb.Instance, w Write) (record.Op, *pb.Instance, err
 	if slices.ContainsFunc(out.GetChecks(), isNewCheck) {
 		op.Txn.Needs = record.LevelBackendTLS
 	}
+	if w.TenantBound {
+		if err := restrictChecks(out, op.Txn); err != nil {
+			return record.Op{}, nil, err
+		}
+	}
 	return op, out, nil
 }
 

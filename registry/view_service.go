@@ -210,6 +210,7 @@ type part struct {
 	status *pb.CheckStatus
 	// checkAt and statusAt are the revisions of their own region at which they changed last.
 	checkAt, statusAt written
+	tenantBound       bool // see CheckTenantBound
 }
 
 // notCheckedYet is the output of a check that has no status.

@@ -214,6 +214,7 @@ func (s *step) setCheck(r *record.Record) bool {
 	}
 	s.changePart(p, slot{r.Key.Scope, service, id}, check, r.ModifyRevision, func(x *part) {
 		x.check, x.meta, x.checkAt = c, metaOf(r), writtenAt(r)
+		x.tenantBound = r.Attributes.Flags&checkTenantBound != 0
 	})
 	return true
 }

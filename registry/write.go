@@ -27,6 +27,9 @@ type Write struct {
 	NewID func() [16]byte
 	// Secrets encrypts private keys; nil: the server has no key for that.
 	Secrets *envelope.Key
+	// TenantBound is set if the writer's credential is limited to some tenants. The health checks
+	// that it writes cannot connect to the server's loopback.
+	TenantBound bool
 }
 
 // MaxDescription is the maximum length of a description or of the message of a write, in bytes.
