@@ -51,6 +51,9 @@ type Config struct {
 	Secrets *envelope.Key
 	// Authorize returns the principal that opened a stream. If nil, it is taken from the context.
 	Authorize func(ctx context.Context) access.Principal
+	// OpenProxy counts a stream toward the quota of its tenant until release is called, or rejects it.
+	// If nil, tenants have no quotas.
+	OpenProxy func(tenant string) (release func(), err error)
 	Limits    Limits
 	Figures   figures.Limits // of what Envoys report about their traffic
 	Log       *slog.Logger   // nil: none

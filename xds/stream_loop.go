@@ -352,6 +352,9 @@ func (st *stream) openSession(n *corev3.Node) (*session, error) {
 		return nil, fault.New(fault.Denied, "%q is not allowed to discover the resources of tenant %q, namespace %q: %s",
 			st.principal.Name, c.namespace.Tenant, c.namespace.Namespace, decision.Reason).WithHint("generate the client's bootstrap for a different namespace with --tenant and --namespace")
 	}
+	if err := st.chargeTenant(c.namespace.Tenant); err != nil {
+		return nil, err
+	}
 	c.end, c.dialect.NamedSecrets = st.end, c.gateway != "" && !st.delta
 	if text := c.tooOld(); text != "" {
 		srv.log.Warn("xds: "+text, "client", printable(c.id, srv.limits.NodeIDBytes), "address", st.address)

@@ -28,6 +28,7 @@ func (c *Core) Admit(caller *Caller, r *Rule) error {
 	if err := c.authorize(caller, r); err != nil {
 		return err
 	}
+	c.Tenants.meter(caller, r)
 	return c.Quotas.Take(r.Class, caller.Principal.Name)
 }
 

@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -109,6 +110,7 @@ type Limits struct {
 type Core struct {
 	Quotas    *Quotas // of calls that their principal may make
 	Refusals  *Quotas // of calls that it may not
+	Tenants   *TenantQuotas
 	Watches   *Watches
 	Reads     *Reads
 	Records   *Records
@@ -124,17 +126,18 @@ func New(cfg Config) (*Core, error) {
 	reads := &Reads{cfg: cfg}
 	records := &Records{reads: reads}
 	metrics, err := newForwardMetrics(cfg.Meter)
+	tenants := newTenantQuotas(cfg)
 	var watches *Watches
-	if err == nil {
-		watches, err = newWatches(cfg, reads)
+	if err = errors.Join(err, tenants.measure(cfg.Meter)); err == nil {
+		watches, err = newWatches(cfg, reads, tenants)
 	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
 	}
-	writes := &Writes{cfg: cfg, reads: reads}
+	writes := &Writes{cfg: cfg, reads: reads, tenants: tenants}
 	return &Core{
 		Quotas: NewQuotas(cfg.Limits, ""), Refusals: NewQuotas(cfg.Limits, "denied "),
-		Reads: reads, Records: records, Writes: writes,
+		Reads: reads, Records: records, Writes: writes, Tenants: tenants,
 		Forwards:  &Forwards{cfg: cfg, records: records, metrics: metrics},
 		Watches:   watches,
 		Grants:    &Grants{writes: writes},

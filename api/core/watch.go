@@ -39,19 +39,20 @@ type PositionedWatcher interface {
 // Watches follow the region's one stream of events, each with a cursor of its own. A watch keeps nothing between two commits:
 // a client that is slow holds back its cursor and nobody else's.
 type Watches struct {
-	cfg    Config
-	reads  *Reads
-	counts *watchCounts
-	slow   metric.Int64Counter
+	cfg     Config
+	reads   *Reads
+	counts  *watchCounts
+	tenants *TenantQuotas
+	slow    metric.Int64Counter
 }
 
-func newWatches(cfg Config, reads *Reads) (*Watches, error) {
+func newWatches(cfg Config, reads *Reads, tenants *TenantQuotas) (*Watches, error) {
 	slow, err := cfg.Meter.Int64Counter("supercluster.api.slow_consumers", metric.WithDescription("Streams closed because the client stopped reading."))
 	if err != nil {
 		return nil, err
 	}
 	slow.Add(context.Background(), 0)
-	return &Watches{cfg: cfg, reads: reads, counts: newWatchCounts(cfg.Limits.Watches), slow: slow}, nil
+	return &Watches{cfg: cfg, reads: reads, tenants: tenants, counts: newWatchCounts(cfg.Limits.Watches), slow: slow}, nil
 }
 
 // Open counts the watches that are open.
@@ -71,6 +72,11 @@ func (w *Watches) Watch(client context.Context, c *Caller, req *pb.WatchRequest,
 		return err
 	}
 	defer w.counts.leave(c.Principal.Name)
+	release, err := w.tenants.openWatch(c, ns.Tenant)
+	if err != nil {
+		return err
+	}
+	defer release()
 
 	w.look(filter, record.Positions{})
 	from, first, err := w.start(client, req.GetFromRevision(), filter.shard)

@@ -13,6 +13,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/access"
 )
 
 // SettleTimeout bounds how long the answer of a write waits for the view of this node. The write is durable by
@@ -24,20 +25,28 @@ const conflictRetries = 3
 
 // Writes has the region apply what callers want, and answers when this node shows it.
 type Writes struct {
-	cfg   Config
-	reads *Reads
+	cfg     Config
+	reads   *Reads
+	tenants *TenantQuotas
 }
 
 // Of gives what goes with a write beside its content.
 func (w *Writes) Of(ctx context.Context, c *Caller, o *pb.WriteOptions) registry.Write {
 	return registry.Write{
-		RequestID: o.GetRequestId(),
-		Seen:      seenBy(o),
-		Writer:    record.Writer{Time: c.Began.UnixNano(), Actor: c.Principal.Name, Message: o.GetMessage()},
-		Trace:     w.traceOf(ctx),
-		NewID:     newID,
-		Secrets:   w.cfg.Secrets,
+		RequestID:   o.GetRequestId(),
+		Seen:        seenBy(o),
+		Writer:      record.Writer{Time: c.Began.UnixNano(), Actor: c.Principal.Name, Message: o.GetMessage()},
+		Trace:       w.traceOf(ctx),
+		NewID:       newID,
+		Secrets:     w.cfg.Secrets,
+		TenantBound: tenantBound(c),
 	}
+}
+
+// tenantBound reports whether a caller's health checks must stay off the server's loopback. Callers
+// from the certificate lists are trusted with it, even if they are limited to a tenant.
+func tenantBound(c *Caller) bool {
+	return (c.Principal.Identity != nil || c.Forwarded()) && !c.Principal.RegionWide(access.VerbPut, access.KindInstance)
 }
 
 // newID gives random bytes; crypto/rand does not fail.
@@ -79,6 +88,9 @@ func (w *Writes) Propose(ctx context.Context, op record.Op) (record.Result, erro
 // outcome judges the result of an operation in the words of the registry. What has its home elsewhere names that region, of which the store
 // knows the id.
 func (w *Writes) outcome(op record.Op, res record.Result) error {
+	if res.Status == record.StatusQuota {
+		return w.tenants.rejectedWrite(op, res)
+	}
 	if res.Status != record.StatusNotHome || res.Home == ([16]byte{}) {
 		return registry.Outcome(op, res)
 	}

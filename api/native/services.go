@@ -45,6 +45,15 @@ var services = []struct {
 		},
 	},
 	{
+		desc: &pb.QuotaService_ServiceDesc,
+		impl: func(api *API) any { return quotaService{api: api} },
+		http: rpc.Gateway(pb.RegisterQuotaServiceHandlerClient, pb.NewQuotaServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("GetTenantQuota", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("SetTenantQuota", access.VerbAdmin, access.KindTenant, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		},
+	},
+	{
 		desc: &pb.RegistryService_ServiceDesc,
 		impl: func(api *API) any { return registryService{api: api} },
 		http: rpc.Gateway(pb.RegisterRegistryServiceHandlerClient, pb.NewRegistryServiceClient),

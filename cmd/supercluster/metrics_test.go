@@ -26,6 +26,7 @@ var (
 // gets requests. They begin with the first one.
 var byStranger = []string{
 	"supercluster_limits_decisions_total",
+	"supercluster_tenant_quota_rejections_total", // begins at 0 when a tenant gets a quota
 	"supercluster_api_forwards_total", "supercluster_api_forwarded_total",
 	"supercluster_traffic_requests_total", "supercluster_traffic_requests_within_total",
 	"supercluster_traffic_route_requests_total", "supercluster_traffic_route_requests_within_total",

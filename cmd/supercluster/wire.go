@@ -216,7 +216,7 @@ func (p *process) makeParts() error {
 	})
 	p.xds = xds.New(xds.Config{
 		Views: p.live, Reaches: p.reaches(), Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node, Secrets: p.secrets, Synced: p.synced, Recent: p.recent,
-		Leaderless: p.region.Leaderless, Log: t.Log().With("part", "xds"), Meter: t.Meter("xds"),
+		OpenProxy: p.openProxy, Leaderless: p.region.Leaderless, Log: t.Log().With("part", "xds"), Meter: t.Meter("xds"),
 	})
 	if p.limits, err = limits.New(limits.Config{
 		Node: c.Node, Nodes: p.region, View: p.live.View, Caller: server.Caller, Meter: t.Meter("limits"),
@@ -244,6 +244,7 @@ func (p *process) makeParts() error {
 	p.region.Handle(server.MethodApplied, p.byAPI((*server.Server).HandleApplied))
 	p.region.Handle(server.MethodFirewall, p.byAPI((*server.Server).HandleFirewall))
 	p.region.Handle(server.MethodPreview, p.byAPI((*server.Server).HandlePreview))
+	p.handleTenantLoad()
 	p.region.Handle(server.MethodAsk, p.byAPI((*server.Server).HandleAsk))
 	p.region.Handle(server.MethodCertificate, p.byAPI((*server.Server).HandleCertificate))
 	return nil

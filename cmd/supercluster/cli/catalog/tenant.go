@@ -15,7 +15,7 @@ import (
 // TenantCommand returns the `tenant` command.
 func TenantCommand(a *cli.App) *cobra.Command {
 	return cli.Group("tenant", "Manage tenants, the unit of isolation", "  supercluster tenant create shop\n  supercluster tenant ls",
-		tenantCreateCommand(a), tenantListCommand(a), tenantDeleteCommand(a), federation.TenantLinkCommand(a))
+		tenantCreateCommand(a), tenantListCommand(a), tenantDeleteCommand(a), tenantQuotaCommand(a), federation.TenantLinkCommand(a))
 }
 
 func tenantCreateCommand(a *cli.App) *cobra.Command {

@@ -1,0 +1,38 @@
+package xds
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+
+	"supercluster/internal/fault"
+)
+
+func TestStream_CountsTowardTheTenantQuota(t *testing.T) {
+	var taken atomic.Bool
+	s := start(t, shop(t), func(c *Config) {
+		c.OpenProxy = func(tenant string) (func(), error) {
+			if taken.Swap(true) {
+				return nil, fault.New(fault.Exhausted, "tenant %s is full", tenant)
+			}
+			return func() { taken.Store(false) }, nil
+		}
+	})
+	conn := dial(t, s.address)
+	first := openDelta(t, conn)
+	if err := first.Send(hello(nil)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := first.Recv(); err != nil {
+		t.Fatal(err)
+	}
+	if st := refusal(t, conn, hello(nil)); st.Code() != codes.ResourceExhausted || !strings.Contains(st.Message(), "tenant default is full") {
+		t.Errorf("the second stream ended with %v", st)
+	}
+	if err := first.CloseSend(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the quota is released", func() bool { return !taken.Load() })
+}
