@@ -53,7 +53,8 @@ func startKubernetes(t *testing.T, term *terminal) *kubernetes {
 	api, err := group.Start("kube-apiserver", filepath.Join(bin, "kube-apiserver"), "--etcd-servers="+store, "--cert-dir=certs",
 		"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", fmt.Sprint("--secure-port=", ports[2]), "--endpoint-reconciler-type=none",
 		"--token-auth-file="+term.file("tokens", k.adminToken+",admin,1,system:masters\n"), "--authorization-mode=RBAC",
-		"--service-account-issuer="+k.url, "--service-account-key-file="+keyFile, "--service-account-signing-key-file="+keyFile)
+		"--service-account-issuer="+k.url, "--service-account-jwks-uri="+k.url+"/openid/v1/jwks",
+		"--service-account-key-file="+keyFile, "--service-account-signing-key-file="+keyFile)
 	check(err)
 	check(procs.WaitUntil(within(t, 5*time.Minute), "kube-apiserver", func(ctx context.Context) bool {
 		_, err := k.call(ctx, "/readyz", "")
@@ -101,6 +102,9 @@ func TestThirdParty_Kubernetes(t *testing.T) {
 	runDevOnce(t, t.TempDir(), &logs, func(server string) {
 		t.Run("service accounts", func(t *testing.T) { testServiceAccounts(t, server) })
 	})
+	if t.Failed() {
+		t.Log(logs.String())
+	}
 }
 
 func testServiceAccounts(t *testing.T, server string) {
@@ -146,5 +150,5 @@ func testServiceAccounts(t *testing.T, server string) {
 		"roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "system:service-account-issuer-discovery"},
 		"subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": "system:unauthenticated"}]}`)
 	admin.expect("0", "", add)
-	pod.expect(loggedIn, byDefault, login+" --timeout 1m") // it retries until the binding applies
+	pod.expect(loggedIn, byDefault, login+" --timeout 30s") // it retries until the binding applies
 }

@@ -1,0 +1,182 @@
+package sso
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"go.opentelemetry.io/otel/metric/noop"
+	"google.golang.org/grpc/peer"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/testoidc"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/registry/rbac"
+)
+
+// region is a LoginService on a map of records. It ignores the comparisons of transactions.
+type region struct {
+	core.Region
+	pb.LoginServiceServer
+	id       *testoidc.Issuer
+	records  map[record.Key]record.Record
+	revision uint64
+	view     *registry.View
+	// before, if set, runs once before the next transaction.
+	before func()
+}
+
+func newRegion(t *testing.T, issuers ...string) *region {
+	r := &region{id: testoidc.New(issuerURL), records: map[record.Key]record.Record{}}
+	r.apply(rbac.NewTxn())
+	c := must(core.New(core.Config{
+		Region: r, Views: r, Limits: core.Limits{ReadTimeout: time.Minute}, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{},
+	}))
+	r.LoginServiceServer = NewService(c, must(NewVerifier(Config{Policy: func() *rbac.Policy { return r.view.Policy() }})))
+	for _, name := range issuers {
+		if err := r.put(name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return r
+}
+
+func (r *region) View() *registry.View { return r.view }
+
+func (r *region) Wait(context.Context, record.Positions) error { return nil }
+
+func (r *region) Linearize(context.Context) (record.Positions, error) { return record.Positions{}, nil }
+
+func (r *region) Propose(_ context.Context, op record.Op) (record.Result, error) {
+	if n := len(op.Txn.Then); n > record.MaxOps {
+		return record.Result{}, fmt.Errorf("the transaction has %d operations", n)
+	}
+	if before := r.before; before != nil {
+		r.before = nil
+		before()
+	}
+	r.apply(op.Txn)
+	return record.Result{Revision: r.revision}, nil
+}
+
+func (r *region) apply(txn *record.Txn) {
+	r.revision++
+	for _, op := range txn.Then {
+		if delete(r.records, op.Key); op.Type == record.TxnPut {
+			r.records[op.Key] = record.Record{Key: op.Key, Value: op.Value, ModifyRevision: r.revision}
+		}
+	}
+	r.view = registry.Build("dc1", record.Positions{}, maps.Values(r.records))
+}
+
+func asOperator() context.Context {
+	return core.WithCall(context.Background(), &core.Call{Caller: &core.Caller{Principal: access.Principal{Name: "ops", Role: access.RoleOperator}}})
+}
+
+func from(address string) context.Context {
+	return peer.NewContext(context.Background(), &peer.Peer{Addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address))})
+}
+
+func (r *region) put(name string) error {
+	i := &pb.Issuer{Name: name, Url: issuerURL, Audiences: []string{testoidc.Audience}, Keys: r.id.JWKS()}
+	_, err := r.PutIssuer(asOperator(), &pb.PutIssuerRequest{Issuer: i})
+	return err
+}
+
+func (r *region) login(ctx context.Context, issuer, user string) error {
+	_, err := r.Login(ctx, &pb.LoginRequest{Issuer: issuer, Jwt: r.id.Sign(testoidc.Claims{"sub": user})})
+	return err
+}
+
+func (r *region) logins() int { return len(slices.Collect(r.view.Policy().Logins(""))) }
+
+func TestLogin_ReplayIsBounded(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegion(t, "corp")
+		req := &pb.LoginRequest{Jwt: r.id.Sign(nil)}
+		for range rbac.MaxLoginsPerIdentity + 20 {
+			time.Sleep(time.Second)
+			if got := must(r.Login(t.Context(), req)); time.Until(got.GetExpires().AsTime()) != machineTokenTTL {
+				t.Fatalf("the token expires at %v", got.GetExpires().AsTime())
+			}
+		}
+		if len(r.records) != rbac.MaxLoginsPerIdentity+1 {
+			t.Errorf("the store has %d records", len(r.records))
+		}
+	})
+}
+
+func TestLogin_RateLimits(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegion(t, "corp")
+		for n := range loginRate {
+			if err := r.login(from(fmt.Sprintf("[2001:db8::%d]:%[1]d", n+1)), "corp", "ann"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, tt := range []struct {
+			address, user string
+			busy          bool
+		}{{"[2001:db8::ffff]:1", "bob", true}, {"192.0.2.1:1", "ann", true}, {"192.0.2.1:1", "bob", false}} {
+			if err := r.login(from(tt.address), "corp", tt.user); fault.Is(err, fault.Busy) != tt.busy || !tt.busy && err != nil {
+				t.Errorf("%+v: %v", tt, err)
+			}
+		}
+	})
+}
+
+func TestDeleteIssuer_EndsMoreLoginsThanFitIntoATransaction(t *testing.T) {
+	r, txn := newRegion(t, "corp", "corp2"), rbac.NewTxn()
+	for n := range record.MaxOps + 10 {
+		id := must(identityOf(&pb.Issuer{Name: "corp", UserClaim: "sub"}, claims{"sub": fmt.Sprint(n)}))
+		if err := r.view.Policy().AddToken(txn, core.NewToken(), &pb.StoredToken{Login: id}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.apply(txn)
+	if err := r.login(t.Context(), "corp2", "ann"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.DeleteIssuer(asOperator(), &pb.DeleteIssuerRequest{Name: "corp"}); err != nil || r.logins() != 1 {
+		t.Errorf("%d logins remain: %v", r.logins(), err)
+	}
+}
+
+func TestDeleteIssuer_RacesWithLogin(t *testing.T) {
+	r := newRegion(t, "first", "second")
+	remove := func(name string) { must(r.DeleteIssuer(asOperator(), &pb.DeleteIssuerRequest{Name: name})) }
+	r.before = func() {
+		if err := r.login(t.Context(), "first", "ann"); err != nil {
+			t.Error(err)
+		}
+	}
+	if remove("first"); r.logins() != 0 {
+		t.Error("a login just before the deletion has survived it")
+	}
+	r.before = func() { remove("second") }
+	if err := r.login(t.Context(), "second", "ann"); !fault.Is(err, fault.Unavailable) {
+		t.Errorf("a login that is stored just after the deletion: %v", err)
+	}
+}
+
+func TestPutIssuer_Limit(t *testing.T) {
+	var names []string
+	for n := range maxIssuers {
+		names = append(names, fmt.Sprint("issuer", n))
+	}
+	r := newRegion(t, names...)
+	if added, replaced := r.put("another"), r.put(names[0]); !fault.Is(added, fault.Exhausted) || replaced != nil {
+		t.Errorf("adding: %v; replacing: %v", added, replaced)
+	}
+}
