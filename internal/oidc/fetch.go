@@ -90,6 +90,9 @@ func ask(ctx context.Context, client *http.Client, url, credentials, form string
 		return fault.New(fault.Unavailable, "%.200q is not an https URL", url)
 	}
 	req.Header.Set("accept", "application/json")
+	if _, isKeySet := into.(*keySet); isKeySet {
+		req.Header.Set("accept", "application/json, application/jwk-set+json") // Kubernetes serves only the latter
+	}
 	if credentials != "" {
 		req.Header.Set("authorization", credentials)
 	}

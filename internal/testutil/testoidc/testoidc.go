@@ -11,6 +11,7 @@ import (
 	"encoding/pem"
 	"maps"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -66,6 +67,10 @@ func (i *Issuer) PEM() string {
 func (i *Issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body := must(json.Marshal(map[string]string{"issuer": i.URL, "jwks_uri": i.URL + "/keys"}))
 	if r.URL.Path == "/keys" {
+		if !strings.Contains(r.Header.Get("Accept"), "application/jwk-set+json") { // as in Kubernetes
+			w.WriteHeader(http.StatusNotAcceptable)
+			return
+		}
 		body = []byte(i.JWKS())
 	}
 	_, _ = w.Write(body)
