@@ -10,6 +10,7 @@ import (
 	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/cmd/supercluster/cli/security"
+	"supercluster/cmd/supercluster/cli/signon"
 	"supercluster/cmd/supercluster/cli/traffic"
 )
 
@@ -31,6 +32,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),
 		},
 		Access: []*cobra.Command{
+			signon.LoginCommand(a), signon.LogoutCommand(a), signon.IssuerCommand(a),
 			security.TokenCommand(a), security.WhoAmICommand(a),
 			security.RBACCommand(a, operate.RBACInitCommand(a), operate.RBACResetCommand(a)),
 		},

@@ -174,9 +174,6 @@ func TestSingleSignOn(t *testing.T) {
 		t.Run("flood", func(t *testing.T) { testLoginFlood(t, server) })
 	})
 	silent(t, secrets, dir, logs.String())
-	if !regexp.MustCompile(`LoginService/Login\b.*oidc:ci/outsider.*unauthenticated`).MatchString(logs.String()) {
-		t.Error("the log does not name the identity of a rejected login")
-	}
 }
 
 func testPeopleLogIn(t *testing.T, server string) {
@@ -258,6 +255,8 @@ func testMachinesLogIn(t *testing.T, server string, secrets map[string][]byte) {
 	job.expect("0", "", "config put a 1")
 	job.expect("3 .*your own login", "", "issuer delete ci")
 	job.expect(`[1-9].*"owner" claim`, ci.Sign(testoidc.Claims{"sub": "outsider", "owner": "bank"}), "login --jwt-file -")
+	admin.expect("0 .*oidc:ci/outsider[^\n]*login", "", "audit list --verb login --denied")
+	admin.expect("0 .*oidc:ci/repo:shop/web[^\n]*login", "", "audit list --verb login")
 	job.expect("[1-9].*maximum of 1h", jwt, "login --jwt-file - --ttl 2h")
 	printed := job.expect(`0 sct_\w+\n$`, jwt, "login --jwt-file - --print-token")
 	job.expect(`0 .*"token": ""`, jwt, "login --jwt-file - -o json")
