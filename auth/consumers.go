@@ -111,12 +111,22 @@ func (s *Server) Update(m *pb.FollowConsumersResponse) bool {
 // Disconnected notes that no server sends changes. The consumers stay as they are.
 func (s *Server) Disconnected() { s.consumers.following.Store(0) }
 
+// Forget drops the consumers, because the servers will not report changes to this caller. API keys
+// and passwords cannot be verified until Update has received a whole list.
+func (s *Server) Forget() {
+	all := &s.consumers
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.current, all.next = index{}, nil
+	all.following.Store(0)
+}
+
 // find returns the consumer with a credential; nil if it is disabled, or if there is none or more than one.
 func (all *consumers) find(cred credential) (*consumer, error) {
 	all.mu.RLock()
 	defer all.mu.RUnlock()
 	if all.current.byName == nil {
-		return nil, fault.New(fault.Unavailable, "the consumers have not been received from a server yet")
+		return nil, fault.New(fault.Unavailable, "the consumers have not been received from a server")
 	}
 	if found := all.current.byCredential[cred]; len(found) == 1 && !found[0].GetDisabled() {
 		return found[0], nil

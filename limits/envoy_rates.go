@@ -101,7 +101,7 @@ func (s *Service) chargesOf(ctx context.Context, call *pb.RateCall) ([]charge, e
 
 // chargeOf finds the counter that a proxy names, of a rate or of connections.
 func (s *Service) chargeOf(ctx context.Context, text string, rate bool, values ...[]byte) (charge, error) {
-	t, err := s.tableOf(text, func(tenant string) error { return s.authorize(s.cfg.Caller(ctx), tenant) })
+	t, err := s.tableOf(text, func(tenant string) error { return s.authorize(ctx, tenant) })
 	if err != nil {
 		return charge{}, err
 	}

@@ -101,9 +101,21 @@ func (s *Service) Run(ctx context.Context) error {
 func (s *Service) now() time.Duration { return time.Since(s.started) }
 
 // authorize lets a proxy count for its own tenant, and for those whose hosts it serves as a gateway.
-func (s *Service) authorize(p access.Principal, tenant string) error {
-	d := access.Decide(p, access.Request{Verb: access.VerbDiscover, Kind: access.KindXDS, Tenant: tenant})
-	if d.Allow || p.Role == access.RoleProxy && s.cfg.View().Serves(p.Tenant, p.Name, tenant) {
+// Any namespace of the tenant is enough, because the limits of other namespaces apply to its routes too.
+func (s *Service) authorize(ctx context.Context, tenant string) error {
+	p := s.cfg.Caller(ctx)
+	r := access.Request{Verb: access.VerbDiscover, Kind: access.KindXDS, Tenant: tenant, Match: access.MatchAny}
+	if !p.Allows(r) {
+		for in := range s.cfg.View().GatewaysServing(tenant, p.Name) {
+			asGateway := r
+			if asGateway.Tenant, asGateway.Namespace = in.Tenant, in.Namespace; p.Allows(asGateway) {
+				r = asGateway
+				break
+			}
+		}
+	}
+	d := access.Require(ctx, p, r)
+	if d.Allow {
 		return nil
 	}
 	return fault.New(fault.Denied, "%q is not allowed to count requests of tenant %q: %s", p.Name, tenant, d.Reason)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -93,14 +94,25 @@ func (s *step) share(k *record.Key, now policyView) {
 }
 
 // Serves reports whether a proxy of a tenant, by the name in its certificate, may be a gateway that has hosts of another tenant.
-func (v *View) Serves(own, proxy, tenant string) (serves bool) {
-	v.sharing.Scan(func(_ string, g sharedGateway) bool {
-		c, ok := v.contentsByID.Get(g.in.packed())
-		serves = ok && c.key.Tenant == own && !g.imported && (slices.Contains(g.proxies, proxy) || slices.Contains(g.proxies, "*")) &&
-			slices.ContainsFunc(g.serves, func(e *pb.ServedHosts) bool { return e.GetTenant() == tenant })
-		return !serves
-	})
-	return serves
+func (v *View) Serves(own, proxy, tenant string) bool {
+	for in := range v.GatewaysServing(tenant, proxy) {
+		if in.Tenant == own {
+			return true
+		}
+	}
+	return false
+}
+
+// GatewaysServing lists the namespaces of the local gateways that serve hosts of a tenant and admit a proxy.
+func (v *View) GatewaysServing(tenant, proxy string) iter.Seq[NamespaceKey] {
+	return func(yield func(NamespaceKey) bool) {
+		v.sharing.Scan(func(_ string, g sharedGateway) bool {
+			c, ok := v.contentsByID.Get(g.in.packed())
+			serves := ok && c.key.Tenant != "" && !g.imported && (slices.Contains(g.proxies, proxy) || slices.Contains(g.proxies, "*")) &&
+				slices.ContainsFunc(g.serves, func(e *pb.ServedHosts) bool { return e.GetTenant() == tenant })
+			return !serves || yield(c.key)
+		})
+	}
 }
 
 // ServedByOthers reports whether a gateway of another tenant serves hosts of a tenant.

@@ -34,7 +34,7 @@ func (s *Server) reporter(ctx context.Context, n *corev3.Node) (figures.Proxy, e
 		return figures.Proxy{}, err
 	}
 	in := c.namespace
-	if d := access.Decide(p, access.Request{Verb: access.VerbDiscover, Kind: access.KindXDS, Tenant: in.Tenant, Namespace: in.Namespace, Name: c.id}); !d.Allow {
+	if d := access.Require(ctx, p, c.discover(in.Namespace)); !d.Allow {
 		return figures.Proxy{}, fault.New(fault.Denied, "%q is not allowed to report metrics for tenant %q, namespace %q: %s", p.Name, in.Tenant, in.Namespace, d.Reason)
 	}
 	return figures.Proxy{

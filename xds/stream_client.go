@@ -1,7 +1,6 @@
 package xds
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -25,13 +24,15 @@ type client struct {
 	listen    netip.AddrPort // listening address of an Envoy
 	hops      uint32         // number of trusted proxies in front of an edge
 	gateway   string         // whose listeners an edge has instead of its own address
-	principal string         // the name in its certificate; empty if nobody has one, as in `dev`
+	principal string         // the name of its certificate or token; empty if it needs none, as in `dev`
 	zone      string
 	agent     string
 	version   string // of an Envoy, such as 1.40.0; empty if it is not known
 	dialect   resources.Dialect
 	// separateHosts is set for an Envoy that can subscribe to virtual hosts.
 	separateHosts bool
+	// filter is nil if the client may subscribe to every resource in its tables.
+	filter *namespaceFilter
 	// end ends its stream; nil in tests.
 	end func(error)
 }
@@ -76,11 +77,9 @@ func (c *client) kindName() string {
 	return "envoy"
 }
 
-// identify reads a client's node message. The client's certificate determines its rights; the message can only narrow
-// what it asks for. An unknown role is refused, since an empty configuration would stop a running proxy.
-//
-// The tenant is that of the certificate. If the client names one, it must be the same, unless the certificate is
-// valid for all tenants.
+// identify reads a client's node message. An unknown role is refused, since an empty configuration
+// would stop a running proxy. The tenant and namespace default to those of the credential. The caller
+// must authorize the result, so that the message can only narrow what the credential allows.
 func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, error) {
 	if n.GetId() == "" || len(n.GetId()) > limits.NodeIDBytes {
 		return nil, fault.Field("node.id", "has %d bytes; it must have 1 to %d", len(n.GetId()), limits.NodeIDBytes)
@@ -93,7 +92,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 		id:   n.GetId(),
 		role: ir.Role(metadata(n, resources.MetadataRole)),
 		namespace: registry.NamespaceOf(
-			cmp.Or(metadata(n, resources.MetadataTenant), p.Tenant), cmp.Or(metadata(n, resources.MetadataNamespace), p.Namespace)),
+			p.DefaultScope(access.VerbDiscover, access.KindXDS, metadata(n, resources.MetadataTenant), metadata(n, resources.MetadataNamespace))),
 		zone:  n.GetLocality().GetZone(),
 		agent: truncate(agent, limits.NodeIDBytes),
 	}

@@ -238,6 +238,7 @@ func (s *session) sent(sub *subscription, c content, now time.Time) *response {
 	if sub.typ == resources.VirtualHost {
 		sub.sentRemoved = c.removed
 	}
+	s.noteClusters(sub, c.entries)
 	r := s.encode(sub, c)
 	sub.pendingBytes = r.bytes
 	s.inFlight += r.bytes
@@ -296,7 +297,7 @@ func (s *session) deltaUpserts(sub *subscription) (entries []*entry, removed []s
 // Deleted endpoints are sent as an empty assignment.
 func (s *session) canSend(sub *subscription, e *entry) bool {
 	if sub.typ == resources.Endpoint && !e.exists {
-		return sub.names(e) || sub.wildcard
+		return (sub.names(e) || sub.wildcard) && !sub.hidden(e)
 	}
 	return sub.available(e) && sub.wants(e)
 }
@@ -310,7 +311,10 @@ func (s *session) mustRemove(sub *subscription, e *entry) bool {
 	if now := s.tenant.tables[sub.typ].entries[e.name]; now != nil && sub.available(now) && sub.wants(now) {
 		return false
 	}
-	return sub.names(e) || sub.wildcard
+	if sub.names(e) {
+		return !sub.hidden(e)
+	}
+	return sub.wildcard
 }
 
 // fullContent returns everything that the client subscribes to, since in state of the world absence means removal.
@@ -348,7 +352,7 @@ func (s *session) pendingRemovals(sub *subscription) []*entry {
 	sub.gone.list = distinct(sub.gone.list)
 	var entries []*entry
 	for _, e := range sub.gone.list {
-		if e.res != nil && s.mustRemove(sub, e) {
+		if e.res != nil && s.mustRemove(sub, e) && !sub.hidden(e) {
 			entries = append(entries, e)
 		}
 	}

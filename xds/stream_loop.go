@@ -343,10 +343,7 @@ func (st *stream) openSession(n *corev3.Node) (*session, error) {
 		srv.stats.refused.Add(1)
 		return nil, err
 	}
-	decision := access.Decide(st.principal, access.Request{
-		Verb: access.VerbDiscover, Kind: access.KindXDS,
-		Tenant: c.namespace.Tenant, Namespace: c.namespace.Namespace, Name: c.id,
-	})
+	decision := access.Require(st.grpc.Context(), st.principal, c.discover(c.namespace.Namespace))
 	if !decision.Allow {
 		srv.stats.refused.Add(1)
 		return nil, fault.New(fault.Denied, "%q is not allowed to discover the resources of tenant %q, namespace %q: %s",
@@ -356,6 +353,9 @@ func (st *stream) openSession(n *corev3.Node) (*session, error) {
 		return nil, err
 	}
 	c.end, c.dialect.NamedSecrets = st.end, c.gateway != "" && !st.delta
+	if st.principal.Identity != nil && c.gateway == "" { // the tables of a gateway have only what it serves
+		c.filter = &namespaceFilter{principal: func() access.Principal { return srv.cfg.Authorize(st.grpc.Context()) }}
+	}
 	if text := c.tooOld(); text != "" {
 		srv.log.Warn("xds: "+text, "client", printable(c.id, srv.limits.NodeIDBytes), "address", st.address)
 	}

@@ -168,10 +168,10 @@ func (sub *subscription) unsubscribe(e *entry) bool {
 
 // available reports whether there is a resource to send for an entry, and the client may see it.
 func (sub *subscription) available(e *entry) bool {
-	return (e.exists || e.retained && sub.names(e)) && (sub.typ != resources.Secret || sub.session.sees(e))
+	return (e.exists || e.retained && sub.names(e)) && (sub.typ != resources.Secret || sub.session.sees(e)) && !sub.hidden(e)
 }
 
 // wants reports whether the client subscribes to an entry, by name or wildcard.
 func (sub *subscription) wants(e *entry) bool {
-	return sub.names(e) || sub.wildcard && sub.session.wildcards[sub.typ].has(e)
+	return sub.names(e) && !sub.hidden(e) || sub.wildcard && sub.session.wildcards[sub.typ].has(e)
 }

@@ -26,6 +26,8 @@ type Caller struct {
 	// OnTenant, if set, is called once, with the first tenant in which a request is allowed. Its error
 	// rejects the request.
 	OnTenant func(c *Caller, tenant string) error
+	// Latest is set for a stream. It returns the principal under the current policy; see Current.
+	Latest func() *access.Principal
 
 	charged atomic.Bool
 	trail   trail
@@ -54,13 +56,8 @@ func (c *Caller) Forwarded() bool { return c.Admission != nil }
 
 // Decide authorizes a request of the call, and records the result for Decided.
 func (c *Caller) Decide(r access.Request) error {
-	d := access.Decide(c.Principal, r)
-	if !d.Allow {
-		c.trail.add(Decided{Request: r})
+	if d := c.record(r, false); !d.Allow {
 		return c.denial(d.Reason)
-	}
-	if r.Match != access.MatchAny {
-		c.trail.add(Decided{Request: r, Allowed: true})
 	}
 	if c.OnTenant == nil || r.Tenant == "" || r.Tenant == access.AllTenants || c.charged.Swap(true) {
 		return nil

@@ -39,11 +39,15 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 		}
 	}
 	running.Go(func() { c.awaitLeaderless(ctx); cancel() })
-	who := core.CallFrom(ctx).Principal
+	var who *access.Principal
 	if err := c.api.cfg.Views.Follow(ctx, func(v *registry.View, changes registry.Changes) error {
+		// With other roles, the follower must drop the consumers that it may no longer see.
+		if now := core.CallFrom(ctx).Current(); now != who {
+			who, changes.All = now, true
+		}
 		replace := changes.All
 		list := slices.DeleteFunc(consumersIn(v, changes), func(m *pb.Consumer) bool {
-			return !access.Decide(who, core.On(access.VerbDiscover, access.KindConsumer, m.GetTenant(), m.GetNamespace(), m.GetName())).Allow
+			return !who.Allows(core.On(access.VerbDiscover, access.KindConsumer, m.GetTenant(), m.GetNamespace(), m.GetName()))
 		})
 		for replace || len(list) > 0 {
 			n := min(len(list), consumersPerMessage)

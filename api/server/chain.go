@@ -17,7 +17,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
-	"supercluster/registry/access"
 )
 
 // serveUnary is the chain of a unary call, the same for gRPC and HTTP: recover, request id, log and metrics,
@@ -207,15 +206,14 @@ func (s *Server) serveStream(r *row, stream grpc.ServerStream, h *httpCall, hand
 		}
 		err = s.finish(ctx, c, span, err)
 	}()
+	version := s.openStreams.Version()
 	if err := s.admit(ctx, c); err != nil {
 		return err
 	}
 	if err := s.auditStream(ctx, c); err != nil {
 		return err
 	}
-	// Services registered from outside find the principal where package access looks for it.
-	ctx = access.WithPrincipal(core.WithCall(ctx, &c.shared), c.Principal)
-	return handler(&checkedStream{ServerStream: stream, ctx: ctx, s: s, row: r})
+	return s.runStream(core.WithCall(ctx, &c.shared), c, version, stream, handler)
 }
 
 // checkedStream gives the handler the call's context and checks what the client sends.

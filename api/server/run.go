@@ -40,6 +40,7 @@ func (s *Server) Run(ctx context.Context, grpcListener, httpListener net.Listene
 	group.Go(func() error { return servingEnded(grpcServer.Serve(grpcListener)) })
 	group.Go(func() error { return servingEnded(httpServer.Serve(httpListener)) })
 	group.Go(func() error { return s.core.Instances.RunDrains(groupCtx, s.cfg.Views) })
+	group.Go(func() error { return s.openStreams.Run(groupCtx) })
 	group.Go(func() error {
 		<-groupCtx.Done()
 		return s.stop(ctx, grpcServer, httpServer)

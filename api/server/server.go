@@ -21,6 +21,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
 	"supercluster/api/sso"
+	"supercluster/api/streams"
 	"supercluster/federation"
 	"supercluster/federation/adoption"
 	"supercluster/internal/fault"
@@ -139,6 +140,8 @@ type Server struct {
 	http     http.Handler
 	// stopping is closed when Run begins to stop: streams end then.
 	stopping chan struct{}
+	// openStreams ends the streams whose callers lose access.
+	openStreams *streams.Guard
 }
 
 // New returns a server with the native services, health and reflection registered. It starts nothing.
@@ -211,6 +214,9 @@ func (s *Server) createMetrics() (err error) {
 	}
 	if s.forwarded, err = s.cfg.Meter.Int64Counter("supercluster.api.forwarded",
 		metric.WithDescription("Calls forwarded to this region by other regions, by origin and outcome.")); err != nil {
+		return err
+	}
+	if err := s.createStreamGuard(); err != nil {
 		return err
 	}
 	return s.measureReady(s.cfg.Meter)

@@ -6,12 +6,14 @@ import (
 	"crypto/x509"
 	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	apiclient "supercluster/client"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/health"
 	"supercluster/internal/fault"
@@ -36,9 +38,13 @@ It registers itself as an instance of the service supercluster-auth. The proxies
 access policy requires it. The authenticator caches the consumers and keeps using the cache while no server is
 reachable. Run two or more instances near the proxies of each region.
 
+A token needs the role authenticator. If the servers reject the credential, the authenticator drops its cache and fails
+requests with API keys or passwords until the file in --token-file has a valid token.
+
 SIGHUP reloads --secrets and the certificates in --tls-cert, --tls-key and --tls-ca.`,
 		Example: `  supercluster auth
   supercluster auth --secrets /etc/supercluster/login.yaml
+  supercluster auth --tenant shop --token-file /etc/supercluster/auth.token
   supercluster auth --listen 10.0.0.7:8512 --tls-cert auth.pem --tls-key auth.key --tls-ca ca.pem`,
 		Args: cli.Args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -128,30 +134,57 @@ func issuerTransport(a *cli.App, caFile string) (*http.Transport, error) {
 }
 
 // followConsumers keeps the consumers of the authenticator up to date until ctx ends, failing over
-// between servers.
+// between servers. It drops them if the servers reject its credential, because it would not learn of
+// revoked keys.
 func followConsumers(ctx context.Context, c *cli.Client, server *auth.Server, ready func(), log *slog.Logger) {
 	req := &pb.FollowConsumersRequest{}
 	var warned time.Time
+	var rejected, dropped bool
 	for pause := retry.FirstPause; ; pause = min(2*pause, retry.MaxPause) {
-		stream, err := pb.NewConsumerServiceClient(c.Conn).FollowConsumers(ctx, req)
-		for current := false; err == nil; {
-			var m *pb.FollowConsumersResponse
-			if m, err = stream.Recv(); err != nil {
-				err = c.Conn.StreamError(err)
-				c.Conn.Next()
-			} else if server.Update(m) && !current {
-				current, req, pause, warned = true, &pb.FollowConsumersRequest{Resume: true}, retry.FirstPause, time.Time{}
-				log.Info("auth: consumers are up to date", "server", c.Conn.Server())
-				ready()
-			}
-		}
+		current := false
+		err := receiveConsumers(ctx, c, req, server, func() {
+			current, req, pause = true, &pb.FollowConsumersRequest{Resume: true}, retry.FirstPause
+			warned, rejected, dropped = time.Time{}, false, false
+			log.Info("auth: consumers are up to date", "server", c.Conn.Server())
+			ready()
+		})
 		server.Disconnected()
-		if ctx.Err() == nil && time.Since(warned) > time.Minute {
-			warned = time.Now()
-			log.Warn("auth: cannot get consumers from any server; cached consumers remain valid", "error", err)
+		rejected = rejected || isRejection(err)
+		// A stream that was open gets one more attempt, because the token may have been replaced.
+		if rejected && !current && !dropped {
+			server.Forget()
+			dropped, warned = true, time.Time{}
+		}
+		if ctx.Err() == nil && time.Since(warned) > time.Minute && (dropped || !rejected) {
+			if warned = time.Now(); dropped {
+				log.Error("auth: the servers reject the credential; API keys and passwords cannot be verified until it is replaced", "error", err)
+			} else {
+				log.Warn("auth: cannot get consumers from any server; cached consumers remain valid", "error", err)
+			}
 		}
 		if !retry.Sleep(ctx, retry.Jitter(pause)) {
 			return
 		}
 	}
+}
+
+// receiveConsumers follows one stream until it fails. It calls current after the first whole list.
+func receiveConsumers(ctx context.Context, c *cli.Client, req *pb.FollowConsumersRequest, server *auth.Server, current func()) error {
+	current = sync.OnceFunc(current)
+	stream, err := pb.NewConsumerServiceClient(c.Conn).FollowConsumers(ctx, req)
+	for err == nil {
+		var m *pb.FollowConsumersResponse
+		if m, err = stream.Recv(); err != nil {
+			err = c.Conn.StreamError(err)
+			c.Conn.Next()
+		} else if server.Update(m) {
+			current()
+		}
+	}
+	return err
+}
+
+// isRejection reports whether a server rejected the credential, as opposed to a failed connection.
+func isRejection(err error) bool {
+	return (fault.Is(err, fault.Denied) || fault.Is(err, fault.Unauthenticated)) && !apiclient.Temporary(err)
 }

@@ -127,7 +127,7 @@ func (r *selfRegistration) define(ctx context.Context) bool {
 	_, err = r.c.Resources.PutResource(call, &pb.PutResourceRequest{CreateOnly: true, Resource: &pb.Resource{Value: &pb.Resource_Service{Service: s}}})
 	switch {
 	case fault.Is(err, fault.Denied):
-		r.log.Info(r.name+": the certificate is not allowed to define services; an operator must define this service with protocol grpc", "service", s.GetName())
+		r.log.Info(r.name+": the credential is not allowed to define services; an operator must define this service with protocol grpc", "service", s.GetName())
 	case err != nil && !fault.Is(err, fault.Exists):
 		if ctx.Err() == nil {
 			r.log.Info(r.name+": cannot define the service yet; proxies use the instance in the meantime", "error", err)

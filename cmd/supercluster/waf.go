@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"golang.org/x/time/rate"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
@@ -42,10 +43,14 @@ not on the server machines, because each request takes 1 ms of CPU time or more.
 
 Requests that match a rule are logged and listed by ` + "`supercluster waf events`" + `.
 
+A token needs the roles publisher and proxy. If the servers reject the credential, the firewall keeps inspecting
+requests, and reports their events once the file in --token-file has a valid token.
+
 SIGHUP reloads --rules and the certificates in --tls-cert, --tls-key and --tls-ca.`,
 		Example: `  supercluster waf
   supercluster waf --listen 10.0.0.7:8510 --tls-cert waf.pem --tls-key waf.key --tls-ca ca.pem
   supercluster waf --rules shop=/etc/waf/shop.conf
+  supercluster waf --tenant shop --token-file /etc/supercluster/waf.token
   supercluster waf events --refused`,
 		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runFirewall(a, cmd, &f) },
@@ -75,7 +80,14 @@ func runFirewall(a *cli.App, cmd *cobra.Command, f *firewall) error {
 		return err
 	}
 	return a.Connect(func(c *cli.Client) error {
-		reporter := waf.NewReporter(func(ctx context.Context, events []*pb.FirewallEvent) error { return reportFindings(ctx, c, events) })
+		warn := rate.Sometimes{Interval: time.Minute}
+		reporter := waf.NewReporter(func(ctx context.Context, events []*pb.FirewallEvent) error {
+			err := reportFindings(ctx, c, events)
+			if isRejection(err) {
+				warn.Do(func() { t.Log().Warn("waf: the servers reject the events; requests are still inspected", "error", err) })
+			}
+			return err
+		})
 		server, err := waf.New(waf.Config{
 			Files: files, AtOnce: f.atOnce, Log: t.Log(), Meter: t.Meter("waf"),
 			Event: func(e waf.Event) { logFinding(t.Log(), &e); reporter.Take(e) },

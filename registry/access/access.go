@@ -88,6 +88,10 @@ func WithPrincipal(ctx context.Context, p Principal) context.Context {
 
 // PrincipalFrom finds the principal of a context; a context without one is anonymous.
 func PrincipalFrom(ctx context.Context) Principal {
-	p, _ := ctx.Value(contextKey{}).(Principal)
+	value := ctx.Value(contextKey{})
+	if s, ok := value.(Stream); ok {
+		return *s.Current()
+	}
+	p, _ := value.(Principal)
 	return p
 }

@@ -25,6 +25,8 @@ type Policy struct {
 	tokens *btree.Map[string, *Token] // by accessor
 	named  *btree.Map[string, *Token] // by tenant ID and name
 	logins *btree.Map[string, *Token] // by identity and accessor
+	// removals counts the tokens that were removed or replaced.
+	removals uint64
 
 	settings *btree.Map[string, Setting]
 }
@@ -76,7 +78,7 @@ func Empty(region string) *Policy {
 // Fork returns a copy that can be changed. It takes constant time.
 func (p *Policy) Fork() *Policy {
 	return &Policy{
-		region: p.region, rules: p.rules,
+		region: p.region, rules: p.rules, removals: p.removals,
 		tokens: fork(p.tokens), named: fork(p.named), logins: fork(p.logins), settings: fork(p.settings),
 	}
 }
@@ -97,6 +99,9 @@ func (p *Policy) ownRules() *rules {
 
 // SameRules reports whether each identity has the same rights in both policies.
 func (p *Policy) SameRules(other *Policy) bool { return other != nil && p.rules == other.rules }
+
+// KeepsTokens reports whether a policy has every token of an earlier one from which it was forked.
+func (p *Policy) KeepsTokens(earlier *Policy) bool { return p.removals == earlier.removals }
 
 // Holds reports whether a Policy holds the record with a key.
 func Holds(k record.Key) bool {

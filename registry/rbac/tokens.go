@@ -72,6 +72,7 @@ func (p *Policy) removeToken(accessor string) {
 	if !ok {
 		return
 	}
+	p.removals++
 	// The same transaction may have given the name to a new token.
 	if current, _ := p.indexOf(t).Get(t.SortKey()); current == t {
 		p.indexOf(t).Delete(t.SortKey())

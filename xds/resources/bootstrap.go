@@ -20,11 +20,11 @@ const (
 	MetadataGateway   = "sc.gateway"
 )
 
-// TLS names the files that a client uses for TLS to the servers.
+// TLS names the files that a client uses for TLS to the servers. A client with a token needs only CA.
 type TLS struct{ CA, Cert, Key string }
 
-func (t *TLS) validate() error {
-	if t == nil {
+func (t *TLS) validate(token *Token) error {
+	if t == nil || token != nil && t.CA != "" && t.Cert == "" && t.Key == "" {
 		return nil
 	}
 	if t.CA == "" || t.Cert == "" || t.Key == "" {
@@ -41,23 +41,28 @@ type clientInfo struct {
 	Zone      string
 	Tenant    string
 	Namespace string
+	Token     *Token
 }
 
 func (p clientInfo) validate() error {
 	if p.ID == "" {
 		return fault.Field("id", "must not be empty")
 	}
-	return nil
+	return p.Token.validate()
 }
 
-// metadata returns the part of node.metadata with tenant, namespace and role.
+// metadata returns the part of node.metadata with tenant, namespace and role. With a token, the
+// servers supply the defaults.
 func (p clientInfo) metadata(role ir.Role) map[string]any {
 	ns := registry.NamespaceOf(p.Tenant, p.Namespace)
-	return map[string]any{
-		MetadataRole:      string(role),
-		MetadataTenant:    ns.Tenant,
-		MetadataNamespace: ns.Namespace,
+	metadata := map[string]any{MetadataRole: string(role)}
+	if p.Token == nil || p.Tenant != "" {
+		metadata[MetadataTenant] = ns.Tenant
 	}
+	if p.Token == nil || p.Namespace != "" {
+		metadata[MetadataNamespace] = ns.Namespace
+	}
+	return metadata
 }
 
 func (p clientInfo) locality() map[string]any {

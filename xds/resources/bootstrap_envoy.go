@@ -33,7 +33,8 @@ type EnvoyBootstrapOptions struct {
 	// TrustedHops is the number of proxies in front of an edge whose headers about the client's address and protocol
 	// are trusted.
 	TrustedHops uint32
-	TLS         *TLS // nil for plaintext
+	TLS         *TLS   // nil for plaintext
+	Token       *Token // nil for none
 }
 
 // object is a JSON object. The bootstrap is written as plain data, as in Envoy's documentation, and then validated
@@ -53,7 +54,7 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	if o.Admin == "" {
 		o.Admin = "127.0.0.1:0"
 	}
-	p := clientInfo{ID: o.ID, Region: o.Region, Zone: o.Zone, Tenant: o.Tenant, Namespace: o.Namespace}
+	p := clientInfo{ID: o.ID, Region: o.Region, Zone: o.Zone, Tenant: o.Tenant, Namespace: o.Namespace, Token: o.Token}
 	if err := p.validate(); err != nil {
 		return nil, err
 	}
@@ -65,10 +66,12 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := serverCluster(o.Servers, o.TLS)
+	cluster, err := serverCluster(o.Servers, o.TLS, o.Token)
 	if err != nil {
 		return nil, err
 	}
+	static := object{"clusters": []any{cluster}}
+	o.Token.send(static, cluster)
 	maps.Copy(metadata, p.metadata(role))
 	bootstrap := object{
 		"node": object{
@@ -77,7 +80,7 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 		"admin":             object{"address": socket(admin)},
 		"layered_runtime":   runtime(),
 		"dynamic_resources": dynamicResources(),
-		"static_resources":  object{"clusters": []any{cluster}},
+		"static_resources":  static,
 	}
 	sendFigures(bootstrap)
 	return bootstrapYAML(bootstrap)
@@ -145,12 +148,12 @@ func dynamicResources() object {
 const maxServerCalls = 65_536
 
 // serverCluster returns the cluster of the SuperCluster servers.
-func serverCluster(servers []string, tls *TLS) (object, error) {
+func serverCluster(servers []string, tls *TLS, token *Token) (object, error) {
 	addresses, err := parseServers(servers)
 	if err != nil {
 		return nil, err
 	}
-	if err := tls.validate(); err != nil {
+	if err := tls.validate(token); err != nil {
 		return nil, err
 	}
 	kind := "STATIC"
@@ -191,7 +194,7 @@ func serverCluster(servers []string, tls *TLS) (object, error) {
 	return cluster, nil
 }
 
-// upstreamTLS returns the configuration of mutual TLS to the servers. Their certificate must be valid for one of the
+// upstreamTLS returns the configuration of TLS to the servers. Their certificate must be valid for one of the
 // listed hosts.
 func upstreamTLS(addresses []address, tls *TLS) object {
 	var names []any
@@ -213,15 +216,17 @@ func upstreamTLS(addresses []address, tls *TLS) object {
 			"alpn_protocols": []any{"h2"},
 			// The servers accept only TLS 1.3. As a client, Envoy offers at most 1.2 by default.
 			"tls_params": object{"tls_maximum_protocol_version": "TLSv1_3"},
-			"tls_certificates": []any{object{
-				"certificate_chain": object{"filename": tls.Cert},
-				"private_key":       object{"filename": tls.Key},
-			}},
 			"validation_context": object{
 				"trusted_ca":                    object{"filename": tls.CA},
 				"match_typed_subject_alt_names": names,
 			},
 		},
+	}
+	if tls.Cert != "" {
+		context["common_tls_context"].(object)["tls_certificates"] = []any{object{
+			"certificate_chain": object{"filename": tls.Cert},
+			"private_key":       object{"filename": tls.Key},
+		}}
 	}
 	if len(seen) == 1 && !addresses[0].ip() {
 		context["sni"] = seen[0]

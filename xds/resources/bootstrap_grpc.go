@@ -14,7 +14,8 @@ type GRPCBootstrapOptions struct {
 	Zone      string
 	Tenant    string
 	Namespace string
-	TLS       *TLS // nil for plaintext
+	TLS       *TLS   // nil for plaintext
+	Token     *Token // nil for none; gRPC supports only a file with a JWT
 }
 
 // grpcFeatures are the server features in the bootstrap. With ignore_resource_deletion clients keep the resources of
@@ -27,31 +28,35 @@ var grpcFeatures = []any{"xds_v3", "ignore_resource_deletion"}
 // switch, set Servers to one host name with the addresses of all servers, so that the client's channel can connect to
 // another one.
 func GRPCBootstrap(o GRPCBootstrapOptions) ([]byte, error) {
-	p := clientInfo{ID: o.ID, Region: o.Region, Zone: o.Zone, Tenant: o.Tenant, Namespace: o.Namespace}
+	p := clientInfo{ID: o.ID, Region: o.Region, Zone: o.Zone, Tenant: o.Tenant, Namespace: o.Namespace, Token: o.Token}
 	if err := p.validate(); err != nil {
 		return nil, err
 	}
 	if _, err := parseServers(o.Servers); err != nil {
 		return nil, err
 	}
-	if err := o.TLS.validate(); err != nil {
+	if err := o.TLS.validate(o.Token); err != nil {
+		return nil, err
+	}
+	callCreds, err := o.Token.callCredentials(o.TLS)
+	if err != nil {
 		return nil, err
 	}
 	creds := object{"type": "insecure"}
 	if o.TLS != nil {
-		creds = object{"type": "tls", "config": object{
-			"ca_certificate_file": o.TLS.CA,
-			"certificate_file":    o.TLS.Cert,
-			"private_key_file":    o.TLS.Key,
-		}}
+		config := object{"ca_certificate_file": o.TLS.CA}
+		if o.TLS.Cert != "" {
+			config["certificate_file"], config["private_key_file"] = o.TLS.Cert, o.TLS.Key
+		}
+		creds = object{"type": "tls", "config": config}
 	}
 	var servers []any
 	for _, uri := range o.Servers {
-		servers = append(servers, object{
-			"server_uri":      uri,
-			"channel_creds":   []any{creds},
-			"server_features": grpcFeatures,
-		})
+		server := object{"server_uri": uri, "channel_creds": []any{creds}, "server_features": grpcFeatures}
+		if callCreds != nil {
+			server["call_creds"] = callCreds
+		}
+		servers = append(servers, server)
 	}
 	text, err := json.MarshalIndent(object{
 		"xds_servers": servers,

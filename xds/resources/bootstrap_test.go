@@ -215,3 +215,25 @@ func validate(t *testing.T, bin string, config []byte) {
 		t.Errorf("Envoy does not accept it: %v\n%s\n%s", err, out, config)
 	}
 }
+
+func TestBootstrap_RejectsTokensThatCannotBeSent(t *testing.T) {
+	servers, ca := []string{"127.0.0.1:8502"}, &TLS{CA: "ca.pem"}
+	for name, o := range map[string]GRPCBootstrapOptions{
+		"a value":               {TLS: ca, Token: &Token{Value: "a.b.c"}},
+		"no TLS":                {Token: &Token{File: "jwt"}},
+		"no credential":         {TLS: ca},
+		"a key alone":           {TLS: &TLS{CA: "ca.pem", Key: "key"}, Token: &Token{File: "jwt"}},
+		"a newline in the path": {TLS: ca, Token: &Token{File: "jwt\n"}},
+	} {
+		o.ID, o.Servers = "job", servers
+		if _, err := GRPCBootstrap(o); err == nil {
+			t.Errorf("gRPC with %s: no error", name)
+		}
+	}
+	for _, token := range []Token{{}, {Value: "secret\r\nx: y"}, {Value: "secret", File: "file"}} {
+		_, err := EnvoyBootstrap(EnvoyBootstrapOptions{ID: "edge", Servers: servers, Listen: "127.0.0.1:1", Token: &token})
+		if err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("Envoy with %+v: %v", token, err)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package xds
+
+import (
+	"strings"
+	"sync"
+
+	"supercluster/registry/access"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+// namespaceFilter hides the resources of namespaces that a client's bindings do not cover. The
+// resources of a tenant share one table, so a client could otherwise subscribe to them by name.
+type namespaceFilter struct {
+	// principal returns the caller with its current permissions.
+	principal func() access.Principal
+	// sent has the names of the clusters of other namespaces that the client's routes have led to. The
+	// client keeps such a cluster for a while after its route, and needs its endpoints.
+	sent sync.Map
+}
+
+// discover returns the request to be a client with this ID in a namespace of its tenant.
+func (c *client) discover(namespace string) access.Request {
+	return access.Request{Verb: access.VerbDiscover, Kind: access.KindXDS, Tenant: c.namespace.Tenant, Namespace: namespace, Name: c.id}
+}
+
+// hidden reports whether the client must be treated as if it had not subscribed to an entry.
+func (sub *subscription) hidden(e *entry) bool {
+	c := sub.session.client
+	if c == nil || c.filter == nil || sub.typ == resources.Secret || sub.session.wildcards[sub.typ].has(e) {
+		return false // a secret is visible only through a listener or cluster that is
+	}
+	namespace := c.namespaceOf(sub.typ, e.name)
+	if namespace == c.namespace.Namespace {
+		return false
+	}
+	if _, sent := c.filter.sent.Load(e.name); sent && (sub.typ == resources.Cluster || sub.typ == resources.Endpoint) {
+		return false
+	}
+	p := c.filter.principal()
+	return !p.Allows(c.discover(namespace))
+}
+
+// noteClusters records the clusters of a response that the client gets because of its own routes.
+func (s *session) noteClusters(sub *subscription, sent []*entry) {
+	c := s.client
+	if c.filter == nil || sub.typ != resources.Cluster {
+		return
+	}
+	for _, e := range sent {
+		if s.wildcards[sub.typ].has(e) && c.namespaceOf(sub.typ, e.name) != c.namespace.Namespace {
+			c.filter.sent.Store(e.name, nil)
+		}
+	}
+}
+
+// namespaceOf returns the namespace in the name of a resource, or "" if it has none.
+func (c *client) namespaceOf(t resources.Type, name string) string {
+	if c.role != ir.RoleGRPC && t != resources.Cluster && t != resources.Endpoint {
+		// Listeners, routes and virtual hosts of Envoy start with ROLE.NAMESPACE.
+		_, rest, _ := strings.Cut(name, ".")
+		if end := strings.IndexAny(rest, ".@/"); end >= 0 {
+			return rest[:end]
+		}
+		return rest
+	}
+	name, _ = ir.CutHashed(name)
+	name, _, _ = strings.Cut(name, "@")
+	_, namespace, _, _ := ir.ParseName(resources.ClusterName(name))
+	return namespace
+}
