@@ -2,10 +2,10 @@ package core
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -26,7 +26,7 @@ func shopWith(quota record.Quota) *TenantQuotas {
 }
 
 func TestTenantQuotas_RateOfAClientThatRetriesAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		q, began := shopWith(record.Quota{record.LimitRequests: 10}), time.Now()
 		accepted, rejected := 0, 0
 		for time.Since(began) < 10*time.Second && rejected < 10_000 {
@@ -56,7 +56,7 @@ func TestTenantQuotas_RateOfAClientThatRetriesAtOnce(t *testing.T) {
 }
 
 func TestTenantQuotas_ForgetsTenantsThatDoNotExist(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		q := shopWith(record.Quota{})
 		for _, name := range []string{"shop", "closed", "open"} {
 			release, err := q.OpenProxy(name)
