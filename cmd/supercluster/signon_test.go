@@ -271,9 +271,15 @@ func testMachinesLogIn(t *testing.T, server string, secrets map[string][]byte) {
 	job.expect("0 1", printed, "config get a --token-file -")
 	admin.expect("0", ci.PEM(), add+" --replace --user-claim owner")
 	job.expect("[1-9].*revoked", printed, "config get a --token-file -")
+	admin.bind("owner", "oidc: {issuer: ci, user: shop}")
 	job.expect("0 .*logged in as oidc:ci/shop", jwt, "login --jwt-file -")
 	job.expect("0 .*oidc:ci/shop", jwt, "whoami --token-file -")
+	_, withLogin := job.start("(1)", "config get a --watch")
+	_, withJWT := job.start("(1)", "config get a --watch --token-file "+job.file("jwt", jwt))
 	admin.expect("0", "", "issuer delete ci")
+	if first, second := withLogin(), withJWT(); !strings.Contains(first, "revoked") || !strings.Contains(second, "no issuer of this region") {
+		t.Errorf("the watch of a login ended with %q, and that of a JWT with %q", first, second)
+	}
 	job.expect("[1-9].*no issuer of this region", jwt, "whoami --token-file -")
 	admin.expect("0", ci.JWKS(), add)
 	job.expect("[1-9].*revoked", "", "whoami")
