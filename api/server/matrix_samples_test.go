@@ -96,6 +96,7 @@ var samples = []sample{
 	{"ResourceService/RollbackResource", `{` + inTenant + `,"kind":"route","name":"web","to_revision":2}`, "put route web"},
 	{"ResourceService/WatchResources", `{` + inTenant + `,"kind":"route","from_revision":1}`, "watch route"},
 	{"ResourceService/WatchResources tenants", `{"tenant":"shop","kind":"tenant","from_revision":1}`, "watch tenant"},
+	{"ResourceService/WatchResources tenants with a prefix", `{"kind":"tenant","prefix":"$T","from_revision":1}`, "watch tenant shop*"},
 	{"ResourceService/WatchResources namespaces", `{` + inTenant + `,"kind":"namespace","from_revision":1}`, "watch namespace"},
 	{"ResourceService/WatchResources bindings", `{` + inTenant + `,"kind":"binding","from_revision":1}`, "watch binding"},
 	{"WatchService/Watch", `{` + inTenant + `,"kind":"KIND_CONFIG","prefix":"web/","from_revision":1}`, "watch config web/*"},
