@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"regexp"
@@ -49,6 +50,7 @@ func TestPermissions(t *testing.T) {
 	t.Run("shared gateways", w.sharedGateways)
 	t.Run("check output", w.checkOutput)
 	t.Run("request IDs", w.requestIDs)
+	t.Run("certificates with a scope", w.scopedCertificates)
 }
 
 func (w *world) listsShowOwn(t *testing.T) {
@@ -206,6 +208,25 @@ func (w *world) requestIDs(t *testing.T) {
 		})
 		if err != nil || resp.GetHeader().GetDuplicate() != tt.duplicate {
 			t.Errorf("in tenant %s: %v, %v, want duplicate %v", tt.tenant, resp.GetHeader(), err, tt.duplicate)
+		}
+	}
+}
+
+// An entry of `proxies` or `authenticators` that names a namespace works there, and only there.
+func (w *world) scopedCertificates(t *testing.T) {
+	as := func(role access.Role, namespace string) context.Context {
+		p := access.Principal{Name: "edge", Role: role, Tenant: shop, Namespace: namespace}
+		return core.WithCall(t.Context(), &core.Call{Caller: &core.Caller{Principal: p}})
+	}
+	if _, err := handlers[pb.ProxyServiceServer](w.Server).MakeBootstrap(as(access.RoleProxy, "prod"), &pb.MakeBootstrapRequest{}); err != nil {
+		t.Errorf("the bootstrap of a proxy: %v", err)
+	}
+	for namespace, denied := range map[string]bool{"": false, "default": false, "prod": true} {
+		_, err := handlers[pb.RegistryServiceServer](w.Server).RegisterInstance(as(access.RoleAuthenticator, namespace), &pb.RegisterInstanceRequest{
+			Instance: &pb.Instance{Tenant: shop, Service: access.AuthService, Address: "192.0.2.9", Port: 80},
+		})
+		if denied && !fault.Is(err, fault.Denied) || !denied && err != nil {
+			t.Errorf("an authenticator of namespace %q: %v", namespace, err)
 		}
 	}
 }
