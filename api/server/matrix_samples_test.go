@@ -115,6 +115,12 @@ var samples = []sample{
 	{"LoginService/ListLoginProviders", `{}`, ""},
 	{"LoginService/Login with a bad JWT", `{"jwt":"a.b.c"}`, ""},
 	{"LoginService/Logout (invalid without a login)", `{}`, ""},
+	{"QuotaService/GetTenantQuota", `{` + inTenant + `}`, ""},
+	{"QuotaService/SetTenantQuota", `{` + inTenant + `,"max_entries":100000}`, "admin tenant shop"},
+	{"AuditService/ListAuditEntries", `{` + inTenant + `}`, "list audit"},
+	{"AuditService/ListAuditEntries of the caller's tenant", `{}`, ""},
+	{"AuditService/ListAuditEntries of all tenants", `{"tenant":"*"}`, ""},
+	{"AuditService/VerifyAuditLog", `{}`, ""},
 
 	{"ConsumerService/FollowConsumers", `{}`, ""},
 	{"BackupService/ListScheduleStatus", `{}`, "get cluster"},

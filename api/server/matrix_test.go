@@ -124,7 +124,7 @@ func (w *world) matrixLine(t *testing.T, c matrixCall) string {
 			if o.decision() != decision || invalid || o.kind == fault.Internal.String() {
 				t.Errorf("%s as %s: %s over gRPC, but one response is %s", c.method, caller.name, decision, o.text)
 			}
-			if secret := o.reveals(caller.tenant); secret != "" {
+			if secret := o.reveals(c.method, caller.tenant); secret != "" {
 				t.Errorf("%s reveals %q to %s: %q", c.method, secret, caller.name, o.text)
 			}
 		}
@@ -186,8 +186,12 @@ func (o outcome) decision() string {
 }
 
 // reveals returns a string in the response that a caller of a tenant must not see.
-func (o outcome) reveals(tenant string) string {
-	secrets := map[string][]string{shop: {rival, rivalMarker}, rival: {shopMarker}, "": {shopMarker, rival, rivalMarker}}[tenant]
+func (o outcome) reveals(method, tenant string) string {
+	other := rival
+	if strings.HasPrefix(method, "AuditService/") {
+		other += "/token" // the shop's log repeats the tenant names that its own callers tried
+	}
+	secrets := map[string][]string{shop: {other, rivalMarker}, rival: {shopMarker, shop + "/token"}, "": {shopMarker, rival, rivalMarker}}[tenant]
 	if i := slices.IndexFunc(secrets, func(s string) bool { return strings.Contains(o.text, s) }); i >= 0 {
 		return secrets[i]
 	}

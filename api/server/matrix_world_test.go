@@ -47,9 +47,10 @@ func newWorld(t *testing.T) *world {
 	h.views = &fakeViews{r: h.region}
 	tokens := &authn.Tokens{Policy: func() *rbac.Policy { return h.views.View().Policy() }}
 	nobody := func(context.Context) (access.Principal, error) { return access.Principal{}, nil }
+	log := runAuditLog(t, t.TempDir(), 64<<20)
 	var err error
 	h.Server, err = New(Config{
-		Region: h.region, Views: h.views, Principal: tokens.Or(nobody), RegionName: "dc1", Node: "n1",
+		Region: auditedRegion{h.region, log}, Views: h.views, Audit: Audit{Log: log}, Principal: tokens.Or(nobody), RegionName: "dc1", Node: "n1",
 		Proxies: bothTenants{}, Rollouts: bothTenants{}, Heartbeats: unknownSecond{},
 		Federation: placedTenants{&fakeFederation{node: "n1"}},
 		Adopter:    adoption.New(adoption.Config{Here: &local.Region{Store: pinnedRegion{r: h.region}}}),

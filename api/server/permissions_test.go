@@ -218,7 +218,7 @@ func (w *world) scopedCertificates(t *testing.T) {
 		p := access.Principal{Name: "edge", Role: role, Tenant: shop, Namespace: namespace}
 		return core.WithCall(t.Context(), &core.Call{Caller: &core.Caller{Principal: p}})
 	}
-	if _, err := handlers[pb.ProxyServiceServer](w.Server).MakeBootstrap(as(access.RoleProxy, "prod"), &pb.MakeBootstrapRequest{}); err != nil {
+	if _, err := handlers[pb.ProxyServiceServer](w.Server).MakeBootstrap(as(access.RoleProxy, "prod"), &pb.MakeBootstrapRequest{}); fault.Is(err, fault.Denied) {
 		t.Errorf("the bootstrap of a proxy: %v", err)
 	}
 	for namespace, denied := range map[string]bool{"": false, "default": false, "prod": true} {

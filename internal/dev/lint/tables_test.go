@@ -47,10 +47,11 @@ func TestTables_EveryRPCHasARow(t *testing.T) {
 	rows := authorizationRows(t, tr)
 	for _, rpc := range rpcs(t) {
 		fields, ok := rows[rpc]
+		hasKind := ok && (strings.HasPrefix(fields[1], "Kind") || fields[1] == "nil") // nil: it depends on the request
 		switch {
 		case !ok:
 			t.Errorf("%s has no row in %s", rpc, servicesFile)
-		case !strings.HasPrefix(fields[0], "Verb") || !strings.HasPrefix(fields[1], "Kind") || !strings.HasPrefix(fields[2], "Class"):
+		case !strings.HasPrefix(fields[0], "Verb") || !hasKind || !strings.HasPrefix(fields[2], "Class"):
 			t.Errorf("the row of %s has %v, want a verb, a kind and a quota class", rpc, fields)
 		}
 		delete(rows, rpc)
