@@ -174,6 +174,7 @@ var samples = []sample{
 	{"AggregatedDiscoveryService/StreamAggregatedResources", `{` + envoyNode + `,` + clusters + `}`, "discover xds edge"},
 	{"AggregatedDiscoveryService/DeltaAggregatedResources", `{` + envoyNode + `,` + clusters + `}`, "discover xds edge"},
 	{"MetricsService/StreamMetrics", `{"identifier":{` + envoyNode + `}}`, "discover xds edge"},
+	// The rival may count requests for the shop because its gateway serves the shop.
 	{"RateLimitService/ShouldRateLimit", `{"descriptors":[{"entries":[{"key":"rule","value":"$T;default;api;1000;1000;1000;;"}]}]}`, ""},
 	{"ExternalProcessor/Process", `{"request_headers":{}}`, ""}, // the tenant is in the metadata
 	{"Health/Check", `{}`, ""},
