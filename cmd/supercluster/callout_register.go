@@ -86,6 +86,12 @@ func (r *selfRegistration) register(ctx context.Context) bool {
 	call, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
 	done, err := r.c.Registry.RegisterInstance(call, &pb.RegisterInstanceRequest{Instance: r.in})
+	if e, ok := fault.As(err); ok && e.Kind == fault.Denied && e.Field == "instance.address" && len(r.in.GetChecks()) > 0 {
+		// The servers do not probe a loopback address for a tenant-bound credential.
+		r.log.Warn(r.name+": registering without a health check; after a crash, the instance remains until it is deregistered", "reason", e.Message)
+		r.in.Checks = nil
+		return r.register(ctx)
+	}
 	if err == nil {
 		r.region = done.GetInstance().GetRegion()
 		r.log.Info(r.name+": registered", "service", r.in.GetService(), "instance", r.in.GetId())
