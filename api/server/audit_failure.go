@@ -8,6 +8,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/status"
 	"supercluster/audit"
+	"supercluster/internal/fault"
 	"supercluster/registry/access"
 )
 
@@ -31,7 +32,10 @@ func (s *Server) auditFailure(c *call, e *audit.Entry, decided []core.Decided, e
 	if e.Denied { // other errors may quote a value
 		e.Reason = status.Public(err).Message
 	}
-	if !oneTenant { // the reason may be about another tenant
+	// The reason may name another tenant if the call concerned several, or if a service of another
+	// package denied it without recording the request.
+	unexplained := fault.Is(status.Public(err), fault.Denied) && (len(decided) == 0 || decided[len(decided)-1].Allowed)
+	if !oneTenant || unexplained && (e.Tenant == "" || c.row.Kind == access.KindXDS) {
 		e.TenantUID = ""
 	}
 	s.cfg.Audit.Log.Record(e)

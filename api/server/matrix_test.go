@@ -43,6 +43,7 @@ func TestMatrix(t *testing.T) {
 			}
 		}
 	}
+	w.wantAuditIsolated(t)
 	header := fmt.Sprintf("%-66s", "method")
 	for _, caller := range matrixCallers {
 		header += fmt.Sprintf(" %-9s", caller.name)
@@ -61,6 +62,25 @@ func TestMatrix(t *testing.T) {
 	if string(want) != got {
 		changed := slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(string(want), line+"\n") })
 		t.Errorf("the matrix differs from %s (review it, then run with -update):\n%s\n%s", golden, header, strings.Join(changed, "\n"))
+	}
+}
+
+// wantAuditIsolated checks the entries that all calls have left in each tenant's audit log.
+func (w *world) wantAuditIsolated(t *testing.T) {
+	for caller, tenant := range map[string]string{"admin": shop, "rival": rival} {
+		req := &pb.ListAuditEntriesRequest{}
+		for more := true; more; more = req.GetPageToken() != "" {
+			page, err := pb.NewAuditServiceClient(w.conn).ListAuditEntries(w.as(t.Context(), caller), req)
+			if err != nil || req.GetPageToken() == "" && len(page.GetEntries()) == 0 {
+				t.Fatalf("the audit log of %s: %v, %v", tenant, page, err)
+			}
+			for _, e := range page.GetEntries() {
+				if secret := (outcome{text: e.String()}).reveals(tenant); secret != "" || tenant == rival && strings.Contains(e.String(), shop) {
+					t.Errorf("the audit log of %s reveals another tenant: %v", tenant, e)
+				}
+			}
+			req.PageToken = page.GetNextPageToken()
+		}
 	}
 }
 
