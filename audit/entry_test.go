@@ -117,7 +117,7 @@ func BenchmarkRecord(b *testing.B) {
 	e := fullEntry()
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := n.Admit(b.Context(), false); err != nil {
+		if err := n.Admit(b.Context(), Ordinary); err != nil {
 			b.Fatal(err)
 		}
 		n.Record(e)

@@ -42,8 +42,6 @@ type Config struct {
 }
 
 const (
-	// reserveFactor is the multiple of the buffer that essential calls may fill.
-	reserveFactor = 4
 	// slowDiskWait is how long a call waits for a disk that works but has fallen behind.
 	slowDiskWait = 5 * time.Second
 	// recordHeader is the size of the time and the length that precede the fields of a queued entry.
@@ -100,14 +98,21 @@ func New(cfg Config) (*Log, error) {
 // Ready is closed when the log has been opened.
 func (l *Log) Ready() <-chan struct{} { return l.ready }
 
+// Priority is the multiple of the buffer that the entries of a call may fill.
+type Priority int64
+
+const (
+	// Ordinary is the priority of most writes.
+	Ordinary Priority = 1
+	// Essential is for calls that free space, or that revoke or obtain access.
+	Essential Priority = 3
+	// Recovery is for essential calls of the region's operators, so that no tenant can crowd them out.
+	Recovery Priority = 4
+)
+
 // Admit returns an error if there is no room for the entry of a call, which must then not run.
-// Essential calls, which free space or revoke access, may use a reserve.
-func (l *Log) Admit(ctx context.Context, essential bool) error {
-	limit := l.cfg.Buffer
-	if essential {
-		limit *= reserveFactor
-	}
-	if l.waiting.Load() < limit {
+func (l *Log) Admit(ctx context.Context, p Priority) error {
+	if l.waiting.Load() < l.cfg.Buffer*int64(p) {
 		return nil
 	}
 	if l.failure.Load() == nil {
@@ -148,7 +153,7 @@ func (l *Log) Record(e *Entry) {
 // RecordSync adds an entry and waits until it is on disk. It is for calls, such as the read of a
 // secret, that must not respond if they cannot be recorded.
 func (l *Log) RecordSync(ctx context.Context, e *Entry) error {
-	if err := l.Admit(ctx, false); err != nil {
+	if err := l.Admit(ctx, Ordinary); err != nil {
 		return err
 	}
 	l.Record(e)

@@ -41,22 +41,23 @@ func TestFullDisk_LosesNothingAndHeals(t *testing.T) {
 		n := newNode(t, newFakeRegion(), "n1", func(c *Config) { c.Buffer = 4 << 10 })
 		n.leaveSpace(1000)
 		var want []string
-		fill := func(essential bool) (err error) {
+		fill := func(p Priority) (err error) {
 			for i := 0; i < 1000 && err == nil; i++ {
-				if err = n.Admit(t.Context(), essential); err == nil {
+				if err = n.Admit(t.Context(), p); err == nil {
 					want = append(want, n.record(len(want), len(want))...)
 				}
 			}
 			return err
 		}
-		err := fill(false)
+		err := fill(Ordinary)
 		if !fault.Is(err, fault.Exhausted) || !strings.Contains(err.Error(), `node "n1" cannot write its audit log: no space left on device`) {
 			t.Fatalf("a write on a full disk: %v", err)
 		}
 		ordinary := len(want)
-		if err := fill(true); err == nil || len(want) < 2*ordinary {
+		if err := fill(Essential); err == nil || len(want) < 2*ordinary {
 			t.Errorf("essential calls: %d after %d others, then %v", len(want)-ordinary, ordinary, err)
 		}
+		must(t, n.Admit(t.Context(), Recovery))
 		if n.AllowRead(put("read")) || n.AllowFailure(put("denied")) || n.RecordSync(t.Context(), put("secret")) == nil {
 			t.Error("a full buffer accepts optional entries")
 		}
@@ -71,7 +72,7 @@ func TestFullDisk_LosesNothingAndHeals(t *testing.T) {
 
 		n.leaveSpace(1 << 30)
 		time.Sleep(3 * signEvery)
-		must(t, n.Admit(t.Context(), false))
+		must(t, n.Admit(t.Context(), Ordinary))
 		n.stop()
 		n.start()
 		got = n.region.list(t, &pb.ListAuditEntriesRequest{})
@@ -103,7 +104,7 @@ func TestAdmit_WaitsForASlowDisk(t *testing.T) {
 		for stall, want := range map[time.Duration]bool{slowDiskWait / 2: true, slowDiskWait * 2: false} {
 			n.requests <- func() { time.Sleep(stall) }
 			n.record(1, 20)
-			if err := n.Admit(t.Context(), false); (err == nil) != want {
+			if err := n.Admit(t.Context(), Ordinary); (err == nil) != want {
 				t.Errorf("after a stall of %v: %v", stall, err)
 			}
 			time.Sleep(stall)

@@ -63,7 +63,14 @@ func (s *Server) reserveAudit(ctx context.Context, c *call) error {
 	if s.cfg.Audit.Log == nil || !c.row.changes() {
 		return nil
 	}
-	return s.cfg.Audit.Log.Admit(ctx, essential(c))
+	priority := audit.Ordinary
+	if essential(c) {
+		priority = audit.Essential
+		if c.Principal.RegionWide(access.VerbAdmin, access.KindCluster) {
+			priority = audit.Recovery
+		}
+	}
+	return s.cfg.Audit.Log.Admit(ctx, priority)
 }
 
 // essential reports whether an operator may need a call to free space or to secure the region.

@@ -35,7 +35,8 @@ func (s *Server) auditFailure(c *call, e *audit.Entry, decided []core.Decided, e
 	// The reason may name another tenant if the call concerned several, or if a service of another
 	// package denied it without recording the request.
 	unexplained := fault.Is(status.Public(err), fault.Denied) && (len(decided) == 0 || decided[len(decided)-1].Allowed)
-	if !oneTenant || unexplained && (e.Tenant == "" || c.row.Kind == access.KindXDS) {
+	allTenants := e.Tenant == "" && e.Kind == access.KindTenant.Name() // its name selects tenants
+	if !oneTenant || allTenants || unexplained && (e.Tenant == "" || c.row.Kind == access.KindXDS) {
 		e.TenantUID = ""
 	}
 	s.cfg.Audit.Log.Record(e)

@@ -213,6 +213,22 @@ func TestAudit_RecordsDenials(t *testing.T) {
 	}
 }
 
+func TestAudit_RecordsAStreamThatIsEnded(t *testing.T) {
+	h := newAuditHarness(t)
+	reader, _ := h.token("default", "ro", "reader")
+	stream, err := h.watch.Watch(reader, &pb.WatchRequest{Kind: pb.Kind_KIND_CONFIG, Prefix: "web/"})
+	h.ok(stream, err)
+	h.ok(stream.Header())
+	h.ok(pb.NewRBACServiceClient(h.conn).RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: "ro"}))
+	h.put(t, "web/a", "1")
+	for err == nil {
+		_, err = stream.Recv()
+	}
+	eventually(t, func() bool { // the client may receive the error before the handler returns
+		return slices.Contains(auditLines(h.next()), "default/token:ro grpc watch config default/default web/ denied unauthenticated")
+	})
+}
+
 func TestAudit_RecordsClientsWithoutCredentials(t *testing.T) {
 	ca := testca.New()
 	h := newAuditHarness(t, func(c *Config) {

@@ -75,7 +75,7 @@ func (w *world) wantAuditIsolated(t *testing.T) {
 				t.Fatalf("the audit log of %s: %v, %v", tenant, page, err)
 			}
 			for _, e := range page.GetEntries() {
-				if secret := (outcome{text: e.String()}).reveals(tenant); secret != "" || tenant == rival && strings.Contains(e.String(), shop) {
+				if secret := (outcome{text: e.String()}).reveals("", tenant); secret != "" || tenant == rival && strings.Contains(e.String(), shop) {
 					t.Errorf("the audit log of %s reveals another tenant: %v", tenant, e)
 				}
 			}
