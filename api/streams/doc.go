@@ -1,9 +1,9 @@
 // Package streams ends open streams whose callers lose access.
 //
 // A Guard knows every open stream of a node. When roles, bindings or access settings change, it
-// authenticates each caller again and repeats the decisions that the stream relies on. When a token
-// is revoked or expires, it ends the streams of that token. A new token causes no work, and a stream
-// has no goroutine or timer of its own.
+// authenticates the affected callers again and repeats the decisions that their streams rely on. When
+// a token is revoked or expires, it ends the streams of that token. A new token causes no work, and a
+// stream has no goroutine or timer of its own.
 //
 // Invariants:
 //

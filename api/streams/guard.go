@@ -49,7 +49,9 @@ type Guard struct {
 
 // Version identifies the changes of the policy that can withdraw access.
 type Version struct {
-	// rules counts the changes of roles, bindings, tenants and settings.
+	// settings counts the changes of access settings, such as issuers.
+	settings uint64
+	// rules also counts the changes of roles, bindings and tenants.
 	rules uint64
 	// all also counts the removals of tokens.
 	all uint64
@@ -102,7 +104,10 @@ func (g *Guard) observe() *observation {
 	last := g.observed.Load()
 	next := &observation{g.cfg.Policy(), last.version}
 	switch {
-	case !next.policy.SameRules(last.policy) || !sameSettings(next.policy, last.policy):
+	case last.policy == nil || !sameSettings(next.policy, last.policy):
+		next.version.settings++
+		fallthrough
+	case !next.policy.SameRules(last.policy):
 		next.version.rules++
 		next.version.all++
 	case !next.policy.KeepsTokens(last.policy):

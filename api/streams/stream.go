@@ -38,9 +38,9 @@ type Stream struct {
 
 	// mu is held during a check, and guards the fields below.
 	mu sync.Mutex
-	// rules is Version.rules of the last authentication.
-	rules  uint64
-	closed bool
+	// version is that of the last check that the stream passed.
+	version Version
+	closed  bool
 }
 
 // nobody is the principal of a stream that was ended.
@@ -49,7 +49,7 @@ var nobody = &access.Principal{}
 // Open starts to watch a stream, and makes its caller follow changes of its permissions. The caller
 // of Open must call Close.
 func (g *Guard) Open(ctx context.Context, call Call) *Stream {
-	s := &Stream{guard: g, call: call, credential: call.Caller.Principal.Credential, rules: call.Version.rules}
+	s := &Stream{guard: g, call: call, credential: call.Caller.Principal.Credential, version: call.Version}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	s.checked.Store(call.Version.all)
 	s.principal.Store(&call.Caller.Principal)
@@ -112,15 +112,30 @@ func (s *Stream) check(deadline time.Time) {
 	}
 	now := s.guard.observe()
 	why, err := s.checkCredential(now)
-	if err == nil && s.rules != now.version.rules {
+	if err == nil && s.affected(now) {
 		why, err = s.checkPermissions(deadline)
 	}
 	if err != nil {
 		s.end(why, err)
 		return
 	}
-	s.rules = now.version.rules
+	s.version = now.version
 	s.checked.Store(now.version.all)
+}
+
+// affected reports whether the caller must be authenticated again. Listing its roles costs much less
+// than compiling them, and most changes concern few callers.
+func (s *Stream) affected(now *observation) bool {
+	p := s.principal.Load()
+	switch {
+	case s.version.rules == now.version.rules:
+		return false
+	case s.version.settings != now.version.settings || p.Identity == nil:
+		return true
+	}
+	return !slices.EqualFunc(p.Rights.Sources(), now.policy.Sources(p.Identity), func(x *access.Source, y access.Source) bool {
+		return sameSource(x, &y)
+	})
 }
 
 // checkCredential does not authenticate again, because an unknown token would make each of its
@@ -178,9 +193,11 @@ func (s *Stream) checkPermissions(deadline time.Time) (reason, error) {
 
 func sameRoles(a, b *access.Principal) bool {
 	return a.Name == b.Name && a.Role == b.Role && a.Tenant == b.Tenant && a.Namespace == b.Namespace &&
-		slices.EqualFunc(a.Rights.Sources(), b.Rights.Sources(), func(x, y *access.Source) bool {
-			return x.Rules == y.Rules && x.Tenant == y.Tenant && x.Binding == y.Binding && slices.Equal(x.Namespaces, y.Namespaces)
-		})
+		slices.EqualFunc(a.Rights.Sources(), b.Rights.Sources(), sameSource)
+}
+
+func sameSource(x, y *access.Source) bool {
+	return x.Rules == y.Rules && x.Tenant == y.Tenant && x.Binding == y.Binding && slices.Equal(x.Namespaces, y.Namespaces)
 }
 
 func (s *Stream) end(why reason, err error) {

@@ -223,6 +223,24 @@ func TestGuard_DeletedTenantAndInit(t *testing.T) {
 	})
 }
 
+func TestGuard_DeletedIssuer(t *testing.T) {
+	run(t, func(t *testing.T, n *node) {
+		issuer, id := rbac.SettingKey(rbac.SettingPrefix+"issuer"), rbac.TokenIdentity("shop", "job")
+		n.put(issuer, &pb.Identity{})
+		n.bind("job", "reader")
+		n.jwt = func(context.Context) (access.Principal, error) {
+			if _, ok := n.policy.Load().Setting(issuer.Name); !ok {
+				return access.Principal{}, fault.New(fault.Unauthenticated, "unknown issuer")
+			}
+			return access.Principal{Name: "job", Identity: id, Rights: n.policy.Load().Rights(id)}, nil
+		}
+		s := n.watch("a.b.c")
+		n.change(func(p *rbac.Policy) { p.Remove(issuer) })
+		pass(2 * tick)
+		wantEnded(t, s, fault.Unauthenticated, "unknown issuer")
+	})
+}
+
 // Streams whose issuer does not respond end, and do not delay the others beyond a second.
 func TestGuard_AuthenticationThatHangs(t *testing.T) {
 	run(t, func(t *testing.T, n *node) {
@@ -247,7 +265,7 @@ func TestGuard_AuthenticationThatHangs(t *testing.T) {
 	})
 }
 
-func TestGuard_LoginsAndLogoutsAuthenticateNobody(t *testing.T) {
+func TestGuard_ChangesForOthersAuthenticateNobody(t *testing.T) {
 	run(t, func(t *testing.T, n *node) {
 		n.bind("ci", "reader")
 		s := n.watch(n.token("ci", 0))
@@ -256,6 +274,7 @@ func TestGuard_LoginsAndLogoutsAuthenticateNobody(t *testing.T) {
 		if n.Version() != version {
 			t.Error("a new token makes the guard check all streams")
 		}
+		n.bind("new", "reader")
 		n.revoke("new")
 		pass(time.Minute)
 		if err := s.Verify(); err != nil || n.authentications.Load() != before {
