@@ -116,7 +116,7 @@ func (k rbacKind[M]) put(v *View, m proto.Message, c Condition, w Write) (record
 		return record.Op{}, nil, err
 	}
 	key := rbac.Key(k.kind, tenant, stored.GetName())
-	if err := v.policy.CheckRoom(key); err != nil {
+	if err := v.policy.CheckRoom(key, stored); err != nil {
 		return record.Op{}, nil, err
 	}
 	if err := k.store(v, tenant, stored); err != nil {

@@ -11,6 +11,7 @@ import (
 // next returns the next response that is due, or nil. Then the time tells when to call it again; zero means after the
 // next wake.
 func (s *session) next(now time.Time) (*response, time.Time) {
+	s.refreshPrincipal()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.needed = nil
@@ -19,6 +20,7 @@ func (s *session) next(now time.Time) (*response, time.Time) {
 	}
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
+	s.expireClusters(now)
 	for {
 		r, again, idle := s.pass(now)
 		if r != nil || idle {

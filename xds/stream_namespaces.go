@@ -3,6 +3,8 @@ package xds
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
@@ -12,11 +14,46 @@ import (
 // namespaceFilter hides the resources of namespaces that a client's bindings do not cover. The
 // resources of a tenant share one table, so a client could otherwise subscribe to them by name.
 type namespaceFilter struct {
-	// principal returns the caller with its current permissions.
+	// principal returns the caller with its current permissions. It may authenticate again, so it is
+	// called only without locks, and the result is kept in current.
 	principal func() access.Principal
+	current   atomic.Pointer[access.Principal]
 	// sent has the names of the clusters of other namespaces that the client's routes have led to. The
-	// client keeps such a cluster for a while after its route, and needs its endpoints.
+	// client keeps such a cluster for a while after its route, and needs its endpoints. The value is
+	// the time at which the last route went away, or zero.
 	sent sync.Map
+}
+
+// clusterDrain is how long a client sees a cluster of another namespace after its last route to it.
+const clusterDrain = time.Minute
+
+// refreshPrincipal reads the current permissions of the client. The caller holds no lock.
+func (s *session) refreshPrincipal() {
+	if c := s.client; c != nil && c.filter != nil {
+		p := c.filter.principal()
+		c.filter.current.Store(&p)
+	}
+}
+
+// expireClusters hides the clusters of other namespaces that have drained. The caller holds the lock
+// of the cache.
+func (s *session) expireClusters(now time.Time) {
+	if s.client == nil || s.client.filter == nil {
+		return
+	}
+	sent := &s.client.filter.sent
+	sent.Range(func(name, value any) bool {
+		_, routed := s.wildcards[resources.Cluster].find(name.(string))
+		switch since := value.(time.Time); {
+		case routed && !since.IsZero():
+			sent.Store(name, time.Time{})
+		case !routed && since.IsZero():
+			sent.Store(name, now)
+		case !routed && now.Sub(since) >= clusterDrain:
+			sent.Delete(name)
+		}
+		return true
+	})
 }
 
 // discover returns the request to be a client with this ID in a namespace of its tenant.
@@ -37,8 +74,8 @@ func (sub *subscription) hidden(e *entry) bool {
 	if _, sent := c.filter.sent.Load(e.name); sent && (sub.typ == resources.Cluster || sub.typ == resources.Endpoint) {
 		return false
 	}
-	p := c.filter.principal()
-	return !p.Allows(c.discover(namespace))
+	p := c.filter.current.Load()
+	return p == nil || !p.Allows(c.discover(namespace))
 }
 
 // noteClusters records the clusters of a response that the client gets because of its own routes.
@@ -49,7 +86,7 @@ func (s *session) noteClusters(sub *subscription, sent []*entry) {
 	}
 	for _, e := range sent {
 		if s.wildcards[sub.typ].has(e) && c.namespaceOf(sub.typ, e.name) != c.namespace.Namespace {
-			c.filter.sent.Store(e.name, nil)
+			c.filter.sent.Store(e.name, time.Time{})
 		}
 	}
 }

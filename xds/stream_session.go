@@ -197,6 +197,7 @@ func (s *session) unsubscribe(sub *subscription, e *entry) bool {
 
 // handleDelta processes a request of the delta protocol.
 func (s *session) handleDelta(req *discoveryv3.DeltaDiscoveryRequest, now time.Time) error {
+	s.refreshPrincipal()
 	defer s.judge()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -302,6 +303,7 @@ func (s *session) handleUnknownType(req *discoveryv3.DeltaDiscoveryRequest) erro
 
 // handleSotW processes a request of the state-of-the-world protocol.
 func (s *session) handleSotW(req *sotwRequest, now time.Time) error {
+	s.refreshPrincipal()
 	defer s.judge()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -129,6 +129,12 @@ func TestTokens_RoutesLeadToOtherNamespaces(t *testing.T) {
 	if got := d.received(eds); !slices.Equal(got, []string{"db.other"}) {
 		t.Errorf("after the binding was narrowed, the client gets %v", got)
 	}
+	d.now = d.now.Add(clusterDrain)
+	r.register(t, "db", 4, func(in *pb.Instance) { in.Namespace = "other" })
+	b.publish()
+	if got := d.received(eds); len(got) != 0 {
+		t.Errorf("after the cluster has drained, the client gets %v", got)
+	}
 }
 
 // gRPC reads the variable when the process starts, so the test runs itself again.

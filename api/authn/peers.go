@@ -32,14 +32,13 @@ type PeerCallers struct {
 	// rights caches the compiled bindings of policy, by a hash of the caller and its scope.
 	rights map[[sha256.Size]byte]*access.Rights
 	policy *rbac.Policy
+	size   int
 }
 
 // Limits on callers from other regions.
 const (
 	maxPeerName   = 2048
 	maxPeerGroups = 1000
-	// maxPeerRights bounds the cache, which starts over when it is full.
-	maxPeerRights = 10_000
 )
 
 // Principal returns the caller of a forwarded call, named NAME@REGION.
@@ -96,8 +95,8 @@ func PeerIdentity(f *federation.ForwardedCall) *pb.Identity {
 func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall, who *access.Principal) *access.Rights {
 	key := sha256.Sum256(fmt.Appendf(nil, "%x %q %q %q %q", f.Origin, f.Principal, f.Groups, who.Tenant, who.Namespace))
 	p.mu.Lock()
-	if !policy.SameRules(p.policy) || len(p.rights) >= maxPeerRights {
-		p.policy, p.rights = policy, map[[sha256.Size]byte]*access.Rights{}
+	if !policy.SameRules(p.policy) || p.size >= maxCached {
+		p.policy, p.rights, p.size = policy, map[[sha256.Size]byte]*access.Rights{}, 0
 	}
 	cache := p.rights // of this policy, even if another call replaces p.rights during the compilation
 	rights := cache[key]
@@ -106,6 +105,7 @@ func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall,
 		rights = access.NewRights(confine(policy.Sources(who.Identity), who.Tenant, who.Namespace))
 		p.mu.Lock()
 		cache[key] = rights
+		p.size += rights.Size()
 		p.mu.Unlock()
 	}
 	return rights

@@ -39,8 +39,8 @@ type principals struct {
 }
 
 const (
-	// maxCached bounds the cache, which starts over when it is full.
-	maxCached = 50_000
+	// maxCached bounds a cache of rights, in the units of access.Rights.Size. A full cache starts over.
+	maxCached = 1_000_000
 	// catchUpTimeout bounds the wait for a token that another node may just have created.
 	catchUpTimeout = time.Second
 )
@@ -210,7 +210,7 @@ func (t *Tokens) principal(policy *rbac.Policy, stored *rbac.Token) *access.Prin
 	if !ok {
 		return nil
 	}
-	cache.size.Add(1)
+	cache.size.Add(int64(who.Rights.Size()))
 	cache.byToken.Store(stored, &who)
 	return &who
 }

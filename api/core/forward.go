@@ -211,6 +211,9 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 	}
 	v, ns := f.cfg.Views.View(), registry.NamespaceOf(*p.tenant, *p.namespace)
 	tenant, _, _ := v.NamespaceIDs(ns.Tenant, ns.Namespace)
+	if err := checkPageToken(msg); err != nil {
+		return nil, err
+	}
 	request := proto.Clone(msg)
 	if there, _ := placedOf(request); there.write != nil {
 		f.exactlyOnce(there.write, home)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -68,6 +69,9 @@ func (e *Records) List(ctx context.Context, c *Caller, l Listing, o *pb.ReadOpti
 		return nil, nil, record.RangeResult{}, err
 	}
 	if l.After != "" {
+		if !strings.HasPrefix(l.After, rng.From) {
+			return nil, nil, record.RangeResult{}, pageOutsideList()
+		}
 		rng.From, level = l.After+"\x00", record.LevelLocal // the past does not change
 	}
 	rng.Limit, rng.MaxBytes, rng.KeysOnly, rng.CountOnly = l.Limit, l.MaxBytes, l.KeysOnly, l.CountOnly

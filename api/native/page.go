@@ -52,13 +52,13 @@ func pageOf(size uint32, token string, selects ...string) (page, error) {
 		return p, nil
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil || len(raw) < 17 || raw[0] != tokenVersion {
+	if err != nil || len(raw) < core.PageTokenHeader || raw[0] != tokenVersion {
 		return p, badToken("the token was not issued by this server")
 	}
 	if binary.BigEndian.Uint64(raw[1:]) != p.list {
 		return p, badToken("the token belongs to a request with different names or filters")
 	}
-	p.revision, p.last = binary.BigEndian.Uint64(raw[9:]), string(raw[17:])
+	p.revision, p.last = binary.BigEndian.Uint64(raw[9:]), string(raw[core.PageTokenHeader:])
 	return p, nil
 }
 
@@ -68,7 +68,7 @@ func badToken(why string) error {
 
 // next makes the token of the page after this one.
 func (p page) next(revision uint64, last string) string {
-	raw := make([]byte, 0, 17+len(last))
+	raw := make([]byte, 0, core.PageTokenHeader+len(last))
 	raw = append(raw, tokenVersion)
 	raw = binary.BigEndian.AppendUint64(raw, p.list)
 	raw = binary.BigEndian.AppendUint64(raw, revision)

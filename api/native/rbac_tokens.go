@@ -90,8 +90,11 @@ func (r rbacService) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest
 	}
 	request := onToken(access.VerbDelete, req.GetTenant(), name)
 	return r.api.core.Grants.Revoke(ctx, c, req.GetOptions(), func(v *registry.View) ([]*rbac.Token, error) {
-		tokens, request := tokensCalled(v.Policy(), request)
-		if err := c.Decide(request); err != nil {
+		tokens, resolved := tokensCalled(v.Policy(), request)
+		if resolved.Tenant != request.Tenant && !c.Principal.RegionWide(request.Verb, request.Kind) || !c.Principal.Allows(resolved) {
+			tokens, resolved = nil, request // a denial must not reveal whose accessor it is
+		}
+		if err := c.Decide(resolved); err != nil {
 			return nil, err
 		}
 		if _, err := v.PolicyTenant("tenant", request.Tenant); err != nil || len(tokens) > 0 {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/hex"
 	"fmt"
 	"regexp"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"supercluster/api/authn"
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/federation"
@@ -341,5 +343,16 @@ func TestHandleAsk_KeepsTheScope(t *testing.T) {
 	_, err = h.HandleAsk(t.Context(), "n2", payload)
 	if e := wantFault(t, err, fault.Denied, ""); m.GetRole() != "anonymous" || !strings.Contains(e.Message, "limited to tenant default") {
 		t.Errorf("role %q: %v", m.GetRole(), e)
+	}
+}
+
+func TestForward_ChecksPageTokens(t *testing.T) {
+	r, who := newHomeAndOrigin(t, "*@dc1"), boundTo(rulesFor("list", "config", "web/*"))
+	for after, forwarded := range map[string]bool{"web/a": true, "!": false} {
+		token := base64.RawURLEncoding.EncodeToString(append(make([]byte, core.PageTokenHeader), after...))
+		request := `{"prefix":"web/","read":{"consistency":"CONSISTENCY_HOME"},"page_token":"` + token + `"}`
+		if sent, err := r.forwarded(t, who, "ConfigService/ListConfigs", request); (sent != nil) != forwarded {
+			t.Errorf("a page after %q: sent: %t, error: %v", after, sent != nil, err)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"os"
 	"regexp"
@@ -51,6 +52,7 @@ func TestPermissions(t *testing.T) {
 	t.Run("check output", w.checkOutput)
 	t.Run("request IDs", w.requestIDs)
 	t.Run("certificates with a scope", w.scopedCertificates)
+	t.Run("edited page tokens", w.editedPageTokens)
 }
 
 func (w *world) listsShowOwn(t *testing.T) {
@@ -270,5 +272,31 @@ func TestPermissions_AreDocumented(t *testing.T) {
 		if line == nil || !strings.Contains(string(line[1]), want) {
 			t.Errorf("docs/reference/permissions.md needs a row for %s that says %s", r.fullName, want)
 		}
+	}
+}
+
+// A page token is not signed, so a client can replace the name in it.
+func (w *world) editedPageTokens(t *testing.T) {
+	w.withRules(t, "pager", `{"verbs":["list"],"kinds":["config"],"names":["z/*"]}`)
+	for _, name := range []string{"z/1", "z/2"} {
+		w.write(t, fmt.Sprintf(`{"config":{"tenant":"shop","name":%q}}`, name))
+	}
+	for _, list := range [][3]string{
+		{"pager", "ConfigService/ListConfigs", `"prefix":"z/"`},
+		{"pager", "ResourceService/ListResources", `"kind":"config","prefix":"z/"`},
+		{"admin", "ResourceService/ListResources", `"kind":"binding"`},
+	} {
+		request := `{"tenant":"shop","page_size":1,` + list[2]
+		c := w.callOf(t, sample{method: list[1], request: request + "}"})
+		outcomes := w.call(t, c, list[0], shop)
+		found := regexp.MustCompile(`"next_page_token": *"([^"]+)"`).FindStringSubmatch(outcomes[len(outcomes)-1].text)
+		if found == nil {
+			t.Fatalf("%v has no second page: %v", list, outcomes)
+		}
+		raw, _ := base64.RawURLEncoding.DecodeString(found[1])
+		edited := base64.RawURLEncoding.EncodeToString(append(raw[:core.PageTokenHeader], '!'))
+		w.steps(t,
+			step{list[0], list[1], request + `,"page_token":"` + found[1] + `"}`, "ok", "", ""},
+			step{list[0], list[1], request + `,"page_token":"` + edited + `"}`, "invalid", "does not belong to this list", ""})
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	settingPrefix = rbac.SettingPrefix + "issuer/"
+	settingPrefix = rbac.IssuerPrefix
 	maxIssuers    = 64
 	// keepKeys is how long fetched keys are used before they are fetched again.
 	keepKeys  = 5 * time.Minute

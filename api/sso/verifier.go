@@ -132,7 +132,7 @@ func (v *Verifier) Authenticate(ctx context.Context, jwt string) (access.Princip
 		}
 		entry = cached{
 			identity: got.identity, expires: got.expires, until: now.Add(keepKeys),
-			bytes: len(jwt) + entryOverhead, generation: entry.generation,
+			generation: entry.generation,
 		}
 	}
 	if !now.Before(entry.expires) {
@@ -140,6 +140,7 @@ func (v *Verifier) Authenticate(ctx context.Context, jwt string) (access.Princip
 	}
 	if entry.rights == nil {
 		entry.rights = policy.Rights(entry.identity)
+		entry.bytes = len(jwt) + entryOverhead + 100*entry.rights.Size()
 		set.accepted.put(hash, entry)
 	}
 	return access.Principal{

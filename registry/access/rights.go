@@ -24,7 +24,10 @@ type Rights struct {
 	region   scope
 	tenants  map[string]*tenantRights
 	anywhere slots // of all scopes
-	copied   int   // permissions in the merged tables
+	// regionWide has the slots of region.
+	regionWide slots
+	// copied counts the permissions in the merged tables.
+	copied, size int
 }
 
 type tenantRights struct {
@@ -39,8 +42,7 @@ type scope struct {
 	shared []*Source
 	// merged holds copies of the permissions of the other roles, so that they cost one lookup.
 	merged table
-	roles  map[*RuleSet]bool
-	slots  slots
+	roles  []*Source
 	full   bool
 }
 
@@ -54,8 +56,15 @@ type slots map[slot]*Source
 // NewRights compiles the roles that bindings grant to one caller. If several allow a request,
 // Decide reports the one with the widest scope.
 func NewRights(sources []Source) *Rights {
-	r := &Rights{tenants: map[string]*tenantRights{}, anywhere: slots{}}
+	r := &Rights{tenants: map[string]*tenantRights{}, anywhere: slots{}, regionWide: slots{}}
 	var scopes []*scope
+	// seen has the roles that were added to a scope or to a set of slots.
+	seen := map[[2]any]bool{}
+	first := func(to any, s *Source) bool {
+		again := seen[[2]any{to, s.Rules}]
+		seen[[2]any{to, s.Rules}] = true
+		return !again
+	}
 	for _, source := range sources {
 		s := &source
 		s.text = fmt.Sprintf("binding %q of tenant %q, role %q", s.Binding, s.Tenant, s.Role)
@@ -63,20 +72,35 @@ func NewRights(sources []Source) *Rights {
 			s.text = fmt.Sprintf("region-wide binding %q, role %q", s.Binding, s.Role)
 		}
 		r.sources = append(r.sources, s)
-		r.anywhere.add(s)
 		for _, in := range r.scopesOf(s) {
 			if in.roles == nil {
-				in.merged, in.roles, in.slots = table{}, map[*RuleSet]bool{}, slots{}
 				scopes = append(scopes, in)
 			}
-			r.add(in, s)
+			if first(in, s) {
+				r.add(in, s)
+			}
+		}
+		if first(s.Tenant, s) {
+			r.anywhere.add(s)
+			r.slotsOf(s.Tenant).add(s)
 		}
 	}
 	for _, in := range scopes {
 		in.merged.seal()
-		in.roles = nil
 	}
+	r.size = r.copied + 4*len(sources) + 2*len(scopes) + len(seen)/4 + (1+len(r.tenants))*len(r.anywhere)/4
 	return r
+}
+
+// slotsOf returns the slots of all bindings of a tenant, or with AllTenants of the region-wide ones.
+func (r *Rights) slotsOf(tenant string) slots {
+	if tenant == AllTenants {
+		return r.regionWide
+	}
+	if t := r.tenants[tenant]; t != nil {
+		return t.anywhere
+	}
+	return nil
 }
 
 // scopesOf returns the scopes that a source applies to, and creates missing ones.
@@ -89,7 +113,6 @@ func (r *Rights) scopesOf(s *Source) []*scope {
 		t = &tenantRights{namespaces: map[string]*scope{}, anywhere: slots{}}
 		r.tenants[s.Tenant] = t
 	}
-	t.anywhere.add(s)
 	if len(s.Namespaces) == 0 {
 		return []*scope{&t.whole}
 	}
@@ -104,28 +127,25 @@ func (r *Rights) scopesOf(s *Source) []*scope {
 }
 
 func (r *Rights) add(in *scope, s *Source) {
-	if in.roles[s.Rules] {
-		return
-	}
-	in.roles[s.Rules] = true
+	in.roles = append(in.roles, s)
 	in.full = in.full || s.Rules.Full()
-	in.slots.add(s)
 	if len(in.shared) == 0 || r.copied+len(s.Rules.permissions) > maxCopied {
 		in.shared = append(in.shared, s)
 		return
 	}
 	r.copied += len(s.Rules.permissions)
+	if in.merged == nil {
+		in.merged = table{}
+	}
 	for i := range s.Rules.permissions {
 		in.merged.add(&s.Rules.permissions[i], s)
 	}
 }
 
 func (all slots) add(s *Source) {
-	for at := range s.Rules.table {
-		for _, key := range [2]slot{at, {someKind, at.verb}} {
-			if all[key] == nil {
-				all[key] = s
-			}
+	for key := range s.Rules.slots {
+		if all[key] == nil {
+			all[key] = s
 		}
 	}
 }
@@ -148,7 +168,7 @@ func (r *Rights) Sources() []*Source {
 }
 
 // Size estimates the memory that r uses, in units of about 100 bytes.
-func (r *Rights) Size() int { return 32*len(r.sources) + r.copied }
+func (r *Rights) Size() int { return 1 + r.size }
 
 // Includes reports whether a binding of a tenant selects the caller. With a namespace, the binding
 // must also apply to that namespace. Region-wide bindings do not count.
@@ -157,7 +177,7 @@ func (r *Rights) Includes(tenant, namespace string) bool {
 		return false
 	}
 	t := r.tenants[tenant]
-	return namespace == "" || t.whole.slots != nil || t.namespaces[namespace] != nil
+	return namespace == "" || t.whole.roles != nil || t.namespaces[namespace] != nil
 }
 
 // covering returns the scopes that contain a request, widest first. Entries may be nil.
@@ -170,28 +190,41 @@ func (r *Rights) covering(req *Request) [3]*scope {
 }
 
 func (r *Rights) find(req *Request, s slot) *Source {
+	if req.Match == MatchAny {
+		return r.findAny(req, s)
+	}
 	for _, in := range r.covering(req) {
 		if source := in.find(req, s); source != nil {
 			return source
 		}
 	}
+	return nil
+}
+
+func (r *Rights) findAny(req *Request, s slot) *Source {
+	if source := r.regionWide.find(s); source != nil || RegionOnly(req.Verb, req.Kind) {
+		return source
+	}
 	switch {
-	case req.Match != MatchAny || req.Namespace != "" || RegionOnly(req.Verb, req.Kind):
-		return nil
+	case req.Namespace != "":
 	case req.Tenant == "":
 		return r.anywhere.find(s)
-	case r.tenants[req.Tenant] != nil:
-		return r.tenants[req.Tenant].anywhere.find(s)
+	default:
+		return r.slotsOf(req.Tenant).find(s)
+	}
+	for _, in := range r.covering(req) {
+		for i := 0; in != nil && i < len(in.roles); i++ {
+			if in.roles[i].Rules.allows(req, s) {
+				return in.roles[i]
+			}
+		}
 	}
 	return nil
 }
 
 func (in *scope) find(req *Request, s slot) *Source {
-	switch {
-	case in == nil || in.slots == nil:
+	if in == nil {
 		return nil
-	case req.Match == MatchAny:
-		return in.slots.find(s)
 	}
 	for _, source := range in.shared {
 		if source.Rules.table.find(req, s) != nil {

@@ -206,7 +206,7 @@ func TestRights_SizeIsBounded(t *testing.T) {
 	large := custom("shop", rule("get", "config", names...))
 	large.Namespaces = namespaces
 	p := holder(bound("shop", "publisher", namespaces...), large)
-	if size := p.Rights.Size(); size > maxCopied+100 {
+	if size := p.Rights.Size(); size > maxCopied+1000 {
 		t.Errorf("the size is %d", size)
 	}
 	for _, namespace := range namespaces {

@@ -14,6 +14,7 @@ const Wildcard = "*"
 type RuleSet struct {
 	permissions []permission
 	table       table
+	slots       slots
 }
 
 // permission is one verb on one kind for one name or prefix. A nil kind and the verb Wildcard
@@ -29,7 +30,7 @@ type permission struct {
 // CompileRules compiles the rules that apply in a region. Verbs and kinds that this version does
 // not know grant nothing.
 func CompileRules(rules []*pb.RoleRule, region string) *RuleSet {
-	set := &RuleSet{table: table{}}
+	set := &RuleSet{table: table{}, slots: slots{}}
 	for _, rule := range rules {
 		if len(rule.GetRegions()) > 0 && !slices.Contains(rule.GetRegions(), region) {
 			continue
@@ -45,7 +46,9 @@ func CompileRules(rules []*pb.RoleRule, region string) *RuleSet {
 		}
 	}
 	for i := range set.permissions {
-		set.table.add(&set.permissions[i], granted)
+		p := &set.permissions[i]
+		set.table.add(p, granted)
+		set.slots[p.slot], set.slots[slot{someKind, p.slot.verb}] = granted, granted
 	}
 	set.table.seal()
 	return set
@@ -89,9 +92,7 @@ func (set *RuleSet) allows(r *Request, s slot) bool {
 	if r.Match != MatchAny {
 		return set.table.find(r, s) != nil
 	}
-	return slices.ContainsFunc(set.permissions, func(p permission) bool {
-		return (p.slot.verb == every || p.slot.verb == s.verb) && (p.slot.kind == every || s.kind == someKind || p.slot.kind == s.kind)
-	})
+	return set.slots.find(s) != nil
 }
 
 // Lacks returns a permission that the rules would grant in a tenant and namespace and that the

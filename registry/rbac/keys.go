@@ -14,6 +14,9 @@ const RegionID = 0
 // SettingPrefix starts the names of the setting records that a Policy holds.
 const SettingPrefix = "access/"
 
+// IssuerPrefix starts the names of the settings that hold issuers.
+const IssuerPrefix = SettingPrefix + "issuer/"
+
 const (
 	tokenRecords = "api/"
 	// A name record has no content. It makes the store reject a second token with the same name.

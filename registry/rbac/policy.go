@@ -46,6 +46,8 @@ type role struct {
 	key      record.Key
 	revision uint64
 	rules    *access.RuleSet
+	// combinations counts toward the limit of the tenant.
+	combinations int
 }
 
 type binding struct {
@@ -156,7 +158,7 @@ func (p *Policy) Put(r *record.Record) bool {
 	if r.Key.Kind == record.KindRole {
 		m := &pb.Role{}
 		if ok = ok && proto.Unmarshal(r.Value, m) == nil; ok {
-			p.ownRules().roles.Set(r.Key.Name, &role{r.Key, r.ModifyRevision, access.CompileRules(m.GetRules(), p.region)})
+			p.ownRules().roles.Set(r.Key.Name, &role{r.Key, r.ModifyRevision, access.CompileRules(m.GetRules(), p.region), combinations(m)})
 		}
 		return ok
 	}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -320,5 +321,43 @@ func TestRoles_ExistWhileBound(t *testing.T) {
 	s.write(operator, unbind(shop, "ci"), "")
 	if err := s.CheckUnused(Key(record.KindRole, RegionID, "shared")); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestReview_AdministratorNeedsAnIssuer(t *testing.T) {
+	s := newStore(t)
+	a := s.caller(RegionID, "a", "admin")
+	group := putTxn(Key(record.KindBinding, RegionID, "a"), parse(&pb.Binding{}, "{'roles': ['admin'], 'subjects': [{'oidc': {'issuer': 'corporate', 'group': 'g'}}]}"))
+	s.write(a, group, "last administrator")
+	issuer := SettingKey(IssuerPrefix + "corporate")
+	s.write(a, putTxn(issuer, &pb.Role{}), "")
+	s.write(a, group, "")
+	s.write(a, &record.Txn{Then: []record.TxnOp{{Type: record.TxnDelete, Key: issuer}}}, "last administrator")
+}
+
+func TestReview_DeletionUncoversARegionWideRole(t *testing.T) {
+	s := newStore(t)
+	s.write(operator, putRole(RegionID, "shared", "{'verbs': ['*'], 'kinds': ['config']}"), "")
+	s.write(operator, putRole(shop, "shared", "{'verbs': ['heartbeat'], 'kinds': ['instance']}"), "")
+	remove := &record.Txn{Then: []record.TxnOp{{Type: record.TxnDelete, Key: Key(record.KindRole, shop, "shared")}}}
+	s.write(s.caller(shop, "small", "publisher"), remove, `cannot grant role "shared"`)
+	s.write(s.caller(shop, "admin", "admin"), remove, "")
+}
+
+func TestCheckRoom(t *testing.T) {
+	s := newStore(t)
+	role := &pb.Role{Rules: []*pb.RoleRule{{Verbs: []string{"get"}, Kinds: []string{"config"}, Names: slices.Repeat([]string{"a"}, maxCombinations)}}}
+	binding := &pb.Binding{Roles: make([]string, 10), Namespaces: make([]string, 50)}
+	for kind, m := range map[record.Kind]proto.Message{record.KindRole: role, record.KindBinding: binding} {
+		n := 0
+		for ; n < 100 && s.CheckRoom(Key(kind, shop, strconv.Itoa(n)), m) == nil; n++ {
+			s.commit(putTxn(Key(kind, shop, strconv.Itoa(n)), m))
+		}
+		if n != 4 && kind == record.KindRole || n != 20 && kind == record.KindBinding {
+			t.Errorf("%d large %s fit", n, kind.Row().Plural)
+		}
+		if s.CheckRoom(Key(kind, shop, "0"), m) != nil || s.CheckRoom(Key(kind, bank, "new"), m) != nil {
+			t.Errorf("a %s cannot be replaced at the limit, or another tenant is affected", kind.Name())
+		}
 	}
 }

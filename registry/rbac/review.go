@@ -1,10 +1,12 @@
 package rbac
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
@@ -17,7 +19,7 @@ func (p *Policy) Review(writer *access.Principal, txn *record.Txn, now time.Time
 	after := p.Fork()
 	var tenants []uint32
 	for _, op := range txn.Then {
-		if !Holds(op.Key) || op.Key.Kind == record.KindSetting {
+		if !Holds(op.Key) {
 			continue
 		}
 		if tenant, ok := p.tenantOf(op.Key); ok && !slices.Contains(tenants, tenant) {
@@ -30,7 +32,7 @@ func (p *Policy) Review(writer *access.Principal, txn *record.Txn, now time.Time
 		}
 	}
 	for _, op := range txn.Then {
-		if op.Type == record.TxnPut && Holds(op.Key) {
+		if Holds(op.Key) {
 			if err := after.checkEscalation(writer, txn, op.Key); err != nil {
 				return err
 			}
@@ -46,6 +48,9 @@ func (p *Policy) Review(writer *access.Principal, txn *record.Txn, now time.Time
 
 // tenantOf returns the tenant whose administrators may depend on a record.
 func (p *Policy) tenantOf(k record.Key) (uint32, bool) {
+	if k.Kind == record.KindSetting {
+		return RegionID, strings.HasPrefix(k.Name, IssuerPrefix)
+	}
 	if k.Kind != record.KindToken {
 		tenant, _, ok := SplitName(k.Name)
 		return tenant, ok
@@ -64,7 +69,9 @@ func (p *Policy) checkEscalation(writer *access.Principal, txn *record.Txn, k re
 	case k.Kind == record.KindRole:
 		id, name, _ := SplitName(k.Name)
 		tenant, _ := p.TenantName(id)
-		if r, ok := p.rules.roles.Get(k.Name); ok {
+		// After a deletion, the name refers to a region-wide role if there is one. A binding that is
+		// written concurrently would grant it.
+		if r := p.role(id, name); r != nil {
 			sources = []access.Source{{Tenant: tenant, Role: name, Rules: r.rules}}
 		}
 	case k.Kind == record.KindBinding:
@@ -127,7 +134,7 @@ func (p *Policy) keepAdministrator(writer *access.Principal, txn *record.Txn, af
 }
 
 // HasAdministrator reports whether a binding of a tenant, or with RegionID a region-wide binding,
-// grants every permission to a valid token or to a single sign-on subject.
+// grants every permission to a valid token or to a subject of an existing issuer.
 func (p *Policy) HasAdministrator(tenant uint32, now time.Time) bool {
 	return p.findAdministrator(&record.Txn{}, tenant, now)
 }
@@ -144,12 +151,12 @@ func (p *Policy) findAdministrator(txn *record.Txn, tenant uint32, now time.Time
 			continue
 		}
 		for _, s := range b.GetSubjects() {
-			t, isToken := p.TokenNamed(tenant, s.GetToken())
-			if isToken && t.Expired(now) || !isToken && s.GetOidc() == nil && s.GetKubernetes() == nil {
+			key, revision, valid := p.credentialOf(s, tenant, now)
+			if !valid {
 				continue
 			}
-			if isToken && t.Revision != 0 {
-				Require(txn, tokenKey(t.Accessor), t.Revision)
+			if revision != 0 {
+				Require(txn, key, revision)
 			}
 			if b.revision != 0 {
 				Require(txn, b.key, b.revision)
@@ -159,4 +166,13 @@ func (p *Policy) findAdministrator(txn *record.Txn, tenant uint32, now time.Time
 		}
 	}
 	return false
+}
+
+// credentialOf returns the record with which a subject can authenticate: its token or its issuer.
+func (p *Policy) credentialOf(s *pb.Subject, tenant uint32, now time.Time) (key record.Key, revision uint64, valid bool) {
+	if t, ok := p.TokenNamed(tenant, s.GetToken()); ok {
+		return tokenKey(t.Accessor), t.Revision, !t.Expired(now)
+	}
+	issuer, ok := p.Setting(IssuerPrefix + cmp.Or(s.GetOidc().GetIssuer(), s.GetKubernetes().GetCluster()))
+	return SettingKey(issuer.Name), issuer.Revision, ok
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
@@ -16,6 +18,10 @@ import (
 const (
 	// MaxPerTenant limits the roles of one tenant, and its bindings.
 	MaxPerTenant = 2000
+
+	// maxTenantCombinations and maxTenantGrants bound the memory of a tenant's compiled rules.
+	maxTenantCombinations = 200_000
+	maxTenantGrants       = 10_000
 
 	maxRules        = 1000
 	maxCombinations = 50_000
@@ -46,19 +52,29 @@ func CheckRole(r *pb.Role) error {
 	if access.BuiltInRules(r.GetName()) != nil {
 		return fault.Field("role.name", "%q is a built-in role and cannot be changed", r.GetName()).WithHint("choose another name")
 	}
-	combinations := 0
+	if combinations(r) > maxCombinations {
+		return fault.Field("role.rules", "has more than %d combinations of a verb, a kind and a name", maxCombinations).
+			WithHint("use prefixes instead of listing names, or split the role")
+	}
 	for i, rule := range r.GetRules() {
-		combinations += expanded(rule.GetVerbs(), len(access.Verbs())) * expanded(rule.GetKinds(), len(access.Grantable())) * max(1, len(rule.GetNames()))
-		if combinations > maxCombinations {
-			return fault.Field("role.rules", "has more than %d combinations of a verb, a kind and a name", maxCombinations).
-				WithHint("use prefixes instead of listing names, or split the role")
-		}
 		if err := checkRule(valid.Indexed("role.rules", i), rule, r.GetTenant() == access.AllTenants); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// combinations counts the permissions of a role, with wildcards expanded.
+func combinations(r *pb.Role) (n int) {
+	for _, rule := range r.GetRules() {
+		pairs := expanded(rule.GetVerbs(), len(access.Verbs())) * expanded(rule.GetKinds(), len(access.Grantable()))
+		n += min(pairs, maxCombinations+1) * max(1, len(rule.GetNames()))
+	}
+	return n
+}
+
+// grants counts the pairs of a role and a namespace in a binding.
+func grants(b *pb.Binding) int { return len(b.GetRoles()) * max(1, len(b.GetNamespaces())) }
 
 // expanded counts the entries of a list in which a wildcard stands for all values.
 func expanded(list []string, all int) (n int) {
@@ -224,17 +240,33 @@ func CheckTokenName(field, name string) error {
 	return valid.Label(field, name)
 }
 
-// CheckRoom rejects a new role or binding in a tenant that has reached the limit.
-func (p *Policy) CheckRoom(key record.Key) error {
+// CheckRoom rejects a role or a binding with which a tenant would exceed its limits.
+func (p *Policy) CheckRoom(key record.Key, m proto.Message) error {
 	tenant, _, _ := SplitName(key.Name)
-	_, exists := p.rules.roles.Get(key.Name)
-	n := count(under(p.rules.roles, scoped(tenant, "")))
-	if key.Kind == record.KindBinding {
-		_, exists = p.rules.bindings.Get(key.Name)
-		n = count(under(p.rules.bindings, scoped(tenant, "")))
+	others, size, limit, unit := 0, 0, maxTenantGrants, "combinations of a role and a namespace"
+	add := func(k record.Key, n int) {
+		if k != key {
+			others, size = others+1, size+n
+		}
 	}
-	if !exists && n >= MaxPerTenant {
-		return fault.New(fault.Exhausted, "the tenant has %d %s, which is the limit", n, key.Kind.Row().Plural).WithHint("delete or merge some")
+	switch m := m.(type) {
+	case *pb.Role:
+		size, limit, unit = combinations(m), maxTenantCombinations, "combinations of a verb, a kind and a name"
+		for r := range under(p.rules.roles, scoped(tenant, "")) {
+			add(r.key, r.combinations)
+		}
+	case *pb.Binding:
+		size = grants(m)
+		for b := range under(p.rules.bindings, scoped(tenant, "")) {
+			add(b.key, grants(b.Binding))
+		}
+	}
+	switch plural := key.Kind.Row().Plural; {
+	case others >= MaxPerTenant:
+		return fault.New(fault.Exhausted, "the tenant has %d %s, which is the limit", others, plural).WithHint("delete or merge some")
+	case size > limit:
+		return fault.New(fault.Exhausted, "the %s of the tenant would have %d %s; the limit is %d", plural, size, unit, limit).
+			WithHint("delete unused %s, or make them shorter", plural)
 	}
 	return nil
 }
