@@ -35,7 +35,8 @@ test: tools build ## test every package, also with real Envoy (12 minutes with a
 test-all: test ## make test, then the slow tests, the race detector, all seeds, and upgrades from each release
 	tools/test.sh all
 
-test-full: test-all ## make test-all, then the packages and image (as root), the benchmark gate and chaos; run it before a release
+test-full: test-all ## make test-all, then third-party servers, the packages and image (as root), the benchmark gate and chaos; run it before a release
+	tools/third-party.sh
 	$(MAKE) test-deploy
 	$(MAKE) bench BENCH=gate
 	$(MAKE) chaos
