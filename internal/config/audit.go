@@ -2,8 +2,10 @@ package config
 
 import (
 	"fmt"
+	"math/big"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -59,12 +61,29 @@ func sizeText(n int64) string {
 	return "0"
 }
 
+var (
+	sizePattern = regexp.MustCompile(`^([0-9]{1,20}(?:\.[0-9]{1,20})?) *([kmgt]i?)?b?$`)
+	// unitBytes holds the bytes of each unit, by its name in lower case and without the final b.
+	unitBytes = map[string]int64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12, "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30, "ti": 1 << 40}
+	// daysPattern bounds the number of days, which prevents an overflow of the product.
+	daysPattern = regexp.MustCompile(`^([0-9]{1,5})d([0-9].*)?$`)
+)
+
+// parseDuration also accepts a duration that starts with days, such as 90d or 1d12h.
+func parseDuration(text string) (time.Duration, error) {
+	m := daysPattern.FindStringSubmatch(text)
+	if m == nil {
+		return time.ParseDuration(text)
+	}
+	days, _ := strconv.Atoi(m[1]) // at most five digits
+	return time.ParseDuration(strconv.Itoa(24*days) + "h" + m[2])
+}
+
 func parseSize(text string) (int64, error) {
-	for _, u := range sizeUnits {
-		if digits, ok := strings.CutSuffix(text, u.name); ok {
-			if n, err := strconv.ParseInt(strings.TrimSpace(digits), 10, 64); err == nil && n >= 0 && n <= 1<<60/u.bytes {
-				return n * u.bytes, nil
-			}
+	if m := sizePattern.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text))); m != nil {
+		n, _ := new(big.Rat).SetString(m[1]) // the pattern matches only decimal numbers
+		if n.Mul(n, big.NewRat(unitBytes[m[2]], 1)); n.Cmp(big.NewRat(1<<60, 1)) <= 0 {
+			return new(big.Int).Quo(n.Num(), n.Denom()).Int64(), nil
 		}
 	}
 	return 0, fmt.Errorf("%q is not a size such as 512KiB, 64MiB or 2GiB", text)
@@ -90,15 +109,15 @@ const maxAuditFiles = 1 << 20
 func (c *checker) audit() {
 	a := &c.server.Audit
 	switch {
-	case a.FileSize < 1<<10:
-		c.problem("audit.file-size", "%s is less than 1KiB", sizeText(a.FileSize))
+	case a.FileSize < 1000:
+		c.problem("audit.file-size", "%s is less than 1kB", sizeText(a.FileSize))
 	case a.MaxSize < 2*a.FileSize:
 		c.problem("audit.max-size", "%s is less than twice audit.file-size (%s): lower audit.file-size too", sizeText(a.MaxSize), sizeText(a.FileSize))
 	case a.MaxSize/a.FileSize > maxAuditFiles:
 		c.problem("audit.file-size", "%s is too small for an audit.max-size of %s", sizeText(a.FileSize), sizeText(a.MaxSize))
 	}
-	if a.Buffer < 1<<10 || a.Buffer > 1<<30 {
-		c.problem("audit.buffer", "%s is not between 1KiB and 1GiB", sizeText(a.Buffer))
+	if a.Buffer < 1000 || a.Buffer > 1<<30 {
+		c.problem("audit.buffer", "%s is not between 1kB and 1GiB", sizeText(a.Buffer))
 	}
 	if a.FileAge < time.Second {
 		c.problem("audit.file-age", "%v is less than 1s", a.FileAge)

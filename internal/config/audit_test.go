@@ -14,9 +14,22 @@ func TestSize_RoundTrips(t *testing.T) {
 			t.Fatalf("%d is written as %s and read as %d, %v", want, sizeText(want), got, err)
 		}
 	}
-	for _, text := range []string{"", "MiB", "-1KiB", "1.5GiB", "64MB", "99999999TiB"} {
+	for _, text := range []string{"", "MiB", "-1KiB", "1.GiB", "64XB", "99999999TiB"} {
 		if n, err := parseSize(text); err == nil {
 			t.Errorf("%q is read as %d", text, n)
+		}
+	}
+}
+
+func TestUnits(t *testing.T) {
+	for text, want := range map[string]int64{"1kB": 1000, "1KB": 1000, "64MB": 64e6, "1.5GiB": 3 << 29} {
+		if got, err := parseSize(text); err != nil || got != want {
+			t.Errorf("%s is read as %d, %v", text, got, err)
+		}
+	}
+	for text, want := range map[string]float64{"90d": 2160, "1d12h": 36, "2h": 2, "d": 0, "1d2": 0} {
+		if got, err := parseDuration(text); (err != nil) != (want == 0) || got.Hours() != want {
+			t.Errorf("%s is read as %v, %v", text, got, err)
 		}
 	}
 }

@@ -205,7 +205,7 @@ func duration(key, flag, doc string, at func(*Server) *time.Duration) Field {
 			if err != nil {
 				return err
 			}
-			if *at(s), err = time.ParseDuration(v); err != nil {
+			if *at(s), err = parseDuration(v); err != nil {
 				return fmt.Errorf("%q is not a duration such as 5s", v)
 			}
 			return nil
