@@ -87,9 +87,11 @@ func (e *exporter) report(err error) {
 	}
 }
 
-// catchUp delivers the entries that were recorded before it was called.
-func (e *exporter) catchUp(ctx context.Context) (err error) {
-	_, newest := e.log.watermark()
+// catchUp delivers the entries that were written before it was called.
+func (e *exporter) catchUp(ctx context.Context) error {
+	// An entry that is only in memory can be lost, and its sequence number is then used again.
+	p, err := onWriter(ctx, e.log, e.log.writer.flush)
+	newest := p.written.time
 	before := e.sent
 	for more := true; more && err == nil && e.sent.Time < newest; {
 		more, err = e.sendBatch(ctx, newest)

@@ -34,7 +34,7 @@ type head struct {
 	// Last and Hash identify the newest entry.
 	Last uint64 `json:"last"`
 	Hash string `json:"hash"`
-	// Closed is set at shutdown: no entry follows Last.
+	// Closed is set by a shutdown that wrote every entry: no entry follows Last.
 	Closed    bool   `json:"closed"`
 	Signer    string `json:"signer"`
 	Signature []byte `json:"signature"`

@@ -155,7 +155,7 @@ func edit(t testing.TB, path string, change func(lines [][]byte) [][]byte) {
 	must(t, os.WriteFile(path, bytes.Join(change(slices.Collect(bytes.Lines(data))), nil), 0o600))
 }
 
-func problemsOf(r *pb.AuditLogReport) string {
+func problemsOf(r *Report) string {
 	var all []string
 	for _, p := range r.GetProblems() {
 		all = append(all, fmt.Sprintf("%s:%d: %s", p.GetFile(), p.GetLine(), p.GetMessage()))

@@ -204,6 +204,9 @@ func (c cursor) pass(node string, t int64, backward bool) {
 
 // Verify has each node verify its log.
 func (r Reader) Verify(ctx context.Context, req *pb.VerifyAuditLogRequest) (*pb.VerifyAuditLogResponse, error) {
+	if err := checkSince(req.GetSince().AsTime()); err != nil {
+		return nil, err
+	}
 	ctx, cancel := withinDeadline(ctx, verifyTimeout)
 	defer cancel()
 	replies, err := ask[pb.VerifyAuditLogResponse](ctx, r.Region, req.GetNode(), noderpc.AuditVerify, func(string) proto.Message { return req })

@@ -62,6 +62,7 @@ func (l *Log) open(anchored *head) (err error) {
 	if err := errors.Join(r.findEnd(), r.compare(r.stored), r.compare(r.anchored)); err != nil {
 		return err
 	}
+	r.markIncompleteShutdown()
 	l.signer.head = r.nextHead(l.cfg.Node, l.signer.key)
 	l.writer.written, l.writer.chain = r.last, chain{last: r.last, node: appendText(nil, `,"node":`, l.cfg.Node)}
 	l.mu.Lock()
@@ -82,6 +83,19 @@ func (l *Log) open(anchored *head) (err error) {
 
 func (r *recovery) note(method, format string, args ...any) {
 	r.notes = append(r.notes, Entry{Method: method, Kind: "audit", Outcome: OutcomeOK, Reason: fmt.Sprintf(format, args...)})
+}
+
+// markIncompleteShutdown adds a note unless the previous run closed its head, or there was none. A
+// run that had no space for a head leaves only its key, or the empty file that was meant for it.
+func (r *recovery) markIncompleteShutdown() {
+	exists := func(name string) bool {
+		_, err := os.Stat(filepath.Join(r.dir, name))
+		return err == nil
+	}
+	incomplete := r.stored != nil && !r.stored.Closed || r.stored == nil && (exists(keyName) || exists(keyName+".new"))
+	if incomplete && !slices.ContainsFunc(r.notes, func(e Entry) bool { return e.Method == methodRecovered }) {
+		r.note(methodRecovered, "the node did not shut down cleanly, or could not write its log: entries that waited in memory are lost")
+	}
 }
 
 func signerOf(key ed25519.PrivateKey) string {
@@ -174,6 +188,13 @@ func (r *recovery) compare(h *head) error {
 		return nil
 	}
 	if h.Last > r.last.sequence {
+		if first := max(r.last.sequence+1, h.First); first <= h.Last {
+			// The note comes first and ends with the missing hash, so that Verify can check its link.
+			later := r.notes
+			r.notes = nil
+			r.note(methodDamaged, "%s missing when the node started%s%s", entryRange(first, h.Last), continuesFrom, h.Hash)
+			r.notes = append(r.notes, later...)
+		}
 		r.last.sequence, r.last.hash = h.Last, digest([]byte(h.Hash))
 		return nil
 	}

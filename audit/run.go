@@ -138,7 +138,7 @@ func (l *Log) sync(p progress) error {
 }
 
 // close writes the remaining entries and signs the final head. Entries that the disk does not
-// accept go to the server log instead.
+// accept go to the server log instead, and the head stays open so that the next start marks the gap.
 func (l *Log) close() {
 	w := &l.writer
 	l.summarize()
@@ -149,7 +149,7 @@ func (l *Log) close() {
 		l.cfg.Log.Error("cannot write an audit entry before shutdown", "entry", string(bytes.TrimSpace(line)))
 	}
 	err := l.signer.update(func(h *head) {
-		h.Last, h.Hash, h.Closed = w.written.sequence, string(w.written.hash[:]), true
+		h.Last, h.Hash, h.Closed = w.written.sequence, string(w.written.hash[:]), len(w.unwritten) == 0
 	})
 	if err != nil {
 		l.cfg.Log.Error("cannot sign the audit log before shutdown", "error", err)

@@ -168,7 +168,7 @@ func TestVerify_SinceAndSigner(t *testing.T) {
 		since := time.Now()
 		n.record(4, 6)
 		n.stop()
-		verify := func(signer string) *pb.AuditLogReport {
+		verify := func(signer string) *Report {
 			report, err := VerifyDir(t.Context(), n.config.Dir, signer, since)
 			must(t, err)
 			return report

@@ -55,6 +55,9 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 	for _, a := range st.Alarms {
 		resp.Alarms = append(resp.Alarms, alarmText(a, k.api.cfg.Region.Nodes()))
 	}
+	if reader, err := (auditService{api: k.api}).reader(); err == nil {
+		resp.Alarms = append(resp.Alarms, reader.Alarms(ctx)...)
+	}
 	if req.GetStateHash() {
 		return resp, k.hashState(ctx, resp)
 	}

@@ -83,7 +83,7 @@ func verifyDir(cmd *cobra.Command, a *cli.App, dir, signer string, since time.Ti
 	if last := log.GetFirst() + log.GetEntries() - 1; len(log.GetProblems()) == 0 && last > log.GetSigned() {
 		a.Remark("warning: the entries after %d are not signed: the node is running, or did not shut down cleanly", log.GetSigned())
 	}
-	return report(a, &pb.VerifyAuditLogResponse{Logs: []*pb.AuditLogReport{log}})
+	return report(a, &pb.VerifyAuditLogResponse{Logs: []*pb.AuditLogReport{log.AuditLogReport}, Warnings: log.Warnings})
 }
 
 // report prints the result, and returns an error unless every log is known to be intact.
