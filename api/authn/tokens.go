@@ -146,6 +146,11 @@ func (t *Tokens) authenticateRecent(ctx context.Context, token string) (access.P
 	return who, err
 }
 
+// ExpiredToken is the cause of the error for a token that has expired. Name is the token's caller.
+type ExpiredToken struct{ Name string }
+
+func (ExpiredToken) Error() string { return "expired token" }
+
 // accept returns the principal of a stored token, which may be nil, or why the token is not valid.
 func (t *Tokens) accept(policy *rbac.Policy, stored *rbac.Token) (access.Principal, Reason, error) {
 	var who *access.Principal
@@ -156,7 +161,8 @@ func (t *Tokens) accept(policy *rbac.Policy, stored *rbac.Token) (access.Princip
 	case who == nil:
 		return access.Principal{}, reasonUnknown, unknownToken()
 	case who.Credential.Expires != 0 && time.Now().UnixNano() >= who.Credential.Expires:
-		return access.Principal{}, reasonExpired, fault.New(fault.Unauthenticated, "the token of %q expired at %s", who.Name, stored.GetExpires().AsTime().Format(time.RFC3339)).
+		return access.Principal{}, reasonExpired, fault.Wrap(fault.Unauthenticated, ExpiredToken{who.Name},
+			"the token of %q expired at %s", who.Name, stored.GetExpires().AsTime().Format(time.RFC3339)).
 			WithHint("run `supercluster login`, or create a new token with `supercluster token create`")
 	}
 	return *who, "", nil

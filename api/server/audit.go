@@ -103,7 +103,7 @@ func (s *Server) auditsSuccess(r *row) bool { return r.changes() || s.cfg.Audit.
 // auditCall records the end of a call.
 func (s *Server) auditCall(ctx context.Context, c *call, err error) {
 	log := s.cfg.Audit.Log
-	if log == nil || err == nil && (!s.auditsSuccess(c.row) || followsItself(c)) {
+	if log == nil || isProbe(err) || err == nil && (s.auditDocuments(ctx, c) || !s.auditsSuccess(c.row) || followsItself(c)) {
 		return
 	}
 	decided, omitted := c.Decided()
@@ -226,7 +226,7 @@ func (s *Server) auditRequests(c *call, e *audit.Entry, decided []core.Decided) 
 	switch {
 	case len(decided) == 0:
 		s.describeTarget(c, e, targetOf(c.shared.Request))
-		s.cfg.Audit.Log.Record(e)
+		s.recordCall(c, e)
 		return
 	case len(decided) == 1 && decided[0].Tenant != "": // most calls
 		one := *e
@@ -234,18 +234,18 @@ func (s *Server) auditRequests(c *call, e *audit.Entry, decided []core.Decided) 
 			one.Names = name[:]
 		}
 		s.describeRequest(c, &one, &decided[0])
-		s.cfg.Audit.Log.Record(&one)
+		s.recordCall(c, &one)
 		return
 	}
 	writes := c.row.changes() && slices.ContainsFunc(decided, func(d core.Decided) bool { return d.Allowed && !reads(d.Verb) })
-	for _, g := range groupRequests(decided) {
+	for _, g := range groupRequests(c, decided) {
 		if !writes || !reads(g.Verb) || s.cfg.Audit.Reads {
 			s.describeRequest(c, e, &g.Decided)
 			if e.Names = g.names; g.Tenant == "" {
 				// A region-wide permission does not name the member or the peer that is affected.
 				e.Names = appendName(e.Names, targetOf(c.shared.Request).name)
 			}
-			s.cfg.Audit.Log.Record(e)
+			s.recordCall(c, e)
 		}
 	}
 }
@@ -260,13 +260,16 @@ type requestGroup struct {
 	names []string
 }
 
-func groupRequests(decided []core.Decided) (groups []requestGroup) {
+func groupRequests(c *call, decided []core.Decided) (groups []requestGroup) {
 	index := map[access.Request]int{}
 	for _, d := range decided {
 		if !d.Allowed || d.Match == access.MatchAny && len(decided) > 1 {
 			continue
 		}
 		key := access.Request{Verb: d.Verb, Kind: d.Kind, Tenant: d.Tenant, Namespace: d.Namespace}
+		if d.Tenant == "" {
+			key.Name = affectedTenant(c, &d)
+		}
 		if _, ok := index[key]; !ok {
 			index[key], groups = len(groups), append(groups, requestGroup{Decided: d})
 		}
@@ -291,7 +294,14 @@ func (s *Server) describeRequest(c *call, e *audit.Entry, d *core.Decided) {
 	if c.row.Verb == access.VerbCreate && d.Verb == access.VerbPut {
 		e.Verb = string(access.VerbCreate)
 	}
-	e.TenantUID = s.auditTenant(c, d.Tenant, d.Allowed)
+	if d.Tenant == "" {
+		e.Tenant = affectedTenant(c, d)
+		if e.Tenant != "" && e.Kind == access.KindTenant.Name() && d.Verb != access.VerbAdmin {
+			e.TenantUID = "" // the name may belong to an earlier or a later tenant
+			return
+		}
+	}
+	e.TenantUID = s.auditTenant(c, e.Tenant, d.Allowed)
 }
 
 // auditTenant returns the ID of the tenant whose administrators may see an entry about a tenant. The

@@ -2,9 +2,11 @@ package server
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
 	"supercluster/api/status"
 	"supercluster/audit"
@@ -18,6 +20,10 @@ func (s *Server) auditFailure(c *call, e *audit.Entry, decided []core.Decided, e
 	e.TenantUID = s.auditTenant(c, "", false)
 	if !s.cfg.Audit.Log.AllowFailure(e) {
 		return
+	}
+	// The name is added after the rate limit, because the caller is not authenticated.
+	if expired := (authn.ExpiredToken{}); e.Actor == "" && errors.As(err, &expired) {
+		e.Actor = expired.Name
 	}
 	oneTenant := true
 	if last, ok := lastRequest(decided); ok {
@@ -39,7 +45,7 @@ func (s *Server) auditFailure(c *call, e *audit.Entry, decided []core.Decided, e
 	if !oneTenant || allTenants || unexplained && (e.Tenant == "" || c.row.Kind == access.KindXDS) {
 		e.TenantUID = ""
 	}
-	s.cfg.Audit.Log.Record(e)
+	s.recordCall(c, e)
 }
 
 // lastRequest returns the request that was denied, or else the last one that was allowed. It returns

@@ -25,16 +25,17 @@ const (
 
 func listCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "list", Short: "List who did what, merged from all nodes, oldest first",
+		Use: "list [DIR]", Short: "List who did what, merged from all nodes, oldest first",
 		Long: `List the entries of the audit log, merged from all nodes, oldest first. A node that is unavailable is named in a warning.
 
-A region-wide administrator sees all tenants unless -t is given. The administrator of a tenant sees that tenant's entries.
-With --follow, -o json prints one object per line instead of an array.`,
+A region-wide administrator sees all tenants unless -t or SUPERCLUSTER_TENANT is given. The administrator of a tenant sees that tenant's entries.
+With --follow, -o json prints one object per line instead of an array.
+With DIR, list an audit directory, a data directory or a copy of one, without a server and without verifying it.`,
 		Example: `  supercluster audit list --since 1h
   supercluster audit list --actor token:ci --verb delete
   supercluster audit list -t shop --kind config --name 'web/*' --limit 20
   supercluster audit list --denied --follow -o json`,
-		Args: cli.Args(0, 0),
+		Args: cli.Args(0, 1),
 	}
 	l, f := &lister{app: a, req: &pb.ListAuditEntriesRequest{}}, cmd.Flags()
 	f.StringVar(&l.req.Actor, "actor", "", "show only this caller, such as token:ci, or the token with this accessor")
@@ -49,12 +50,15 @@ With --follow, -o json prints one object per line instead of an array.`,
 	until := f.String("until", "", "latest time to show, in the same forms as --since")
 	f.IntVar(&l.limit, "limit", 0, "show only the newest N entries, up to 100000 (default: all, or 100 with --follow and no --since)")
 	f.BoolVarP(&l.follow, "follow", "f", false, "keep printing new entries until interrupted")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := l.readFlags(cmd, *since, *until); err != nil {
 			return err
 		}
+		if len(args) == 1 {
+			return l.listDir(cmd, args[0])
+		}
 		return a.Connect(func(c *cli.Client) error {
-			if l.client, l.req.FallbackTenant = c, c.Tenant; cli.FlagIsSet(cmd, "tenant") {
+			if l.client, l.req.FallbackTenant = c, c.Tenant; cli.FlagIsSet(cmd, "tenant") || a.Getenv("SUPERCLUSTER_TENANT") != "" {
 				l.req.Tenant = c.Tenant
 			}
 			if cli.FlagIsSet(cmd, "namespace") {
@@ -73,6 +77,9 @@ type lister struct {
 	req    *pb.ListAuditEntriesRequest
 	limit  int
 	follow bool
+
+	// knownMethod is set if --method names a method of the API.
+	knownMethod bool
 
 	out printer
 	// warned has the nodes whose current warning was printed.
@@ -93,6 +100,7 @@ func (l *lister) readFlags(cmd *cobra.Command, since, until string) error {
 	if l.req.GetKind() != "" {
 		l.req.Kind = cli.KindName(l.req.GetKind())
 	}
+	l.req.Method, l.knownMethod = methodName(l.req.GetMethod())
 	var sinceErr, untilErr error
 	l.req.Since, sinceErr = parseTime("--since", since, time.Now())
 	l.req.Until, untilErr = parseTime("--until", until, time.Now())
@@ -106,6 +114,9 @@ func (l *lister) run(ctx context.Context) error {
 		list = l.printNewest
 	}
 	token, err := list(ctx, "")
+	if err == nil && l.out.count == 0 {
+		l.warnOfFilters(ctx)
+	}
 	for l.follow && err == nil {
 		lifecycle.Sleep(ctx, followEvery)
 		token, err = l.printFrom(ctx, token)

@@ -138,6 +138,8 @@ func result(e *pb.AuditEntry) string {
 		return fmt.Sprintf("%s: %s not recorded individually", text, cli.CountText(e.GetDropped(), "call"))
 	case e.GetRevision() > 0:
 		text += fmt.Sprintf(", revision %d", e.GetRevision())
+	case text == "allowed" && outcome != "ok" && outcome != "started" && outcome != "":
+		text = "failed, " + outcome
 	case outcome != "ok" && outcome != text:
 		text += ", " + outcome
 	}

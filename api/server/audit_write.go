@@ -1,0 +1,85 @@
+package server
+
+import (
+	"context"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/audit"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+)
+
+// recordCall records an entry of a call, with the message of a write at the end of its reason. The
+// log redacts and cuts the text.
+func (s *Server) recordCall(c *call, e *audit.Entry) {
+	reason := e.Reason
+	if req, ok := c.shared.Request.(interface{ GetOptions() *pb.WriteOptions }); ok && req.GetOptions().GetMessage() != "" {
+		if reason != "" {
+			e.Reason += "; "
+		}
+		e.Reason += "message: " + req.GetOptions().GetMessage()
+	}
+	s.cfg.Audit.Log.Record(e)
+	e.Reason = reason
+}
+
+// isProbe reports whether a call only asked where a write would go. The write itself is another call.
+func isProbe(err error) bool {
+	if err == nil {
+		return false
+	}
+	e, ok := fault.As(err)
+	return ok && e.Kind == fault.NotHome && e.Field == core.WishField
+}
+
+// auditDocuments records the denials that CheckResources returns in a successful response, and
+// reports whether there were any. A client does not send the write after such a response.
+func (s *Server) auditDocuments(ctx context.Context, c *call) (denied bool) {
+	resp, ok := c.audited.response.(*pb.CheckResourcesResponse)
+	if !ok {
+		return false
+	}
+	req, _ := c.shared.Request.(*pb.CheckResourcesRequest)
+	var items []registry.Item
+	for i, result := range resp.GetResults() {
+		if result.GetError().GetKind() != fault.Denied.String() {
+			continue
+		}
+		if !denied {
+			items, _ = registry.ItemsOf(req.GetDocuments()) // the handler has accepted them
+			denied = true
+		}
+		e := s.auditEntry(ctx, c)
+		e.Denied, e.Outcome, e.TenantUID = true, fault.Denied.String(), s.auditTenant(c, "", false)
+		if !s.cfg.Audit.Log.AllowFailure(&e) {
+			continue
+		}
+		if i < len(items) {
+			d := core.Decided{Request: core.About(access.VerbPut, items[i].Ref)}
+			s.describeRequest(c, &e, &d)
+			e.Names = appendName(nil, d.Name)
+		}
+		e.Reason = result.GetError().GetMessage()
+		s.recordCall(c, &e)
+	}
+	return denied
+}
+
+// affectedTenant returns the tenant that a change with a region-wide permission is about, if any.
+func affectedTenant(c *call, d *core.Decided) string {
+	if d.Kind == nil || reads(d.Verb) {
+		return ""
+	}
+	switch d.Kind.Name() {
+	case access.KindTenant.Name():
+		return d.Name
+	case record.KindPlacement.Name(), access.KindFederation.Name():
+		if t := targetOf(c.shared.Request); t.scoped {
+			return registry.NamespaceOf(t.tenant, "").Tenant
+		}
+	}
+	return ""
+}
