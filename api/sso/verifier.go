@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -171,10 +172,7 @@ func (v *Verifier) verify(ctx context.Context, set *issuerSet, jwt, name string)
 		return result, rejected("the JWT has malformed claims")
 	}
 	url, accepted := c.text("iss"), false
-	for _, i := range set.all {
-		if i.rules == nil || i.GetUrl() != url || name != "" && i.GetName() != name {
-			continue
-		}
+	for _, i := range set.candidates(name, url, c.texts("aud")) {
 		switch got, problem := v.verifyWith(ctx, i, token, c); {
 		case problem == nil && accepted:
 			return result, rejected("both issuer %s and issuer %s accept the JWT", result.issuer.GetName(), i.GetName()).
@@ -189,6 +187,25 @@ func (v *Verifier) verify(ctx context.Context, set *issuerSet, jwt, name string)
 		err = unknownIssuer(name, url)
 	}
 	return result, err
+}
+
+// candidates returns the issuers with a URL, and with the name unless it is empty. If some of them
+// accept one of the audiences, it omits the others, whose errors would be misleading.
+func (s *issuerSet) candidates(name, url string, audiences []string) []*issuer {
+	var matching, others []*issuer
+	for _, i := range s.all {
+		switch {
+		case i.rules == nil || i.GetUrl() != url || name != "" && i.GetName() != name:
+		case slices.ContainsFunc(i.GetAudiences(), func(a string) bool { return slices.Contains(audiences, a) }):
+			matching = append(matching, i)
+		default:
+			others = append(others, i)
+		}
+	}
+	if len(matching) == 0 {
+		return others
+	}
+	return matching
 }
 
 func unknownIssuer(name, url string) error {

@@ -126,7 +126,8 @@ func TestAuthenticate_BadJWTs(t *testing.T) {
 		{"an empty list of audiences", id.Sign(testoidc.Claims{"aud": []string{}}), "does not accept"},
 		{"another audience", id.Sign(testoidc.Claims{"aud": []string{"bank"}}), `audience "bank"`},
 		{"another issuer", id.Sign(testoidc.Claims{"iss": issuerURL + "/"}), "no issuer of this region"},
-		{"no expiry", id.Sign(testoidc.Claims{"exp": nil}), "no exp claim"},
+		{"no expiry", id.Sign(testoidc.Claims{"exp": nil}), "the token has no exp claim"},
+		{"long expired", id.Sign(testoidc.Claims{"exp": at(-time.Hour)}), "the token has expired"},
 		{"just expired", id.Sign(testoidc.Claims{"exp": at(-5 * time.Second)}), "has expired"},
 		{"not valid yet", id.Sign(testoidc.Claims{"nbf": at(time.Hour)}), "not valid yet"},
 		{"no user", id.Sign(testoidc.Claims{"sub": nil}), `no "sub" claim`},
@@ -199,6 +200,24 @@ func TestAuthenticate_IssuersWithOneURL(t *testing.T) {
 	f.expect("two accept it", jwt, denied, "both issuer b and issuer c")
 	if got, err := f.verify(t.Context(), f.issuers(f.policy()), jwt, "c"); err != nil || got.identity.GetName() != "oidc:c/ann" {
 		t.Errorf("with a name: %v, %v", got.identity, err)
+	}
+}
+
+func TestAuthenticate_ErrorsNameTheIssuerOfTheAudience(t *testing.T) {
+	f, id := newFixture(t), testoidc.New(issuerURL)
+	trust := func(keys string) {
+		for name, audience := range map[string]string{"ci": "ci", "corporate": "supercluster"} {
+			i := &pb.Issuer{Name: name, Url: issuerURL, Audiences: []string{audience}, UserClaim: "email", Keys: keys}
+			f.store(rbac.SettingKey(settingPrefix+name), must(normalize(i)))
+		}
+	}
+	trust("")
+	f.expect("an outage", id.Sign(testoidc.Claims{"aud": "ci"}), fault.Unavailable, "keys of issuer ci,")
+	trust(id.JWKS())
+	jwt := id.Sign(testoidc.Claims{"aud": "supercluster", "email": "a@example.com", "email_verified": false})
+	f.expect("an unverified address", jwt, denied, "not verified")
+	if got, _ := f.verify(t.Context(), f.issuers(f.policy()), jwt, ""); got.issuer == nil || got.issuer.GetName() != "corporate" {
+		t.Errorf("the rejection is attributed to %v", got.issuer)
 	}
 }
 

@@ -93,8 +93,10 @@ func (r *Rules) checkClaims(payload []byte, now time.Time) error {
 		return fault.New(fault.Unauthenticated, "the token has malformed claims")
 	case c.Issuer != r.Source.Issuer:
 		return fault.New(fault.Unauthenticated, "the token is from a different issuer")
-	case c.Expiry == nil || now.Add(-r.ClockSkew).After(c.Expiry.Time()):
-		return fault.New(fault.Unauthenticated, "the token has expired or has no exp claim")
+	case c.Expiry == nil:
+		return fault.New(fault.Unauthenticated, "the token has no exp claim")
+	case now.Add(-r.ClockSkew).After(c.Expiry.Time()):
+		return fault.New(fault.Unauthenticated, "the token has expired")
 	case c.NotBefore != nil && now.Add(r.ClockSkew).Before(c.NotBefore.Time()):
 		return fault.New(fault.Unauthenticated, "the token is not valid yet")
 	case len(r.Audiences) > 0 && !slices.ContainsFunc(r.Audiences, c.Audience.Contains):
