@@ -36,6 +36,7 @@ test-all: test ## make test, then the slow tests, the race detector, all seeds, 
 	tools/test.sh all
 
 test-full: test-all ## make test-all, then third-party servers, the packages and image (as root), the benchmark gate and chaos; run it before a release
+	tools/test.sh envoy
 	tools/third-party.sh
 	$(MAKE) test-deploy
 	$(MAKE) bench BENCH=gate

@@ -74,7 +74,9 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 	if server.Shutdown(drain) != nil {
 		_ = server.Close()
 	}
-	<-ended
+	if err := <-ended; !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/rbac"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -56,8 +57,8 @@ func ownWarnings(ctx context.Context, v *registry.View, answer *pb.Resource) []s
 		return registry.CertificateWarnings(m, time.Now())
 	case *pb.Consumer:
 		return registry.ConsumerWarnings(m)
-	default:
-		return nil
+	default: // kinds without a source, which include roles and bindings
+		return append(bindingWarnings(v, answer.GetBinding()), rbac.RoleWarnings(answer.GetRole())...)
 	}
 }
 
@@ -81,4 +82,16 @@ func missingCertificates(v *registry.View, g *pb.Gateway) (all []string) {
 		}
 	}
 	return all
+}
+
+// bindingWarnings reports names in a binding that are probably mistyped. A missing token is not one
+// of them, because a token is often created after its binding.
+func bindingWarnings(v *registry.View, b *pb.Binding) (all []string) {
+	tenant := registry.NamespaceOf(b.GetTenant(), "").Tenant
+	for _, name := range b.GetNamespaces() {
+		if _, ok := v.Namespace(tenant, name); !ok {
+			all = append(all, fmt.Sprintf("tenant %q has no namespace %q", tenant, name))
+		}
+	}
+	return append(all, v.Policy().SubjectWarnings(b)...)
 }

@@ -312,10 +312,10 @@ func TestAudit_TenantsSeeOnlyTheirOwn(t *testing.T) {
 	_, _ = h.tenants.DeleteTenant(admins["shop"], &pb.DeleteTenantRequest{Name: "bank"})
 	for _, tenant := range []string{"bank", access.AllTenants} {
 		_, err := client.ListAuditEntries(admins["shop"], &pb.ListAuditEntriesRequest{Tenant: tenant})
-		wantFault(t, err, fault.Denied, "")
+		_ = wantFault(t, err, fault.Denied, "")
 	}
 	_, err := client.VerifyAuditLog(admins["shop"], &pb.VerifyAuditLogRequest{})
-	wantFault(t, err, fault.Denied, "")
+	_ = wantFault(t, err, fault.Denied, "")
 	if got := list(admins["shop"], ""); !strings.Contains(got, "of-shop") || strings.Contains(got, "bank") || strings.Contains(got, "intrusion") {
 		t.Errorf("shop sees %s", got)
 	}
@@ -331,7 +331,7 @@ func TestAudit_TenantsSeeOnlyTheirOwn(t *testing.T) {
 	}
 	for field, req := range map[string]*pb.ListAuditEntriesRequest{"verb": {Verb: "putt"}, "kind": {Kind: "confgi"}, "name": {Name: "a*b"}, "page_token": {PageToken: "?"}} {
 		_, err := client.ListAuditEntries(ctx, req)
-		wantFault(t, err, fault.Invalid, field)
+		_ = wantFault(t, err, fault.Invalid, field)
 	}
 }
 
@@ -366,11 +366,11 @@ func TestAudit_UnwritableLogRejectsWritesAndRecovers(t *testing.T) {
 		t.Errorf("%v", e)
 	}
 	_, err = h.config.GetConfig(ctx, &pb.GetConfigRequest{Name: fmt.Sprint("key-", accepted)})
-	wantFault(t, err, fault.NotFound, "name")
+	_ = wantFault(t, err, fault.NotFound, "name")
 	h.ok(h.config.DeleteConfig(ctx, &pb.DeleteConfigRequest{Name: "key-0"}))
 	h.ok(h.config.Txn(ctx, &pb.TxnRequest{Then: []*pb.TxnOp{auditedTxnOp(false, "key-1")}}))
 	_, err = h.config.Txn(ctx, &pb.TxnRequest{Else: []*pb.TxnOp{auditedTxnOp(true, "key-1")}})
-	wantFault(t, err, fault.Exhausted, "")
+	_ = wantFault(t, err, fault.Exhausted, "")
 
 	h.ok(nil, os.Remove(obstacle))
 	entries := slices.DeleteFunc(h.next(), func(e *pb.AuditEntry) bool { return e.GetOutcome() != audit.OutcomeOK })

@@ -70,5 +70,5 @@ func TestAuthorization_Authenticator(t *testing.T) {
 		t.Errorf("an instance of another service: %v", err)
 	}
 	_, err = pb.NewResourceServiceClient(served.conn).DeleteResource(t.Context(), &pb.DeleteResourceRequest{Kind: "service", Name: access.AuthService})
-	wantFault(t, err, fault.Denied, "")
+	_ = wantFault(t, err, fault.Denied, "")
 }

@@ -289,7 +289,7 @@ func TestForward_HomeDecidesByItsBindings(t *testing.T) {
 	_ = want(ci, false)
 
 	_, err := r.home.Forwarded(t.Context(), &federation.ForwardedCall{Method: pb.ConfigService_PutConfig_FullMethodName, Groups: make([]string, 1001)})
-	wantFault(t, err, fault.Invalid, "")
+	_ = wantFault(t, err, fault.Invalid, "")
 }
 
 // The leader decides a relayed call by its own tokens and bindings.
@@ -316,7 +316,7 @@ func TestHandleAsk_DecidesAgain(t *testing.T) {
 		Rights: access.NewRights([]access.Source{{Tenant: access.AllTenants, Rules: access.BuiltInRules("admin")}}),
 	})
 	invite := func() error { return invokeWithJSON(t, h, "FederationService/CreateInvitation", "{}") }
-	wantFault(t, invite(), fault.Denied, "")
+	_ = wantFault(t, invite(), fault.Denied, "")
 	if err := invokeWithJSON(t, leading, "ResourceService/PutResource",
 		"{'resource': {'binding': {'tenant': '*', 'name': 'ops', 'roles': ['operator'], 'subjects': [{'token': 'ops'}]}}}"); err != nil {
 		t.Fatal(err)
@@ -327,7 +327,7 @@ func TestHandleAsk_DecidesAgain(t *testing.T) {
 	if _, err := tokens.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Tenant: "*", Name: "ops"}); err != nil {
 		t.Fatal(err)
 	}
-	wantFault(t, invite(), fault.Unauthenticated, "")
+	_ = wantFault(t, invite(), fault.Unauthenticated, "")
 	there.wantAsked(t, "invite 0s by token:ops")
 }
 

@@ -155,7 +155,7 @@ func TestStreams_NoEventAfterTheRevocation(t *testing.T) {
 	h.revoke(t)
 	h.put(t, "after", "v")
 	_, err = stream.Recv()
-	wantFault(t, err, fault.Unauthenticated, "")
+	_ = wantFault(t, err, fault.Unauthenticated, "")
 	if rest, err := io.ReadAll(lines); err != nil || !strings.HasPrefix(string(rest), `{"error"`) || !strings.Contains(string(rest), "was revoked") {
 		t.Errorf("over HTTP: %s, %v", rest, err)
 	}
@@ -184,7 +184,7 @@ func TestStreams_SendWaitsForThePolicy(t *testing.T) {
 	h.views.hold(true)
 	h.region.commit(t, record.Op{Type: record.OpTxn, Txn: txn})
 	close(send)
-	wantFault(t, stream.RecvMsg(&wrapperspb.BytesValue{}), fault.Unauthenticated, "")
+	_ = wantFault(t, stream.RecvMsg(&wrapperspb.BytesValue{}), fault.Unauthenticated, "")
 }
 
 // The handler of an HTTP watch ends although its client does not read.

@@ -132,9 +132,9 @@ func TestTenantQuota_OnlyRegionWideCallersChangeIt(t *testing.T) {
 	resources := pb.NewResourceServiceClient(h.conn)
 	h.limit(t, &pb.SetTenantQuotaRequest{MaxEntries: proto.Uint64(5)})
 	_, err := h.quotas.SetTenantQuota(shop, &pb.SetTenantQuotaRequest{Tenant: "shop", MaxEntries: proto.Uint64(0)})
-	wantFault(t, err, fault.Denied, "")
+	_ = wantFault(t, err, fault.Denied, "")
 	_, err = h.tenants.DeleteTenant(shop, &pb.DeleteTenantRequest{Name: "shop"})
-	wantFault(t, err, fault.Denied, "")
+	_ = wantFault(t, err, fault.Denied, "")
 	// Not even an operator changes it through the tenant's document.
 	document := &pb.Resource{Value: &pb.Resource_Tenant{Tenant: &pb.Tenant{Name: "shop", Description: "changed"}}}
 	if _, err := resources.PutResource(t.Context(), &pb.PutResourceRequest{Resource: document}); err != nil {
@@ -146,19 +146,19 @@ func TestTenantQuota_OnlyRegionWideCallersChangeIt(t *testing.T) {
 	}
 	for _, other := range []string{"blog", "absent", "*"} {
 		_, err = h.quotas.GetTenantQuota(shop, &pb.GetTenantQuotaRequest{Tenant: other})
-		wantFault(t, err, fault.Denied, "")
+		_ = wantFault(t, err, fault.Denied, "")
 	}
 	_, err = h.quotas.SetTenantQuota(t.Context(), &pb.SetTenantQuotaRequest{Tenant: "shop"})
-	wantFault(t, err, fault.Invalid, "")
+	_ = wantFault(t, err, fault.Invalid, "")
 	_, err = h.quotas.SetTenantQuota(t.Context(), &pb.SetTenantQuotaRequest{Tenant: "absent", MaxBytes: proto.Uint64(1)})
-	wantFault(t, err, fault.NotFound, "tenant")
+	_ = wantFault(t, err, fault.NotFound, "tenant")
 }
 
 func TestTenantQuota_Requests(t *testing.T) {
 	h, shop := newQuotaHarness(t), asTenantAdmin(t.Context(), "shop")
 	h.limit(t, &pb.SetTenantQuotaRequest{MaxRequests: proto.Uint64(1)})
 	for range 3 {
-		wantFault(t, h.write(asTenantAdmin(t.Context(), "blog"), "shop", "a"), fault.Denied, "")
+		_ = wantFault(t, h.write(asTenantAdmin(t.Context(), "blog"), "shop", "a"), fault.Denied, "")
 	}
 	// The denied calls cost nothing, and a transaction is one request.
 	put := func(name string) *pb.TxnOp {
@@ -180,7 +180,7 @@ func TestTenantQuota_Requests(t *testing.T) {
 			t.Fatalf("another tenant: %v", err)
 		}
 		_, err := h.registry.Heartbeat(shop, beat)
-		wantFault(t, err, fault.Unsupported, "") // it got past the quota, to a node without a health runner
+		_ = wantFault(t, err, fault.Unsupported, "") // it got past the quota, to a node without a health runner
 	}
 	for _, perSecond := range []uint64{100, 1, 0} { // raising and removing take effect at once
 		h.limit(t, &pb.SetTenantQuotaRequest{MaxRequests: &perSecond})
@@ -215,7 +215,7 @@ func TestTenantQuota_Watches(t *testing.T) {
 	if u := resp.GetQuota().GetWatches(); u.GetUsed() != 2 || !u.GetExceeded() || len(resp.GetWarnings()) != 1 {
 		t.Errorf("a limit below the usage: %v", resp)
 	}
-	wantFault(t, watch(shop), fault.Exhausted, "")
+	_ = wantFault(t, watch(shop), fault.Exhausted, "")
 	if err := watch(t.Context()); err != nil {
 		t.Errorf("a region-wide administrator: %v", err)
 	}
@@ -282,10 +282,10 @@ func TestTenantBoundChecks_StayOffLoopback(t *testing.T) {
 		t.Fatalf("an operator's check: %v", err)
 	}
 	for _, address := range []string{"127.0.0.1", "127.9.9.9", "::1", "::ffff:127.0.0.1", "64:ff9b::7f00:1"} {
-		wantFault(t, register(shop, address, pb.CheckType_CHECK_TYPE_HTTP), fault.Denied, "instance.address")
+		_ = wantFault(t, register(shop, address, pb.CheckType_CHECK_TYPE_HTTP), fault.Denied, "instance.address")
 	}
 	for _, address := range []string{"localhost", "0.0.0.0", "::", "2130706433", "127.1"} {
-		wantFault(t, register(shop, address, tcp), fault.Invalid, "instance.address")
+		_ = wantFault(t, register(shop, address, tcp), fault.Invalid, "instance.address")
 	}
 	document := &pb.Document{Value: &pb.Document_Instance{Instance: instance("127.0.0.1", tcp)}}
 	_, err := pb.NewResourceServiceClient(h.conn).ApplyResources(shop, &pb.ApplyResourcesRequest{Documents: []*pb.Document{document}})

@@ -15,7 +15,7 @@ type claims map[string]any
 // parseClaims returns nil unless the payload is a JSON object without duplicate keys.
 func parseClaims(payload []byte) (c claims) {
 	decoder := josejson.NewDecoder(bytes.NewReader(payload))
-	decoder.UseNumber()
+	decoder.SetNumberType(josejson.UnmarshalJSONNumber)
 	if decoder.Decode(&c) != nil {
 		return nil
 	}

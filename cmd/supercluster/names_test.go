@@ -76,7 +76,8 @@ func unknownName(words []string) string {
 			if problem := unknownFlag(c, words[at]); problem != "" && !c.HasParent() {
 				return problem
 			}
-			if !c.HasParent() && !strings.Contains(words[at], "=") {
+			scope := slices.Contains([]string{"-t", "--tenant", "--token-file"}, words[at])
+			if (scope || !c.HasParent()) && !strings.Contains(words[at], "=") {
 				at++ // its value
 			}
 			continue

@@ -160,10 +160,10 @@ func TestReview_LastAdministrator(t *testing.T) {
 		token, _ := s.TokenNamed(tenant, "a")
 		RemoveToken(revoke, token)
 
-		// Neither a token that does not exist nor an expired one is an administrator.
+		// Neither a token that does not exist nor one that is about to expire is an administrator.
 		s.write(a, bind(tenant, "missing", "admin"), "")
 		s.write(a, bind(tenant, "expired", "admin"), "")
-		_, txn := s.create(&pb.StoredToken{TenantId: tenant, Name: "expired", Expires: timestamppb.New(now)})
+		_, txn := s.create(&pb.StoredToken{TenantId: tenant, Name: "expired", Expires: timestamppb.New(now.Add(time.Minute))})
 		s.write(a, txn, "")
 		s.write(a, unbind(tenant, "a"), last)
 		s.write(a, bind(tenant, "a", "reader"), last)
@@ -359,5 +359,19 @@ func TestCheckRoom(t *testing.T) {
 		if s.CheckRoom(Key(kind, shop, "0"), m) != nil || s.CheckRoom(Key(kind, bank, "new"), m) != nil {
 			t.Errorf("a %s cannot be replaced at the limit, or another tenant is affected", kind.Name())
 		}
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	s := newStore(t)
+	s.commit(putTxn(SettingKey(IssuerPrefix+"a"), &pb.Role{}))
+	got := s.SubjectWarnings(parse(&pb.Binding{}, "{'subjects': [{'token': 't'}, {'oidc': {'issuer': 'a', 'group': 'g '}}, {'kubernetes': {'cluster': 'b'}}]}"))
+	got = append(got, RoleWarnings(parse(&pb.Role{}, "{'rules': [{'verbs': ['heartbeat'], 'kinds': ['instance']}, {'verbs': ['heartbeat'], 'kinds': ['config']}]}"))...)
+	want := []string{
+		`subjects[1]: "g " starts or ends with a space, and names must match exactly`, `subjects[2]: this region has no issuer "b"`,
+		"rules[1]: the verb heartbeat applies only to the kind instance",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
 	}
 }

@@ -116,11 +116,17 @@ func (r *role) require(txn *record.Txn) {
 	}
 }
 
+// handoverTime is how long the token of a remaining administrator must stay valid.
+const handoverTime = 10 * time.Minute
+
 func (p *Policy) keepAdministrator(writer *access.Principal, txn *record.Txn, after *Policy, tenant uint32, now time.Time) error {
 	// A writer whose own access does not come from this scope can always add an administrator again.
 	outside := access.Principal{Role: writer.Role, Tenant: writer.Tenant}
 	if tenant != RegionID {
 		outside.Rights = writer.Rights
+	}
+	if p.HasAdministrator(tenant, now.Add(handoverTime)) {
+		now = now.Add(handoverTime)
 	}
 	if outside.Administers(access.AllTenants) || !p.HasAdministrator(tenant, now) || after.findAdministrator(txn, tenant, now) {
 		return nil
@@ -130,7 +136,7 @@ func (p *Policy) keepAdministrator(writer *access.Principal, txn *record.Txn, af
 		scope = "tenant " + `"` + name + `"`
 	}
 	return fault.New(fault.Denied, "this change would remove the last administrator of %s", scope).
-		WithHint("first bind the role admin to another token or group")
+		WithHint("first bind the role admin to a group, or to another token that is valid for at least ten minutes")
 }
 
 // HasAdministrator reports whether a binding of a tenant, or with RegionID a region-wide binding,

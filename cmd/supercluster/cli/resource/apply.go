@@ -3,6 +3,7 @@ package resource
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"buf.build/go/protovalidate"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/gen/applyschema"
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/refusal"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
@@ -160,6 +162,9 @@ func prepareOne(c *cli.Client, d document) (applied, error) {
 		return x, err
 	}
 	x.warnings = d.ignored(x.message)
+	if b, ok := x.message.(*pb.Binding); ok && len(b.GetNamespaces()) == 0 && c.Namespace != "" && c.Namespace != registry.DefaultNamespace {
+		x.warnings = append(x.warnings, "the binding covers the whole tenant, not only namespace "+strconv.Quote(c.Namespace)+": set `namespaces` to limit it")
+	}
 	setScope(c, x.message)
 	x.name = x.document.Name(x.message)
 	if err := protovalidate.Validate(x.message); err != nil {

@@ -24,6 +24,9 @@ var conditionMessages = []protoreflect.Name{"AccessRule", "RouteMatch"}
 // emptyMeans says what the API reads an empty or zero value as, where that is not what it says.
 var emptyMeans = map[string]string{
 	"Access.allow":         "allow every request",
+	"RoleRule.names":       "allow every name",
+	"RoleRule.regions":     "apply in every region",
+	"Binding.namespaces":   "cover the whole tenant",
 	"Jwt.audiences":        "accept tokens for any audience",
 	"Gateway.proxies":      "accept every proxy",
 	"Forward.hosts":        "match every host",
