@@ -99,6 +99,7 @@ func (s *Server) revokeOthers(ctx context.Context, resp *Response) error {
 			}
 			batch = slices.DeleteFunc(v.Policy().Administrators(revokeBatch), func(t *rbac.Token) bool { return t.Accessor == resp.Token.Accessor })
 			if len(batch) == 0 {
+				resp.Remaining = remaining(v.Policy(), resp.Token.Accessor, time.Now())
 				return errNoneLeft
 			}
 			for _, t := range batch {

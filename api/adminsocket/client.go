@@ -34,6 +34,20 @@ type Response struct {
 	Revoked []Token `json:"revoked"`
 	// TokenRequired is true if the server rejects all callers without a token from now on.
 	TokenRequired bool `json:"token_required"`
+	// Remaining lists the region-wide bindings and tokens that a reset kept, except the new token.
+	Remaining []Remaining `json:"remaining,omitempty"`
+}
+
+// Remaining describes a region-wide binding or token.
+type Remaining struct {
+	// Kind is "binding" or "token".
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	// Creator is the caller that created a token, or that last wrote a binding.
+	Creator string   `json:"creator"`
+	Roles   []string `json:"roles,omitempty"`
+	// Subjects is empty for a token.
+	Subjects []string `json:"subjects,omitempty"`
 }
 
 // Token describes a token or a login.

@@ -55,6 +55,7 @@ type binding struct {
 	key      record.Key
 	revision uint64
 	tenant   uint32
+	author   string
 }
 
 // Setting is a setting record whose name starts with SettingPrefix. Value must not be changed.
@@ -162,7 +163,7 @@ func (p *Policy) Put(r *record.Record) bool {
 		}
 		return ok
 	}
-	b := &binding{&pb.Binding{}, r.Key, r.ModifyRevision, tenant}
+	b := &binding{&pb.Binding{}, r.Key, r.ModifyRevision, tenant, r.Attributes.Writer.Actor}
 	if !ok || proto.Unmarshal(r.Value, b.Binding) != nil {
 		return false
 	}
@@ -197,6 +198,18 @@ func (p *Policy) Setting(name string) (Setting, bool) { return p.settings.Get(na
 
 // Settings lists the settings whose names start with a prefix, by name.
 func (p *Policy) Settings(prefix string) iter.Seq[Setting] { return under(p.settings, prefix) }
+
+// Bindings lists the bindings of a tenant by name, each with the caller that last wrote it. They
+// must not be changed.
+func (p *Policy) Bindings(tenant uint32) iter.Seq2[*pb.Binding, string] {
+	return func(yield func(*pb.Binding, string) bool) {
+		for b := range under(p.rules.bindings, "") {
+			if b.tenant == tenant && !yield(b.Binding, b.author) {
+				return
+			}
+		}
+	}
+}
 
 // under lists the values whose keys start with a prefix.
 func under[V any](m *btree.Map[string, V], prefix string) iter.Seq[V] {

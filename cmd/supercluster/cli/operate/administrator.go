@@ -1,8 +1,10 @@
 package operate
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -88,6 +90,19 @@ func localDataDir(file, dataDir string) (string, error) {
 	return c.DataDir, err
 }
 
+// printRemaining lists the region-wide access that the holder of a leaked token may have set up.
+func printRemaining(a *cli.App, remaining []adminsocket.Remaining) {
+	for _, r := range remaining {
+		roles, creator := cmp.Or(strings.Join(r.Roles, ", "), "none"), cmp.Or(r.Creator, "unknown")
+		if r.Kind == "token" {
+			a.Remark("region-wide token %s remains: created by %q; roles: %s", r.Name, creator, roles)
+		} else {
+			a.Remark("region-wide binding %s remains: last written by %q; roles: %s; subjects: %s", r.Name, creator, roles, strings.Join(r.Subjects, ", "))
+		}
+	}
+	a.Remark("after a leak, review the bindings and tokens that remain, also those of tenants: see docs/operations/token-leak.md")
+}
+
 func printAdministrator(a *cli.App, resp *adminsocket.Response, reset bool) (err error) {
 	if a.Flags.Output == cli.OutputTable {
 		_, err = fmt.Fprintln(a.Out, resp.Secret)
@@ -96,6 +111,9 @@ func printAdministrator(a *cli.App, resp *adminsocket.Response, reset bool) (err
 	}
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "the token was created, but cannot be printed").WithHint("run `supercluster rbac reset` to replace it")
+	}
+	if reset {
+		defer printRemaining(a, resp.Remaining)
 	}
 	if a.Flags.Output != cli.OutputTable {
 		return nil
