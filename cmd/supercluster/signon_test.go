@@ -259,7 +259,10 @@ func testMachinesLogIn(t *testing.T, server string, secrets map[string][]byte) {
 	admin.expect("0 .*oidc:ci/repo:shop/web[^\n]*login", "", "audit list --verb login")
 	job.expect("[1-9].*maximum of 1h", jwt, "login --jwt-file - --ttl 2h")
 	printed := job.expect(`0 sct_\w+\n$`, jwt, "login --jwt-file - --print-token")
+	replaced := storedToken(t, job.env["HOME"])
+	job.expect("0 .*oidc:ci/", replaced, "whoami --token-file -")
 	job.expect(`0 .*"token": ""`, jwt, "login --jwt-file - -o json")
+	job.expect("[1-9].*revoked", replaced, "whoami --token-file -")
 	job.expect("[1-9].*not issued by a login", jwt, "logout --token-file -")
 	secrets["the JWT"], secrets["the token"] = []byte(jwt[strings.LastIndex(jwt, "."):]), []byte(strings.TrimSpace(printed))
 

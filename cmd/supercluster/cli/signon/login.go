@@ -80,7 +80,7 @@ func (l *login) run(a *cli.App, cmd *cobra.Command) error {
 		if err != nil {
 			return err
 		}
-		return l.finish(a, r)
+		return l.finish(a, cmd, r)
 	})
 }
 
@@ -128,13 +128,29 @@ func (l *login) interactive(a *cli.App, cmd *cobra.Command) (jwt, issuer string,
 	return jwt, p.name, err
 }
 
+// revokeReplaced revokes the token of the previous login, which `logout` cannot reach once it is
+// overwritten.
+func revokeReplaced(a *cli.App, cmd *cobra.Command, token string) {
+	if token == "" {
+		return
+	}
+	// A token that is rejected has expired or was revoked.
+	if err := revoke(a.WithToken(token), cmd); err != nil && !fault.Is(err, fault.Unauthenticated) {
+		a.Remark("warning: the previous login was not revoked, and stays valid until it expires: %s", cli.ErrorText(err))
+	}
+}
+
 // finish stores or prints the token of a login.
-func (l *login) finish(a *cli.App, r *pb.LoginResponse) error {
+func (l *login) finish(a *cli.App, cmd *cobra.Command, r *pb.LoginResponse) error {
 	for _, warning := range r.GetWarnings() {
 		a.Remark("warning: %s", warning)
 	}
 	if l.printToken {
 		return a.Print(r, func(t *cli.Table) { t.Note("%s", r.GetToken()) })
+	}
+	replaced, err := a.SavedLogin()
+	if err != nil {
+		return err
 	}
 	if err := a.SaveLogin(r.GetToken()); err != nil {
 		if e, ok := fault.As(err); ok {
@@ -142,6 +158,7 @@ func (l *login) finish(a *cli.App, r *pb.LoginResponse) error {
 		}
 		return err
 	}
+	revokeReplaced(a, cmd, replaced)
 	if origin := a.TokenOverride(); origin != "" {
 		a.Remark("warning: %s takes precedence over this login", origin)
 	}
