@@ -149,7 +149,7 @@ func (p *PeerCallers) Hint(f *federation.ForwardedCall) string {
 	tenant, _ := p.Policy().TenantName(f.Tenant)
 	// The name differs for each caller and role, so that following one hint does not undo another.
 	name := sha256.Sum256(fmt.Appendf(nil, "%x %q %s", f.Origin, f.Principal, role))
-	hint := fmt.Sprintf("to allow this, an administrator of region %q must apply "+
+	hint := fmt.Sprintf("to allow this, an administrator of region %q can limit this binding with `namespaces` or a narrower role, and apply "+
 		"`{kind: binding, tenant: %q, name: peer-%x, roles: [%s], subjects: [{region: {name: %q, caller: %q}}]}`",
 		p.Region, tenant, name[:4], role, region, f.Principal)
 	switch {

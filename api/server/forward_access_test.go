@@ -276,7 +276,7 @@ func TestForward_HomeDecidesByItsBindings(t *testing.T) {
 	r.putAtHome(t, "{'binding': {'name': 'local', 'roles': ['admin'], 'subjects': [{'token': 'ci'}, {'oidc': {'issuer': 'corp', 'group': 'dev'}}]}}")
 	r.putAtHome(t, regionBinding("default", "dc3", "admin", "'name': '"+strings.Repeat("03", 16)+"', 'group': 'dev'"))
 	_ = want(ada, false)
-	hint := regexp.MustCompile(`region "dc2" must apply .{kind: binding, tenant: "default", name: peer-\w+, roles: \[editor\], subjects: \[{region: {name: "dc1", caller: "default/token:ci"}}\]}`)
+	hint := regexp.MustCompile(`region "dc2" can limit .* and apply .{kind: binding, tenant: "default", name: peer-\w+, roles: \[editor\], subjects: \[{region: {name: "dc1", caller: "default/token:ci"}}\]}`)
 	if err := want(ci, false); !hint.MatchString(err.Error()) {
 		t.Errorf("the denial does not name the binding: %v", err)
 	}
