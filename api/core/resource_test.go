@@ -20,19 +20,19 @@ func TestMayWrite_GatewayThatServesOthers(t *testing.T) {
 	there := func() string { return "operators" }
 	for _, tt := range []struct {
 		name   string
-		caller Caller
+		caller *Caller
 		serves []*pb.ServedHosts
 		want   string
 	}{
-		{"everything", Caller{Principal: everything}, []*pb.ServedHosts{other, own}, ""},
-		{"another tenant", Caller{Principal: ofShop}, []*pb.ServedHosts{own, other}, `permission denied for "ann": its permissions are limited to tenant shop`},
-		{"another namespace", Caller{Principal: ofShop}, []*pb.ServedHosts{own}, ""},
-		{"rights for one namespace", Caller{Principal: ofProd}, []*pb.ServedHosts{own}, `permission denied for "ann": its permissions are limited to tenant shop, namespace prod`},
-		{"nothing else", Caller{Principal: ofProd}, nil, ""},
-		{"a role that reads neither", Caller{Principal: access.Principal{Name: "p", Role: access.RoleProxy}}, []*pb.ServedHosts{own}, "role proxy may not list route"},
-		{"by another region", Caller{Principal: everything, Admission: there}, []*pb.ServedHosts{other}, "may identify a different tenant in this region"},
+		{"everything", &Caller{Principal: everything}, []*pb.ServedHosts{other, own}, ""},
+		{"another tenant", &Caller{Principal: ofShop}, []*pb.ServedHosts{own, other}, `permission denied for "ann": its permissions are limited to tenant shop`},
+		{"another namespace", &Caller{Principal: ofShop}, []*pb.ServedHosts{own}, ""},
+		{"rights for one namespace", &Caller{Principal: ofProd}, []*pb.ServedHosts{own}, `permission denied for "ann": its permissions are limited to tenant shop, namespace prod`},
+		{"nothing else", &Caller{Principal: ofProd}, nil, ""},
+		{"a role that reads neither", &Caller{Principal: access.Principal{Name: "p", Role: access.RoleProxy}}, []*pb.ServedHosts{own}, "role proxy may not list route"},
+		{"by another region", &Caller{Principal: everything, Admission: there}, []*pb.ServedHosts{other}, "may identify a different tenant in this region"},
 	} {
-		err := mayImply(&tt.caller, access.VerbPut, ref, &pb.Gateway{Name: "edge", Serves: tt.serves})
+		err := mayImply(tt.caller, access.VerbPut, ref, &pb.Gateway{Name: "edge", Serves: tt.serves})
 		if got := errorText(err); tt.want == "" && err != nil || !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}

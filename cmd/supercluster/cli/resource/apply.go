@@ -32,6 +32,8 @@ type applied struct {
 	// warnings are known before the write; diff is what --diff found.
 	warnings []string
 	diff     string
+	// ownWarnings are the warnings that do not come from a server.
+	ownWarnings []string
 }
 
 func (x *applied) item() registry.Item { return registry.ItemOf(x.kind, x.message) }
@@ -165,6 +167,7 @@ func prepareOne(c *cli.Client, d document) (applied, error) {
 	if b, ok := x.message.(*pb.Binding); ok && len(b.GetNamespaces()) == 0 && c.Namespace != "" && c.Namespace != registry.DefaultNamespace {
 		x.warnings = append(x.warnings, "the binding covers the whole tenant, not only namespace "+strconv.Quote(c.Namespace)+": set `namespaces` to limit it")
 	}
+	x.ownWarnings = x.warnings
 	setScope(c, x.message)
 	x.name = x.document.Name(x.message)
 	if err := protovalidate.Validate(x.message); err != nil {

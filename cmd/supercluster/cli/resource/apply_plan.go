@@ -116,7 +116,7 @@ func (r *applyRun) check(ctx context.Context, part checkPart, found *problems) (
 	}
 	for i := part.repeated; i < len(part.documents); i++ {
 		x, result := part.documents[i], resp.GetResults()[i]
-		x.warnings = append(x.at.ignored(x.message), result.GetWarnings()...)
+		x.warnings = append(slices.Clip(x.ownWarnings), result.GetWarnings()...)
 		if e := result.GetError(); e != nil {
 			kind, _ := fault.KindNamed(e.GetKind())
 			found.add(x, &fault.Error{Kind: kind, Field: e.GetField(), Message: e.GetMessage(), Hint: e.GetHint()}, r.dry)
