@@ -38,7 +38,7 @@ const (
 	KindPlacement = record.KindPlacement // which region is the home of which records
 )
 
-// Part is a thing that is no kind of records.
+// Part is a target of requests other than a record kind, such as the cluster or the audit log.
 type Part string
 
 // Name is the part in words.
