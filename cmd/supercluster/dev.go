@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -38,26 +40,35 @@ of the data directory.
 With --regions, the command runs regions dc1, dc2, ... in one process, connected by QUIC on loopback. Region n uses the
 default ports + 10 x (n-1), and all regions share one admin listener. The regions are peers, their "default" tenants are
 linked, and the "default" namespace is federated with its home in dc1. --delay adds a one-way delay to each packet
-between regions. The subcommands partition, stop and restart regions.`,
-		Example: "  supercluster dev\n  supercluster dev --data-dir ./data --port-offset 100\n  supercluster dev --regions 3 --delay 40ms",
+between regions. The subcommands partition, stop and restart regions.
+
+With --demo, the command loads an example shop into the "default" namespace: services with loopback backends and health
+checks, a gateway, routes, policies and configuration. If envoy is on the PATH, it also runs Envoy as the gateway and
+sends it light traffic. With --data-dir, a restart keeps your changes to the routes, policies and configuration.`,
+		Example: "  supercluster dev\n  supercluster dev --demo --regions 3\n  supercluster dev --data-dir ./data --port-offset 100\n  supercluster dev --regions 3 --delay 40ms",
 		Args:    cli.UnknownCommand,
 	}
 	keyFlags(cmd, false, devKeys...)
 	offset := cmd.Flags().Int("port-offset", 0, "offset to add to every default port")
 	regions := cmd.Flags().Int("regions", 1, fmt.Sprintf("number of regions to run, at most %d", maxDevRegions))
 	delay := cmd.Flags().Duration("delay", 0, "one-way delay between regions")
+	var demo demoFlags
+	demo.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		began := time.Now()
-		if *regions != 1 {
-			return runDevRegions(cmd, began, *regions, *offset, *delay)
+		if err := demo.check(cmd); err != nil {
+			return err
 		}
-		return runDev(cmd, began, *offset)
+		if *regions != 1 {
+			return runDevRegions(cmd, began, *regions, *offset, *delay, demo)
+		}
+		return runDev(cmd, began, *offset, demo)
 	}
 	cmd.AddCommand(controlCommands()...)
 	return noClientFlags(cmd)
 }
 
-func runDev(cmd *cobra.Command, began time.Time, offset int) error {
+func runDev(cmd *cobra.Command, began time.Time, offset int, demo demoFlags) error {
 	c, err := devConfig(givenFlags(cmd), offset)
 	if err != nil {
 		return err
@@ -72,14 +83,14 @@ func runDev(cmd *cobra.Command, began time.Time, offset int) error {
 	if err := errors.Join(devIdentity(&c, time.Now()), devSecretsKey(&c)); err != nil {
 		return err
 	}
-	return serve(cmd.Context(), start{
-		config: c, dev: true, version: version, logs: cmd.ErrOrStderr(),
-		ready: func() { printReady(cmd.OutOrStdout(), c, temporary, time.Since(began)) },
+	announce := func(next string) { printReady(cmd.OutOrStdout(), c, temporary, next, time.Since(began)) }
+	return demo.run(cmd, []config.Server{c}, announce, func(ctx context.Context, ready func()) error {
+		return serve(ctx, start{config: c, dev: true, version: version, logs: cmd.ErrOrStderr(), ready: ready})
 	})
 }
 
 // runDevRegions runs several regions.
-func runDevRegions(cmd *cobra.Command, began time.Time, regions, offset int, delay time.Duration) error {
+func runDevRegions(cmd *cobra.Command, began time.Time, regions, offset int, delay time.Duration, demo demoFlags) error {
 	flags := givenFlags(cmd)
 	for _, own := range []string{"regions", "delay", "port-offset"} {
 		delete(flags, own)
@@ -108,10 +119,16 @@ func runDevRegions(cmd *cobra.Command, began time.Time, regions, offset int, del
 		return portFault(err, "listen.admin", "--admin", adminAddr)
 	}
 	defer admin.Close()
-	return d.run(cmd.Context(), admin, func() { printRegionsReady(cmd.OutOrStdout(), d, dir, temporary, time.Since(began)) })
+	var configs []config.Server
+	for _, r := range d.all {
+		configs = append(configs, r.config)
+	}
+	announce := func(next string) { printRegionsReady(cmd.OutOrStdout(), d, dir, temporary, next, time.Since(began)) }
+	return demo.run(cmd, configs, announce, func(ctx context.Context, ready func()) error { return d.run(ctx, admin, ready) })
 }
 
-func printRegionsReady(w io.Writer, d *devRegions, dir string, temporary bool, took time.Duration) {
+// printRegionsReady is printReady for several regions.
+func printRegionsReady(w io.Writer, d *devRegions, dir string, temporary bool, next string, took time.Duration) {
 	kept := "kept"
 	if temporary {
 		kept = "temporary, removed on exit"
@@ -122,19 +139,20 @@ func printRegionsReady(w io.Writer, d *devRegions, dir string, temporary bool, t
 		fmt.Fprintf(w, "  %s  HTTP http://%s  gRPC %s  DNS %s  federation %s/udp\n", r.config.Region, l.HTTP, l.GRPC, l.DNS, l.Federation)
 	}
 	first, last := d.all[0].config, d.all[len(d.all)-1].config
+	next = cmp.Or(next, fmt.Sprintf(`Next:
+  supercluster --server %s service register web --address 127.0.0.1 --port 9001
+  supercluster --server %s lookup web --all-regions
+`, last.Listen.GRPC, first.Listen.GRPC))
 	fmt.Fprintf(w, `
   Admin  http://%s/debug/pprof/, /dev/regions
   data   %s (%s)
 
   export SUPERCLUSTER_SERVER=%s
 
-Next:
-  supercluster --server %s service register web --address 127.0.0.1 --port 9001
-  supercluster --server %s lookup web --all-regions
-  supercluster dev cut %s %s
+%s  supercluster dev cut %s %s
 
 ready in %d ms
-`, first.Listen.Admin, dir, kept, first.Listen.GRPC, last.Listen.GRPC, first.Listen.GRPC, first.Region, last.Region, took.Milliseconds())
+`, first.Listen.Admin, dir, kept, first.Listen.GRPC, next, first.Region, last.Region, took.Milliseconds())
 }
 
 // devConfig is the configuration of dev: the defaults of a server, shifted, and what flags say.
@@ -189,15 +207,25 @@ func shift(addr string, offset int) string {
 	return net.JoinHostPort(host, strconv.Itoa(n+offset))
 }
 
-func printReady(w io.Writer, c config.Server, temporary bool, took time.Duration) {
+// devCLI returns the start of a client command for a region.
+func devCLI(c config.Server) string {
+	if c.Listen.GRPC == config.Default().Listen.GRPC {
+		return "supercluster"
+	}
+	return "supercluster --server " + c.Listen.GRPC
+}
+
+// printReady prints the addresses of a region. next, if not empty, replaces the suggested commands.
+func printReady(w io.Writer, c config.Server, temporary bool, next string, took time.Duration) {
 	kept := "kept"
 	if temporary {
 		kept = "temporary, removed on exit"
 	}
-	cli := "supercluster"
-	if c.Listen.GRPC != config.Default().Listen.GRPC {
-		cli += " --server " + c.Listen.GRPC
-	}
+	next = cmp.Or(next, fmt.Sprintf(`Next:
+  %[1]s service register web --address 127.0.0.1 --port 9001 --check http:/healthz
+  %[1]s route put shop --host shop.example --prefix / --service web
+  %[1]s lookup web
+`, devCLI(c)))
 	fmt.Fprintf(w, `supercluster dev: region %s, node %s. For development only: anyone who can connect has full access.
 
   HTTP   http://%s   (API, /metrics, /healthz, /readyz, /openapi.yaml)
@@ -211,12 +239,8 @@ func printReady(w io.Writer, c config.Server, temporary bool, took time.Duration
 
   export SUPERCLUSTER_SERVER=%s
 
-Next:
-  %[14]s service register web --address 127.0.0.1 --port 9001 --check http:/healthz
-  %[14]s route put shop --host shop.example --prefix / --service web
-  %[14]s lookup web
-
-ready in %[15]d ms
+%s
+ready in %d ms
 `, c.Region, c.Node, c.Listen.HTTP, c.Listen.GRPC, c.Listen.DNS, c.DNS.Domain, c.Listen.Raft, c.Listen.Probe, c.Listen.Federation, c.Listen.Admin,
-		c.DataDir, kept, c.Listen.GRPC, cli, took.Milliseconds())
+		c.DataDir, kept, c.Listen.GRPC, next, took.Milliseconds())
 }

@@ -1,0 +1,164 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"supercluster/internal/fault"
+)
+
+// loadTimeout limits the time to write the documents and to see them in every region.
+const loadTimeout = time.Minute
+
+// Region is a running region without access control.
+type Region struct {
+	Name string
+	GRPC string // host:port
+}
+
+// Config configures Run. All fields are required.
+type Config struct {
+	// Regions receive the instances. The first one is the home of the other documents, and
+	// configures the gateway.
+	Regions []Region
+	// Dir holds the demo's files. It belongs with the data of the first region.
+	Dir string
+	// GatewayPort is the preferred port of the gateway. If it is in use, a free port is chosen.
+	GatewayPort int
+	// Traffic starts Envoy, if it is on the PATH, and sends requests to it.
+	Traffic bool
+	// Warnings receives a line if Envoy exits by itself.
+	Warnings io.Writer
+}
+
+// Run loads the shop, calls ready, and serves until ctx ends. It returns nil if ctx ended. A
+// failure of Envoy is reported in the summary or as a warning, and is not an error.
+func Run(ctx context.Context, cfg Config, ready func(Summary)) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	life, stop := context.WithCancel(ctx)
+	defer stop()
+
+	backends, err := placeBackends(cfg.Regions)
+	if err != nil {
+		return err
+	}
+	for _, b := range backends {
+		if err := b.start(life, &running); err != nil {
+			return err
+		}
+	}
+	gateway, err := gatewayAddress(cfg.GatewayPort)
+	if err == nil {
+		err = load(life, cfg, backends, gateway.Port)
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("cannot load the demo: %w", err)
+	}
+	summary := Summary{backends: backends, gateway: gateway.String()}
+	if cfg.Traffic {
+		summary.traffic, summary.problem = true, startTraffic(life, cfg, gateway.String(), &running)
+	}
+	if ctx.Err() == nil {
+		ready(summary)
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// gatewayAddress returns a loopback address that is free, with the preferred port if possible.
+func gatewayAddress(preferred int) (*net.TCPAddr, error) {
+	l, err := net.Listen("tcp", net.JoinHostPort(loopback, strconv.Itoa(preferred)))
+	if err != nil {
+		l, err = net.Listen("tcp", loopback+":0")
+	}
+	if err != nil {
+		return nil, fault.Wrap(fault.Unavailable, err, "cannot find a free port for the gateway")
+	}
+	return l.Addr().(*net.TCPAddr), l.Close()
+}
+
+// load writes the documents and waits until every region has them.
+func load(ctx context.Context, cfg Config, backends []*backend, gatewayPort int) error {
+	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+	defer cancel()
+	for _, r := range cfg.Regions {
+		if err := register(ctx, r, backends); err != nil {
+			return err
+		}
+	}
+	// The file exists once the documents are written, and holds the port of the gateway.
+	marker, port := filepath.Join(cfg.Dir, "loaded"), strconv.Itoa(gatewayPort)
+	previous, err := os.ReadFile(marker)
+	first := err != nil
+	if strings.TrimSpace(string(previous)) != port {
+		if err := apply(ctx, cfg.Regions[0], "Open the gateway", fmt.Sprintf(gatewayDocument, gatewayPort)); err != nil {
+			return err
+		}
+	}
+	if first {
+		if err := applyDocuments(ctx, cfg.Regions[0]); err != nil {
+			return err
+		}
+	}
+	if err := writeFile(marker, []byte(port+"\n")); err != nil {
+		return err
+	}
+	for _, r := range cfg.Regions {
+		if err := await(ctx, r, backends, first); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startTraffic starts Envoy and, once it serves, the visitors.
+func startTraffic(ctx context.Context, cfg Config, gateway string, running *sync.WaitGroup) error {
+	program, err := exec.LookPath("envoy")
+	if err != nil {
+		return errNoEnvoy
+	}
+	ctx, stop := context.WithCancel(ctx)
+	exited := make(chan error, 1)
+	running.Go(func() {
+		defer stop()
+		exited <- runEnvoy(ctx, program, cfg)
+	})
+	if err := awaitGateway(ctx, gateway); err != nil {
+		stop()
+		if reason := <-exited; reason != nil {
+			return reason
+		}
+		return err
+	}
+	running.Go(func() {
+		visit(ctx, gateway)
+		if err := <-exited; err != nil {
+			_, _ = fmt.Fprintf(cfg.Warnings, "warning: the demo's traffic has stopped: %v\n", err)
+		}
+	})
+	return nil
+}
+
+func writeFile(name string, data []byte) error {
+	err := os.MkdirAll(filepath.Dir(name), 0o700)
+	if err == nil {
+		err = os.WriteFile(name, data, 0o600)
+	}
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "cannot write %s", name)
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+
+	"supercluster/xds/resources"
+)
+
+const proxyID = "shop-1"
+
+var errNoEnvoy = errors.New("envoy is not on the PATH")
+
+// runEnvoy runs the proxy of the gateway. It returns nil if ctx ended it.
+func runEnvoy(ctx context.Context, program string, cfg Config) error {
+	home := cfg.Regions[0]
+	bootstrap, err := resources.EnvoyBootstrap(resources.EnvoyBootstrapOptions{
+		ID: proxyID, Servers: []string{home.GRPC}, Region: home.Name, Gateway: gatewayName,
+	})
+	if err != nil {
+		return err
+	}
+	file, logFile := filepath.Join(cfg.Dir, "envoy.yaml"), filepath.Join(cfg.Dir, "envoy.log")
+	if err := writeFile(file, bootstrap); err != nil {
+		return err
+	}
+	log, err := os.Create(logFile)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = log.Close() }()
+	cmd := exec.CommandContext(ctx, program, "-c", file, "--concurrency", "1", "--disable-hot-restart", "--log-level", "error")
+	cmd.Stdout, cmd.Stderr = log, log
+	bindToParent(cmd)
+	// Linux signals the child when the thread that started it ends, so that thread must stay.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	err = cmd.Run()
+	// Ctrl-C can reach Envoy just before it ends ctx.
+	if !pause(ctx, 200*time.Millisecond) {
+		return nil
+	}
+	if cmd.ProcessState == nil {
+		return fmt.Errorf("cannot start envoy: %w", err)
+	}
+	return fmt.Errorf("envoy exited (%s)%s", cmd.ProcessState, lastLine(logFile))
+}
+
+// lastLine returns the last line of a log, quoted and after a colon, or "" if there is none.
+func lastLine(file string) string {
+	data, _ := os.ReadFile(file) // the exit status is reported in any case
+	text := strings.TrimSpace(string(data))
+	if text == "" {
+		return ""
+	}
+	text = text[strings.LastIndexByte(text, '\n')+1:]
+	return ": " + strconv.Quote(text[:min(len(text), 300)])
+}
