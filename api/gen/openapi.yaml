@@ -571,6 +571,27 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/doctor:
+        get:
+            tags:
+                - DoctorService
+            description: |-
+                Diagnose surveys the members of the region and returns the result of each check. It changes
+                 nothing and works without a leader. A node reuses a survey for 2s.
+            operationId: DoctorService_Diagnose
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/DiagnoseResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/explain-route:
         post:
             tags:
@@ -5450,6 +5471,25 @@ components:
             properties:
                 header:
                     $ref: '#/components/schemas/WriteHeader'
+        DiagnoseResponse:
+            type: object
+            properties:
+                findings:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/DoctorFinding'
+                members:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/MemberReport'
+                    description: The members of the region, by name.
+                node:
+                    type: string
+                    description: The node that made the survey.
+                time:
+                    type: string
+                    description: The time of the survey.
+                    format: date-time
         Disagreement:
             type: object
             properties:
@@ -5464,6 +5504,23 @@ components:
             properties:
                 discarded:
                     type: string
+        DoctorFinding:
+            type: object
+            properties:
+                check:
+                    type: string
+                    description: The name of the check, such as `members` or `disk room`.
+                result:
+                    type: string
+                    description: |-
+                        One of `ok`, `info` (expected in `supercluster dev`, but a risk in production), `warning` (a
+                         risk), `failed` (the region is affected) and `skipped` (the check could not be made).
+                detail:
+                    type: string
+                advice:
+                    type: string
+                    description: What to do about it. Empty if the result is `ok`.
+            description: DoctorFinding is one result of a check. A check can have several.
         Document:
             type: object
             properties:
@@ -7673,6 +7730,38 @@ components:
                 progress:
                     type: string
                     description: For a joining or leaving member, its progress or the condition that it is waiting for.
+        MemberReport:
+            type: object
+            properties:
+                member:
+                    $ref: '#/components/schemas/Member'
+                error:
+                    type: string
+                    description: The reason why the member did not report.
+                version:
+                    type: string
+                version_level:
+                    type: integer
+                    description: The highest feature level that the member's version supports.
+                    format: uint32
+                started:
+                    type: string
+                    format: date-time
+                certificates:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Certificate'
+                    description: The certificates that an operator must renew.
+                backup:
+                    allOf:
+                        - $ref: '#/components/schemas/BackupStatus'
+                    description: The backups that the member has created since it started.
+                disk_free_bytes:
+                    type: string
+                    description: The free space on the disk of the data directory, in bytes. Absent if unknown.
+            description: |-
+                MemberReport is what a member reported about itself. If it did not, only `member` and `error`
+                 are set.
         MessageChange:
             type: object
             properties:
@@ -11013,6 +11102,8 @@ tags:
       description: |-
         ConfigService manages config entries. In every request, an empty tenant or namespace means
          `default`.
+    - name: DoctorService
+      description: DoctorService finds problems in a region and suggests remedies.
     - name: FederationService
       description: FederationService inspects and configures replication between this region and its peers.
     - name: FirewallService
