@@ -32,6 +32,7 @@ const (
 	Started        uint8 = 24 // region: announce that a node has caught up, with its history
 	BackupVisible  uint8 = 26 // schedule: check that the node can read a backup file
 	ScheduleStatus uint8 = 27 // schedule: get the status of backup schedules from the leader
+	Survey         uint8 = 29 // API: get the node's status and metrics for the checks of doctor
 	TenantLoad     uint8 = 30 // API: get the requests, watches and proxies of a tenant on the node
 	AuditScan      uint8 = 32 // audit: get a page of the node's audit log
 	AuditVerify    uint8 = 33 // audit: verify the node's audit log
