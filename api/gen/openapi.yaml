@@ -592,6 +592,59 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/document-format:
+        post:
+            tags:
+                - DocumentService
+            description: FormatResources converts resources to YAML, as `supercluster get KIND NAME` does.
+            operationId: DocumentService_FormatResources
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/FormatResourcesRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/FormatResourcesResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/document-parse:
+        post:
+            tags:
+                - DocumentService
+            description: |-
+                ParseDocuments converts YAML or JSON to documents, as `supercluster apply` does. Errors in the
+                 text are part of a successful response. Use CheckResources to validate the documents against
+                 the stored records.
+            operationId: DocumentService_ParseDocuments
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/ParseDocumentsRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ParseDocumentsResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/explain-route:
         post:
             tags:
@@ -1421,6 +1474,25 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/DeleteIssuerResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/kinds:
+        get:
+            tags:
+                - DocumentService
+            description: ListKinds lists the kinds that ResourceService supports.
+            operationId: DocumentService_ListKinds
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListKindsResponse'
                 default:
                     description: Default error response
                     content:
@@ -5553,7 +5625,17 @@ components:
                     type: string
                 hint:
                     type: string
-            description: DocumentError has the same fields as an API error.
+                line:
+                    type: integer
+                    description: |-
+                        The line of the error, counted from 1, or 0 if it is unknown. For CheckResources it is a line
+                         of the config value, and for ParseDocuments a line of the text.
+                    format: uint32
+                column:
+                    type: integer
+                    description: The column of the error in characters, counted from 1, or 0 if it is unknown.
+                    format: uint32
+            description: DocumentError has the fields of an API error, and the position of the error in a text.
         Endpoint:
             type: object
             properties:
@@ -6173,6 +6255,24 @@ components:
                     type: string
                     description: The first 100 bytes of the matching value. Empty if the value may be a secret.
             description: FirewallMatch describes a rule that a request matched.
+        FormatResourcesRequest:
+            type: object
+            properties:
+                resources:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Resource'
+                    description: |-
+                        The resources, which are not validated.
+                         Limit: at most 100.
+        FormatResourcesResponse:
+            type: object
+            properties:
+                texts:
+                    type: array
+                    items:
+                        type: string
+                    description: One YAML document for each resource, without the fields that the server sets.
         Forward:
             type: object
             properties:
@@ -7043,6 +7143,44 @@ components:
                          `service`, `port`, `path` or `host`.
                          Limit: at most 1,024 characters.
             description: The location of an issuer's JWKS document. Set either `service` or `url`.
+        KindInfo:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: The name in URLs, documents and roles, such as `backup-schedule`.
+                title:
+                    type: string
+                    description: The name for headings, such as `Backup schedule`.
+                plural:
+                    type: string
+                    description: The plural for sentences, such as `backup schedules`.
+                scope:
+                    type: string
+                    description: 'What a resource belongs to: `namespace`, `tenant` or `region`.'
+                verbs:
+                    type: array
+                    items:
+                        type: string
+                    description: The verbs that roles can allow for the kind.
+                example:
+                    type: string
+                    description: |-
+                        A short document to start a new resource from. It has no tenant or namespace, and is valid
+                         except for placeholders of keys and certificates.
+                field:
+                    type: string
+                    description: The field of Resource that holds the kind, such as `backup_schedule`.
+                region_wide:
+                    type: boolean
+                    description: True if a resource can be region-wide, in which case its tenant is `*`.
+                conditional_put:
+                    type: boolean
+                    description: True if PutResource and RollbackResource support `expect_revision` and `create_only`.
+                conditional_delete:
+                    type: boolean
+                    description: True if DeleteResource supports `expect_revision`.
+            description: KindInfo describes a kind of resource.
         KubernetesSubject:
             type: object
             properties:
@@ -7306,6 +7444,14 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Issuer'
+        ListKindsResponse:
+            type: object
+            properties:
+                kinds:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KindInfo'
+                    description: The kinds, sorted by name.
         ListLinksResponse:
             type: object
             properties:
@@ -7966,6 +8112,72 @@ components:
                 Outlier detection, which ejects individual failing instances while the others keep serving. A
                  failure is a response with status 500 to 599 (or the equivalent gRPC status), a broken connection
                  or a timeout.
+        ParseDocumentsRequest:
+            type: object
+            properties:
+                text:
+                    type: string
+                    description: |-
+                        One or more documents in YAML or JSON.
+                         Limit: at most 2 MiB and 100 levels of nesting. Aliases can add 100,000 values and 1 MiB.
+                tenant:
+                    type: string
+                    description: The tenant of documents that specify none.
+                namespace:
+                    type: string
+                    description: The namespace of documents that specify none.
+        ParseDocumentsResponse:
+            type: object
+            properties:
+                documents:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/ParsedDocument'
+                    description: The documents in the order of the text. Empty if there are errors.
+                errors:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/DocumentError'
+                    description: |-
+                        The first error of each invalid document.
+                         Limit: at most 100.
+        ParsedDocument:
+            type: object
+            properties:
+                document:
+                    allOf:
+                        - $ref: '#/components/schemas/Document'
+                    description: The document as CheckResources and ApplyResources accept it.
+                kind:
+                    type: string
+                tenant:
+                    type: string
+                    description: The tenant of the record. Empty if the kind belongs to the region.
+                namespace:
+                    type: string
+                    description: The namespace of the record. Empty if the kind belongs to a tenant or to the region.
+                name:
+                    type: string
+                    description: The name of the record, as in GetResource.
+                line:
+                    type: integer
+                    description: The line on which the document starts, counted from 1.
+                    format: uint32
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Warnings about parts of the document that have no effect.
+                field_lines:
+                    type: object
+                    additionalProperties:
+                        type: integer
+                        format: uint32
+                    description: |-
+                        The line of each field, by a path such as `backends[0].service`. It locates the errors of
+                         CheckResources.
+                         Limit: the first 10,000 fields of the text.
+            description: ParsedDocument is a valid document and its position in the text.
         Peer:
             type: object
             properties:
@@ -11104,6 +11316,10 @@ tags:
          `default`.
     - name: DoctorService
       description: DoctorService finds problems in a region and suggests remedies.
+    - name: DocumentService
+      description: |-
+        DocumentService lets a client edit resources of any kind as text. Its responses depend only on
+         the request and on the server's version: it reads no records, files or environment variables.
     - name: FederationService
       description: FederationService inspects and configures replication between this region and its peers.
     - name: FirewallService

@@ -838,13 +838,18 @@ func (x *DocumentCheck) GetWarnings() []string {
 	return nil
 }
 
-// DocumentError has the same fields as an API error.
+// DocumentError has the fields of an API error, and the position of the error in a text.
 type DocumentError struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Field         string                 `protobuf:"bytes,2,opt,name=field,proto3" json:"field,omitempty"`
-	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	Hint          string                 `protobuf:"bytes,4,opt,name=hint,proto3" json:"hint,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Kind    string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Field   string                 `protobuf:"bytes,2,opt,name=field,proto3" json:"field,omitempty"`
+	Message string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	Hint    string                 `protobuf:"bytes,4,opt,name=hint,proto3" json:"hint,omitempty"`
+	// The line of the error, counted from 1, or 0 if it is unknown. For CheckResources it is a line
+	// of the config value, and for ParseDocuments a line of the text.
+	Line uint32 `protobuf:"varint,5,opt,name=line,proto3" json:"line,omitempty"`
+	// The column of the error in characters, counted from 1, or 0 if it is unknown.
+	Column        uint32 `protobuf:"varint,6,opt,name=column,proto3" json:"column,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -905,6 +910,20 @@ func (x *DocumentError) GetHint() string {
 		return x.Hint
 	}
 	return ""
+}
+
+func (x *DocumentError) GetLine() uint32 {
+	if x != nil {
+		return x.Line
+	}
+	return 0
+}
+
+func (x *DocumentError) GetColumn() uint32 {
+	if x != nil {
+		return x.Column
+	}
+	return 0
 }
 
 // ApplyStep is one write.
@@ -2171,12 +2190,14 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x05steps\x18\x02 \x03(\v2\x1a.supercluster.v1.ApplyStepR\x05steps\"a\n" +
 	"\rDocumentCheck\x124\n" +
 	"\x05error\x18\x01 \x01(\v2\x1e.supercluster.v1.DocumentErrorR\x05error\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"g\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x93\x01\n" +
 	"\rDocumentError\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
-	"\x04hint\x18\x04 \x01(\tR\x04hint\"a\n" +
+	"\x04hint\x18\x04 \x01(\tR\x04hint\x12\x12\n" +
+	"\x04line\x18\x05 \x01(\rR\x04line\x12\x16\n" +
+	"\x06column\x18\x06 \x01(\rR\x06column\"a\n" +
 	"\tApplyStep\x12\x1c\n" +
 	"\tdocuments\x18\x01 \x03(\rR\tdocuments\x12 \n" +
 	"\vtransaction\x18\x02 \x01(\bR\vtransaction\x12\x14\n" +
