@@ -3596,6 +3596,49 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/traffic/history:
+        get:
+            tags:
+                - TrafficHistoryService
+            description: |-
+                GetTrafficHistory returns up to 15 minutes of the traffic of one service, route or proxy,
+                 combined across the nodes of the region.
+            operationId: TrafficHistoryService_GetTrafficHistory
+            parameters:
+                - name: by
+                  in: query
+                  description: |-
+                    What `name` refers to.
+                     Default: a service.
+                  schema:
+                    type: integer
+                    format: enum
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: name
+                  in: query
+                  description: The name of the service or route, or the ID of the proxy. The ports of a service are combined.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetTrafficHistoryResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/traffic/preview:
         post:
             tags:
@@ -6640,6 +6683,31 @@ components:
                     $ref: '#/components/schemas/ReadHeader'
                 quota:
                     $ref: '#/components/schemas/TenantQuota'
+        GetTrafficHistoryResponse:
+            type: object
+            properties:
+                points:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/TrafficPoint'
+                    description: |-
+                        One point per interval, oldest first, from the first interval with requests to the last
+                         complete one. Empty if no requests were reported.
+                step:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: The length of an interval.
+                start:
+                    type: string
+                    description: |-
+                        The start of the available history. It is less than 15 minutes ago if a node has reached its
+                         memory limit.
+                    format: date-time
+                silent_nodes:
+                    type: array
+                    items:
+                        type: string
+                    description: The nodes that did not respond. The traffic that was reported to them is missing.
         Hash:
             type: object
             properties:
@@ -10617,6 +10685,43 @@ components:
                     description: The number of changed items that `names` omits.
                     format: uint32
             description: TrafficChange describes a configuration change for a group of clients.
+        TrafficPoint:
+            type: object
+            properties:
+                time:
+                    type: string
+                    description: The end of the interval.
+                    format: date-time
+                requests_per_second:
+                    type: number
+                    format: double
+                error_percent:
+                    type: number
+                    description: The percentage of responses with status 500 to 599.
+                    format: double
+                p50:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: The median response time. Absent if there were no responses.
+                p99:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: The 99th percentile of the response time. Absent if there were no responses.
+                answers:
+                    type: array
+                    items:
+                        type: number
+                        format: double
+                    description: 'Responses per second by status class: 1xx, 2xx and so on.'
+                times:
+                    type: array
+                    items:
+                        type: number
+                        format: double
+                    description: |-
+                        Responses per second by response time, in the buckets of `Traffic.times`. Set only in calls
+                         between nodes.
+            description: TrafficPoint holds the average rates of one interval.
         TrafficRejection:
             type: object
             properties:
@@ -11365,5 +11470,7 @@ tags:
          written, and runs in the policy's home region.
     - name: TenantService
       description: TenantService manages tenants and their namespaces.
+    - name: TrafficHistoryService
+      description: TrafficHistoryService returns the traffic metrics of the last minutes. Nodes keep them in memory.
     - name: WatchService
       description: WatchService streams changes in revision order.
