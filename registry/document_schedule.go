@@ -189,6 +189,8 @@ func (s txnSize) with(x Item) txnSize {
 		}
 	case *pb.Instance:
 		ops = 3 + 3*len(m.GetChecks()) // see registerOps
+	case *pb.Webhook:
+		s.bytes += 1 << 10 // encrypted secrets that are kept, and the comparison that guards them
 	case *pb.TLSCertificate:
 		s.bytes += 2 * proto.Size(m) // the names of the chain, and a stored key that is kept
 	}

@@ -320,8 +320,8 @@ const maxKeyTrials = 5
 // maxNamedSecrets bounds the certificates that one problem names.
 const maxNamedSecrets = 50
 
-// SecretProblems describes the certificates whose private key cannot be decrypted with key, which
-// may be nil. There is one entry for each cause, and it names the certificates and the fix.
+// SecretProblems describes the certificates and webhooks whose secret cannot be decrypted with key,
+// which may be nil. There is one entry for each cause, and it names the records and the fix.
 func SecretProblems(v *View, key *envelope.Key) (problems []string) {
 	var causes []string
 	names := map[string][]string{}
@@ -341,9 +341,9 @@ func SecretProblems(v *View, key *envelope.Key) (problems []string) {
 		}
 	}
 	for _, cause := range causes {
-		problems = append(problems, certificateList(names[cause])+" cannot be decrypted: "+cause)
+		problems = append(problems, secretOwners("certificate", names[cause])+" cannot be decrypted: "+cause)
 	}
-	return problems
+	return append(problems, webhookSecretProblems(v, key)...)
 }
 
 // decryptionFailure says why a private key cannot be decrypted; empty if it can.
@@ -361,13 +361,13 @@ func decryptionFailure(key *envelope.Key, in NamespaceKey, m *pb.TLSCertificate)
 	return ""
 }
 
-func certificateList(names []string) string {
+func secretOwners(kind string, names []string) string {
 	switch {
 	case len(names) == 1:
-		return "certificate " + names[0]
+		return kind + " " + names[0]
 	case len(names) > maxNamedSecrets:
-		return fmt.Sprintf("certificates %s and %d more", strings.Join(names[:maxNamedSecrets], ", "), len(names)-maxNamedSecrets)
+		return fmt.Sprintf("%ss %s and %d more", kind, strings.Join(names[:maxNamedSecrets], ", "), len(names)-maxNamedSecrets)
 	default:
-		return "certificates " + strings.Join(names, ", ")
+		return kind + "s " + strings.Join(names, ", ")
 	}
 }

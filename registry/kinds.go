@@ -177,6 +177,7 @@ var kinds = [...]Kind{
 		kind: record.KindGateway, event: pb.Kind_KIND_GATEWAY, words: Words{"gateway", "gateway", "gateways", nil}, normal: normalGateway,
 	}.row(),
 	record.KindCertificate: certificateKind(),
+	record.KindWebhook:     webhookKind(),
 	record.KindConsumer:    consumerKind(),
 	record.KindFault:       trafficKind(record.KindFault, pb.Kind_KIND_FAULT, Words{"fault", "fault", "faults", nil}, serviceTargets, policy.NormalizeFault),
 	record.KindResilience: trafficKind(record.KindResilience, pb.Kind_KIND_RESILIENCE,

@@ -75,6 +75,10 @@ func Implied(p *access.Principal, verb access.Verb, ref registry.Ref, m proto.Me
 			reach(b.GetNamespace(), b.GetService())
 		}
 		reach(m.GetMirror().GetNamespace(), m.GetMirror().GetService())
+	case *pb.Webhook: // its receiver sees what these watches would show
+		for _, kind := range registry.SelectedKinds(m) {
+			all = append(all, On(access.VerbWatch, registry.KindOf(kind).Watch.Access, ref.Tenant, ref.Namespace, m.GetPrefix()))
+		}
 	case registry.TrafficPolicy:
 		if m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_TENANT && ref.Namespace == registry.DefaultNamespace {
 			all = append(all, tenantWide(verb, ref))

@@ -3921,6 +3921,74 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/webhook-status:
+        get:
+            tags:
+                - WebhookService
+            description: |-
+                ListWebhookStatus returns the delivery status of the webhooks in a namespace, as reported by
+                 the leader.
+            operationId: WebhookService_ListWebhookStatus
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: name
+                  in: query
+                  description: Selects one webhook. If it is empty, all webhooks in the namespace are listed.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListWebhookStatusResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/webhook-test/{name}:
+        post:
+            tags:
+                - WebhookService
+            description: |-
+                TestWebhook makes the leader send one signed test event, without retries. The call succeeds
+                 even if the receiver does not accept the event; see `delivered` in the response.
+            operationId: WebhookService_TestWebhook
+            parameters:
+                - name: name
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/TestWebhookRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/TestWebhookResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/whoami:
         get:
             tags:
@@ -5779,6 +5847,8 @@ components:
                     $ref: '#/components/schemas/Role'
                 binding:
                     $ref: '#/components/schemas/Binding'
+                webhook:
+                    $ref: '#/components/schemas/Webhook'
                 previous_config:
                     allOf:
                         - $ref: '#/components/schemas/Config'
@@ -7728,6 +7798,20 @@ components:
                         type: string
                     description: The nodes that did not respond. Their clients are not counted.
             description: ListTrafficStatusResponse lists the statuses, sorted by kind and name.
+        ListWebhookStatusResponse:
+            type: object
+            properties:
+                webhooks:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/WebhookStatus'
+                    description: The webhooks, sorted by name.
+                node:
+                    type: string
+                    description: The node that sends the events, which is the leader.
+                revision:
+                    type: string
+                    description: The current revision of the region.
         Logged:
             type: object
             properties:
@@ -9218,6 +9302,8 @@ components:
                     $ref: '#/components/schemas/Role'
                 binding:
                     $ref: '#/components/schemas/Binding'
+                webhook:
+                    $ref: '#/components/schemas/Webhook'
                 author:
                     type: string
                     description: |-
@@ -10505,6 +10591,37 @@ components:
                 exact:
                     type: boolean
             description: Term is one term of a selector. An empty field matches everything.
+        TestWebhookRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                name:
+                    type: string
+        TestWebhookResponse:
+            type: object
+            properties:
+                delivered:
+                    type: boolean
+                    description: True if the receiver responded with a 2xx status.
+                status_code:
+                    type: integer
+                    description: The HTTP status of the response, or 0 if there was none.
+                    format: uint32
+                error:
+                    type: string
+                    description: Why the event was not delivered.
+                duration:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                id:
+                    type: string
+                    description: The ID of the test event.
+                node:
+                    type: string
+                    description: The node that sent the event.
         Timeouts:
             type: object
             properties:
@@ -11313,6 +11430,195 @@ components:
                         In a progress notification, the position of the watch in each other region whose records it
                          reports, sorted by name. Empty if there are no such regions, or if the watch has not caught up
                          with this node yet.
+        Webhook:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
+                namespace:
+                    type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
+                name:
+                    type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
+                url:
+                    type: string
+                    description: |-
+                        The `http` or `https` URL that receives a POST request for each event. It must not contain a
+                         user name, a password or a fragment. Everyone who can read the webhook can see it.
+                         Required.
+                         Limit: at most 2,048 bytes.
+                kinds:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The kinds whose changes are sent, such as `config`, `route` or `instance`. `health` selects the
+                         status changes of health checks. The writer needs the `watch` permission for each kind.
+                         Required.
+                prefix:
+                    type: string
+                    description: |-
+                        Sends only the changes to names with this prefix. Instances are named `SERVICE/ID`, and health
+                         checks `SERVICE/ID/CHECK`.
+                         Default: all names.
+                         Limit: at most 512 bytes.
+                secret:
+                    type: string
+                    description: |-
+                        The key that signs requests: `whsec_` followed by random bytes in base64. It is required when
+                         the webhook is created and when `url` changes; if another update omits it, the stored secrets
+                         are kept. The API never returns it.
+                         Limit: 24 to 64 bytes before encoding.
+                previous_secret:
+                    type: string
+                    description: |-
+                        A second key, which adds a second signature to each request while receivers switch to `secret`.
+                         An update that sets only `secret` removes it. The API never returns it.
+                         Limit: 24 to 64 bytes before encoding.
+                timeout:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The time that the receiver has to respond to a request.
+                         Default: `10s`.
+                         Limit: 100ms to 30s.
+                batch:
+                    type: integer
+                    description: |-
+                        The maximum number of events in a request. If it is greater than 1, every request contains a
+                         JSON array in the CloudEvents batch format. Events are never delayed to fill a batch.
+                         Default: one event per request.
+                         Limit: at most 1,000.
+                    format: uint32
+                ca:
+                    type: string
+                    description: |-
+                        The CA certificates that verify an `https` receiver, in PEM format.
+                         Default: the system's trusted CAs.
+                         Limit: at most 64 KiB.
+                local_only:
+                    type: boolean
+                    description: |-
+                        Omits the changes that were imported from other regions.
+                         Default: `false`.
+                paused:
+                    type: boolean
+                    description: |-
+                        Suspends delivery. When the webhook is resumed, it continues where it stopped.
+                         Default: `false`.
+                sealed:
+                    allOf:
+                        - $ref: '#/components/schemas/SealedKey'
+                    description: |-
+                        The encrypted secrets as the region stores them. They are removed from every response.
+                         Output only.
+                meta:
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
+                source:
+                    allOf:
+                        - $ref: '#/components/schemas/Source'
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
+            description: |-
+                A webhook sends the changes in its namespace to an HTTP endpoint as signed CloudEvents, in order
+                 and at least once. Its secret is encrypted at rest, which requires `secrets.key` on every server.
+                 Webhooks are never replicated to other regions.
+        WebhookGap:
+            type: object
+            properties:
+                reason:
+                    type: string
+                    description: |-
+                        `compacted` if the changes were removed from the history before they were delivered, or
+                         `restored` if the region was restored from a backup.
+                first_revision:
+                    type: string
+                    description: The first revision that is affected.
+                last_revision:
+                    type: string
+                    description: The last revision that is affected. It is 0 after a restore, because it is unknown.
+                reported:
+                    type: string
+                    description: The time at which the receiver accepted the gap event. It is absent until then.
+                    format: date-time
+            description: WebhookGap describes changes that a webhook cannot deliver.
+        WebhookStatus:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                name:
+                    type: string
+                url:
+                    type: string
+                kinds:
+                    type: array
+                    items:
+                        type: string
+                prefix:
+                    type: string
+                state:
+                    type: string
+                    description: |-
+                        One of `starting`, `ok`, `failing`, `paused` and `disabled`. A webhook is disabled from the time
+                         its receiver responds with 410 until it is written again.
+                revision:
+                    type: string
+                    description: Every selected change up to this revision has been delivered, or reported as a gap.
+                lag:
+                    type: string
+                    description: The number of later revisions in the region, whether or not the webhook selects their changes.
+                delivered:
+                    type: string
+                    description: The number of changes that the receiver has accepted since the webhook was created.
+                last_success:
+                    type: string
+                    description: The time at which the receiver last accepted an event.
+                    format: date-time
+                failures:
+                    type: integer
+                    description: The number of consecutive failed requests from the current leader.
+                    format: uint32
+                failing_since:
+                    type: string
+                    description: The time of the first of these failures.
+                    format: date-time
+                next_attempt:
+                    type: string
+                    description: The time of the next retry.
+                    format: date-time
+                last_error:
+                    type: string
+                    description: The latest error on the current leader. It remains after the receiver has recovered.
+                last_error_time:
+                    type: string
+                    format: date-time
+                gaps:
+                    type: string
+                    description: The number of gaps that have been reported to the receiver.
+                last_gap:
+                    allOf:
+                        - $ref: '#/components/schemas/WebhookGap'
+                    description: The latest gap, which may not have been reported yet.
+            description: WebhookStatus describes how far a webhook has come, and why it does not advance.
         WhoAmIResponse:
             type: object
             properties:
@@ -11456,8 +11762,8 @@ tags:
       description: |-
         ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
          of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
-         `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `tenant`, `namespace`,
-         `placement`, `backup-schedule`, `role` and `binding`.
+         `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `webhook`, `tenant`,
+         `namespace`, `placement`, `backup-schedule`, `role` and `binding`.
 
          In every request, an empty tenant or namespace means `default`. Tenants and backup schedules
          belong to neither. Namespaces, roles and bindings belong only to a tenant, which is `*` for
@@ -11474,3 +11780,7 @@ tags:
       description: TrafficHistoryService returns the traffic metrics of the last minutes. Nodes keep them in memory.
     - name: WatchService
       description: WatchService streams changes in revision order.
+    - name: WebhookService
+      description: |-
+        WebhookService reports on webhooks and tests them. Use ResourceService with the kind `webhook` to
+         write them.

@@ -147,8 +147,8 @@ func TestKindReference_Examples(t *testing.T) {
 	testscript.Run(t, testscript.Params{Dir: "testdata/kinds", Setup: setup, Cmds: cmds, RequireExplicitExec: true})
 }
 
-// localExample fills in the placeholders of an example, and redirects health checks and backups to
-// the script's own backend and directory.
+// localExample fills in the placeholders of an example, and redirects health checks, webhooks and
+// backups to the script's own backend and directory.
 func localExample(ts *testscript.TestScript, kind string) string {
 	example, err := os.ReadFile(filepath.Join(kindReference, "examples", kind+".yaml"))
 	ts.Check(err)
@@ -160,6 +160,7 @@ func localExample(ts *testscript.TestScript, kind string) string {
 		{"certificate", "-----BEGIN CERTIFICATE-----\n  ...\n  -----END CERTIFICATE-----", indented("node.pem")},
 		{"certificate", "-----BEGIN PRIVATE KEY-----\n  ...\n  -----END PRIVATE KEY-----", indented("node.key")},
 		{"instance", "address: 10.0.1.15\nport: 8080", "address: 127.0.0.1\nport: " + ts.Getenv("WEB")},
+		{"webhook", "https://hooks.example.com", "http://127.0.0.1:" + ts.Getenv("WEB")},
 		{"backup-schedule", "to: /mnt/backups/supercluster", "to: " + ts.Getenv("WORK")},
 	} {
 		if r.kind != kind {

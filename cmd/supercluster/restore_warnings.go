@@ -17,7 +17,9 @@ import (
 )
 
 // inspectedKinds are the records of a backup that can cause a warning.
-var inspectedKinds = []record.Kind{record.KindTenant, record.KindNamespace, record.KindNode, record.KindCertificate, record.KindToken, record.KindBinding}
+var inspectedKinds = []record.Kind{
+	record.KindTenant, record.KindNamespace, record.KindNode, record.KindCertificate, record.KindToken, record.KindBinding, record.KindWebhook,
+}
 
 // inspectedRows keeps the newest version of each such record.
 type inspectedRows struct {

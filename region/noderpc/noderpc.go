@@ -34,6 +34,7 @@ const (
 	ScheduleStatus uint8 = 27 // schedule: get the status of backup schedules from the leader
 	Survey         uint8 = 29 // API: get the node's status and metrics for the checks of doctor
 	TenantLoad     uint8 = 30 // API: get the requests, watches and proxies of a tenant on the node
+	Webhooks       uint8 = 31 // webhook: get the status of webhooks from the leader, or have it send a test event
 	AuditScan      uint8 = 32 // audit: get a page of the node's audit log
 	AuditVerify    uint8 = 33 // audit: verify the node's audit log
 )

@@ -20,7 +20,8 @@ const (
 	KindInvitation Kind = 6
 	// KindSetting records who changed a setting of the exchange with other regions; the setting itself is in other
 	// rows. Name = link/region/tenant, channel/id, import/region or fence; and healing, which is the report of the
-	// last one. Names that start with access/ hold the settings of access control.
+	// last one. Names that start with access/ hold the settings of access control, and those that
+	// start with webhook/ the positions of webhooks.
 	KindSetting Kind = 7
 	// KindRole and KindBinding are named by the numeric ID of their tenant in hex, a slash and
 	// their own name. The ID 0 is the whole region.
@@ -58,6 +59,7 @@ const (
 
 	// KindSuperseded is a record that a former home set aside after an adoption; see SupersededKey.
 	KindSuperseded Kind = 35
+	KindWebhook    Kind = 36 // name = the webhook's name
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -137,6 +139,7 @@ var kinds = [...]KindRow{
 	KindRole:      {"role", "roles", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
 	KindBinding:   {"binding", "bindings", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
 	KindAuditHead: {"audit-head", "audit-heads", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
+	KindWebhook:   {"webhook", "webhooks", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
 }
 
 // unknownKind is the row of unknown kinds.

@@ -21,6 +21,7 @@ var guides = map[string][]string{
 	"telemetry":       {"[Observability](../../traffic/observability.md)", precedence},
 	"transform":       {"[Transforms](../../traffic/transforms.md)", precedence},
 	"waf":             {"[Block attacks with the firewall](../../guides/firewall.md)", "[Web application firewall](../../traffic/waf.md)", precedence},
+	"webhook":         {"[Send changes to a webhook](../../guides/webhooks.md)"},
 }
 
 const precedence = "[Policy precedence](../../traffic/policy-precedence.md)"

@@ -68,6 +68,7 @@ const (
 	Kind_KIND_ROLE Kind = 25
 	// The bindings of a tenant. Revisions refer to shard 0 (system).
 	Kind_KIND_BINDING Kind = 26
+	Kind_KIND_WEBHOOK Kind = 27
 )
 
 // Enum value maps for Kind.
@@ -99,6 +100,7 @@ var (
 		22: "KIND_CONSUMER",
 		25: "KIND_ROLE",
 		26: "KIND_BINDING",
+		27: "KIND_WEBHOOK",
 	}
 	Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":     0,
@@ -127,6 +129,7 @@ var (
 		"KIND_CONSUMER":        22,
 		"KIND_ROLE":            25,
 		"KIND_BINDING":         26,
+		"KIND_WEBHOOK":         27,
 	}
 )
 
@@ -1783,6 +1786,7 @@ type Event struct {
 	//	*Event_Consumer
 	//	*Event_Role
 	//	*Event_Binding
+	//	*Event_Webhook
 	Value isEvent_Value `protobuf_oneof:"value"`
 	// The config entry before the change, if it was requested and is still available.
 	PreviousConfig *Config `protobuf:"bytes,16,opt,name=previous_config,json=previousConfig,proto3" json:"previous_config,omitempty"`
@@ -2101,6 +2105,15 @@ func (x *Event) GetBinding() *Binding {
 	return nil
 }
 
+func (x *Event) GetWebhook() *Webhook {
+	if x != nil {
+		if x, ok := x.Value.(*Event_Webhook); ok {
+			return x.Webhook
+		}
+	}
+	return nil
+}
+
 func (x *Event) GetPreviousConfig() *Config {
 	if x != nil {
 		return x.PreviousConfig
@@ -2219,6 +2232,10 @@ type Event_Binding struct {
 	Binding *Binding `protobuf:"bytes,42,opt,name=binding,proto3,oneof"`
 }
 
+type Event_Webhook struct {
+	Webhook *Webhook `protobuf:"bytes,43,opt,name=webhook,proto3,oneof"`
+}
+
 func (*Event_Service) isEvent_Value() {}
 
 func (*Event_Instance) isEvent_Value() {}
@@ -2268,6 +2285,8 @@ func (*Event_Consumer) isEvent_Value() {}
 func (*Event_Role) isEvent_Value() {}
 
 func (*Event_Binding) isEvent_Value() {}
+
+func (*Event_Webhook) isEvent_Value() {}
 
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2514,7 +2533,7 @@ var File_supercluster_v1_config_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/config.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xce\x01\n" +
+	"\x1csupercluster/v1/config.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\x1a\x1dsupercluster/v1/webhook.proto\"\xce\x01\n" +
 	"\x10PutConfigRequest\x127\n" +
 	"\x06config\x18\x01 \x01(\v2\x17.supercluster.v1.ConfigB\x06\xbaH\x03\xc8\x01\x01R\x06config\x12'\n" +
 	"\x0fexpect_revision\x18\x02 \x01(\x04R\x0eexpectRevision\x12\x1f\n" +
@@ -2651,7 +2670,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\rfrom_revision\x18\x05 \x01(\x04R\ffromRevision\x125\n" +
 	"\bprogress\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bprogress\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
-	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\"\x90\x0e\n" +
+	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\"\xc6\x0e\n" +
 	"\x05Event\x12/\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1b.supercluster.v1.Event.TypeR\x04type\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.supercluster.v1.KindR\x04kind\x12\x16\n" +
@@ -2686,7 +2705,8 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x06access\x18\x1e \x01(\v2\x17.supercluster.v1.AccessH\x00R\x06access\x127\n" +
 	"\bconsumer\x18\x1f \x01(\v2\x19.supercluster.v1.ConsumerH\x00R\bconsumer\x12+\n" +
 	"\x04role\x18) \x01(\v2\x15.supercluster.v1.RoleH\x00R\x04role\x124\n" +
-	"\abinding\x18* \x01(\v2\x18.supercluster.v1.BindingH\x00R\abinding\x12@\n" +
+	"\abinding\x18* \x01(\v2\x18.supercluster.v1.BindingH\x00R\abinding\x124\n" +
+	"\awebhook\x18+ \x01(\v2\x18.supercluster.v1.WebhookH\x00R\awebhook\x12@\n" +
 	"\x0fprevious_config\x18\x10 \x01(\v2\x17.supercluster.v1.ConfigR\x0epreviousConfig\x12/\n" +
 	"\x06source\x18\x11 \x01(\v2\x17.supercluster.v1.SourceR\x06source\";\n" +
 	"\x04Type\x12\x14\n" +
@@ -2700,7 +2720,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\bprogress\x18\x03 \x01(\bR\bprogress\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x129\n" +
-	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\xe6\x03\n" +
+	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\xf8\x03\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_SERVICE\x10\x01\x12\x11\n" +
@@ -2732,7 +2752,8 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\vKIND_ACCESS\x10\x15\x12\x11\n" +
 	"\rKIND_CONSUMER\x10\x16\x12\r\n" +
 	"\tKIND_ROLE\x10\x19\x12\x10\n" +
-	"\fKIND_BINDING\x10\x1a2\xf9\x06\n" +
+	"\fKIND_BINDING\x10\x1a\x12\x10\n" +
+	"\fKIND_WEBHOOK\x10\x1b2\xf9\x06\n" +
 	"\rConfigService\x12~\n" +
 	"\tPutConfig\x12!.supercluster.v1.PutConfigRequest\x1a\".supercluster.v1.PutConfigResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\x1a\x1f/api/v1/config/{config.name=**}\x12t\n" +
 	"\tGetConfig\x12!.supercluster.v1.GetConfigRequest\x1a\".supercluster.v1.GetConfigResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/config/{name=**}\x12p\n" +
@@ -2819,10 +2840,11 @@ var file_supercluster_v1_config_proto_goTypes = []any{
 	(*Consumer)(nil),                  // 56: supercluster.v1.Consumer
 	(*Role)(nil),                      // 57: supercluster.v1.Role
 	(*Binding)(nil),                   // 58: supercluster.v1.Binding
-	(*Source)(nil),                    // 59: supercluster.v1.Source
-	(*timestamppb.Timestamp)(nil),     // 60: google.protobuf.Timestamp
-	(*SourcePosition)(nil),            // 61: supercluster.v1.SourcePosition
-	(Format)(0),                       // 62: supercluster.v1.Format
+	(*Webhook)(nil),                   // 59: supercluster.v1.Webhook
+	(*Source)(nil),                    // 60: supercluster.v1.Source
+	(*timestamppb.Timestamp)(nil),     // 61: google.protobuf.Timestamp
+	(*SourcePosition)(nil),            // 62: supercluster.v1.SourcePosition
+	(Format)(0),                       // 63: supercluster.v1.Format
 }
 var file_supercluster_v1_config_proto_depIdxs = []int32{
 	28, // 0: supercluster.v1.PutConfigRequest.config:type_name -> supercluster.v1.Config
@@ -2886,33 +2908,34 @@ var file_supercluster_v1_config_proto_depIdxs = []int32{
 	56, // 58: supercluster.v1.Event.consumer:type_name -> supercluster.v1.Consumer
 	57, // 59: supercluster.v1.Event.role:type_name -> supercluster.v1.Role
 	58, // 60: supercluster.v1.Event.binding:type_name -> supercluster.v1.Binding
-	28, // 61: supercluster.v1.Event.previous_config:type_name -> supercluster.v1.Config
-	59, // 62: supercluster.v1.Event.source:type_name -> supercluster.v1.Source
-	23, // 63: supercluster.v1.WatchResponse.events:type_name -> supercluster.v1.Event
-	60, // 64: supercluster.v1.WatchResponse.time:type_name -> google.protobuf.Timestamp
-	61, // 65: supercluster.v1.WatchResponse.sources:type_name -> supercluster.v1.SourcePosition
-	62, // 66: supercluster.v1.TxnOp.Put.format:type_name -> supercluster.v1.Format
-	4,  // 67: supercluster.v1.ConfigService.PutConfig:input_type -> supercluster.v1.PutConfigRequest
-	6,  // 68: supercluster.v1.ConfigService.GetConfig:input_type -> supercluster.v1.GetConfigRequest
-	8,  // 69: supercluster.v1.ConfigService.ListConfigs:input_type -> supercluster.v1.ListConfigsRequest
-	10, // 70: supercluster.v1.ConfigService.DeleteConfig:input_type -> supercluster.v1.DeleteConfigRequest
-	12, // 71: supercluster.v1.ConfigService.ListConfigHistory:input_type -> supercluster.v1.ListConfigHistoryRequest
-	15, // 72: supercluster.v1.ConfigService.RollbackConfig:input_type -> supercluster.v1.RollbackConfigRequest
-	19, // 73: supercluster.v1.ConfigService.Txn:input_type -> supercluster.v1.TxnRequest
-	22, // 74: supercluster.v1.WatchService.Watch:input_type -> supercluster.v1.WatchRequest
-	5,  // 75: supercluster.v1.ConfigService.PutConfig:output_type -> supercluster.v1.PutConfigResponse
-	7,  // 76: supercluster.v1.ConfigService.GetConfig:output_type -> supercluster.v1.GetConfigResponse
-	9,  // 77: supercluster.v1.ConfigService.ListConfigs:output_type -> supercluster.v1.ListConfigsResponse
-	11, // 78: supercluster.v1.ConfigService.DeleteConfig:output_type -> supercluster.v1.DeleteConfigResponse
-	14, // 79: supercluster.v1.ConfigService.ListConfigHistory:output_type -> supercluster.v1.ListConfigHistoryResponse
-	16, // 80: supercluster.v1.ConfigService.RollbackConfig:output_type -> supercluster.v1.RollbackConfigResponse
-	21, // 81: supercluster.v1.ConfigService.Txn:output_type -> supercluster.v1.TxnResponse
-	24, // 82: supercluster.v1.WatchService.Watch:output_type -> supercluster.v1.WatchResponse
-	75, // [75:83] is the sub-list for method output_type
-	67, // [67:75] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	59, // 61: supercluster.v1.Event.webhook:type_name -> supercluster.v1.Webhook
+	28, // 62: supercluster.v1.Event.previous_config:type_name -> supercluster.v1.Config
+	60, // 63: supercluster.v1.Event.source:type_name -> supercluster.v1.Source
+	23, // 64: supercluster.v1.WatchResponse.events:type_name -> supercluster.v1.Event
+	61, // 65: supercluster.v1.WatchResponse.time:type_name -> google.protobuf.Timestamp
+	62, // 66: supercluster.v1.WatchResponse.sources:type_name -> supercluster.v1.SourcePosition
+	63, // 67: supercluster.v1.TxnOp.Put.format:type_name -> supercluster.v1.Format
+	4,  // 68: supercluster.v1.ConfigService.PutConfig:input_type -> supercluster.v1.PutConfigRequest
+	6,  // 69: supercluster.v1.ConfigService.GetConfig:input_type -> supercluster.v1.GetConfigRequest
+	8,  // 70: supercluster.v1.ConfigService.ListConfigs:input_type -> supercluster.v1.ListConfigsRequest
+	10, // 71: supercluster.v1.ConfigService.DeleteConfig:input_type -> supercluster.v1.DeleteConfigRequest
+	12, // 72: supercluster.v1.ConfigService.ListConfigHistory:input_type -> supercluster.v1.ListConfigHistoryRequest
+	15, // 73: supercluster.v1.ConfigService.RollbackConfig:input_type -> supercluster.v1.RollbackConfigRequest
+	19, // 74: supercluster.v1.ConfigService.Txn:input_type -> supercluster.v1.TxnRequest
+	22, // 75: supercluster.v1.WatchService.Watch:input_type -> supercluster.v1.WatchRequest
+	5,  // 76: supercluster.v1.ConfigService.PutConfig:output_type -> supercluster.v1.PutConfigResponse
+	7,  // 77: supercluster.v1.ConfigService.GetConfig:output_type -> supercluster.v1.GetConfigResponse
+	9,  // 78: supercluster.v1.ConfigService.ListConfigs:output_type -> supercluster.v1.ListConfigsResponse
+	11, // 79: supercluster.v1.ConfigService.DeleteConfig:output_type -> supercluster.v1.DeleteConfigResponse
+	14, // 80: supercluster.v1.ConfigService.ListConfigHistory:output_type -> supercluster.v1.ListConfigHistoryResponse
+	16, // 81: supercluster.v1.ConfigService.RollbackConfig:output_type -> supercluster.v1.RollbackConfigResponse
+	21, // 82: supercluster.v1.ConfigService.Txn:output_type -> supercluster.v1.TxnResponse
+	24, // 83: supercluster.v1.WatchService.Watch:output_type -> supercluster.v1.WatchResponse
+	76, // [76:84] is the sub-list for method output_type
+	68, // [68:76] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_config_proto_init() }
@@ -2935,6 +2958,7 @@ func file_supercluster_v1_config_proto_init() {
 	file_supercluster_v1_traffic_proto_init()
 	file_supercluster_v1_transform_proto_init()
 	file_supercluster_v1_waf_proto_init()
+	file_supercluster_v1_webhook_proto_init()
 	file_supercluster_v1_config_proto_msgTypes[14].OneofWrappers = []any{
 		(*TxnOp_Put_)(nil),
 		(*TxnOp_Get_)(nil),
@@ -2966,6 +2990,7 @@ func file_supercluster_v1_config_proto_init() {
 		(*Event_Consumer)(nil),
 		(*Event_Role)(nil),
 		(*Event_Binding)(nil),
+		(*Event_Webhook)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -54,6 +54,7 @@ type Resource struct {
 	//	*Resource_Consumer
 	//	*Resource_Role
 	//	*Resource_Binding
+	//	*Resource_Webhook
 	Value isResource_Value `protobuf_oneof:"value"`
 	// The principal that wrote this version. Below feature level 5, `author`, `time` and `message`
 	// are recorded only for config entries.
@@ -286,6 +287,15 @@ func (x *Resource) GetBinding() *Binding {
 	return nil
 }
 
+func (x *Resource) GetWebhook() *Webhook {
+	if x != nil {
+		if x, ok := x.Value.(*Resource_Webhook); ok {
+			return x.Webhook
+		}
+	}
+	return nil
+}
+
 func (x *Resource) GetAuthor() string {
 	if x != nil {
 		return x.Author
@@ -391,6 +401,10 @@ type Resource_Binding struct {
 	Binding *Binding `protobuf:"bytes,21,opt,name=binding,proto3,oneof"`
 }
 
+type Resource_Webhook struct {
+	Webhook *Webhook `protobuf:"bytes,22,opt,name=webhook,proto3,oneof"`
+}
+
 func (*Resource_Service) isResource_Value() {}
 
 func (*Resource_Route) isResource_Value() {}
@@ -430,6 +444,8 @@ func (*Resource_Consumer) isResource_Value() {}
 func (*Resource_Role) isResource_Value() {}
 
 func (*Resource_Binding) isResource_Value() {}
+
+func (*Resource_Webhook) isResource_Value() {}
 
 type PutResourceRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2135,7 +2151,8 @@ var File_supercluster_v1_kinds_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\"\xca\t\n" +
+	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a supercluster/v1/federation.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\x1a\x1dsupercluster/v1/webhook.proto\"\x80\n" +
+	"\n" +
 	"\bResource\x124\n" +
 	"\aservice\x18\x01 \x01(\v2\x18.supercluster.v1.ServiceH\x00R\aservice\x12.\n" +
 	"\x05route\x18\x02 \x01(\v2\x16.supercluster.v1.RouteH\x00R\x05route\x121\n" +
@@ -2159,7 +2176,8 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x06access\x18\x10 \x01(\v2\x17.supercluster.v1.AccessH\x00R\x06access\x127\n" +
 	"\bconsumer\x18\x11 \x01(\v2\x19.supercluster.v1.ConsumerH\x00R\bconsumer\x12+\n" +
 	"\x04role\x18\x14 \x01(\v2\x15.supercluster.v1.RoleH\x00R\x04role\x124\n" +
-	"\abinding\x18\x15 \x01(\v2\x18.supercluster.v1.BindingH\x00R\abinding\x12\x16\n" +
+	"\abinding\x18\x15 \x01(\v2\x18.supercluster.v1.BindingH\x00R\abinding\x124\n" +
+	"\awebhook\x18\x16 \x01(\v2\x18.supercluster.v1.WebhookH\x00R\awebhook\x12\x16\n" +
 	"\x06author\x18d \x01(\tR\x06author\x12.\n" +
 	"\x04time\x18e \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\amessage\x18f \x01(\tR\amessageB\x0e\n" +
@@ -2366,15 +2384,16 @@ var file_supercluster_v1_kinds_proto_goTypes = []any{
 	(*Consumer)(nil),                    // 41: supercluster.v1.Consumer
 	(*Role)(nil),                        // 42: supercluster.v1.Role
 	(*Binding)(nil),                     // 43: supercluster.v1.Binding
-	(*timestamppb.Timestamp)(nil),       // 44: google.protobuf.Timestamp
-	(*WriteOptions)(nil),                // 45: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                 // 46: supercluster.v1.WriteHeader
-	(*Instance)(nil),                    // 47: supercluster.v1.Instance
-	(*ReadOptions)(nil),                 // 48: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                  // 49: supercluster.v1.ReadHeader
-	(*durationpb.Duration)(nil),         // 50: google.protobuf.Duration
-	(*Event)(nil),                       // 51: supercluster.v1.Event
-	(*SourcePosition)(nil),              // 52: supercluster.v1.SourcePosition
+	(*Webhook)(nil),                     // 44: supercluster.v1.Webhook
+	(*timestamppb.Timestamp)(nil),       // 45: google.protobuf.Timestamp
+	(*WriteOptions)(nil),                // 46: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                 // 47: supercluster.v1.WriteHeader
+	(*Instance)(nil),                    // 48: supercluster.v1.Instance
+	(*ReadOptions)(nil),                 // 49: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                  // 50: supercluster.v1.ReadHeader
+	(*durationpb.Duration)(nil),         // 51: google.protobuf.Duration
+	(*Event)(nil),                       // 52: supercluster.v1.Event
+	(*SourcePosition)(nil),              // 53: supercluster.v1.SourcePosition
 }
 var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	24, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
@@ -2397,62 +2416,63 @@ var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	41, // 17: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
 	42, // 18: supercluster.v1.Resource.role:type_name -> supercluster.v1.Role
 	43, // 19: supercluster.v1.Resource.binding:type_name -> supercluster.v1.Binding
-	44, // 20: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
-	0,  // 21: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
-	45, // 22: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	46, // 23: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 24: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
-	0,  // 25: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
-	47, // 26: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
-	3,  // 27: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
-	6,  // 28: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
-	8,  // 29: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
-	7,  // 30: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
-	3,  // 31: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
-	45, // 32: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
-	46, // 33: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
-	48, // 34: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
-	49, // 35: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 36: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
-	48, // 37: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
-	49, // 38: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 39: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
-	45, // 40: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	46, // 41: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	48, // 42: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
-	0,  // 43: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
-	49, // 44: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
-	18, // 45: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
-	45, // 46: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	46, // 47: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 48: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
-	50, // 49: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
-	51, // 50: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
-	44, // 51: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
-	52, // 52: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
-	1,  // 53: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
-	4,  // 54: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
-	9,  // 55: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
-	11, // 56: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
-	13, // 57: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
-	15, // 58: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
-	17, // 59: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
-	20, // 60: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
-	22, // 61: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
-	2,  // 62: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
-	5,  // 63: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
-	10, // 64: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
-	12, // 65: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
-	14, // 66: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
-	16, // 67: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
-	19, // 68: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
-	21, // 69: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
-	23, // 70: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
-	62, // [62:71] is the sub-list for method output_type
-	53, // [53:62] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	44, // 20: supercluster.v1.Resource.webhook:type_name -> supercluster.v1.Webhook
+	45, // 21: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
+	0,  // 22: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
+	46, // 23: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	47, // 24: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 25: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
+	0,  // 26: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
+	48, // 27: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
+	3,  // 28: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
+	6,  // 29: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
+	8,  // 30: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
+	7,  // 31: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
+	3,  // 32: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
+	46, // 33: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
+	47, // 34: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
+	49, // 35: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
+	50, // 36: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 37: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
+	49, // 38: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
+	50, // 39: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 40: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
+	46, // 41: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	47, // 42: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	49, // 43: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
+	0,  // 44: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
+	50, // 45: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
+	18, // 46: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
+	46, // 47: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	47, // 48: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 49: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
+	51, // 50: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
+	52, // 51: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
+	45, // 52: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
+	53, // 53: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
+	1,  // 54: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
+	4,  // 55: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
+	9,  // 56: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
+	11, // 57: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
+	13, // 58: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
+	15, // 59: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
+	17, // 60: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
+	20, // 61: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
+	22, // 62: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
+	2,  // 63: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
+	5,  // 64: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
+	10, // 65: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
+	12, // 66: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
+	14, // 67: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
+	16, // 68: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
+	19, // 69: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
+	21, // 70: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
+	23, // 71: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
+	63, // [63:72] is the sub-list for method output_type
+	54, // [54:63] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_kinds_proto_init() }
@@ -2476,6 +2496,7 @@ func file_supercluster_v1_kinds_proto_init() {
 	file_supercluster_v1_traffic_proto_init()
 	file_supercluster_v1_transform_proto_init()
 	file_supercluster_v1_waf_proto_init()
+	file_supercluster_v1_webhook_proto_init()
 	file_supercluster_v1_kinds_proto_msgTypes[0].OneofWrappers = []any{
 		(*Resource_Service)(nil),
 		(*Resource_Route)(nil),
@@ -2497,6 +2518,7 @@ func file_supercluster_v1_kinds_proto_init() {
 		(*Resource_Consumer)(nil),
 		(*Resource_Role)(nil),
 		(*Resource_Binding)(nil),
+		(*Resource_Webhook)(nil),
 	}
 	file_supercluster_v1_kinds_proto_msgTypes[3].OneofWrappers = []any{
 		(*Document_Resource)(nil),

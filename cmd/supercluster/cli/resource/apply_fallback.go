@@ -71,8 +71,8 @@ func rehearse(stored []registry.Item, all []applied) (found problems) {
 		_ = put(x) // one that today's rules reject is no fault of the file
 	}
 	for i := range all {
-		// Only a server can open the key of a certificate.
-		if x := all[i].item(); x.Transactional() && x.Kind != record.KindCertificate {
+		// Only a server can encrypt the secrets of certificates and webhooks.
+		if x := all[i].item(); x.Transactional() && x.Kind != record.KindCertificate && x.Kind != record.KindWebhook {
 			if err := put(x); err != nil {
 				found.add(&all[i], err, false)
 			}

@@ -17,6 +17,7 @@ var outputOnly = map[protoreflect.Name][]string{
 	"Config":      {"digest"},
 	"Namespace":   {"id"},
 	"Placement":   {"epoch"},
+	"Webhook":     {"sealed"},
 }
 
 // inputFields returns the names of the fields that a user can set.
