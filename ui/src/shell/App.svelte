@@ -1,0 +1,95 @@
+<script lang="ts">
+  import { notify } from "../api/changes.svelte";
+  import { session } from "../api/session.svelte";
+  import ActionDialog from "../components/ActionDialog.svelte";
+  import Empty from "../components/Empty.svelte";
+  import ErrorNote from "../components/ErrorNote.svelte";
+  import Page from "../components/Page.svelte";
+  import Toasts from "../components/Toasts.svelte";
+  import Banners from "./Banners.svelte";
+  import { pages } from "./pages";
+  import { href, route, scope } from "./router.svelte";
+  import Sidebar from "./Sidebar.svelte";
+  import SignIn from "./SignIn.svelte";
+  import TopBar from "./TopBar.svelte";
+
+  const page = $derived(pages.find(({ path }) => path === route.page));
+  const view = $derived([route.page, scope.tenant, scope.namespace].join("/"));
+  let menu = $state(false);
+  let main = $state<HTMLElement>();
+
+  // A page that stayed open while the session was expired reads everything again.
+  $effect(() => void (session.epoch > 1 && queueMicrotask(() => notify("all"))));
+
+  let shown = route.page;
+  $effect(() => {
+    if (route.page !== shown) main?.focus({ preventScroll: true });
+    shown = route.page;
+  });
+</script>
+
+{#if session.user}
+  <div class="app" inert={session.needsSignIn}>
+    <a class="skip" href="#main">Skip to the content</a>
+    <Sidebar bind:open={menu} />
+    <div class="column">
+      <TopBar bind:menu />
+      <main id="main" tabindex="-1" bind:this={main}>
+        <Banners />
+        {#key view}
+          <svelte:boundary onerror={(error) => console.error(error)}>
+            {#if page}
+              <page.component />
+            {:else}
+              <Page title="Page not found">
+                <Empty title="There is no page at this address">
+                  Check the address, or open the <a href={href([])}>overview</a>.
+                </Empty>
+              </Page>
+            {/if}
+            {#snippet failed(error, reset)}
+              <Page title="This page could not be displayed"><ErrorNote {error} retry={reset} /></Page>
+            {/snippet}
+          </svelte:boundary>
+        {/key}
+      </main>
+    </div>
+  </div>
+  <ActionDialog />
+  <Toasts />
+{:else if !session.needsSignIn}
+  <main>
+    <h1 class="visually-hidden">SuperCluster</h1>
+    {#if session.error}<ErrorNote error={session.error} />{:else}<p class="muted" role="status">Connecting…</p>{/if}
+  </main>
+{/if}
+{#if session.needsSignIn}<SignIn />{/if}
+
+<style>
+  .app {
+    display: flex;
+    min-height: 100vh;
+  }
+  .column {
+    flex: 1;
+    min-width: 0;
+  }
+  main {
+    max-width: 1480px;
+    margin: 0 auto;
+    padding: 24px clamp(12px, 2.5vw, 32px) 48px;
+    outline: none;
+  }
+  .skip {
+    position: fixed;
+    top: -60px;
+    left: 8px;
+    z-index: 30;
+    padding: 8px 12px;
+    border-radius: var(--radius);
+    background: var(--surface);
+  }
+  .skip:focus {
+    top: 8px;
+  }
+</style>

@@ -1,0 +1,19 @@
+// Each directory in src/pages describes its page in page.ts.
+import type { Component } from "svelte";
+
+export interface PageInfo {
+  /** The first segment of the URL path. */
+  path: string;
+  title: string;
+  /** The position in the navigation. A separator precedes the pages from 100 on. */
+  order: number;
+  /** The path data of a 24 by 24 line icon. */
+  icon: string;
+  component: Component;
+  /** Hides the page from the navigation if the user may use no part of it. */
+  visible?: () => boolean | undefined;
+}
+
+const found = import.meta.glob<PageInfo>("../pages/*/page.ts", { eager: true, import: "default" });
+
+export const pages: PageInfo[] = Object.values(found).sort((a, b) => a.order - b.order);
