@@ -192,6 +192,9 @@ func (w *Watches) deliver(ctx context.Context, out *sender, f *eventFilter, firs
 	w.look(f, at)
 	for i := range commits {
 		commit := &commits[i]
+		if f.all != nil && commit.Position.Shard == record.ShardSystem {
+			f.all.learnCreated(commit, f.tenant)
+		}
 		if commit.Position.Shard != f.shard || commit.Position.Revision < first {
 			continue
 		}
@@ -205,6 +208,9 @@ func (w *Watches) deliver(ctx context.Context, out *sender, f *eventFilter, firs
 		if err := out.send(msg); err != nil {
 			return err
 		}
+	}
+	if f.all != nil {
+		f.all.forget(w.cfg.Views.View(), f.ns.Tenant, at)
 	}
 	if len(commits) > 0 && time.Since(out.last) < f.progress {
 		return nil

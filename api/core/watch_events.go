@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -23,6 +25,8 @@ type eventFilter struct {
 	kind      record.Kind // 0: every kind that watches show
 	prefix    string
 	apart     *record.Range // of a kind of resources in shard 0
+	// all is set if the watch covers every namespace of the tenant.
+	all *namespaceNames
 	// former are the tenant and namespace ids that ns had before it was deleted and created again.
 	former [2]uint32
 	// resolved is the revision of the system shard at which the ids were last looked up.
@@ -40,7 +44,15 @@ type eventFilter struct {
 }
 
 // watchRequests returns the permissions that a watch requires: one for each kind that it shows.
-func watchRequests(req *pb.WatchRequest) (all []access.Request) {
+func watchRequests(req *pb.WatchRequest) []access.Request {
+	all := watchRequestsInNamespace(req)
+	for i := 0; i < len(all) && req.GetAllNamespaces(); i++ {
+		all[i].Namespace = ""
+	}
+	return all
+}
+
+func watchRequestsInNamespace(req *pb.WatchRequest) (all []access.Request) {
 	kind, things := registry.WatchedAs(req.GetKind()), registry.WatchedTogether()
 	if registry.IsResource(kind) { // some of these are in no namespace, or in no tenant
 		return []access.Request{About(access.VerbWatch, registry.RefTo(kind, req.GetTenant(), req.GetNamespace(), req.GetPrefix()))}
@@ -59,7 +71,7 @@ func apiKind(k record.Kind) pb.Kind { return registry.KindOf(k).Watch.Kind }
 
 func (w *Watches) filter(ctx context.Context, ns registry.NamespaceKey, req *pb.WatchRequest) (*eventFilter, error) {
 	progress, err := progressOf(req)
-	if err != nil {
+	if err = cmp.Or(err, CheckAllNamespaces(req.GetAllNamespaces(), req.GetNamespace())); err != nil {
 		return nil, err
 	}
 	f := &eventFilter{
@@ -72,6 +84,9 @@ func (w *Watches) filter(ctx context.Context, ns registry.NamespaceKey, req *pb.
 			return f, nil
 		}
 		ref := registry.RefTo(f.kind, ns.Tenant, ns.Namespace, f.prefix)
+		if req.GetAllNamespaces() && ref.Namespace != "" {
+			return nil, fault.Field("all_namespaces", "is not supported for the kind %s", f.kind.Name()).WithHint("watch each namespace separately")
+		}
 		rng, err := Find(ctx, w.reads, func(v *registry.View) (record.Range, error) { return registry.ResourceRange(v, ref) })
 		f.ns, f.apart = ref.NamespaceKey, &rng
 		return f, err
@@ -83,6 +98,10 @@ func (w *Watches) filter(ctx context.Context, ns registry.NamespaceKey, req *pb.
 		return nil, err
 	}
 	f.tenant, f.namespace, _ = w.cfg.Views.View().NamespaceIDs(ns.Tenant, ns.Namespace)
+	if req.GetAllNamespaces() {
+		f.all = &namespaceNames{byID: map[[2]uint32]string{}}
+		f.all.learn(w.cfg.Views.View(), ns.Tenant)
+	}
 	return f, nil
 }
 
@@ -98,6 +117,9 @@ func (w *Watches) followNames(ctx context.Context, f *eventFilter, at record.Pos
 	}
 	f.resolved = system
 	v := w.cfg.Views.View()
+	if f.all != nil {
+		f.all.learn(v, f.ns.Tenant)
+	}
 	if f.apart != nil {
 		if rng, err := registry.ResourceRange(v, registry.RefTo(f.kind, f.ns.Tenant, f.ns.Namespace, f.prefix)); err == nil {
 			f.apart = &rng
@@ -117,6 +139,9 @@ func (f *eventFilter) selects(k *record.Key) bool {
 	}
 	if f.shard == record.ShardSystem {
 		return true
+	}
+	if f.all != nil {
+		return (k.Tenant == f.tenant || k.Tenant == f.former[0] && k.Tenant != 0) && apiKind(k.Kind) != pb.Kind_KIND_UNSPECIFIED
 	}
 	ids := [2]uint32{k.Tenant, k.Namespace}
 	return (ids == [2]uint32{f.tenant, f.namespace} || ids == f.former && f.former != [2]uint32{}) && apiKind(k.Kind) != pb.Kind_KIND_UNSPECIFIED
@@ -147,8 +172,12 @@ func (w *Watches) message(ctx context.Context, f *eventFilter, commit *record.Co
 
 func (w *Watches) event(ctx context.Context, f *eventFilter, ev *record.Event) (*pb.Event, error) {
 	rec := &ev.Record
+	in, err := f.namespaceOf(rec)
+	if err != nil {
+		return nil, err
+	}
 	out := &pb.Event{
-		Type: pb.Event_TYPE_PUT, Kind: apiKind(rec.Key.Kind), Name: registry.NameOf(&rec.Key), Tenant: f.ns.Tenant, Namespace: f.ns.Namespace,
+		Type: pb.Event_TYPE_PUT, Kind: apiKind(rec.Key.Kind), Name: registry.NameOf(&rec.Key), Tenant: in.Tenant, Namespace: in.Namespace,
 		Meta: &pb.Meta{
 			CreateRevision: rec.CreateRevision, ModifyRevision: rec.ModifyRevision, Version: rec.Version, Region: w.cfg.Views.View().RegionOf(rec),
 		},
@@ -157,13 +186,13 @@ func (w *Watches) event(ctx context.Context, f *eventFilter, ev *record.Event) (
 		out.Source = f.reading.Placed(&rec.Origin, rec.ModifyRevision)
 	}
 	if f.previous && rec.Key.Kind == record.KindConfig && ev.Previous != 0 {
-		out.PreviousConfig = w.previous(ctx, f, rec)
+		out.PreviousConfig = w.previous(ctx, f, in, rec)
 	}
 	if ev.Type == record.EventDelete {
 		out.Type = pb.Event_TYPE_DELETE
 		return out, nil
 	}
-	return out, registry.FillEvent(out, f.ns, rec)
+	return out, registry.FillEvent(out, in, rec)
 }
 
 // agesEvery is how often a busy watch looks how old the copies of other regions are.
@@ -183,10 +212,10 @@ func (w *Watches) look(f *eventFilter, at record.Positions) {
 
 // previous reads the version before a change, nil when it is no longer kept. It is asked for by the revision before the
 // change: its own may be of a time that is not answered any more, though it is what was there until now.
-func (w *Watches) previous(ctx context.Context, f *eventFilter, changed *record.Record) *pb.Config {
+func (w *Watches) previous(ctx context.Context, f *eventFilter, in registry.NamespaceKey, changed *record.Record) *pb.Config {
 	rec, found, _, err := w.cfg.Region.Get(ctx, changed.Key, changed.ModifyRevision-1, record.LevelLocal)
 	if err != nil || !found {
 		return nil
 	}
-	return f.reading.Config(f.ns.Config(changed.Key.Name), &rec)
+	return f.reading.Config(in.Config(changed.Key.Name), &rec)
 }

@@ -28,9 +28,7 @@ func (w *Watches) sourcePositions(f *eventFilter, at record.Positions) []*pb.Sou
 	if f.next != nil && at.Covers(f.nextAt) {
 		f.standing = f.next
 	}
-	now, had, err := w.cfg.Sources.Progress(federation.Watched{
-		Tenant: f.tenant, Namespace: f.namespace, Kind: f.kind, Prefix: f.prefix,
-	})
+	now, had, err := w.progress(f)
 	if err == nil {
 		f.next, f.nextAt = now, had
 	}

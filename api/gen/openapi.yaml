@@ -31,6 +31,31 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/access-checks:
+        post:
+            tags:
+                - RBACService
+            description: BatchCheckAccess reports for each of several requests whether the caller may make it.
+            operationId: RBACService_BatchCheckAccess
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/BatchCheckAccessRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/BatchCheckAccessResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/audit:
         get:
             tags:
@@ -202,6 +227,28 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/MakeBootstrapResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/changes:
+        get:
+            tags:
+                - BrowseService
+            description: |-
+                WatchChanges streams the names of the records that change, in all tenants. The first message is
+                 sent at once, and then one at least every 2 s and at most every 100 ms. The stream cannot be
+                 resumed: read the state after the first message. Over HTTP, each line is one JSON message.
+            operationId: BrowseService_WatchChanges
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/WatchChangesResponse'
                 default:
                     description: Default error response
                     content:
@@ -2045,6 +2092,11 @@ paths:
                   description: The incarnation in which the client observed the state before `from_revision`. 0 if unknown.
                   schema:
                     type: string
+                - name: all_namespaces
+                  in: query
+                  description: Reports the changes in all namespaces of the tenant. Cannot be combined with `namespace`.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -2640,11 +2692,61 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/search:
+        get:
+            tags:
+                - BrowseService
+            description: Search finds tenants, namespaces, services, instances and resources by a part of their name.
+            operationId: BrowseService_Search
+            parameters:
+                - name: query
+                  in: query
+                  description: |-
+                    The text that a name must contain, in any letter case. Instances are matched by ID and address,
+                     or by `SERVICE/ID` if the text contains a slash.
+                  schema:
+                    type: string
+                - name: limit
+                  in: query
+                  description: |-
+                    The maximum number of results of each kind.
+                     Default: 5.
+                     Limit: at most 50.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: first_tenant
+                  in: query
+                  description: |-
+                    The tenant that is searched first, and whose results win ties.
+                     Default: `default`.
+                  schema:
+                    type: string
+                - name: first_namespace
+                  in: query
+                  description: |-
+                    The namespace of `first_tenant` that is searched first.
+                     Default: `default`.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/SearchResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/services:
         get:
             tags:
                 - RegistryService
-            description: ListServices lists the services in a namespace.
+            description: ListServices lists and counts the services in a namespace, or in all namespaces of a tenant.
             operationId: RegistryService_ListServices
             parameters:
                 - name: tenant
@@ -2702,6 +2804,35 @@ paths:
                   description: The `next_page_token` of the previous response.
                   schema:
                     type: string
+                - name: name_contains
+                  in: query
+                  description: Returns only services whose name contains this text, in any letter case.
+                  schema:
+                    type: string
+                - name: names
+                  in: query
+                  description: |-
+                    Returns only services with one of these names. A name that does not exist is not an error.
+                     Limit: at most 200.
+                  schema:
+                    type: array
+                    items:
+                        type: string
+                - name: health
+                  in: query
+                  description: Returns only services with one of these health states.
+                  schema:
+                    type: array
+                    items:
+                        type: integer
+                        format: enum
+                - name: all_namespaces
+                  in: query
+                  description: |-
+                    Lists the services of all namespaces of the tenant in which the caller may list services, by
+                     namespace and name. Cannot be combined with `namespace`.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -3908,6 +4039,14 @@ paths:
                      0 skips this check.
                   schema:
                     type: string
+                - name: all_namespaces
+                  in: query
+                  description: |-
+                    Reports the changes in all namespaces of the tenant, including those that are created later.
+                     Cannot be combined with `namespace`. The server confirms it with the response header
+                     `x-supercluster-all-namespaces`.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -4117,6 +4256,20 @@ components:
                  approved by the `external` service. Each of these three steps is optional, but at least one must
                  be configured. Access policies do not override each other: a request must pass every policy that
                  applies to it.
+        AccessCheck:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                verb:
+                    type: string
+                kind:
+                    type: string
+                name:
+                    type: string
+            description: AccessCheck describes a request of the caller. Its fields are those of CheckAccessRequest.
         AccessLog:
             type: object
             properties:
@@ -4715,6 +4868,22 @@ components:
                          Default: the name of the policy.
                          Limit: at most 128 characters.
             description: HTTP basic authentication (RFC 7617).
+        BatchCheckAccessRequest:
+            type: object
+            properties:
+                checks:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/AccessCheck'
+                    description: 'Limit: at most 256.'
+        BatchCheckAccessResponse:
+            type: object
+            properties:
+                allowed:
+                    type: array
+                    items:
+                        type: boolean
+                    description: One decision for each of `checks`, in the same order.
         Binding:
             type: object
             properties:
@@ -7736,6 +7905,12 @@ components:
                 next_page_token:
                     type: string
                     description: The token for the next page. Empty on the last page.
+                counts:
+                    allOf:
+                        - $ref: '#/components/schemas/ServiceCounts'
+                    description: |-
+                        The services on all pages that match every filter except `health`. Absent from the response of
+                         a server that ignores `name_contains`, `names`, `health` and `all_namespaces`.
         ListSupersededResponse:
             type: object
             properties:
@@ -8916,6 +9091,26 @@ components:
                         The `session_token` of an earlier response, or several tokens separated by commas. Used by
                          SESSION and, if set, by every other level except HOME.
             description: ReadOptions selects the consistency of a read.
+        RecordChange:
+            type: object
+            properties:
+                kind:
+                    type: string
+                    description: |-
+                        A resource kind, or `instance`, `summary`, `rollout`, `node`, `member`, `region`, `token` or
+                         `issuer`. A change of a check or its status is reported as a change of its instance.
+                tenant:
+                    type: string
+                    description: Empty for kinds that are not in a tenant. `*` for region-wide roles, bindings and tokens.
+                namespace:
+                    type: string
+                    description: Empty for kinds that are not in a namespace.
+                name:
+                    type: string
+                    description: Instances are named `SERVICE/ID`, and rollouts `KIND/NAME`.
+                deleted:
+                    type: boolean
+            description: RecordChange names a record that was written or deleted.
         Redirect:
             type: object
             properties:
@@ -9949,6 +10144,36 @@ components:
                     description: The private key, encrypted with the data key.
                     format: bytes
             description: An encrypted private key.
+        SearchResponse:
+            type: object
+            properties:
+                results:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SearchResult'
+                    description: Exact matches, then names that start with the query, then the others.
+                more:
+                    type: boolean
+                    description: True if more names match than `limit` allows.
+                incomplete:
+                    type: boolean
+                    description: True if the search reached its limit on work before it had examined every name.
+        SearchResult:
+            type: object
+            properties:
+                kind:
+                    type: string
+                    description: A resource kind, or `instance`. `service` includes services without a definition.
+                tenant:
+                    type: string
+                    description: Empty for kinds that are not in a tenant. `*` for region-wide roles and bindings.
+                namespace:
+                    type: string
+                    description: Empty for kinds that are not in a namespace.
+                name:
+                    type: string
+                    description: Instances are named `SERVICE/ID`.
+            description: SearchResult names a record that matches a search.
         SecretsStatus:
             type: object
             properties:
@@ -10095,6 +10320,25 @@ components:
                  is optional: a service exists as soon as it has an instance, and uses the defaults until it is
                  defined. In a federation, the definition has one home region, while instances can be registered
                  in any region.
+        ServiceCounts:
+            type: object
+            properties:
+                total:
+                    type: integer
+                    format: uint32
+                passing:
+                    type: integer
+                    format: uint32
+                warning:
+                    type: integer
+                    format: uint32
+                critical:
+                    type: integer
+                    format: uint32
+                empty:
+                    type: integer
+                    format: uint32
+            description: ServiceCounts holds numbers of services, by health.
         ServiceSummary:
             type: object
             properties:
@@ -10154,6 +10398,9 @@ components:
                     description: |-
                         The other regions that export a summary of the service. The instance counts do not include
                          these summaries.
+                health:
+                    type: integer
+                    format: enum
             description: ServiceSummary is one entry in a list of services.
         SetRegionCostRequest:
             type: object
@@ -11369,6 +11616,29 @@ components:
                          Default: `block`.
                     format: enum
             description: A custom firewall rule.
+        WatchChangesResponse:
+            type: object
+            properties:
+                changes:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RecordChange'
+                    description: |-
+                        The records that have changed since the previous message, each listed once. A read from the
+                         same node after this message includes the changes.
+                         Limit: at most 1,000.
+                overflow:
+                    type: boolean
+                    description: True if `changes` is incomplete, so that the client must read everything again.
+                rights_changed:
+                    type: boolean
+                    description: True if the caller's roles have changed. `overflow` is then set too.
+                age:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The time since this node last confirmed that it was up to date. It grows while the node has no
+                         contact with a leader.
         WatchResourcesResponse:
             type: object
             properties:
@@ -11719,6 +11989,10 @@ tags:
       description: |-
         BackupService reports the status of backup schedules. Use ResourceService with the kind
          `backup-schedule` to write them.
+    - name: BrowseService
+      description: |-
+        BrowseService serves clients that show many kinds at once, such as the web UI. Its responses
+         contain only names, and only those that the caller may see.
     - name: ClusterService
       description: ClusterService reports the status of the region and performs maintenance.
     - name: ConfigService

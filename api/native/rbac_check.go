@@ -10,6 +10,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -81,12 +82,7 @@ func (r rbacService) CheckAccess(ctx context.Context, req *pb.CheckAccessRequest
 			return nil, err
 		}
 	}
-	d := access.Decide(who, request)
-	for _, further := range r.implied(&who, request) {
-		if more := access.Decide(who, further); d.Allow && !more.Allow {
-			d = more
-		}
-	}
+	d := r.decide(&who, request)
 	resp := &pb.CheckAccessResponse{Allowed: d.Allow, Reason: d.Reason}
 	switch {
 	case d.Source != nil:
@@ -98,6 +94,34 @@ func (r rbacService) CheckAccess(ctx context.Context, req *pb.CheckAccessRequest
 		resp.Reason += "; no binding grants a role to this subject"
 	}
 	return resp, nil
+}
+
+func (r rbacService) BatchCheckAccess(ctx context.Context, req *pb.BatchCheckAccessRequest) (*pb.BatchCheckAccessResponse, error) {
+	resp := &pb.BatchCheckAccessResponse{Allowed: make([]bool, len(req.GetChecks()))}
+	for i, c := range req.GetChecks() {
+		request, err := requestToCheck(&pb.CheckAccessRequest{
+			Tenant: c.GetTenant(), Namespace: c.GetNamespace(), Verb: c.GetVerb(), Kind: c.GetKind(), Name: c.GetName(),
+		})
+		if e, ok := fault.As(err); ok {
+			e.Field = valid.Nested(valid.Indexed("checks", i), e.Field)
+		}
+		if err != nil {
+			return nil, err
+		}
+		resp.Allowed[i] = r.decide(&core.CallFrom(ctx).Principal, request).Allow
+	}
+	return resp, nil
+}
+
+// decide evaluates a request and those that it implies, without recording them for the audit log.
+func (r rbacService) decide(who *access.Principal, request access.Request) access.Decision {
+	d := access.Decide(*who, request)
+	for _, further := range r.implied(who, request) {
+		if more := access.Decide(*who, further); d.Allow && !more.Allow {
+			d = more
+		}
+	}
+	return d
 }
 
 // requestToCheck builds the request that the API would authorize for a verb on a resource.

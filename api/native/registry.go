@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/browse"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
@@ -108,11 +109,11 @@ func instanceShower(ctx context.Context, v *core.Reading, service registry.Servi
 }
 
 func (r registryService) ListServices(ctx context.Context, req *pb.ListServicesRequest) (*pb.ListServicesResponse, error) {
-	ns := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
-	if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, access.KindService, ns.Tenant, ns.Namespace, "")); err != nil {
+	filter, err := browse.NewServiceFilter(core.CallFrom(ctx).Caller, r.api.cfg.Views.View(), req)
+	if err != nil {
 		return nil, err
 	}
-	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "services", ns.Tenant, ns.Namespace, req.GetTag())
+	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), filter.Identity()...)
 	if err != nil {
 		return nil, err
 	}
@@ -120,13 +121,10 @@ func (r registryService) ListServices(ctx context.Context, req *pb.ListServicesR
 	if err != nil {
 		return nil, err
 	}
-	if _, err := v.Resolve("", ns.Tenant, ns.Namespace); err != nil {
+	if _, err := v.Resolve("", filter.In.Tenant, filter.In.Namespace); err != nil {
 		return nil, err
 	}
-	services := v.KnownServices(ns.Tenant, ns.Namespace)
-	if req.GetTag() != "" {
-		services = v.ServicesTagged(ns.Tenant, ns.Namespace, req.GetTag())
-	}
+	services := filter.Counted(v.View)
 	if err := v.Bounded(req.GetRead(), func(t core.Touched) {
 		for sv := range services {
 			t.Known(sv)
@@ -134,10 +132,9 @@ func (r registryService) ListServices(ctx context.Context, req *pb.ListServicesR
 	}); err != nil {
 		return nil, err
 	}
-	rows, next := collect(p, header.GetRevision(), services,
-		func(sv *registry.ServiceView) string { return sv.Key.Name },
+	rows, next := collect(p, header.GetRevision(), where(services, filter.HasHealth), filter.Position,
 		func(sv *registry.ServiceView) *pb.ServiceSummary { return serviceRow(v, sv) })
-	return &pb.ListServicesResponse{Header: header, Services: rows, NextPageToken: next}, nil
+	return &pb.ListServicesResponse{Header: header, Services: rows, NextPageToken: next, Counts: browse.Count(services)}, nil
 }
 
 func (r registryService) DeleteService(ctx context.Context, req *pb.DeleteServiceRequest) (*pb.DeleteServiceResponse, error) {

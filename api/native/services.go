@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"supercluster/api/browse"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
@@ -117,6 +118,7 @@ var services = []struct {
 			rpc.Row("RevokeToken", access.VerbDelete, record.KindToken, core.ClassWrite, rpc.Small, slog.LevelInfo),
 			rpc.Row("WhoAmI", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("CheckAccess", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Medium, slog.LevelDebug),
+			rpc.Row("BatchCheckAccess", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Medium, slog.LevelDebug),
 		},
 	},
 	{
@@ -163,6 +165,18 @@ var services = []struct {
 		impl: func(api *API) any { return watchService{api: api} },
 		methods: []rpc.Method{
 			rpc.Row("Watch", access.VerbWatch, nil, core.ClassOpen, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
+		desc: &pb.BrowseService_ServiceDesc,
+		impl: func(api *API) any {
+			return &browse.Service{Core: api.core, Region: api.cfg.Region, Views: api.cfg.Views, SendTimeout: api.cfg.SendTimeout}
+		},
+		http: rpc.Gateway(pb.RegisterBrowseServiceHandlerClient, pb.NewBrowseServiceClient),
+		// The handlers check each name that they return.
+		methods: []rpc.Method{
+			rpc.Row("WatchChanges", access.VerbGet, access.KindSelf, core.ClassOpen, rpc.Small, slog.LevelDebug),
+			rpc.Row("Search", access.VerbList, nil, core.ClassRead, rpc.Small, slog.LevelDebug),
 		},
 	},
 	{

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/browse"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
@@ -32,7 +33,7 @@ func serviceRow(v *core.Reading, sv *registry.ServiceView) *pb.ServiceSummary {
 	n := sv.Counts
 	row := &pb.ServiceSummary{
 		Tenant: sv.Key.Tenant, Namespace: sv.Key.Namespace, Name: sv.Key.Name,
-		Protocol: protocol, Defined: sv.Definition != nil,
+		Protocol: protocol, Defined: sv.Definition != nil, Health: browse.HealthOf(sv),
 		Instances: uint32(n.Instances), Passing: uint32(n.Passing), Warning: uint32(n.Warning),
 		Critical: uint32(n.Critical), Draining: uint32(n.Draining),
 		Tags: sv.Tags(), Zones: sv.Zones(), Regions: sv.Regions(), Sources: sourcesOf(v, sv),

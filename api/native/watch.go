@@ -16,6 +16,8 @@ const (
 	HeaderRevision    = "X-Supercluster-Revision"
 	HeaderIncarnation = "X-Supercluster-Incarnation"
 	HeaderHistory     = "X-Supercluster-History"
+	// HeaderAllNamespaces confirms all_namespaces, which servers of earlier releases ignore.
+	HeaderAllNamespaces = "X-Supercluster-All-Namespaces"
 )
 
 // watchService streams changes.
@@ -27,18 +29,22 @@ type watchService struct {
 // watcher is the client at the end of a stream.
 type watcher struct {
 	grpc.ServerStreamingServer[pb.WatchResponse]
-	api *API
+	api           *API
+	allNamespaces bool
 }
 
 func (w watcher) Stands() error { return w.SendHeader(nil) }
 
 func (w watcher) StandsAfter(revision, incarnation uint64) error {
-	return w.SendHeader(w.api.startHeader(revision, incarnation))
+	return w.SendHeader(w.api.startHeader(revision, incarnation, w.allNamespaces))
 }
 
 // startHeader says where a watch begins, and in which history of the region.
-func (api *API) startHeader(revision, incarnation uint64) metadata.MD {
+func (api *API) startHeader(revision, incarnation uint64, allNamespaces bool) metadata.MD {
 	md := metadata.Pairs(HeaderRevision, strconv.FormatUint(revision, 10))
+	if allNamespaces {
+		md.Set(HeaderAllNamespaces, "true")
+	}
 	if incarnation != 0 {
 		md.Set(HeaderIncarnation, strconv.FormatUint(incarnation, 10))
 	}
@@ -50,7 +56,7 @@ func (api *API) startHeader(revision, incarnation uint64) metadata.MD {
 
 func (w watchService) Watch(req *pb.WatchRequest, stream grpc.ServerStreamingServer[pb.WatchResponse]) error {
 	ctx := stream.Context()
-	return w.api.core.Watches.Watch(ctx, core.CallFrom(ctx).Caller, req, watcher{stream, w.api})
+	return w.api.core.Watches.Watch(ctx, core.CallFrom(ctx).Caller, req, watcher{stream, w.api, req.GetAllNamespaces()})
 }
 
 // WatchResources is Watch with the kind by its name.
@@ -63,19 +69,21 @@ func (r resourceService) WatchResources(req *pb.WatchResourcesRequest, stream gr
 	return r.api.core.Watches.Watch(ctx, core.CallFrom(ctx).Caller, &pb.WatchRequest{
 		Tenant: req.GetTenant(), Namespace: req.GetNamespace(), Kind: registry.KindOf(kind).Watch.Kind, Prefix: req.GetPrefix(),
 		FromRevision: req.GetFromRevision(), FromIncarnation: req.GetFromIncarnation(), Progress: req.GetProgress(),
-	}, resourceWatcher{stream, r.api})
+		AllNamespaces: req.GetAllNamespaces(),
+	}, resourceWatcher{stream, r.api, req.GetAllNamespaces()})
 }
 
 // resourceWatcher is the client at the end of such a stream.
 type resourceWatcher struct {
 	grpc.ServerStreamingServer[pb.WatchResourcesResponse]
-	api *API
+	api           *API
+	allNamespaces bool
 }
 
 func (w resourceWatcher) Stands() error { return w.SendHeader(nil) }
 
 func (w resourceWatcher) StandsAfter(revision, incarnation uint64) error {
-	return w.SendHeader(w.api.startHeader(revision, incarnation))
+	return w.SendHeader(w.api.startHeader(revision, incarnation, w.allNamespaces))
 }
 
 func (w resourceWatcher) Send(m *pb.WatchResponse) error {

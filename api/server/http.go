@@ -82,7 +82,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.guarded(w, r, id, access.KindSelf, http.HandlerFunc(openAPI))
 	case path == "/metrics" && h.s.cfg.Metrics != nil:
 		h.guarded(w, r, id, access.KindCluster, h.s.cfg.Metrics)
-	case (path == "/api/v1/watch" || strings.HasPrefix(path, watchKindPath)) && r.Method == http.MethodGet:
+	case (path == "/api/v1/watch" || path == changesPath || strings.HasPrefix(path, watchKindPath)) && r.Method == http.MethodGet:
 		h.s.watchHTTP(plain, r)
 	case strings.HasPrefix(path, "/api/v1/"):
 		h.api(w, r)

@@ -64,7 +64,7 @@ func (p inProcess) Invoke(ctx context.Context, method string, args, reply any, _
 	return nil
 }
 
-// NewStream is never called: the one stream over HTTP, Watch, is served by watchHTTP.
+// NewStream is never called: watchHTTP serves the streams over HTTP.
 func (p inProcess) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
 	return nil, fault.New(fault.Unsupported, "the HTTP gateway does not support streams")
 }

@@ -293,7 +293,7 @@ func (w *world) overHTTP(ctx context.Context, t *testing.T, caller, route, reque
 	}
 	defer func() { _ = resp.Body.Close() }()
 	var text []byte
-	if strings.Contains(path, "watch") {
+	if strings.Contains(path, "watch") || strings.HasPrefix(path, changesPath) {
 		text, err = bufio.NewReader(resp.Body).ReadBytes('\n')
 	} else {
 		text, err = io.ReadAll(resp.Body)

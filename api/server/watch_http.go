@@ -13,12 +13,16 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/native"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
-// watchHTTP serves Watch as newline-delimited JSON: each line is one WatchResponse. An error after the first line
+// changesPath is the path of WatchChanges.
+const changesPath = "/api/v1/changes"
+
+// watchHTTP serves Watch or WatchChanges as newline-delimited JSON: each line is one response. An error after the first line
 // is a last line {"error": {...}} in the form of other errors. The call takes the chain as over gRPC.
 func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
@@ -27,7 +31,11 @@ func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 		writeError(w, r, err, "")
 		return
 	}
-	req := &pb.WatchRequest{}
+	watch := &pb.WatchRequest{}
+	req, method := proto.Message(watch), pb.WatchService_Watch_FullMethodName
+	if r.URL.Path == changesPath {
+		req, method = &pb.WatchChangesRequest{}, pb.BrowseService_WatchChanges_FullMethodName
+	}
 	if err := (strictQuery{}).Parse(req, r.URL.Query(), &utilities.DoubleArray{}); err != nil {
 		e, ok := parseDecodeError(err.Error())
 		if !ok {
@@ -36,7 +44,7 @@ func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 		writeError(w, r, e, h.requestID)
 		return
 	}
-	if err := kindInPath(r.URL.Path, req); err != nil {
+	if err := kindInPath(r.URL.Path, watch); err != nil {
 		writeError(w, r, err, h.requestID)
 		return
 	}
@@ -44,7 +52,6 @@ func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 		w: w, control: http.NewResponseController(w), ctx: ctx, req: req, timeout: s.cfg.Limits.SendTimeout,
 		region: s.cfg.RegionName, node: s.cfg.Node,
 	}
-	const method = pb.WatchService_Watch_FullMethodName
 	err = s.serveStream(s.rows[method], out, h, s.streams[method])
 	// A send that the handler gave up on may still hold the writer; its own deadline ends it.
 	out.mu.Lock()
@@ -143,7 +150,7 @@ func (n *ndjson) Context() context.Context { return n.ctx }
 func (n *ndjson) SendHeader(md metadata.MD) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, name := range []string{headerRevision, headerIncarnation, headerHistory} {
+	for _, name := range []string{headerRevision, headerIncarnation, headerHistory, native.HeaderAllNamespaces} {
 		for _, value := range md.Get(name) {
 			n.w.Header().Set(name, value)
 		}

@@ -50,3 +50,15 @@ func SplitName(keyName string) (tenant uint32, name string, ok bool) {
 	id, err := strconv.ParseUint(hex, 16, 32)
 	return uint32(id), name, found && err == nil && len(hex) == 8
 }
+
+// AccessorOf returns the accessor in the key name of a token record.
+func AccessorOf(keyName string) (accessor string, ok bool) {
+	return strings.CutPrefix(keyName, tokenRecords)
+}
+
+// ReservedName returns the tenant ID and the token name in the key name of a name record.
+func ReservedName(keyName string) (tenant uint32, name string, ok bool) {
+	rest, isName := strings.CutPrefix(keyName, nameRecords)
+	tenant, name, ok = SplitName(rest)
+	return tenant, name, isName && ok
+}

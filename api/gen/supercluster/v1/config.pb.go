@@ -1660,8 +1660,12 @@ type WatchRequest struct {
 	// restored to an earlier state, the watch fails with `compacted` and the client must list again.
 	// 0 skips this check.
 	FromIncarnation uint64 `protobuf:"varint,8,opt,name=from_incarnation,json=fromIncarnation,proto3" json:"from_incarnation,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Reports the changes in all namespaces of the tenant, including those that are created later.
+	// Cannot be combined with `namespace`. The server confirms it with the response header
+	// `x-supercluster-all-namespaces`.
+	AllNamespaces bool `protobuf:"varint,9,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchRequest) Reset() {
@@ -1748,6 +1752,13 @@ func (x *WatchRequest) GetFromIncarnation() uint64 {
 		return x.FromIncarnation
 	}
 	return 0
+}
+
+func (x *WatchRequest) GetAllNamespaces() bool {
+	if x != nil {
+		return x.AllNamespaces
+	}
+	return false
 }
 
 // Event is a change to one record.
@@ -2661,7 +2672,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1c\n" +
 	"\tsucceeded\x18\x02 \x01(\bR\tsucceeded\x124\n" +
 	"\aresults\x18\x03 \x03(\v2\x1a.supercluster.v1.TxnResultR\aresults\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xd0\x02\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xf7\x02\n" +
 	"\fWatchRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x123\n" +
@@ -2670,7 +2681,8 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\rfrom_revision\x18\x05 \x01(\x04R\ffromRevision\x125\n" +
 	"\bprogress\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bprogress\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
-	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\"\xc6\x0e\n" +
+	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\x12%\n" +
+	"\x0eall_namespaces\x18\t \x01(\bR\rallNamespaces\"\xc6\x0e\n" +
 	"\x05Event\x12/\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1b.supercluster.v1.Event.TypeR\x04type\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.supercluster.v1.KindR\x04kind\x12\x16\n" +

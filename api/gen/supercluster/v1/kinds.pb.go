@@ -1973,8 +1973,10 @@ type WatchResourcesRequest struct {
 	Progress *durationpb.Duration `protobuf:"bytes,6,opt,name=progress,proto3" json:"progress,omitempty"`
 	// The incarnation in which the client observed the state before `from_revision`. 0 if unknown.
 	FromIncarnation uint64 `protobuf:"varint,7,opt,name=from_incarnation,json=fromIncarnation,proto3" json:"from_incarnation,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Reports the changes in all namespaces of the tenant. Cannot be combined with `namespace`.
+	AllNamespaces bool `protobuf:"varint,8,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchResourcesRequest) Reset() {
@@ -2054,6 +2056,13 @@ func (x *WatchResourcesRequest) GetFromIncarnation() uint64 {
 		return x.FromIncarnation
 	}
 	return 0
+}
+
+func (x *WatchResourcesRequest) GetAllNamespaces() bool {
+	if x != nil {
+		return x.AllNamespaces
+	}
+	return false
 }
 
 // WatchResourcesResponse corresponds to WatchResponse.
@@ -2296,7 +2305,7 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x18RollbackResourceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x125\n" +
 	"\bresource\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xa7\x02\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xce\x02\n" +
 	"\x15WatchResourcesRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -2304,7 +2313,8 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x06prefix\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\x12#\n" +
 	"\rfrom_revision\x18\x05 \x01(\x04R\ffromRevision\x125\n" +
 	"\bprogress\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bprogress\x12)\n" +
-	"\x10from_incarnation\x18\a \x01(\x04R\x0ffromIncarnation\"\x8d\x02\n" +
+	"\x10from_incarnation\x18\a \x01(\x04R\x0ffromIncarnation\x12%\n" +
+	"\x0eall_namespaces\x18\b \x01(\bR\rallNamespaces\"\x8d\x02\n" +
 	"\x16WatchResourcesResponse\x12.\n" +
 	"\x06events\x18\x01 \x03(\v2\x16.supercluster.v1.EventR\x06events\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1a\n" +

@@ -1701,6 +1701,173 @@ func (x *CheckAccessResponse) GetGrant() *RoleGrant {
 	return nil
 }
 
+type BatchCheckAccessRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Limit: at most 256.
+	Checks        []*AccessCheck `protobuf:"bytes,1,rep,name=checks,proto3" json:"checks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchCheckAccessRequest) Reset() {
+	*x = BatchCheckAccessRequest{}
+	mi := &file_supercluster_v1_rbac_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchCheckAccessRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchCheckAccessRequest) ProtoMessage() {}
+
+func (x *BatchCheckAccessRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_rbac_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchCheckAccessRequest.ProtoReflect.Descriptor instead.
+func (*BatchCheckAccessRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_rbac_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *BatchCheckAccessRequest) GetChecks() []*AccessCheck {
+	if x != nil {
+		return x.Checks
+	}
+	return nil
+}
+
+// AccessCheck describes a request of the caller. Its fields are those of CheckAccessRequest.
+type AccessCheck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace     string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Verb          string                 `protobuf:"bytes,3,opt,name=verb,proto3" json:"verb,omitempty"`
+	Kind          string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessCheck) Reset() {
+	*x = AccessCheck{}
+	mi := &file_supercluster_v1_rbac_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessCheck) ProtoMessage() {}
+
+func (x *AccessCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_rbac_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessCheck.ProtoReflect.Descriptor instead.
+func (*AccessCheck) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_rbac_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *AccessCheck) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *AccessCheck) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *AccessCheck) GetVerb() string {
+	if x != nil {
+		return x.Verb
+	}
+	return ""
+}
+
+func (x *AccessCheck) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *AccessCheck) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type BatchCheckAccessResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One decision for each of `checks`, in the same order.
+	Allowed       []bool `protobuf:"varint,1,rep,packed,name=allowed,proto3" json:"allowed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchCheckAccessResponse) Reset() {
+	*x = BatchCheckAccessResponse{}
+	mi := &file_supercluster_v1_rbac_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchCheckAccessResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchCheckAccessResponse) ProtoMessage() {}
+
+func (x *BatchCheckAccessResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_rbac_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchCheckAccessResponse.ProtoReflect.Descriptor instead.
+func (*BatchCheckAccessResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_rbac_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *BatchCheckAccessResponse) GetAllowed() []bool {
+	if x != nil {
+		return x.Allowed
+	}
+	return nil
+}
+
 var File_supercluster_v1_rbac_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_rbac_proto_rawDesc = "" +
@@ -1827,14 +1994,25 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\x13CheckAccessResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x120\n" +
-	"\x05grant\x18\x03 \x01(\v2\x1a.supercluster.v1.RoleGrantR\x05grant2\xcb\x04\n" +
+	"\x05grant\x18\x03 \x01(\v2\x1a.supercluster.v1.RoleGrantR\x05grant\"Z\n" +
+	"\x17BatchCheckAccessRequest\x12?\n" +
+	"\x06checks\x18\x01 \x03(\v2\x1c.supercluster.v1.AccessCheckB\t\xbaH\x06\x92\x01\x03\x10\x80\x02R\x06checks\"\x91\x01\n" +
+	"\vAccessCheck\x12\x1f\n" +
+	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
+	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x12\n" +
+	"\x04verb\x18\x03 \x01(\tR\x04verb\x12\x12\n" +
+	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\"4\n" +
+	"\x18BatchCheckAccessResponse\x12\x18\n" +
+	"\aallowed\x18\x01 \x03(\bR\aallowed2\xd7\x05\n" +
 	"\vRBACService\x12s\n" +
 	"\vCreateToken\x12#.supercluster.v1.CreateTokenRequest\x1a$.supercluster.v1.CreateTokenResponse\"\x19\x82\xd3\xe4\x93\x02\x13:\x01*\"\x0e/api/v1/tokens\x12m\n" +
 	"\n" +
 	"ListTokens\x12\".supercluster.v1.ListTokensRequest\x1a#.supercluster.v1.ListTokensResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/tokens\x12z\n" +
 	"\vRevokeToken\x12#.supercluster.v1.RevokeTokenRequest\x1a$.supercluster.v1.RevokeTokenResponse\" \x82\xd3\xe4\x93\x02\x1a*\x18/api/v1/tokens/{name=**}\x12a\n" +
 	"\x06WhoAmI\x12\x1e.supercluster.v1.WhoAmIRequest\x1a\x1f.supercluster.v1.WhoAmIResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/whoami\x12y\n" +
-	"\vCheckAccess\x12#.supercluster.v1.CheckAccessRequest\x1a$.supercluster.v1.CheckAccessResponse\"\x1f\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/api/v1/access-checkB\xb2\x01\n" +
+	"\vCheckAccess\x12#.supercluster.v1.CheckAccessRequest\x1a$.supercluster.v1.CheckAccessResponse\"\x1f\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/api/v1/access-check\x12\x89\x01\n" +
+	"\x10BatchCheckAccess\x12(.supercluster.v1.BatchCheckAccessRequest\x1a).supercluster.v1.BatchCheckAccessResponse\" \x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/api/v1/access-checksB\xb2\x01\n" +
 	"\x13com.supercluster.v1B\tRbacProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
 var (
@@ -1849,81 +2027,87 @@ func file_supercluster_v1_rbac_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_rbac_proto_rawDescData
 }
 
-var file_supercluster_v1_rbac_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_supercluster_v1_rbac_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_supercluster_v1_rbac_proto_goTypes = []any{
-	(*Role)(nil),                  // 0: supercluster.v1.Role
-	(*RoleRule)(nil),              // 1: supercluster.v1.RoleRule
-	(*Binding)(nil),               // 2: supercluster.v1.Binding
-	(*Subject)(nil),               // 3: supercluster.v1.Subject
-	(*OIDCSubject)(nil),           // 4: supercluster.v1.OIDCSubject
-	(*KubernetesSubject)(nil),     // 5: supercluster.v1.KubernetesSubject
-	(*RegionSubject)(nil),         // 6: supercluster.v1.RegionSubject
-	(*Identity)(nil),              // 7: supercluster.v1.Identity
-	(*StoredToken)(nil),           // 8: supercluster.v1.StoredToken
-	(*Token)(nil),                 // 9: supercluster.v1.Token
-	(*RoleGrant)(nil),             // 10: supercluster.v1.RoleGrant
-	(*CreateTokenRequest)(nil),    // 11: supercluster.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),   // 12: supercluster.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),     // 13: supercluster.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),    // 14: supercluster.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),    // 15: supercluster.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),   // 16: supercluster.v1.RevokeTokenResponse
-	(*WhoAmIRequest)(nil),         // 17: supercluster.v1.WhoAmIRequest
-	(*WhoAmIResponse)(nil),        // 18: supercluster.v1.WhoAmIResponse
-	(*CheckAccessRequest)(nil),    // 19: supercluster.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),   // 20: supercluster.v1.CheckAccessResponse
-	(*Meta)(nil),                  // 21: supercluster.v1.Meta
-	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 23: google.protobuf.Duration
-	(*WriteOptions)(nil),          // 24: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),           // 25: supercluster.v1.WriteHeader
-	(*ReadOptions)(nil),           // 26: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),            // 27: supercluster.v1.ReadHeader
+	(*Role)(nil),                     // 0: supercluster.v1.Role
+	(*RoleRule)(nil),                 // 1: supercluster.v1.RoleRule
+	(*Binding)(nil),                  // 2: supercluster.v1.Binding
+	(*Subject)(nil),                  // 3: supercluster.v1.Subject
+	(*OIDCSubject)(nil),              // 4: supercluster.v1.OIDCSubject
+	(*KubernetesSubject)(nil),        // 5: supercluster.v1.KubernetesSubject
+	(*RegionSubject)(nil),            // 6: supercluster.v1.RegionSubject
+	(*Identity)(nil),                 // 7: supercluster.v1.Identity
+	(*StoredToken)(nil),              // 8: supercluster.v1.StoredToken
+	(*Token)(nil),                    // 9: supercluster.v1.Token
+	(*RoleGrant)(nil),                // 10: supercluster.v1.RoleGrant
+	(*CreateTokenRequest)(nil),       // 11: supercluster.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),      // 12: supercluster.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),        // 13: supercluster.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),       // 14: supercluster.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),       // 15: supercluster.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),      // 16: supercluster.v1.RevokeTokenResponse
+	(*WhoAmIRequest)(nil),            // 17: supercluster.v1.WhoAmIRequest
+	(*WhoAmIResponse)(nil),           // 18: supercluster.v1.WhoAmIResponse
+	(*CheckAccessRequest)(nil),       // 19: supercluster.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 20: supercluster.v1.CheckAccessResponse
+	(*BatchCheckAccessRequest)(nil),  // 21: supercluster.v1.BatchCheckAccessRequest
+	(*AccessCheck)(nil),              // 22: supercluster.v1.AccessCheck
+	(*BatchCheckAccessResponse)(nil), // 23: supercluster.v1.BatchCheckAccessResponse
+	(*Meta)(nil),                     // 24: supercluster.v1.Meta
+	(*timestamppb.Timestamp)(nil),    // 25: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 26: google.protobuf.Duration
+	(*WriteOptions)(nil),             // 27: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),              // 28: supercluster.v1.WriteHeader
+	(*ReadOptions)(nil),              // 29: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),               // 30: supercluster.v1.ReadHeader
 }
 var file_supercluster_v1_rbac_proto_depIdxs = []int32{
 	1,  // 0: supercluster.v1.Role.rules:type_name -> supercluster.v1.RoleRule
-	21, // 1: supercluster.v1.Role.meta:type_name -> supercluster.v1.Meta
+	24, // 1: supercluster.v1.Role.meta:type_name -> supercluster.v1.Meta
 	3,  // 2: supercluster.v1.Binding.subjects:type_name -> supercluster.v1.Subject
-	21, // 3: supercluster.v1.Binding.meta:type_name -> supercluster.v1.Meta
+	24, // 3: supercluster.v1.Binding.meta:type_name -> supercluster.v1.Meta
 	4,  // 4: supercluster.v1.Subject.oidc:type_name -> supercluster.v1.OIDCSubject
 	5,  // 5: supercluster.v1.Subject.kubernetes:type_name -> supercluster.v1.KubernetesSubject
 	6,  // 6: supercluster.v1.Subject.region:type_name -> supercluster.v1.RegionSubject
 	3,  // 7: supercluster.v1.Identity.subjects:type_name -> supercluster.v1.Subject
 	7,  // 8: supercluster.v1.StoredToken.login:type_name -> supercluster.v1.Identity
-	22, // 9: supercluster.v1.StoredToken.created:type_name -> google.protobuf.Timestamp
-	22, // 10: supercluster.v1.StoredToken.expires:type_name -> google.protobuf.Timestamp
-	22, // 11: supercluster.v1.Token.created:type_name -> google.protobuf.Timestamp
-	22, // 12: supercluster.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	25, // 9: supercluster.v1.StoredToken.created:type_name -> google.protobuf.Timestamp
+	25, // 10: supercluster.v1.StoredToken.expires:type_name -> google.protobuf.Timestamp
+	25, // 11: supercluster.v1.Token.created:type_name -> google.protobuf.Timestamp
+	25, // 12: supercluster.v1.Token.expires:type_name -> google.protobuf.Timestamp
 	10, // 13: supercluster.v1.Token.roles:type_name -> supercluster.v1.RoleGrant
-	23, // 14: supercluster.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	24, // 15: supercluster.v1.CreateTokenRequest.options:type_name -> supercluster.v1.WriteOptions
-	25, // 16: supercluster.v1.CreateTokenResponse.header:type_name -> supercluster.v1.WriteHeader
+	26, // 14: supercluster.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	27, // 15: supercluster.v1.CreateTokenRequest.options:type_name -> supercluster.v1.WriteOptions
+	28, // 16: supercluster.v1.CreateTokenResponse.header:type_name -> supercluster.v1.WriteHeader
 	9,  // 17: supercluster.v1.CreateTokenResponse.token:type_name -> supercluster.v1.Token
-	26, // 18: supercluster.v1.ListTokensRequest.read:type_name -> supercluster.v1.ReadOptions
-	27, // 19: supercluster.v1.ListTokensResponse.header:type_name -> supercluster.v1.ReadHeader
+	29, // 18: supercluster.v1.ListTokensRequest.read:type_name -> supercluster.v1.ReadOptions
+	30, // 19: supercluster.v1.ListTokensResponse.header:type_name -> supercluster.v1.ReadHeader
 	9,  // 20: supercluster.v1.ListTokensResponse.tokens:type_name -> supercluster.v1.Token
-	24, // 21: supercluster.v1.RevokeTokenRequest.options:type_name -> supercluster.v1.WriteOptions
-	25, // 22: supercluster.v1.RevokeTokenResponse.header:type_name -> supercluster.v1.WriteHeader
+	27, // 21: supercluster.v1.RevokeTokenRequest.options:type_name -> supercluster.v1.WriteOptions
+	28, // 22: supercluster.v1.RevokeTokenResponse.header:type_name -> supercluster.v1.WriteHeader
 	9,  // 23: supercluster.v1.RevokeTokenResponse.tokens:type_name -> supercluster.v1.Token
 	10, // 24: supercluster.v1.WhoAmIResponse.roles:type_name -> supercluster.v1.RoleGrant
-	22, // 25: supercluster.v1.WhoAmIResponse.expires:type_name -> google.protobuf.Timestamp
+	25, // 25: supercluster.v1.WhoAmIResponse.expires:type_name -> google.protobuf.Timestamp
 	3,  // 26: supercluster.v1.CheckAccessRequest.subjects:type_name -> supercluster.v1.Subject
 	10, // 27: supercluster.v1.CheckAccessResponse.grant:type_name -> supercluster.v1.RoleGrant
-	11, // 28: supercluster.v1.RBACService.CreateToken:input_type -> supercluster.v1.CreateTokenRequest
-	13, // 29: supercluster.v1.RBACService.ListTokens:input_type -> supercluster.v1.ListTokensRequest
-	15, // 30: supercluster.v1.RBACService.RevokeToken:input_type -> supercluster.v1.RevokeTokenRequest
-	17, // 31: supercluster.v1.RBACService.WhoAmI:input_type -> supercluster.v1.WhoAmIRequest
-	19, // 32: supercluster.v1.RBACService.CheckAccess:input_type -> supercluster.v1.CheckAccessRequest
-	12, // 33: supercluster.v1.RBACService.CreateToken:output_type -> supercluster.v1.CreateTokenResponse
-	14, // 34: supercluster.v1.RBACService.ListTokens:output_type -> supercluster.v1.ListTokensResponse
-	16, // 35: supercluster.v1.RBACService.RevokeToken:output_type -> supercluster.v1.RevokeTokenResponse
-	18, // 36: supercluster.v1.RBACService.WhoAmI:output_type -> supercluster.v1.WhoAmIResponse
-	20, // 37: supercluster.v1.RBACService.CheckAccess:output_type -> supercluster.v1.CheckAccessResponse
-	33, // [33:38] is the sub-list for method output_type
-	28, // [28:33] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	22, // 28: supercluster.v1.BatchCheckAccessRequest.checks:type_name -> supercluster.v1.AccessCheck
+	11, // 29: supercluster.v1.RBACService.CreateToken:input_type -> supercluster.v1.CreateTokenRequest
+	13, // 30: supercluster.v1.RBACService.ListTokens:input_type -> supercluster.v1.ListTokensRequest
+	15, // 31: supercluster.v1.RBACService.RevokeToken:input_type -> supercluster.v1.RevokeTokenRequest
+	17, // 32: supercluster.v1.RBACService.WhoAmI:input_type -> supercluster.v1.WhoAmIRequest
+	19, // 33: supercluster.v1.RBACService.CheckAccess:input_type -> supercluster.v1.CheckAccessRequest
+	21, // 34: supercluster.v1.RBACService.BatchCheckAccess:input_type -> supercluster.v1.BatchCheckAccessRequest
+	12, // 35: supercluster.v1.RBACService.CreateToken:output_type -> supercluster.v1.CreateTokenResponse
+	14, // 36: supercluster.v1.RBACService.ListTokens:output_type -> supercluster.v1.ListTokensResponse
+	16, // 37: supercluster.v1.RBACService.RevokeToken:output_type -> supercluster.v1.RevokeTokenResponse
+	18, // 38: supercluster.v1.RBACService.WhoAmI:output_type -> supercluster.v1.WhoAmIResponse
+	20, // 39: supercluster.v1.RBACService.CheckAccess:output_type -> supercluster.v1.CheckAccessResponse
+	23, // 40: supercluster.v1.RBACService.BatchCheckAccess:output_type -> supercluster.v1.BatchCheckAccessResponse
+	35, // [35:41] is the sub-list for method output_type
+	29, // [29:35] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_rbac_proto_init() }
@@ -1945,7 +2129,7 @@ func file_supercluster_v1_rbac_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_rbac_proto_rawDesc), len(file_supercluster_v1_rbac_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,11 +21,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	RBACService_CreateToken_FullMethodName = "/supercluster.v1.RBACService/CreateToken"
-	RBACService_ListTokens_FullMethodName  = "/supercluster.v1.RBACService/ListTokens"
-	RBACService_RevokeToken_FullMethodName = "/supercluster.v1.RBACService/RevokeToken"
-	RBACService_WhoAmI_FullMethodName      = "/supercluster.v1.RBACService/WhoAmI"
-	RBACService_CheckAccess_FullMethodName = "/supercluster.v1.RBACService/CheckAccess"
+	RBACService_CreateToken_FullMethodName      = "/supercluster.v1.RBACService/CreateToken"
+	RBACService_ListTokens_FullMethodName       = "/supercluster.v1.RBACService/ListTokens"
+	RBACService_RevokeToken_FullMethodName      = "/supercluster.v1.RBACService/RevokeToken"
+	RBACService_WhoAmI_FullMethodName           = "/supercluster.v1.RBACService/WhoAmI"
+	RBACService_CheckAccess_FullMethodName      = "/supercluster.v1.RBACService/CheckAccess"
+	RBACService_BatchCheckAccess_FullMethodName = "/supercluster.v1.RBACService/BatchCheckAccess"
 )
 
 // RBACServiceClient is the client API for RBACService service.
@@ -48,6 +49,8 @@ type RBACServiceClient interface {
 	WhoAmI(ctx context.Context, in *WhoAmIRequest, opts ...grpc.CallOption) (*WhoAmIResponse, error)
 	// CheckAccess reports whether a request would be allowed. It changes nothing.
 	CheckAccess(ctx context.Context, in *CheckAccessRequest, opts ...grpc.CallOption) (*CheckAccessResponse, error)
+	// BatchCheckAccess reports for each of several requests whether the caller may make it.
+	BatchCheckAccess(ctx context.Context, in *BatchCheckAccessRequest, opts ...grpc.CallOption) (*BatchCheckAccessResponse, error)
 }
 
 type rBACServiceClient struct {
@@ -108,6 +111,16 @@ func (c *rBACServiceClient) CheckAccess(ctx context.Context, in *CheckAccessRequ
 	return out, nil
 }
 
+func (c *rBACServiceClient) BatchCheckAccess(ctx context.Context, in *BatchCheckAccessRequest, opts ...grpc.CallOption) (*BatchCheckAccessResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BatchCheckAccessResponse)
+	err := c.cc.Invoke(ctx, RBACService_BatchCheckAccess_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RBACServiceServer is the server API for RBACService service.
 // All implementations must embed UnimplementedRBACServiceServer
 // for forward compatibility.
@@ -128,6 +141,8 @@ type RBACServiceServer interface {
 	WhoAmI(context.Context, *WhoAmIRequest) (*WhoAmIResponse, error)
 	// CheckAccess reports whether a request would be allowed. It changes nothing.
 	CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error)
+	// BatchCheckAccess reports for each of several requests whether the caller may make it.
+	BatchCheckAccess(context.Context, *BatchCheckAccessRequest) (*BatchCheckAccessResponse, error)
 	mustEmbedUnimplementedRBACServiceServer()
 }
 
@@ -152,6 +167,9 @@ func (UnimplementedRBACServiceServer) WhoAmI(context.Context, *WhoAmIRequest) (*
 }
 func (UnimplementedRBACServiceServer) CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CheckAccess not implemented")
+}
+func (UnimplementedRBACServiceServer) BatchCheckAccess(context.Context, *BatchCheckAccessRequest) (*BatchCheckAccessResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method BatchCheckAccess not implemented")
 }
 func (UnimplementedRBACServiceServer) mustEmbedUnimplementedRBACServiceServer() {}
 func (UnimplementedRBACServiceServer) testEmbeddedByValue()                     {}
@@ -264,6 +282,24 @@ func _RBACService_CheckAccess_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RBACService_BatchCheckAccess_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BatchCheckAccessRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RBACServiceServer).BatchCheckAccess(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RBACService_BatchCheckAccess_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RBACServiceServer).BatchCheckAccess(ctx, req.(*BatchCheckAccessRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // RBACService_ServiceDesc is the grpc.ServiceDesc for RBACService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -290,6 +326,10 @@ var RBACService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CheckAccess",
 			Handler:    _RBACService_CheckAccess_Handler,
+		},
+		{
+			MethodName: "BatchCheckAccess",
+			Handler:    _RBACService_BatchCheckAccess_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

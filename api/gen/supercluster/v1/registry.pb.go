@@ -26,6 +26,66 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// ServiceHealth summarizes the health of the instances of a service in all regions.
+type ServiceHealth int32
+
+const (
+	ServiceHealth_SERVICE_HEALTH_UNSPECIFIED ServiceHealth = 0
+	// Every instance is passing.
+	ServiceHealth_SERVICE_HEALTH_PASSING ServiceHealth = 1
+	// Some instances are not passing, but not all are critical.
+	ServiceHealth_SERVICE_HEALTH_WARNING ServiceHealth = 2
+	// Every instance is critical.
+	ServiceHealth_SERVICE_HEALTH_CRITICAL ServiceHealth = 3
+	// The service has no instances.
+	ServiceHealth_SERVICE_HEALTH_EMPTY ServiceHealth = 4
+)
+
+// Enum value maps for ServiceHealth.
+var (
+	ServiceHealth_name = map[int32]string{
+		0: "SERVICE_HEALTH_UNSPECIFIED",
+		1: "SERVICE_HEALTH_PASSING",
+		2: "SERVICE_HEALTH_WARNING",
+		3: "SERVICE_HEALTH_CRITICAL",
+		4: "SERVICE_HEALTH_EMPTY",
+	}
+	ServiceHealth_value = map[string]int32{
+		"SERVICE_HEALTH_UNSPECIFIED": 0,
+		"SERVICE_HEALTH_PASSING":     1,
+		"SERVICE_HEALTH_WARNING":     2,
+		"SERVICE_HEALTH_CRITICAL":    3,
+		"SERVICE_HEALTH_EMPTY":       4,
+	}
+)
+
+func (x ServiceHealth) Enum() *ServiceHealth {
+	p := new(ServiceHealth)
+	*p = x
+	return p
+}
+
+func (x ServiceHealth) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ServiceHealth) Descriptor() protoreflect.EnumDescriptor {
+	return file_supercluster_v1_registry_proto_enumTypes[0].Descriptor()
+}
+
+func (ServiceHealth) Type() protoreflect.EnumType {
+	return &file_supercluster_v1_registry_proto_enumTypes[0]
+}
+
+func (x ServiceHealth) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ServiceHealth.Descriptor instead.
+func (ServiceHealth) EnumDescriptor() ([]byte, []int) {
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{0}
+}
+
 // RegionState is the reachability of another region. It affects the order of regions but never
 // removes endpoints.
 type RegionState int32
@@ -67,11 +127,11 @@ func (x RegionState) String() string {
 }
 
 func (RegionState) Descriptor() protoreflect.EnumDescriptor {
-	return file_supercluster_v1_registry_proto_enumTypes[0].Descriptor()
+	return file_supercluster_v1_registry_proto_enumTypes[1].Descriptor()
 }
 
 func (RegionState) Type() protoreflect.EnumType {
-	return &file_supercluster_v1_registry_proto_enumTypes[0]
+	return &file_supercluster_v1_registry_proto_enumTypes[1]
 }
 
 func (x RegionState) Number() protoreflect.EnumNumber {
@@ -80,7 +140,7 @@ func (x RegionState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RegionState.Descriptor instead.
 func (RegionState) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{0}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{1}
 }
 
 type CreateTenantRequest struct {
@@ -1537,7 +1597,17 @@ type ListServicesRequest struct {
 	// Limit: at most 5,000.
 	PageSize uint32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the previous response.
-	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Returns only services whose name contains this text, in any letter case.
+	NameContains string `protobuf:"bytes,7,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
+	// Returns only services with one of these names. A name that does not exist is not an error.
+	// Limit: at most 200.
+	Names []string `protobuf:"bytes,8,rep,name=names,proto3" json:"names,omitempty"`
+	// Returns only services with one of these health states.
+	Health []ServiceHealth `protobuf:"varint,9,rep,packed,name=health,proto3,enum=supercluster.v1.ServiceHealth" json:"health,omitempty"`
+	// Lists the services of all namespaces of the tenant in which the caller may list services, by
+	// namespace and name. Cannot be combined with `namespace`.
+	AllNamespaces bool `protobuf:"varint,10,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1614,6 +1684,111 @@ func (x *ListServicesRequest) GetPageToken() string {
 	return ""
 }
 
+func (x *ListServicesRequest) GetNameContains() string {
+	if x != nil {
+		return x.NameContains
+	}
+	return ""
+}
+
+func (x *ListServicesRequest) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *ListServicesRequest) GetHealth() []ServiceHealth {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
+func (x *ListServicesRequest) GetAllNamespaces() bool {
+	if x != nil {
+		return x.AllNamespaces
+	}
+	return false
+}
+
+// ServiceCounts holds numbers of services, by health.
+type ServiceCounts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Total         uint32                 `protobuf:"varint,1,opt,name=total,proto3" json:"total,omitempty"`
+	Passing       uint32                 `protobuf:"varint,2,opt,name=passing,proto3" json:"passing,omitempty"`
+	Warning       uint32                 `protobuf:"varint,3,opt,name=warning,proto3" json:"warning,omitempty"`
+	Critical      uint32                 `protobuf:"varint,4,opt,name=critical,proto3" json:"critical,omitempty"`
+	Empty         uint32                 `protobuf:"varint,5,opt,name=empty,proto3" json:"empty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceCounts) Reset() {
+	*x = ServiceCounts{}
+	mi := &file_supercluster_v1_registry_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceCounts) ProtoMessage() {}
+
+func (x *ServiceCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_registry_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceCounts.ProtoReflect.Descriptor instead.
+func (*ServiceCounts) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ServiceCounts) GetTotal() uint32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *ServiceCounts) GetPassing() uint32 {
+	if x != nil {
+		return x.Passing
+	}
+	return 0
+}
+
+func (x *ServiceCounts) GetWarning() uint32 {
+	if x != nil {
+		return x.Warning
+	}
+	return 0
+}
+
+func (x *ServiceCounts) GetCritical() uint32 {
+	if x != nil {
+		return x.Critical
+	}
+	return 0
+}
+
+func (x *ServiceCounts) GetEmpty() uint32 {
+	if x != nil {
+		return x.Empty
+	}
+	return 0
+}
+
 // ServiceSummary is one entry in a list of services.
 type ServiceSummary struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -1638,14 +1813,15 @@ type ServiceSummary struct {
 	Sources []*Source `protobuf:"bytes,14,rep,name=sources,proto3" json:"sources,omitempty"`
 	// The other regions that export a summary of the service. The instance counts do not include
 	// these summaries.
-	SummaryRegions []string `protobuf:"bytes,15,rep,name=summary_regions,json=summaryRegions,proto3" json:"summary_regions,omitempty"`
+	SummaryRegions []string      `protobuf:"bytes,15,rep,name=summary_regions,json=summaryRegions,proto3" json:"summary_regions,omitempty"`
+	Health         ServiceHealth `protobuf:"varint,16,opt,name=health,proto3,enum=supercluster.v1.ServiceHealth" json:"health,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ServiceSummary) Reset() {
 	*x = ServiceSummary{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[25]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1657,7 +1833,7 @@ func (x *ServiceSummary) String() string {
 func (*ServiceSummary) ProtoMessage() {}
 
 func (x *ServiceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[25]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1670,7 +1846,7 @@ func (x *ServiceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceSummary.ProtoReflect.Descriptor instead.
 func (*ServiceSummary) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{25}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ServiceSummary) GetName() string {
@@ -1778,19 +1954,29 @@ func (x *ServiceSummary) GetSummaryRegions() []string {
 	return nil
 }
 
+func (x *ServiceSummary) GetHealth() ServiceHealth {
+	if x != nil {
+		return x.Health
+	}
+	return ServiceHealth_SERVICE_HEALTH_UNSPECIFIED
+}
+
 type ListServicesResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Header   *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Services []*ServiceSummary      `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
 	// The token for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The services on all pages that match every filter except `health`. Absent from the response of
+	// a server that ignores `name_contains`, `names`, `health` and `all_namespaces`.
+	Counts        *ServiceCounts `protobuf:"bytes,4,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[26]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1988,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[26]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +2001,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{26}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListServicesResponse) GetHeader() *ReadHeader {
@@ -1839,6 +2025,13 @@ func (x *ListServicesResponse) GetNextPageToken() string {
 	return ""
 }
 
+func (x *ListServicesResponse) GetCounts() *ServiceCounts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
 type DeleteServiceRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -1853,7 +2046,7 @@ type DeleteServiceRequest struct {
 
 func (x *DeleteServiceRequest) Reset() {
 	*x = DeleteServiceRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[27]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +2058,7 @@ func (x *DeleteServiceRequest) String() string {
 func (*DeleteServiceRequest) ProtoMessage() {}
 
 func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[27]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +2071,7 @@ func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteServiceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{27}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteServiceRequest) GetTenant() string {
@@ -1927,7 +2120,7 @@ type DeleteServiceResponse struct {
 
 func (x *DeleteServiceResponse) Reset() {
 	*x = DeleteServiceResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[28]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1939,7 +2132,7 @@ func (x *DeleteServiceResponse) String() string {
 func (*DeleteServiceResponse) ProtoMessage() {}
 
 func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[28]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1952,7 +2145,7 @@ func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteServiceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{28}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteServiceResponse) GetHeader() *WriteHeader {
@@ -1993,7 +2186,7 @@ type ListInstancesRequest struct {
 
 func (x *ListInstancesRequest) Reset() {
 	*x = ListInstancesRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[29]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2198,7 @@ func (x *ListInstancesRequest) String() string {
 func (*ListInstancesRequest) ProtoMessage() {}
 
 func (x *ListInstancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[29]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2211,7 @@ func (x *ListInstancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInstancesRequest.ProtoReflect.Descriptor instead.
 func (*ListInstancesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{29}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListInstancesRequest) GetTenant() string {
@@ -2103,7 +2296,7 @@ type ListInstancesResponse struct {
 
 func (x *ListInstancesResponse) Reset() {
 	*x = ListInstancesResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[30]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2308,7 @@ func (x *ListInstancesResponse) String() string {
 func (*ListInstancesResponse) ProtoMessage() {}
 
 func (x *ListInstancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[30]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2321,7 @@ func (x *ListInstancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInstancesResponse.ProtoReflect.Descriptor instead.
 func (*ListInstancesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{30}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListInstancesResponse) GetHeader() *ReadHeader {
@@ -2164,7 +2357,7 @@ type PutRouteRequest struct {
 
 func (x *PutRouteRequest) Reset() {
 	*x = PutRouteRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[31]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2369,7 @@ func (x *PutRouteRequest) String() string {
 func (*PutRouteRequest) ProtoMessage() {}
 
 func (x *PutRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[31]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2382,7 @@ func (x *PutRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRouteRequest.ProtoReflect.Descriptor instead.
 func (*PutRouteRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{31}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PutRouteRequest) GetRoute() *Route {
@@ -2226,7 +2419,7 @@ type PutRouteResponse struct {
 
 func (x *PutRouteResponse) Reset() {
 	*x = PutRouteResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[32]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2238,7 +2431,7 @@ func (x *PutRouteResponse) String() string {
 func (*PutRouteResponse) ProtoMessage() {}
 
 func (x *PutRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[32]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2251,7 +2444,7 @@ func (x *PutRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRouteResponse.ProtoReflect.Descriptor instead.
 func (*PutRouteResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{32}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PutRouteResponse) GetHeader() *WriteHeader {
@@ -2287,7 +2480,7 @@ type GetRouteRequest struct {
 
 func (x *GetRouteRequest) Reset() {
 	*x = GetRouteRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[33]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2299,7 +2492,7 @@ func (x *GetRouteRequest) String() string {
 func (*GetRouteRequest) ProtoMessage() {}
 
 func (x *GetRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[33]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2312,7 +2505,7 @@ func (x *GetRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{33}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetRouteRequest) GetTenant() string {
@@ -2353,7 +2546,7 @@ type GetRouteResponse struct {
 
 func (x *GetRouteResponse) Reset() {
 	*x = GetRouteResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[34]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2365,7 +2558,7 @@ func (x *GetRouteResponse) String() string {
 func (*GetRouteResponse) ProtoMessage() {}
 
 func (x *GetRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[34]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2378,7 +2571,7 @@ func (x *GetRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteResponse.ProtoReflect.Descriptor instead.
 func (*GetRouteResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{34}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetRouteResponse) GetHeader() *ReadHeader {
@@ -2412,7 +2605,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[35]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2424,7 +2617,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[35]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2437,7 +2630,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{35}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListRoutesRequest) GetTenant() string {
@@ -2487,7 +2680,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[36]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2499,7 +2692,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[36]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2512,7 +2705,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{36}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListRoutesResponse) GetHeader() *ReadHeader {
@@ -2550,7 +2743,7 @@ type DeleteRouteRequest struct {
 
 func (x *DeleteRouteRequest) Reset() {
 	*x = DeleteRouteRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[37]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2562,7 +2755,7 @@ func (x *DeleteRouteRequest) String() string {
 func (*DeleteRouteRequest) ProtoMessage() {}
 
 func (x *DeleteRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[37]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2575,7 +2768,7 @@ func (x *DeleteRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRouteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRouteRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{37}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DeleteRouteRequest) GetTenant() string {
@@ -2624,7 +2817,7 @@ type DeleteRouteResponse struct {
 
 func (x *DeleteRouteResponse) Reset() {
 	*x = DeleteRouteResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[38]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2636,7 +2829,7 @@ func (x *DeleteRouteResponse) String() string {
 func (*DeleteRouteResponse) ProtoMessage() {}
 
 func (x *DeleteRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[38]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2649,7 +2842,7 @@ func (x *DeleteRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRouteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRouteResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{38}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DeleteRouteResponse) GetHeader() *WriteHeader {
@@ -2689,7 +2882,7 @@ type LookupRequest struct {
 
 func (x *LookupRequest) Reset() {
 	*x = LookupRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[39]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2701,7 +2894,7 @@ func (x *LookupRequest) String() string {
 func (*LookupRequest) ProtoMessage() {}
 
 func (x *LookupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[39]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2714,7 +2907,7 @@ func (x *LookupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupRequest.ProtoReflect.Descriptor instead.
 func (*LookupRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{39}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *LookupRequest) GetTenant() string {
@@ -2802,7 +2995,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[40]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2814,7 +3007,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[40]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2827,7 +3020,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{40}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Endpoint) GetInstance() string {
@@ -2918,7 +3111,7 @@ type LookupResponse struct {
 
 func (x *LookupResponse) Reset() {
 	*x = LookupResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[41]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2930,7 +3123,7 @@ func (x *LookupResponse) String() string {
 func (*LookupResponse) ProtoMessage() {}
 
 func (x *LookupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[41]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2943,7 +3136,7 @@ func (x *LookupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupResponse.ProtoReflect.Descriptor instead.
 func (*LookupResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{41}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *LookupResponse) GetHeader() *ReadHeader {
@@ -2999,7 +3192,7 @@ type ExcludedEndpoint struct {
 
 func (x *ExcludedEndpoint) Reset() {
 	*x = ExcludedEndpoint{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[42]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3011,7 +3204,7 @@ func (x *ExcludedEndpoint) String() string {
 func (*ExcludedEndpoint) ProtoMessage() {}
 
 func (x *ExcludedEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[42]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3024,7 +3217,7 @@ func (x *ExcludedEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExcludedEndpoint.ProtoReflect.Descriptor instead.
 func (*ExcludedEndpoint) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{42}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ExcludedEndpoint) GetEndpoint() *Endpoint {
@@ -3066,7 +3259,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[43]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3271,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[43]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3284,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{43}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ExplainRequest) GetTenant() string {
@@ -3192,7 +3385,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[44]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3204,7 +3397,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[44]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3217,7 +3410,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{44}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ExplainResponse) GetHeader() *ReadHeader {
@@ -3320,7 +3513,7 @@ type ExplainRouteRequest struct {
 
 func (x *ExplainRouteRequest) Reset() {
 	*x = ExplainRouteRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[45]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3332,7 +3525,7 @@ func (x *ExplainRouteRequest) String() string {
 func (*ExplainRouteRequest) ProtoMessage() {}
 
 func (x *ExplainRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[45]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3345,7 +3538,7 @@ func (x *ExplainRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRouteRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRouteRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{45}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExplainRouteRequest) GetTenant() string {
@@ -3427,7 +3620,7 @@ type ExplainRouteResponse struct {
 
 func (x *ExplainRouteResponse) Reset() {
 	*x = ExplainRouteResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[46]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3439,7 +3632,7 @@ func (x *ExplainRouteResponse) String() string {
 func (*ExplainRouteResponse) ProtoMessage() {}
 
 func (x *ExplainRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[46]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3452,7 +3645,7 @@ func (x *ExplainRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRouteResponse.ProtoReflect.Descriptor instead.
 func (*ExplainRouteResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{46}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExplainRouteResponse) GetHeader() *ReadHeader {
@@ -3527,7 +3720,7 @@ type MatchingRoute struct {
 
 func (x *MatchingRoute) Reset() {
 	*x = MatchingRoute{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[47]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3732,7 @@ func (x *MatchingRoute) String() string {
 func (*MatchingRoute) ProtoMessage() {}
 
 func (x *MatchingRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[47]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3745,7 @@ func (x *MatchingRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MatchingRoute.ProtoReflect.Descriptor instead.
 func (*MatchingRoute) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{47}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *MatchingRoute) GetHost() string {
@@ -3598,7 +3791,7 @@ type ExplainedSetting struct {
 
 func (x *ExplainedSetting) Reset() {
 	*x = ExplainedSetting{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[48]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3610,7 +3803,7 @@ func (x *ExplainedSetting) String() string {
 func (*ExplainedSetting) ProtoMessage() {}
 
 func (x *ExplainedSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[48]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3623,7 +3816,7 @@ func (x *ExplainedSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedSetting.ProtoReflect.Descriptor instead.
 func (*ExplainedSetting) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{48}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ExplainedSetting) GetField() string {
@@ -3676,7 +3869,7 @@ type ExplainedRegion struct {
 
 func (x *ExplainedRegion) Reset() {
 	*x = ExplainedRegion{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[49]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3688,7 +3881,7 @@ func (x *ExplainedRegion) String() string {
 func (*ExplainedRegion) ProtoMessage() {}
 
 func (x *ExplainedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[49]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3701,7 +3894,7 @@ func (x *ExplainedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedRegion.ProtoReflect.Descriptor instead.
 func (*ExplainedRegion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{49}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExplainedRegion) GetRegion() string {
@@ -3766,7 +3959,7 @@ type ExplainedTier struct {
 
 func (x *ExplainedTier) Reset() {
 	*x = ExplainedTier{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[50]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3778,7 +3971,7 @@ func (x *ExplainedTier) String() string {
 func (*ExplainedTier) ProtoMessage() {}
 
 func (x *ExplainedTier) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[50]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3791,7 +3984,7 @@ func (x *ExplainedTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedTier.ProtoReflect.Descriptor instead.
 func (*ExplainedTier) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{50}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExplainedTier) GetPriority() uint32 {
@@ -3828,7 +4021,7 @@ type ExplainedLocality struct {
 
 func (x *ExplainedLocality) Reset() {
 	*x = ExplainedLocality{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[51]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3840,7 +4033,7 @@ func (x *ExplainedLocality) String() string {
 func (*ExplainedLocality) ProtoMessage() {}
 
 func (x *ExplainedLocality) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[51]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3853,7 +4046,7 @@ func (x *ExplainedLocality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedLocality.ProtoReflect.Descriptor instead.
 func (*ExplainedLocality) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{51}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ExplainedLocality) GetZone() string {
@@ -3899,7 +4092,7 @@ type ExplainedEndpoint struct {
 
 func (x *ExplainedEndpoint) Reset() {
 	*x = ExplainedEndpoint{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[52]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3911,7 +4104,7 @@ func (x *ExplainedEndpoint) String() string {
 func (*ExplainedEndpoint) ProtoMessage() {}
 
 func (x *ExplainedEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[52]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3924,7 +4117,7 @@ func (x *ExplainedEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedEndpoint.ProtoReflect.Descriptor instead.
 func (*ExplainedEndpoint) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{52}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ExplainedEndpoint) GetEndpoint() *Endpoint {
@@ -3973,7 +4166,7 @@ type ExplainedRecord struct {
 
 func (x *ExplainedRecord) Reset() {
 	*x = ExplainedRecord{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[53]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3985,7 +4178,7 @@ func (x *ExplainedRecord) String() string {
 func (*ExplainedRecord) ProtoMessage() {}
 
 func (x *ExplainedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[53]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3998,7 +4191,7 @@ func (x *ExplainedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedRecord.ProtoReflect.Descriptor instead.
 func (*ExplainedRecord) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{53}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ExplainedRecord) GetKind() string {
@@ -4052,7 +4245,7 @@ type ExplainedRoute struct {
 
 func (x *ExplainedRoute) Reset() {
 	*x = ExplainedRoute{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[54]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4064,7 +4257,7 @@ func (x *ExplainedRoute) String() string {
 func (*ExplainedRoute) ProtoMessage() {}
 
 func (x *ExplainedRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[54]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4077,7 +4270,7 @@ func (x *ExplainedRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedRoute.ProtoReflect.Descriptor instead.
 func (*ExplainedRoute) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{54}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ExplainedRoute) GetName() string {
@@ -4246,7 +4439,7 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x0fnext_page_token\x18\x06 \x01(\tR\rnextPageToken\"u\n" +
 	"\rRegionSummary\x12/\n" +
 	"\x06source\x18\x01 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x123\n" +
-	"\x05zones\x18\x02 \x03(\v2\x1d.supercluster.v1.ZoneCapacityR\x05zones\"\xfa\x01\n" +
+	"\x05zones\x18\x02 \x03(\v2\x1d.supercluster.v1.ZoneCapacityR\x05zones\"\xc1\x03\n" +
 	"\x13ListServicesRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x19\n" +
@@ -4254,7 +4447,18 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x04read\x18\x04 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
 	"\tpage_size\x18\x05 \x01(\rB\b\xbaH\x05*\x03\x18\x88'R\bpageSize\x12'\n" +
 	"\n" +
-	"page_token\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"\xd5\x03\n" +
+	"page_token\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\x12,\n" +
+	"\rname_contains\x18\a \x01(\tB\a\xbaH\x04r\x02\x18?R\fnameContains\x12'\n" +
+	"\x05names\x18\b \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\xc8\x01\"\x06r\x04\x10\x01\x18?R\x05names\x12G\n" +
+	"\x06health\x18\t \x03(\x0e2\x1e.supercluster.v1.ServiceHealthB\x0f\xbaH\f\x92\x01\t\x10\x10\"\x05\x82\x01\x02\x10\x01R\x06health\x12%\n" +
+	"\x0eall_namespaces\x18\n" +
+	" \x01(\bR\rallNamespaces\"\x8b\x01\n" +
+	"\rServiceCounts\x12\x14\n" +
+	"\x05total\x18\x01 \x01(\rR\x05total\x12\x18\n" +
+	"\apassing\x18\x02 \x01(\rR\apassing\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\rR\awarning\x12\x1a\n" +
+	"\bcritical\x18\x04 \x01(\rR\bcritical\x12\x14\n" +
+	"\x05empty\x18\x05 \x01(\rR\x05empty\"\x8d\x04\n" +
 	"\x0eServiceSummary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bprotocol\x18\x02 \x01(\x0e2\x19.supercluster.v1.ProtocolR\bprotocol\x12\x18\n" +
@@ -4271,11 +4475,13 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\tnamespace\x18\f \x01(\tR\tnamespace\x12\x18\n" +
 	"\aregions\x18\r \x03(\tR\aregions\x121\n" +
 	"\asources\x18\x0e \x03(\v2\x17.supercluster.v1.SourceR\asources\x12'\n" +
-	"\x0fsummary_regions\x18\x0f \x03(\tR\x0esummaryRegions\"\xb0\x01\n" +
+	"\x0fsummary_regions\x18\x0f \x03(\tR\x0esummaryRegions\x126\n" +
+	"\x06health\x18\x10 \x01(\x0e2\x1e.supercluster.v1.ServiceHealthR\x06health\"\xe8\x01\n" +
 	"\x14ListServicesResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12;\n" +
 	"\bservices\x18\x02 \x03(\v2\x1f.supercluster.v1.ServiceSummaryR\bservices\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xdf\x01\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x126\n" +
+	"\x06counts\x18\x04 \x01(\v2\x1e.supercluster.v1.ServiceCountsR\x06counts\"\xdf\x01\n" +
 	"\x14DeleteServiceRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1d\n" +
@@ -4471,7 +4677,13 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x06hidden\x18\x06 \x03(\tR\x06hidden\x128\n" +
 	"\x06record\x18\a \x01(\v2 .supercluster.v1.ExplainedRecordR\x06record\x12\x18\n" +
 	"\amatches\x18\b \x01(\tR\amatches\x12\x1a\n" +
-	"\bwarnings\x18\t \x03(\tR\bwarnings*q\n" +
+	"\bwarnings\x18\t \x03(\tR\bwarnings*\x9e\x01\n" +
+	"\rServiceHealth\x12\x1e\n" +
+	"\x1aSERVICE_HEALTH_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16SERVICE_HEALTH_PASSING\x10\x01\x12\x1a\n" +
+	"\x16SERVICE_HEALTH_WARNING\x10\x02\x12\x1b\n" +
+	"\x17SERVICE_HEALTH_CRITICAL\x10\x03\x12\x18\n" +
+	"\x14SERVICE_HEALTH_EMPTY\x10\x04*q\n" +
 	"\vRegionState\x12\x1c\n" +
 	"\x18REGION_STATE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fREGION_STATE_UP\x10\x01\x12\x18\n" +
@@ -4517,222 +4729,227 @@ func file_supercluster_v1_registry_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_registry_proto_rawDescData
 }
 
-var file_supercluster_v1_registry_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_supercluster_v1_registry_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_supercluster_v1_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_supercluster_v1_registry_proto_goTypes = []any{
-	(RegionState)(0),                   // 0: supercluster.v1.RegionState
-	(*CreateTenantRequest)(nil),        // 1: supercluster.v1.CreateTenantRequest
-	(*CreateTenantResponse)(nil),       // 2: supercluster.v1.CreateTenantResponse
-	(*ListTenantsRequest)(nil),         // 3: supercluster.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),        // 4: supercluster.v1.ListTenantsResponse
-	(*DeleteTenantRequest)(nil),        // 5: supercluster.v1.DeleteTenantRequest
-	(*DeleteTenantResponse)(nil),       // 6: supercluster.v1.DeleteTenantResponse
-	(*CreateNamespaceRequest)(nil),     // 7: supercluster.v1.CreateNamespaceRequest
-	(*CreateNamespaceResponse)(nil),    // 8: supercluster.v1.CreateNamespaceResponse
-	(*ListNamespacesRequest)(nil),      // 9: supercluster.v1.ListNamespacesRequest
-	(*ListNamespacesResponse)(nil),     // 10: supercluster.v1.ListNamespacesResponse
-	(*DeleteNamespaceRequest)(nil),     // 11: supercluster.v1.DeleteNamespaceRequest
-	(*DeleteNamespaceResponse)(nil),    // 12: supercluster.v1.DeleteNamespaceResponse
-	(*RegisterInstanceRequest)(nil),    // 13: supercluster.v1.RegisterInstanceRequest
-	(*RegisterInstanceResponse)(nil),   // 14: supercluster.v1.RegisterInstanceResponse
-	(*DeregisterInstanceRequest)(nil),  // 15: supercluster.v1.DeregisterInstanceRequest
-	(*DeregisterInstanceResponse)(nil), // 16: supercluster.v1.DeregisterInstanceResponse
-	(*HeartbeatTarget)(nil),            // 17: supercluster.v1.HeartbeatTarget
-	(*HeartbeatRequest)(nil),           // 18: supercluster.v1.HeartbeatRequest
-	(*HeartbeatResponse)(nil),          // 19: supercluster.v1.HeartbeatResponse
-	(*PutServiceRequest)(nil),          // 20: supercluster.v1.PutServiceRequest
-	(*PutServiceResponse)(nil),         // 21: supercluster.v1.PutServiceResponse
-	(*GetServiceRequest)(nil),          // 22: supercluster.v1.GetServiceRequest
-	(*GetServiceResponse)(nil),         // 23: supercluster.v1.GetServiceResponse
-	(*RegionSummary)(nil),              // 24: supercluster.v1.RegionSummary
-	(*ListServicesRequest)(nil),        // 25: supercluster.v1.ListServicesRequest
-	(*ServiceSummary)(nil),             // 26: supercluster.v1.ServiceSummary
-	(*ListServicesResponse)(nil),       // 27: supercluster.v1.ListServicesResponse
-	(*DeleteServiceRequest)(nil),       // 28: supercluster.v1.DeleteServiceRequest
-	(*DeleteServiceResponse)(nil),      // 29: supercluster.v1.DeleteServiceResponse
-	(*ListInstancesRequest)(nil),       // 30: supercluster.v1.ListInstancesRequest
-	(*ListInstancesResponse)(nil),      // 31: supercluster.v1.ListInstancesResponse
-	(*PutRouteRequest)(nil),            // 32: supercluster.v1.PutRouteRequest
-	(*PutRouteResponse)(nil),           // 33: supercluster.v1.PutRouteResponse
-	(*GetRouteRequest)(nil),            // 34: supercluster.v1.GetRouteRequest
-	(*GetRouteResponse)(nil),           // 35: supercluster.v1.GetRouteResponse
-	(*ListRoutesRequest)(nil),          // 36: supercluster.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),         // 37: supercluster.v1.ListRoutesResponse
-	(*DeleteRouteRequest)(nil),         // 38: supercluster.v1.DeleteRouteRequest
-	(*DeleteRouteResponse)(nil),        // 39: supercluster.v1.DeleteRouteResponse
-	(*LookupRequest)(nil),              // 40: supercluster.v1.LookupRequest
-	(*Endpoint)(nil),                   // 41: supercluster.v1.Endpoint
-	(*LookupResponse)(nil),             // 42: supercluster.v1.LookupResponse
-	(*ExcludedEndpoint)(nil),           // 43: supercluster.v1.ExcludedEndpoint
-	(*ExplainRequest)(nil),             // 44: supercluster.v1.ExplainRequest
-	(*ExplainResponse)(nil),            // 45: supercluster.v1.ExplainResponse
-	(*ExplainRouteRequest)(nil),        // 46: supercluster.v1.ExplainRouteRequest
-	(*ExplainRouteResponse)(nil),       // 47: supercluster.v1.ExplainRouteResponse
-	(*MatchingRoute)(nil),              // 48: supercluster.v1.MatchingRoute
-	(*ExplainedSetting)(nil),           // 49: supercluster.v1.ExplainedSetting
-	(*ExplainedRegion)(nil),            // 50: supercluster.v1.ExplainedRegion
-	(*ExplainedTier)(nil),              // 51: supercluster.v1.ExplainedTier
-	(*ExplainedLocality)(nil),          // 52: supercluster.v1.ExplainedLocality
-	(*ExplainedEndpoint)(nil),          // 53: supercluster.v1.ExplainedEndpoint
-	(*ExplainedRecord)(nil),            // 54: supercluster.v1.ExplainedRecord
-	(*ExplainedRoute)(nil),             // 55: supercluster.v1.ExplainedRoute
-	nil,                                // 56: supercluster.v1.ExplainRouteRequest.HeadersEntry
-	(*Tenant)(nil),                     // 57: supercluster.v1.Tenant
-	(*WriteOptions)(nil),               // 58: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                // 59: supercluster.v1.WriteHeader
-	(*ReadOptions)(nil),                // 60: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                 // 61: supercluster.v1.ReadHeader
-	(*Namespace)(nil),                  // 62: supercluster.v1.Namespace
-	(*Instance)(nil),                   // 63: supercluster.v1.Instance
-	(*durationpb.Duration)(nil),        // 64: google.protobuf.Duration
-	(Health)(0),                        // 65: supercluster.v1.Health
-	(*Service)(nil),                    // 66: supercluster.v1.Service
-	(*Source)(nil),                     // 67: supercluster.v1.Source
-	(*ZoneCapacity)(nil),               // 68: supercluster.v1.ZoneCapacity
-	(Protocol)(0),                      // 69: supercluster.v1.Protocol
-	(*Route)(nil),                      // 70: supercluster.v1.Route
+	(ServiceHealth)(0),                 // 0: supercluster.v1.ServiceHealth
+	(RegionState)(0),                   // 1: supercluster.v1.RegionState
+	(*CreateTenantRequest)(nil),        // 2: supercluster.v1.CreateTenantRequest
+	(*CreateTenantResponse)(nil),       // 3: supercluster.v1.CreateTenantResponse
+	(*ListTenantsRequest)(nil),         // 4: supercluster.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),        // 5: supercluster.v1.ListTenantsResponse
+	(*DeleteTenantRequest)(nil),        // 6: supercluster.v1.DeleteTenantRequest
+	(*DeleteTenantResponse)(nil),       // 7: supercluster.v1.DeleteTenantResponse
+	(*CreateNamespaceRequest)(nil),     // 8: supercluster.v1.CreateNamespaceRequest
+	(*CreateNamespaceResponse)(nil),    // 9: supercluster.v1.CreateNamespaceResponse
+	(*ListNamespacesRequest)(nil),      // 10: supercluster.v1.ListNamespacesRequest
+	(*ListNamespacesResponse)(nil),     // 11: supercluster.v1.ListNamespacesResponse
+	(*DeleteNamespaceRequest)(nil),     // 12: supercluster.v1.DeleteNamespaceRequest
+	(*DeleteNamespaceResponse)(nil),    // 13: supercluster.v1.DeleteNamespaceResponse
+	(*RegisterInstanceRequest)(nil),    // 14: supercluster.v1.RegisterInstanceRequest
+	(*RegisterInstanceResponse)(nil),   // 15: supercluster.v1.RegisterInstanceResponse
+	(*DeregisterInstanceRequest)(nil),  // 16: supercluster.v1.DeregisterInstanceRequest
+	(*DeregisterInstanceResponse)(nil), // 17: supercluster.v1.DeregisterInstanceResponse
+	(*HeartbeatTarget)(nil),            // 18: supercluster.v1.HeartbeatTarget
+	(*HeartbeatRequest)(nil),           // 19: supercluster.v1.HeartbeatRequest
+	(*HeartbeatResponse)(nil),          // 20: supercluster.v1.HeartbeatResponse
+	(*PutServiceRequest)(nil),          // 21: supercluster.v1.PutServiceRequest
+	(*PutServiceResponse)(nil),         // 22: supercluster.v1.PutServiceResponse
+	(*GetServiceRequest)(nil),          // 23: supercluster.v1.GetServiceRequest
+	(*GetServiceResponse)(nil),         // 24: supercluster.v1.GetServiceResponse
+	(*RegionSummary)(nil),              // 25: supercluster.v1.RegionSummary
+	(*ListServicesRequest)(nil),        // 26: supercluster.v1.ListServicesRequest
+	(*ServiceCounts)(nil),              // 27: supercluster.v1.ServiceCounts
+	(*ServiceSummary)(nil),             // 28: supercluster.v1.ServiceSummary
+	(*ListServicesResponse)(nil),       // 29: supercluster.v1.ListServicesResponse
+	(*DeleteServiceRequest)(nil),       // 30: supercluster.v1.DeleteServiceRequest
+	(*DeleteServiceResponse)(nil),      // 31: supercluster.v1.DeleteServiceResponse
+	(*ListInstancesRequest)(nil),       // 32: supercluster.v1.ListInstancesRequest
+	(*ListInstancesResponse)(nil),      // 33: supercluster.v1.ListInstancesResponse
+	(*PutRouteRequest)(nil),            // 34: supercluster.v1.PutRouteRequest
+	(*PutRouteResponse)(nil),           // 35: supercluster.v1.PutRouteResponse
+	(*GetRouteRequest)(nil),            // 36: supercluster.v1.GetRouteRequest
+	(*GetRouteResponse)(nil),           // 37: supercluster.v1.GetRouteResponse
+	(*ListRoutesRequest)(nil),          // 38: supercluster.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),         // 39: supercluster.v1.ListRoutesResponse
+	(*DeleteRouteRequest)(nil),         // 40: supercluster.v1.DeleteRouteRequest
+	(*DeleteRouteResponse)(nil),        // 41: supercluster.v1.DeleteRouteResponse
+	(*LookupRequest)(nil),              // 42: supercluster.v1.LookupRequest
+	(*Endpoint)(nil),                   // 43: supercluster.v1.Endpoint
+	(*LookupResponse)(nil),             // 44: supercluster.v1.LookupResponse
+	(*ExcludedEndpoint)(nil),           // 45: supercluster.v1.ExcludedEndpoint
+	(*ExplainRequest)(nil),             // 46: supercluster.v1.ExplainRequest
+	(*ExplainResponse)(nil),            // 47: supercluster.v1.ExplainResponse
+	(*ExplainRouteRequest)(nil),        // 48: supercluster.v1.ExplainRouteRequest
+	(*ExplainRouteResponse)(nil),       // 49: supercluster.v1.ExplainRouteResponse
+	(*MatchingRoute)(nil),              // 50: supercluster.v1.MatchingRoute
+	(*ExplainedSetting)(nil),           // 51: supercluster.v1.ExplainedSetting
+	(*ExplainedRegion)(nil),            // 52: supercluster.v1.ExplainedRegion
+	(*ExplainedTier)(nil),              // 53: supercluster.v1.ExplainedTier
+	(*ExplainedLocality)(nil),          // 54: supercluster.v1.ExplainedLocality
+	(*ExplainedEndpoint)(nil),          // 55: supercluster.v1.ExplainedEndpoint
+	(*ExplainedRecord)(nil),            // 56: supercluster.v1.ExplainedRecord
+	(*ExplainedRoute)(nil),             // 57: supercluster.v1.ExplainedRoute
+	nil,                                // 58: supercluster.v1.ExplainRouteRequest.HeadersEntry
+	(*Tenant)(nil),                     // 59: supercluster.v1.Tenant
+	(*WriteOptions)(nil),               // 60: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                // 61: supercluster.v1.WriteHeader
+	(*ReadOptions)(nil),                // 62: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                 // 63: supercluster.v1.ReadHeader
+	(*Namespace)(nil),                  // 64: supercluster.v1.Namespace
+	(*Instance)(nil),                   // 65: supercluster.v1.Instance
+	(*durationpb.Duration)(nil),        // 66: google.protobuf.Duration
+	(Health)(0),                        // 67: supercluster.v1.Health
+	(*Service)(nil),                    // 68: supercluster.v1.Service
+	(*Source)(nil),                     // 69: supercluster.v1.Source
+	(*ZoneCapacity)(nil),               // 70: supercluster.v1.ZoneCapacity
+	(Protocol)(0),                      // 71: supercluster.v1.Protocol
+	(*Route)(nil),                      // 72: supercluster.v1.Route
 }
 var file_supercluster_v1_registry_proto_depIdxs = []int32{
-	57,  // 0: supercluster.v1.CreateTenantRequest.tenant:type_name -> supercluster.v1.Tenant
-	58,  // 1: supercluster.v1.CreateTenantRequest.options:type_name -> supercluster.v1.WriteOptions
-	59,  // 2: supercluster.v1.CreateTenantResponse.header:type_name -> supercluster.v1.WriteHeader
-	57,  // 3: supercluster.v1.CreateTenantResponse.tenant:type_name -> supercluster.v1.Tenant
-	60,  // 4: supercluster.v1.ListTenantsRequest.read:type_name -> supercluster.v1.ReadOptions
-	61,  // 5: supercluster.v1.ListTenantsResponse.header:type_name -> supercluster.v1.ReadHeader
-	57,  // 6: supercluster.v1.ListTenantsResponse.tenants:type_name -> supercluster.v1.Tenant
-	58,  // 7: supercluster.v1.DeleteTenantRequest.options:type_name -> supercluster.v1.WriteOptions
-	59,  // 8: supercluster.v1.DeleteTenantResponse.header:type_name -> supercluster.v1.WriteHeader
-	62,  // 9: supercluster.v1.CreateNamespaceRequest.namespace:type_name -> supercluster.v1.Namespace
-	58,  // 10: supercluster.v1.CreateNamespaceRequest.options:type_name -> supercluster.v1.WriteOptions
-	59,  // 11: supercluster.v1.CreateNamespaceResponse.header:type_name -> supercluster.v1.WriteHeader
-	62,  // 12: supercluster.v1.CreateNamespaceResponse.namespace:type_name -> supercluster.v1.Namespace
-	60,  // 13: supercluster.v1.ListNamespacesRequest.read:type_name -> supercluster.v1.ReadOptions
-	61,  // 14: supercluster.v1.ListNamespacesResponse.header:type_name -> supercluster.v1.ReadHeader
-	62,  // 15: supercluster.v1.ListNamespacesResponse.namespaces:type_name -> supercluster.v1.Namespace
-	58,  // 16: supercluster.v1.DeleteNamespaceRequest.options:type_name -> supercluster.v1.WriteOptions
-	59,  // 17: supercluster.v1.DeleteNamespaceResponse.header:type_name -> supercluster.v1.WriteHeader
-	63,  // 18: supercluster.v1.RegisterInstanceRequest.instance:type_name -> supercluster.v1.Instance
-	58,  // 19: supercluster.v1.RegisterInstanceRequest.options:type_name -> supercluster.v1.WriteOptions
-	59,  // 20: supercluster.v1.RegisterInstanceResponse.header:type_name -> supercluster.v1.WriteHeader
-	63,  // 21: supercluster.v1.RegisterInstanceResponse.instance:type_name -> supercluster.v1.Instance
-	64,  // 22: supercluster.v1.DeregisterInstanceRequest.drain:type_name -> google.protobuf.Duration
-	58,  // 23: supercluster.v1.DeregisterInstanceRequest.options:type_name -> supercluster.v1.WriteOptions
-	59,  // 24: supercluster.v1.DeregisterInstanceResponse.header:type_name -> supercluster.v1.WriteHeader
-	65,  // 25: supercluster.v1.HeartbeatTarget.health:type_name -> supercluster.v1.Health
-	17,  // 26: supercluster.v1.HeartbeatRequest.targets:type_name -> supercluster.v1.HeartbeatTarget
-	66,  // 27: supercluster.v1.PutServiceRequest.service:type_name -> supercluster.v1.Service
-	58,  // 28: supercluster.v1.PutServiceRequest.options:type_name -> supercluster.v1.WriteOptions
-	59,  // 29: supercluster.v1.PutServiceResponse.header:type_name -> supercluster.v1.WriteHeader
-	66,  // 30: supercluster.v1.PutServiceResponse.service:type_name -> supercluster.v1.Service
-	60,  // 31: supercluster.v1.GetServiceRequest.read:type_name -> supercluster.v1.ReadOptions
-	61,  // 32: supercluster.v1.GetServiceResponse.header:type_name -> supercluster.v1.ReadHeader
-	66,  // 33: supercluster.v1.GetServiceResponse.service:type_name -> supercluster.v1.Service
-	63,  // 34: supercluster.v1.GetServiceResponse.instances:type_name -> supercluster.v1.Instance
-	24,  // 35: supercluster.v1.GetServiceResponse.summaries:type_name -> supercluster.v1.RegionSummary
-	67,  // 36: supercluster.v1.RegionSummary.source:type_name -> supercluster.v1.Source
-	68,  // 37: supercluster.v1.RegionSummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	60,  // 38: supercluster.v1.ListServicesRequest.read:type_name -> supercluster.v1.ReadOptions
-	69,  // 39: supercluster.v1.ServiceSummary.protocol:type_name -> supercluster.v1.Protocol
-	67,  // 40: supercluster.v1.ServiceSummary.sources:type_name -> supercluster.v1.Source
-	61,  // 41: supercluster.v1.ListServicesResponse.header:type_name -> supercluster.v1.ReadHeader
-	26,  // 42: supercluster.v1.ListServicesResponse.services:type_name -> supercluster.v1.ServiceSummary
-	58,  // 43: supercluster.v1.DeleteServiceRequest.options:type_name -> supercluster.v1.WriteOptions
-	59,  // 44: supercluster.v1.DeleteServiceResponse.header:type_name -> supercluster.v1.WriteHeader
-	65,  // 45: supercluster.v1.ListInstancesRequest.health:type_name -> supercluster.v1.Health
-	60,  // 46: supercluster.v1.ListInstancesRequest.read:type_name -> supercluster.v1.ReadOptions
-	61,  // 47: supercluster.v1.ListInstancesResponse.header:type_name -> supercluster.v1.ReadHeader
-	63,  // 48: supercluster.v1.ListInstancesResponse.instances:type_name -> supercluster.v1.Instance
-	70,  // 49: supercluster.v1.PutRouteRequest.route:type_name -> supercluster.v1.Route
-	58,  // 50: supercluster.v1.PutRouteRequest.options:type_name -> supercluster.v1.WriteOptions
-	59,  // 51: supercluster.v1.PutRouteResponse.header:type_name -> supercluster.v1.WriteHeader
-	70,  // 52: supercluster.v1.PutRouteResponse.route:type_name -> supercluster.v1.Route
-	60,  // 53: supercluster.v1.GetRouteRequest.read:type_name -> supercluster.v1.ReadOptions
-	61,  // 54: supercluster.v1.GetRouteResponse.header:type_name -> supercluster.v1.ReadHeader
-	70,  // 55: supercluster.v1.GetRouteResponse.route:type_name -> supercluster.v1.Route
-	60,  // 56: supercluster.v1.ListRoutesRequest.read:type_name -> supercluster.v1.ReadOptions
-	61,  // 57: supercluster.v1.ListRoutesResponse.header:type_name -> supercluster.v1.ReadHeader
-	70,  // 58: supercluster.v1.ListRoutesResponse.routes:type_name -> supercluster.v1.Route
-	58,  // 59: supercluster.v1.DeleteRouteRequest.options:type_name -> supercluster.v1.WriteOptions
-	59,  // 60: supercluster.v1.DeleteRouteResponse.header:type_name -> supercluster.v1.WriteHeader
-	60,  // 61: supercluster.v1.LookupRequest.read:type_name -> supercluster.v1.ReadOptions
-	65,  // 62: supercluster.v1.Endpoint.health:type_name -> supercluster.v1.Health
-	67,  // 63: supercluster.v1.Endpoint.source:type_name -> supercluster.v1.Source
-	61,  // 64: supercluster.v1.LookupResponse.header:type_name -> supercluster.v1.ReadHeader
-	41,  // 65: supercluster.v1.LookupResponse.endpoints:type_name -> supercluster.v1.Endpoint
-	43,  // 66: supercluster.v1.LookupResponse.excluded:type_name -> supercluster.v1.ExcludedEndpoint
-	69,  // 67: supercluster.v1.LookupResponse.protocol:type_name -> supercluster.v1.Protocol
-	41,  // 68: supercluster.v1.ExcludedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
-	60,  // 69: supercluster.v1.ExplainRequest.read:type_name -> supercluster.v1.ReadOptions
-	61,  // 70: supercluster.v1.ExplainResponse.header:type_name -> supercluster.v1.ReadHeader
-	69,  // 71: supercluster.v1.ExplainResponse.protocol:type_name -> supercluster.v1.Protocol
-	50,  // 72: supercluster.v1.ExplainResponse.regions:type_name -> supercluster.v1.ExplainedRegion
-	51,  // 73: supercluster.v1.ExplainResponse.tiers:type_name -> supercluster.v1.ExplainedTier
-	53,  // 74: supercluster.v1.ExplainResponse.endpoints:type_name -> supercluster.v1.ExplainedEndpoint
-	55,  // 75: supercluster.v1.ExplainResponse.routes:type_name -> supercluster.v1.ExplainedRoute
-	54,  // 76: supercluster.v1.ExplainResponse.definition:type_name -> supercluster.v1.ExplainedRecord
-	56,  // 77: supercluster.v1.ExplainRouteRequest.headers:type_name -> supercluster.v1.ExplainRouteRequest.HeadersEntry
-	60,  // 78: supercluster.v1.ExplainRouteRequest.read:type_name -> supercluster.v1.ReadOptions
-	61,  // 79: supercluster.v1.ExplainRouteResponse.header:type_name -> supercluster.v1.ReadHeader
-	48,  // 80: supercluster.v1.ExplainRouteResponse.route:type_name -> supercluster.v1.MatchingRoute
-	48,  // 81: supercluster.v1.ExplainRouteResponse.others:type_name -> supercluster.v1.MatchingRoute
-	49,  // 82: supercluster.v1.ExplainRouteResponse.settings:type_name -> supercluster.v1.ExplainedSetting
-	54,  // 83: supercluster.v1.MatchingRoute.record:type_name -> supercluster.v1.ExplainedRecord
-	54,  // 84: supercluster.v1.ExplainedSetting.policy:type_name -> supercluster.v1.ExplainedRecord
-	0,   // 85: supercluster.v1.ExplainedRegion.state:type_name -> supercluster.v1.RegionState
-	64,  // 86: supercluster.v1.ExplainedRegion.cost:type_name -> google.protobuf.Duration
-	64,  // 87: supercluster.v1.ExplainedRegion.age:type_name -> google.protobuf.Duration
-	52,  // 88: supercluster.v1.ExplainedTier.localities:type_name -> supercluster.v1.ExplainedLocality
-	41,  // 89: supercluster.v1.ExplainedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
-	54,  // 90: supercluster.v1.ExplainedEndpoint.records:type_name -> supercluster.v1.ExplainedRecord
-	67,  // 91: supercluster.v1.ExplainedRecord.source:type_name -> supercluster.v1.Source
-	54,  // 92: supercluster.v1.ExplainedRoute.record:type_name -> supercluster.v1.ExplainedRecord
-	1,   // 93: supercluster.v1.TenantService.CreateTenant:input_type -> supercluster.v1.CreateTenantRequest
-	3,   // 94: supercluster.v1.TenantService.ListTenants:input_type -> supercluster.v1.ListTenantsRequest
-	5,   // 95: supercluster.v1.TenantService.DeleteTenant:input_type -> supercluster.v1.DeleteTenantRequest
-	7,   // 96: supercluster.v1.TenantService.CreateNamespace:input_type -> supercluster.v1.CreateNamespaceRequest
-	9,   // 97: supercluster.v1.TenantService.ListNamespaces:input_type -> supercluster.v1.ListNamespacesRequest
-	11,  // 98: supercluster.v1.TenantService.DeleteNamespace:input_type -> supercluster.v1.DeleteNamespaceRequest
-	13,  // 99: supercluster.v1.RegistryService.RegisterInstance:input_type -> supercluster.v1.RegisterInstanceRequest
-	15,  // 100: supercluster.v1.RegistryService.DeregisterInstance:input_type -> supercluster.v1.DeregisterInstanceRequest
-	18,  // 101: supercluster.v1.RegistryService.Heartbeat:input_type -> supercluster.v1.HeartbeatRequest
-	20,  // 102: supercluster.v1.RegistryService.PutService:input_type -> supercluster.v1.PutServiceRequest
-	22,  // 103: supercluster.v1.RegistryService.GetService:input_type -> supercluster.v1.GetServiceRequest
-	25,  // 104: supercluster.v1.RegistryService.ListServices:input_type -> supercluster.v1.ListServicesRequest
-	28,  // 105: supercluster.v1.RegistryService.DeleteService:input_type -> supercluster.v1.DeleteServiceRequest
-	30,  // 106: supercluster.v1.RegistryService.ListInstances:input_type -> supercluster.v1.ListInstancesRequest
-	32,  // 107: supercluster.v1.RegistryService.PutRoute:input_type -> supercluster.v1.PutRouteRequest
-	34,  // 108: supercluster.v1.RegistryService.GetRoute:input_type -> supercluster.v1.GetRouteRequest
-	36,  // 109: supercluster.v1.RegistryService.ListRoutes:input_type -> supercluster.v1.ListRoutesRequest
-	38,  // 110: supercluster.v1.RegistryService.DeleteRoute:input_type -> supercluster.v1.DeleteRouteRequest
-	40,  // 111: supercluster.v1.RegistryService.Lookup:input_type -> supercluster.v1.LookupRequest
-	44,  // 112: supercluster.v1.RegistryService.Explain:input_type -> supercluster.v1.ExplainRequest
-	46,  // 113: supercluster.v1.RegistryService.ExplainRoute:input_type -> supercluster.v1.ExplainRouteRequest
-	2,   // 114: supercluster.v1.TenantService.CreateTenant:output_type -> supercluster.v1.CreateTenantResponse
-	4,   // 115: supercluster.v1.TenantService.ListTenants:output_type -> supercluster.v1.ListTenantsResponse
-	6,   // 116: supercluster.v1.TenantService.DeleteTenant:output_type -> supercluster.v1.DeleteTenantResponse
-	8,   // 117: supercluster.v1.TenantService.CreateNamespace:output_type -> supercluster.v1.CreateNamespaceResponse
-	10,  // 118: supercluster.v1.TenantService.ListNamespaces:output_type -> supercluster.v1.ListNamespacesResponse
-	12,  // 119: supercluster.v1.TenantService.DeleteNamespace:output_type -> supercluster.v1.DeleteNamespaceResponse
-	14,  // 120: supercluster.v1.RegistryService.RegisterInstance:output_type -> supercluster.v1.RegisterInstanceResponse
-	16,  // 121: supercluster.v1.RegistryService.DeregisterInstance:output_type -> supercluster.v1.DeregisterInstanceResponse
-	19,  // 122: supercluster.v1.RegistryService.Heartbeat:output_type -> supercluster.v1.HeartbeatResponse
-	21,  // 123: supercluster.v1.RegistryService.PutService:output_type -> supercluster.v1.PutServiceResponse
-	23,  // 124: supercluster.v1.RegistryService.GetService:output_type -> supercluster.v1.GetServiceResponse
-	27,  // 125: supercluster.v1.RegistryService.ListServices:output_type -> supercluster.v1.ListServicesResponse
-	29,  // 126: supercluster.v1.RegistryService.DeleteService:output_type -> supercluster.v1.DeleteServiceResponse
-	31,  // 127: supercluster.v1.RegistryService.ListInstances:output_type -> supercluster.v1.ListInstancesResponse
-	33,  // 128: supercluster.v1.RegistryService.PutRoute:output_type -> supercluster.v1.PutRouteResponse
-	35,  // 129: supercluster.v1.RegistryService.GetRoute:output_type -> supercluster.v1.GetRouteResponse
-	37,  // 130: supercluster.v1.RegistryService.ListRoutes:output_type -> supercluster.v1.ListRoutesResponse
-	39,  // 131: supercluster.v1.RegistryService.DeleteRoute:output_type -> supercluster.v1.DeleteRouteResponse
-	42,  // 132: supercluster.v1.RegistryService.Lookup:output_type -> supercluster.v1.LookupResponse
-	45,  // 133: supercluster.v1.RegistryService.Explain:output_type -> supercluster.v1.ExplainResponse
-	47,  // 134: supercluster.v1.RegistryService.ExplainRoute:output_type -> supercluster.v1.ExplainRouteResponse
-	114, // [114:135] is the sub-list for method output_type
-	93,  // [93:114] is the sub-list for method input_type
-	93,  // [93:93] is the sub-list for extension type_name
-	93,  // [93:93] is the sub-list for extension extendee
-	0,   // [0:93] is the sub-list for field type_name
+	59,  // 0: supercluster.v1.CreateTenantRequest.tenant:type_name -> supercluster.v1.Tenant
+	60,  // 1: supercluster.v1.CreateTenantRequest.options:type_name -> supercluster.v1.WriteOptions
+	61,  // 2: supercluster.v1.CreateTenantResponse.header:type_name -> supercluster.v1.WriteHeader
+	59,  // 3: supercluster.v1.CreateTenantResponse.tenant:type_name -> supercluster.v1.Tenant
+	62,  // 4: supercluster.v1.ListTenantsRequest.read:type_name -> supercluster.v1.ReadOptions
+	63,  // 5: supercluster.v1.ListTenantsResponse.header:type_name -> supercluster.v1.ReadHeader
+	59,  // 6: supercluster.v1.ListTenantsResponse.tenants:type_name -> supercluster.v1.Tenant
+	60,  // 7: supercluster.v1.DeleteTenantRequest.options:type_name -> supercluster.v1.WriteOptions
+	61,  // 8: supercluster.v1.DeleteTenantResponse.header:type_name -> supercluster.v1.WriteHeader
+	64,  // 9: supercluster.v1.CreateNamespaceRequest.namespace:type_name -> supercluster.v1.Namespace
+	60,  // 10: supercluster.v1.CreateNamespaceRequest.options:type_name -> supercluster.v1.WriteOptions
+	61,  // 11: supercluster.v1.CreateNamespaceResponse.header:type_name -> supercluster.v1.WriteHeader
+	64,  // 12: supercluster.v1.CreateNamespaceResponse.namespace:type_name -> supercluster.v1.Namespace
+	62,  // 13: supercluster.v1.ListNamespacesRequest.read:type_name -> supercluster.v1.ReadOptions
+	63,  // 14: supercluster.v1.ListNamespacesResponse.header:type_name -> supercluster.v1.ReadHeader
+	64,  // 15: supercluster.v1.ListNamespacesResponse.namespaces:type_name -> supercluster.v1.Namespace
+	60,  // 16: supercluster.v1.DeleteNamespaceRequest.options:type_name -> supercluster.v1.WriteOptions
+	61,  // 17: supercluster.v1.DeleteNamespaceResponse.header:type_name -> supercluster.v1.WriteHeader
+	65,  // 18: supercluster.v1.RegisterInstanceRequest.instance:type_name -> supercluster.v1.Instance
+	60,  // 19: supercluster.v1.RegisterInstanceRequest.options:type_name -> supercluster.v1.WriteOptions
+	61,  // 20: supercluster.v1.RegisterInstanceResponse.header:type_name -> supercluster.v1.WriteHeader
+	65,  // 21: supercluster.v1.RegisterInstanceResponse.instance:type_name -> supercluster.v1.Instance
+	66,  // 22: supercluster.v1.DeregisterInstanceRequest.drain:type_name -> google.protobuf.Duration
+	60,  // 23: supercluster.v1.DeregisterInstanceRequest.options:type_name -> supercluster.v1.WriteOptions
+	61,  // 24: supercluster.v1.DeregisterInstanceResponse.header:type_name -> supercluster.v1.WriteHeader
+	67,  // 25: supercluster.v1.HeartbeatTarget.health:type_name -> supercluster.v1.Health
+	18,  // 26: supercluster.v1.HeartbeatRequest.targets:type_name -> supercluster.v1.HeartbeatTarget
+	68,  // 27: supercluster.v1.PutServiceRequest.service:type_name -> supercluster.v1.Service
+	60,  // 28: supercluster.v1.PutServiceRequest.options:type_name -> supercluster.v1.WriteOptions
+	61,  // 29: supercluster.v1.PutServiceResponse.header:type_name -> supercluster.v1.WriteHeader
+	68,  // 30: supercluster.v1.PutServiceResponse.service:type_name -> supercluster.v1.Service
+	62,  // 31: supercluster.v1.GetServiceRequest.read:type_name -> supercluster.v1.ReadOptions
+	63,  // 32: supercluster.v1.GetServiceResponse.header:type_name -> supercluster.v1.ReadHeader
+	68,  // 33: supercluster.v1.GetServiceResponse.service:type_name -> supercluster.v1.Service
+	65,  // 34: supercluster.v1.GetServiceResponse.instances:type_name -> supercluster.v1.Instance
+	25,  // 35: supercluster.v1.GetServiceResponse.summaries:type_name -> supercluster.v1.RegionSummary
+	69,  // 36: supercluster.v1.RegionSummary.source:type_name -> supercluster.v1.Source
+	70,  // 37: supercluster.v1.RegionSummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	62,  // 38: supercluster.v1.ListServicesRequest.read:type_name -> supercluster.v1.ReadOptions
+	0,   // 39: supercluster.v1.ListServicesRequest.health:type_name -> supercluster.v1.ServiceHealth
+	71,  // 40: supercluster.v1.ServiceSummary.protocol:type_name -> supercluster.v1.Protocol
+	69,  // 41: supercluster.v1.ServiceSummary.sources:type_name -> supercluster.v1.Source
+	0,   // 42: supercluster.v1.ServiceSummary.health:type_name -> supercluster.v1.ServiceHealth
+	63,  // 43: supercluster.v1.ListServicesResponse.header:type_name -> supercluster.v1.ReadHeader
+	28,  // 44: supercluster.v1.ListServicesResponse.services:type_name -> supercluster.v1.ServiceSummary
+	27,  // 45: supercluster.v1.ListServicesResponse.counts:type_name -> supercluster.v1.ServiceCounts
+	60,  // 46: supercluster.v1.DeleteServiceRequest.options:type_name -> supercluster.v1.WriteOptions
+	61,  // 47: supercluster.v1.DeleteServiceResponse.header:type_name -> supercluster.v1.WriteHeader
+	67,  // 48: supercluster.v1.ListInstancesRequest.health:type_name -> supercluster.v1.Health
+	62,  // 49: supercluster.v1.ListInstancesRequest.read:type_name -> supercluster.v1.ReadOptions
+	63,  // 50: supercluster.v1.ListInstancesResponse.header:type_name -> supercluster.v1.ReadHeader
+	65,  // 51: supercluster.v1.ListInstancesResponse.instances:type_name -> supercluster.v1.Instance
+	72,  // 52: supercluster.v1.PutRouteRequest.route:type_name -> supercluster.v1.Route
+	60,  // 53: supercluster.v1.PutRouteRequest.options:type_name -> supercluster.v1.WriteOptions
+	61,  // 54: supercluster.v1.PutRouteResponse.header:type_name -> supercluster.v1.WriteHeader
+	72,  // 55: supercluster.v1.PutRouteResponse.route:type_name -> supercluster.v1.Route
+	62,  // 56: supercluster.v1.GetRouteRequest.read:type_name -> supercluster.v1.ReadOptions
+	63,  // 57: supercluster.v1.GetRouteResponse.header:type_name -> supercluster.v1.ReadHeader
+	72,  // 58: supercluster.v1.GetRouteResponse.route:type_name -> supercluster.v1.Route
+	62,  // 59: supercluster.v1.ListRoutesRequest.read:type_name -> supercluster.v1.ReadOptions
+	63,  // 60: supercluster.v1.ListRoutesResponse.header:type_name -> supercluster.v1.ReadHeader
+	72,  // 61: supercluster.v1.ListRoutesResponse.routes:type_name -> supercluster.v1.Route
+	60,  // 62: supercluster.v1.DeleteRouteRequest.options:type_name -> supercluster.v1.WriteOptions
+	61,  // 63: supercluster.v1.DeleteRouteResponse.header:type_name -> supercluster.v1.WriteHeader
+	62,  // 64: supercluster.v1.LookupRequest.read:type_name -> supercluster.v1.ReadOptions
+	67,  // 65: supercluster.v1.Endpoint.health:type_name -> supercluster.v1.Health
+	69,  // 66: supercluster.v1.Endpoint.source:type_name -> supercluster.v1.Source
+	63,  // 67: supercluster.v1.LookupResponse.header:type_name -> supercluster.v1.ReadHeader
+	43,  // 68: supercluster.v1.LookupResponse.endpoints:type_name -> supercluster.v1.Endpoint
+	45,  // 69: supercluster.v1.LookupResponse.excluded:type_name -> supercluster.v1.ExcludedEndpoint
+	71,  // 70: supercluster.v1.LookupResponse.protocol:type_name -> supercluster.v1.Protocol
+	43,  // 71: supercluster.v1.ExcludedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
+	62,  // 72: supercluster.v1.ExplainRequest.read:type_name -> supercluster.v1.ReadOptions
+	63,  // 73: supercluster.v1.ExplainResponse.header:type_name -> supercluster.v1.ReadHeader
+	71,  // 74: supercluster.v1.ExplainResponse.protocol:type_name -> supercluster.v1.Protocol
+	52,  // 75: supercluster.v1.ExplainResponse.regions:type_name -> supercluster.v1.ExplainedRegion
+	53,  // 76: supercluster.v1.ExplainResponse.tiers:type_name -> supercluster.v1.ExplainedTier
+	55,  // 77: supercluster.v1.ExplainResponse.endpoints:type_name -> supercluster.v1.ExplainedEndpoint
+	57,  // 78: supercluster.v1.ExplainResponse.routes:type_name -> supercluster.v1.ExplainedRoute
+	56,  // 79: supercluster.v1.ExplainResponse.definition:type_name -> supercluster.v1.ExplainedRecord
+	58,  // 80: supercluster.v1.ExplainRouteRequest.headers:type_name -> supercluster.v1.ExplainRouteRequest.HeadersEntry
+	62,  // 81: supercluster.v1.ExplainRouteRequest.read:type_name -> supercluster.v1.ReadOptions
+	63,  // 82: supercluster.v1.ExplainRouteResponse.header:type_name -> supercluster.v1.ReadHeader
+	50,  // 83: supercluster.v1.ExplainRouteResponse.route:type_name -> supercluster.v1.MatchingRoute
+	50,  // 84: supercluster.v1.ExplainRouteResponse.others:type_name -> supercluster.v1.MatchingRoute
+	51,  // 85: supercluster.v1.ExplainRouteResponse.settings:type_name -> supercluster.v1.ExplainedSetting
+	56,  // 86: supercluster.v1.MatchingRoute.record:type_name -> supercluster.v1.ExplainedRecord
+	56,  // 87: supercluster.v1.ExplainedSetting.policy:type_name -> supercluster.v1.ExplainedRecord
+	1,   // 88: supercluster.v1.ExplainedRegion.state:type_name -> supercluster.v1.RegionState
+	66,  // 89: supercluster.v1.ExplainedRegion.cost:type_name -> google.protobuf.Duration
+	66,  // 90: supercluster.v1.ExplainedRegion.age:type_name -> google.protobuf.Duration
+	54,  // 91: supercluster.v1.ExplainedTier.localities:type_name -> supercluster.v1.ExplainedLocality
+	43,  // 92: supercluster.v1.ExplainedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
+	56,  // 93: supercluster.v1.ExplainedEndpoint.records:type_name -> supercluster.v1.ExplainedRecord
+	69,  // 94: supercluster.v1.ExplainedRecord.source:type_name -> supercluster.v1.Source
+	56,  // 95: supercluster.v1.ExplainedRoute.record:type_name -> supercluster.v1.ExplainedRecord
+	2,   // 96: supercluster.v1.TenantService.CreateTenant:input_type -> supercluster.v1.CreateTenantRequest
+	4,   // 97: supercluster.v1.TenantService.ListTenants:input_type -> supercluster.v1.ListTenantsRequest
+	6,   // 98: supercluster.v1.TenantService.DeleteTenant:input_type -> supercluster.v1.DeleteTenantRequest
+	8,   // 99: supercluster.v1.TenantService.CreateNamespace:input_type -> supercluster.v1.CreateNamespaceRequest
+	10,  // 100: supercluster.v1.TenantService.ListNamespaces:input_type -> supercluster.v1.ListNamespacesRequest
+	12,  // 101: supercluster.v1.TenantService.DeleteNamespace:input_type -> supercluster.v1.DeleteNamespaceRequest
+	14,  // 102: supercluster.v1.RegistryService.RegisterInstance:input_type -> supercluster.v1.RegisterInstanceRequest
+	16,  // 103: supercluster.v1.RegistryService.DeregisterInstance:input_type -> supercluster.v1.DeregisterInstanceRequest
+	19,  // 104: supercluster.v1.RegistryService.Heartbeat:input_type -> supercluster.v1.HeartbeatRequest
+	21,  // 105: supercluster.v1.RegistryService.PutService:input_type -> supercluster.v1.PutServiceRequest
+	23,  // 106: supercluster.v1.RegistryService.GetService:input_type -> supercluster.v1.GetServiceRequest
+	26,  // 107: supercluster.v1.RegistryService.ListServices:input_type -> supercluster.v1.ListServicesRequest
+	30,  // 108: supercluster.v1.RegistryService.DeleteService:input_type -> supercluster.v1.DeleteServiceRequest
+	32,  // 109: supercluster.v1.RegistryService.ListInstances:input_type -> supercluster.v1.ListInstancesRequest
+	34,  // 110: supercluster.v1.RegistryService.PutRoute:input_type -> supercluster.v1.PutRouteRequest
+	36,  // 111: supercluster.v1.RegistryService.GetRoute:input_type -> supercluster.v1.GetRouteRequest
+	38,  // 112: supercluster.v1.RegistryService.ListRoutes:input_type -> supercluster.v1.ListRoutesRequest
+	40,  // 113: supercluster.v1.RegistryService.DeleteRoute:input_type -> supercluster.v1.DeleteRouteRequest
+	42,  // 114: supercluster.v1.RegistryService.Lookup:input_type -> supercluster.v1.LookupRequest
+	46,  // 115: supercluster.v1.RegistryService.Explain:input_type -> supercluster.v1.ExplainRequest
+	48,  // 116: supercluster.v1.RegistryService.ExplainRoute:input_type -> supercluster.v1.ExplainRouteRequest
+	3,   // 117: supercluster.v1.TenantService.CreateTenant:output_type -> supercluster.v1.CreateTenantResponse
+	5,   // 118: supercluster.v1.TenantService.ListTenants:output_type -> supercluster.v1.ListTenantsResponse
+	7,   // 119: supercluster.v1.TenantService.DeleteTenant:output_type -> supercluster.v1.DeleteTenantResponse
+	9,   // 120: supercluster.v1.TenantService.CreateNamespace:output_type -> supercluster.v1.CreateNamespaceResponse
+	11,  // 121: supercluster.v1.TenantService.ListNamespaces:output_type -> supercluster.v1.ListNamespacesResponse
+	13,  // 122: supercluster.v1.TenantService.DeleteNamespace:output_type -> supercluster.v1.DeleteNamespaceResponse
+	15,  // 123: supercluster.v1.RegistryService.RegisterInstance:output_type -> supercluster.v1.RegisterInstanceResponse
+	17,  // 124: supercluster.v1.RegistryService.DeregisterInstance:output_type -> supercluster.v1.DeregisterInstanceResponse
+	20,  // 125: supercluster.v1.RegistryService.Heartbeat:output_type -> supercluster.v1.HeartbeatResponse
+	22,  // 126: supercluster.v1.RegistryService.PutService:output_type -> supercluster.v1.PutServiceResponse
+	24,  // 127: supercluster.v1.RegistryService.GetService:output_type -> supercluster.v1.GetServiceResponse
+	29,  // 128: supercluster.v1.RegistryService.ListServices:output_type -> supercluster.v1.ListServicesResponse
+	31,  // 129: supercluster.v1.RegistryService.DeleteService:output_type -> supercluster.v1.DeleteServiceResponse
+	33,  // 130: supercluster.v1.RegistryService.ListInstances:output_type -> supercluster.v1.ListInstancesResponse
+	35,  // 131: supercluster.v1.RegistryService.PutRoute:output_type -> supercluster.v1.PutRouteResponse
+	37,  // 132: supercluster.v1.RegistryService.GetRoute:output_type -> supercluster.v1.GetRouteResponse
+	39,  // 133: supercluster.v1.RegistryService.ListRoutes:output_type -> supercluster.v1.ListRoutesResponse
+	41,  // 134: supercluster.v1.RegistryService.DeleteRoute:output_type -> supercluster.v1.DeleteRouteResponse
+	44,  // 135: supercluster.v1.RegistryService.Lookup:output_type -> supercluster.v1.LookupResponse
+	47,  // 136: supercluster.v1.RegistryService.Explain:output_type -> supercluster.v1.ExplainResponse
+	49,  // 137: supercluster.v1.RegistryService.ExplainRoute:output_type -> supercluster.v1.ExplainRouteResponse
+	117, // [117:138] is the sub-list for method output_type
+	96,  // [96:117] is the sub-list for method input_type
+	96,  // [96:96] is the sub-list for extension type_name
+	96,  // [96:96] is the sub-list for extension extendee
+	0,   // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_registry_proto_init() }
@@ -4747,8 +4964,8 @@ func file_supercluster_v1_registry_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_registry_proto_rawDesc), len(file_supercluster_v1_registry_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   56,
+			NumEnums:      2,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

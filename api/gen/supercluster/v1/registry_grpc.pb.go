@@ -370,7 +370,7 @@ type RegistryServiceClient interface {
 	PutService(ctx context.Context, in *PutServiceRequest, opts ...grpc.CallOption) (*PutServiceResponse, error)
 	// GetService returns the definition and the instances of a service.
 	GetService(ctx context.Context, in *GetServiceRequest, opts ...grpc.CallOption) (*GetServiceResponse, error)
-	// ListServices lists the services in a namespace.
+	// ListServices lists and counts the services in a namespace, or in all namespaces of a tenant.
 	ListServices(ctx context.Context, in *ListServicesRequest, opts ...grpc.CallOption) (*ListServicesResponse, error)
 	// DeleteService deletes a service definition. The instances remain registered.
 	DeleteService(ctx context.Context, in *DeleteServiceRequest, opts ...grpc.CallOption) (*DeleteServiceResponse, error)
@@ -576,7 +576,7 @@ type RegistryServiceServer interface {
 	PutService(context.Context, *PutServiceRequest) (*PutServiceResponse, error)
 	// GetService returns the definition and the instances of a service.
 	GetService(context.Context, *GetServiceRequest) (*GetServiceResponse, error)
-	// ListServices lists the services in a namespace.
+	// ListServices lists and counts the services in a namespace, or in all namespaces of a tenant.
 	ListServices(context.Context, *ListServicesRequest) (*ListServicesResponse, error)
 	// DeleteService deletes a service definition. The instances remain registered.
 	DeleteService(context.Context, *DeleteServiceRequest) (*DeleteServiceResponse, error)

@@ -1,0 +1,153 @@
+package browse
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+	"supercluster/registry/access"
+)
+
+// ServiceFilter selects the services of a ListServices request.
+type ServiceFilter struct {
+	// In is the namespace of the request, or the default namespace if it covers the whole tenant.
+	In registry.NamespaceKey
+
+	req      *pb.ListServicesRequest
+	who      *access.Principal
+	contains string
+	names    []string // sorted
+}
+
+// NewServiceFilter validates and authorizes a request. A list of all namespaces requires that the
+// caller may list the services of at least one namespace in a view.
+func NewServiceFilter(c *core.Caller, v *registry.View, req *pb.ListServicesRequest) (*ServiceFilter, error) {
+	f := &ServiceFilter{
+		In: registry.NamespaceOf(req.GetTenant(), req.GetNamespace()), req: req, who: &c.Principal,
+		contains: strings.ToLower(req.GetNameContains()), names: slices.Compact(slices.Sorted(slices.Values(req.GetNames()))),
+	}
+	if err := core.CheckAllNamespaces(req.GetAllNamespaces(), req.GetNamespace()); err != nil {
+		return nil, err
+	}
+	if slices.Contains(req.GetHealth(), pb.ServiceHealth_SERVICE_HEALTH_UNSPECIFIED) {
+		return nil, fault.Field("health", "must not contain SERVICE_HEALTH_UNSPECIFIED").WithHint("omit the field to list all services")
+	}
+	if allowed := f.namespaces(v); len(allowed) > 0 {
+		return f, c.Decide(listIn(allowed[0]))
+	}
+	return f, c.Decide(listIn(f.In))
+}
+
+func listIn(in registry.NamespaceKey) access.Request {
+	return core.On(access.VerbList, access.KindService, in.Tenant, in.Namespace, "")
+}
+
+// Identity returns everything that distinguishes this list from others, for page tokens. Without the
+// filters that release 0.2.0 lacks, it is the same as there, so that a list can continue on a node of
+// either release.
+func (f *ServiceFilter) Identity() []string {
+	all := []string{"services", f.In.Tenant, f.In.Namespace, f.req.GetTag()}
+	if f.contains == "" && len(f.names) == 0 && len(f.req.GetHealth()) == 0 && !f.req.GetAllNamespaces() {
+		return all
+	}
+	all = append(all, f.contains, strings.Join(f.names, "/"), strconv.FormatBool(f.req.GetAllNamespaces()))
+	for _, h := range f.req.GetHealth() {
+		all = append(all, h.String())
+	}
+	return all
+}
+
+// Position returns the key by which the list is ordered.
+func (f *ServiceFilter) Position(sv *registry.ServiceView) string {
+	if f.req.GetAllNamespaces() {
+		return sv.Key.Namespace + "\x00" + sv.Key.Name
+	}
+	return sv.Key.Name
+}
+
+// Counted yields the services that match every filter except health, by Position.
+func (f *ServiceFilter) Counted(v *registry.View) iter.Seq[*registry.ServiceView] {
+	return func(yield func(*registry.ServiceView) bool) {
+		for _, in := range f.namespaces(v) {
+			for sv := range f.candidates(v, in) {
+				if strings.Contains(sv.Key.Name, f.contains) && !yield(sv) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// HasHealth reports whether a service matches the health filter.
+func (f *ServiceFilter) HasHealth(sv *registry.ServiceView) bool {
+	return len(f.req.GetHealth()) == 0 || slices.Contains(f.req.GetHealth(), HealthOf(sv))
+}
+
+func (f *ServiceFilter) namespaces(v *registry.View) (all []registry.NamespaceKey) {
+	if !f.req.GetAllNamespaces() {
+		return []registry.NamespaceKey{f.In}
+	}
+	for ns := range v.Namespaces(f.In.Tenant) {
+		if in := registry.NamespaceOf(f.In.Tenant, ns.GetName()); f.who.Allows(listIn(in)) {
+			all = append(all, in)
+		}
+	}
+	return all
+}
+
+// candidates yields the services of a namespace that match the names and the tag.
+func (f *ServiceFilter) candidates(v *registry.View, in registry.NamespaceKey) iter.Seq[*registry.ServiceView] {
+	tag := f.req.GetTag()
+	switch {
+	case len(f.names) > 0:
+		return func(yield func(*registry.ServiceView) bool) {
+			for _, name := range f.names {
+				if sv, ok := v.KnownService(in.Service(name)); ok && (tag == "" || slices.Contains(sv.Tags(), tag)) && !yield(sv) {
+					return
+				}
+			}
+		}
+	case tag != "":
+		return v.ServicesTagged(in.Tenant, in.Namespace, tag)
+	default:
+		return v.KnownServices(in.Tenant, in.Namespace)
+	}
+}
+
+// HealthOf summarizes the health of the instances of a service.
+func HealthOf(sv *registry.ServiceView) pb.ServiceHealth {
+	switch n := sv.Counts; n.Instances {
+	case 0:
+		return pb.ServiceHealth_SERVICE_HEALTH_EMPTY
+	case n.Passing:
+		return pb.ServiceHealth_SERVICE_HEALTH_PASSING
+	case n.Critical:
+		return pb.ServiceHealth_SERVICE_HEALTH_CRITICAL
+	default:
+		return pb.ServiceHealth_SERVICE_HEALTH_WARNING
+	}
+}
+
+// Count counts services by health.
+func Count(services iter.Seq[*registry.ServiceView]) *pb.ServiceCounts {
+	n := &pb.ServiceCounts{}
+	for sv := range services {
+		n.Total++
+		switch HealthOf(sv) {
+		case pb.ServiceHealth_SERVICE_HEALTH_PASSING:
+			n.Passing++
+		case pb.ServiceHealth_SERVICE_HEALTH_WARNING:
+			n.Warning++
+		case pb.ServiceHealth_SERVICE_HEALTH_CRITICAL:
+			n.Critical++
+		default:
+			n.Empty++
+		}
+	}
+	return n
+}
