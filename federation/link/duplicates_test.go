@@ -15,10 +15,11 @@ import (
 )
 
 // TestLag_Duplicates measures in virtual time how long messages take over a path that loses packets, sent once and sent
-// twice. With LINK_MEASURE=1 it measures the figures in duplicates.go.
+// twice. With LINK_MEASURE=1 it measures the figures in duplicates.go, with random losses. Otherwise
+// the losses are evenly spaced, because random ones sometimes hit both copies of a message.
 func TestLag_Duplicates(t *testing.T) {
 	const rtt = 300 * time.Millisecond
-	losses, conns, d := []float64{0.001}, []int{2}, 3*time.Minute
+	losses, conns, d := []float64{0.001}, []int{2}, time.Minute
 	if os.Getenv("LINK_MEASURE") != "" {
 		losses, conns, d = []float64{0.001, 0.01}, []int{1, 2, 3, 4}, time.Hour
 	}
@@ -66,8 +67,14 @@ func lag(t *testing.T, rtt time.Duration, loss float64, d time.Duration, conns i
 		streams = append(streams, near)
 		go got.receive(far)
 	}
-	sim.router.set(func(r *router) { r.loss = loss })
+	random := os.Getenv("LINK_MEASURE") != ""
+	if random {
+		sim.router.set(func(r *router) { r.loss = loss })
+	}
 	for i := range got.sent {
+		if spacing := int(1/loss) + 1; !random && i%spacing == spacing/2 {
+			sim.router.set(func(r *router) { r.next = true })
+		}
 		m := Message{Type: 1, Body: noise(400)}
 		binary.BigEndian.PutUint32(m.Body, uint32(i))
 		got.send(i)

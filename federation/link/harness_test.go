@@ -22,6 +22,7 @@ type router struct {
 	loss    float64
 	every   int // lose this packet of each connection and direction, counting only large ones; the same in each run; 0: none
 	sent    map[string]int
+	next    bool // lose the next packet that is large enough to hold a message
 	reorder float64
 	black   bool
 	dead    string // address from and to which all packets are lost
@@ -31,6 +32,9 @@ type router struct {
 func (r *router) SendPacket(p simnet.Packet) error {
 	r.mu.Lock()
 	lose := r.black || r.dead != "" && (p.From.String() == r.dead || p.To.String() == r.dead) || r.random.Float64() < r.loss || r.due(&p)
+	if r.next && len(p.Data) > 400 {
+		lose, r.next = true, false
+	}
 	late := r.random.Float64() < r.reorder
 	if lose {
 		r.lost++
