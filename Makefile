@@ -9,7 +9,7 @@ FROM  ?= 1
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo build quick test test-all test-full race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
+.PHONY: help run demo build quick test test-all test-full test-ui ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -27,16 +27,25 @@ build: ## build bin/supercluster
 quick: ## vet everything, then lint and run the short tests of changed packages: BASE=COMMIT make quick
 	@tools/quick.sh
 
-# Without a profile, the binary reuses the packages that the tests compile.
-test: PGO := off
+# The checks share one set of compiled packages, and compile them as cheaply as possible: without a
+# profile, without debug information, without cgo (like the releases), and with fewer garbage collections.
+CHECKS := test test-all test-ui lint generate-check
+$(CHECKS): PGO := off
+$(CHECKS): export CGO_ENABLED := 0
+$(CHECKS): export GOFLAGS := $(filter-out -gcflags=all=-dwarf=false,$(GOFLAGS)) -gcflags=all=-dwarf=false
+test test-all test-ui: export GOGC := 400
+
 test: tools build ## test every package, also with real Envoy (12 minutes with an empty build cache, 5 with a warm one)
 	tools/test.sh
 
-test-all: test ## make test, then the slow tests, the race detector, all seeds, and upgrades from each release
+test-all: test ## make test, then the slow tests, upgrades from each release, and the race detector
 	tools/test.sh all
 
-test-full: test-all ## make test-all, then third-party servers, the packages and image (as root), the benchmark gate and chaos; run it before a release
-	tools/test.sh envoy
+test-ui: tools build ## test the web UI in Chromium
+	tools/ui.sh test
+
+test-full: test-all test-ui ## make test-all and test-ui, then every test under the race detector, all seeds, third-party servers, the packages and image (as root), the benchmark gate and chaos; run it before a release
+	tools/test.sh long
 	tools/third-party.sh
 	$(MAKE) test-deploy
 	$(MAKE) bench BENCH=gate
@@ -52,6 +61,15 @@ lint: ## run go vet, staticcheck, gofumpt, the repository checks, golangci-lint 
 	go test -count=1 ./internal/dev/lint
 	cd bench && go vet ./... && go tool -modfile=../tools/go.mod staticcheck ./...
 	tools/lint.sh
+
+ui: ## rebuild ui/dist, which the binary embeds (requires Node.js)
+	tools/ui.sh build
+
+ui-check: ## lint and type-check the web UI, and fail when ui/dist is stale
+	tools/ui.sh check
+
+screenshots: tools build ## regenerate the screenshots in docs/images
+	tools/ui.sh screenshots
 
 vulncheck: ## check the dependencies against the Go vulnerability database (requires internet access)
 	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...

@@ -25,6 +25,9 @@ jobs:
         with:
           go-version-file: go.mod
           cache: false # the build runs as root and has its own cache directory
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
       - uses: mamba-org/setup-micromamba@v2 # installs MinIO for the backup tests
         with:
           init-shell: none

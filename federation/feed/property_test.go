@@ -14,7 +14,7 @@ import (
 )
 
 // seeds is how many runs the property test makes: those that see everything happen that it wants to have happened. FEED_SEEDS changes it;
-// `make test-all` makes 3,000.
+// `make test-full` makes 3,000.
 func seeds(t *testing.T) int {
 	if s := os.Getenv("FEED_SEEDS"); s != "" {
 		n, err := strconv.Atoi(s)
