@@ -27,13 +27,13 @@ build: ## build bin/supercluster
 quick: ## vet everything, then lint and run the short tests of changed packages: BASE=COMMIT make quick
 	@tools/quick.sh
 
-# The checks share one set of compiled packages, and compile them as cheaply as possible: without a
+# The tests share one set of compiled packages, and compile them as cheaply as possible: without a
 # profile, without debug information, without cgo (like the releases), and with fewer garbage collections.
-CHECKS := test test-all test-ui lint generate-check
-$(CHECKS): PGO := off
-$(CHECKS): export CGO_ENABLED := 0
-$(CHECKS): export GOFLAGS := $(filter-out -gcflags=all=-dwarf=false,$(GOFLAGS)) -gcflags=all=-dwarf=false
-test test-all test-ui: export GOGC := 400
+TESTS := test test-all test-ui
+$(TESTS): PGO := off
+$(TESTS): export CGO_ENABLED := 0
+$(TESTS): export GOFLAGS := $(shell go env GOFLAGS) -gcflags=all=-dwarf=false
+$(TESTS): export GOGC := 400
 
 test: tools build ## test every package, also with real Envoy (12 minutes with an empty build cache, 5 with a warm one)
 	tools/test.sh
