@@ -2,12 +2,14 @@ package native
 
 import (
 	"log/slog"
+	"net/http"
 	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
 
 	"supercluster/api/core"
+	"supercluster/api/diagnosis"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/sso"
 	"supercluster/federation/adoption"
@@ -37,6 +39,8 @@ type Config struct {
 	TLS        bool
 	// Certificates lists the certificates that an operator must renew. It may be nil.
 	Certificates func() []*pb.Certificate
+	// Metrics serves /metrics, some of which the doctor API reads. It may be nil.
+	Metrics http.Handler
 	// Secrets is the key that encrypts private keys, or nil if the node has none.
 	Secrets *envelope.Key
 
@@ -58,6 +62,7 @@ type API struct {
 	backups  *backupMetrics
 	login    pb.LoginServiceServer
 	findings findings
+	surveyor *diagnosis.Surveyor
 	started  time.Time
 	whole    sync.Mutex // held while a backup or a state hash reads the whole state
 }
@@ -72,5 +77,7 @@ func New(cfg Config) (*API, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &API{cfg: cfg, core: cfg.Core, backups: backups, login: login, started: time.Now()}, nil
+	api := &API{cfg: cfg, core: cfg.Core, backups: backups, login: login, started: time.Now()}
+	api.surveyor = api.newSurveyor()
+	return api, nil
 }

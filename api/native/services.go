@@ -202,6 +202,14 @@ var services = []struct {
 		},
 	},
 	{
+		desc: &pb.DoctorService_ServiceDesc,
+		impl: func(api *API) any { return doctorService{api: api} },
+		http: rpc.Gateway(pb.RegisterDoctorServiceHandlerClient, pb.NewDoctorServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("Diagnose", access.VerbGet, access.KindCluster, core.ClassRead, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
 		desc: &pb.FederationService_ServiceDesc,
 		impl: func(api *API) any { return federationService{api: api} },
 		http: rpc.Gateway(pb.RegisterFederationServiceHandlerClient, pb.NewFederationServiceClient),

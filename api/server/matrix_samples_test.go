@@ -136,6 +136,7 @@ var samples = []sample{
 	{"ClusterService/GetStatus", `{}`, ""},
 	{"ClusterService/GetStatus state hash", `{"state_hash":true}`, "admin cluster"},
 	{"ClusterService/ListMembers", `{}`, "list cluster"},
+	{"DoctorService/Diagnose", `{}`, "list cluster"},
 	{"ClusterService/Compact", `{"revision":1}`, "admin cluster"},
 	{"ClusterService/Backup", `{}`, "admin cluster"},
 

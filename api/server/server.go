@@ -200,7 +200,7 @@ func (s *Server) createAPIs() (err error) {
 		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,
 		Certificates: cfg.Certificates, Secrets: cfg.Secrets, Stopping: s.stopping, Log: cfg.Log, Meter: cfg.Meter,
-		SendTimeout: cfg.Limits.SendTimeout, BackupTimeout: cfg.Limits.BackupTimeout,
+		SendTimeout: cfg.Limits.SendTimeout, BackupTimeout: cfg.Limits.BackupTimeout, Metrics: cfg.Metrics,
 	})
 	return err
 }

@@ -26,6 +26,7 @@ import (
 	"supercluster/internal/tlsfiles"
 	"supercluster/limits"
 	"supercluster/region"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/schedule"
 	"supercluster/registry/live"
@@ -245,6 +246,7 @@ func (p *process) makeParts() error {
 	p.region.Handle(server.MethodFirewall, p.byAPI((*server.Server).HandleFirewall))
 	p.region.Handle(server.MethodPreview, p.byAPI((*server.Server).HandlePreview))
 	p.handleTenantLoad()
+	p.region.Handle(noderpc.Survey, p.byAPI((*server.Server).HandleSurvey))
 	p.region.Handle(server.MethodAsk, p.byAPI((*server.Server).HandleAsk))
 	p.region.Handle(server.MethodCertificate, p.byAPI((*server.Server).HandleCertificate))
 	return nil

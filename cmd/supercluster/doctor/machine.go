@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/config"
+	"supercluster/api/diagnosis"
 )
 
 const (
@@ -24,34 +24,23 @@ const (
 	minRoom  = 2 << 30
 )
 
-// Local is the node that a configuration file describes.
-type Local struct {
-	// Config is the effective configuration; nil when the file cannot be read.
-	Config *config.Server
-	// Err is why a server would refuse to start with it.
-	Err error
-	// Running: a server answers on its probe port.
-	Running bool
-	// SecretsKeyID identifies the key in the file that secrets.key names now; empty without one.
-	SecretsKeyID string
-}
-
 // Machine judges this machine as the place of a node.
 func Machine(ctx context.Context, l Local) []Finding {
-	found := run("configuration", func(c *check) {
+	found := diagnosis.Run("configuration", func(c *diagnosis.Check) {
 		if l.Err != nil {
-			c.add(Failed, "fix the configuration; run doctor as the server's user, who owns the keys", "%v", l.Err)
+			c.Add(Failed, "fix the configuration; run doctor as the server's user, who owns the keys", "%v", l.Err)
 		}
-		c.pass("valid, including the certificates and keys that it references")
+		c.Pass("valid, including the certificates and keys that it references")
 	})
 	if l.Config == nil || l.Config.DataDir == "" {
 		return found
 	}
 	dir := existingParent(l.Config.DataDir)
-	found = slices.Concat(found, run("time sync", timeSync), run("disk fsync", func(c *check) { syncTime(ctx, c, dir) }),
-		run("local disk", func(c *check) { localRoom(c, dir) }), run("local ports", l.ports))
+	found = slices.Concat(found, diagnosis.Run("time sync", timeSync), diagnosis.Run("disk fsync", func(c *diagnosis.Check) { syncTime(ctx, c, dir) }),
+		diagnosis.Run("local disk", func(c *diagnosis.Check) { localRoom(c, dir) }),
+		diagnosis.Run("local ports", func(c *diagnosis.Check) { localPorts(c, l) }))
 	if !l.Running { // a running server reports its own limit
-		found = append(found, run("local files", localFiles)...)
+		found = append(found, diagnosis.Run("local files", localFiles)...)
 	}
 	return found
 }
@@ -66,22 +55,22 @@ func existingParent(dir string) string {
 	}
 }
 
-func syncTime(ctx context.Context, c *check, dir string) {
+func syncTime(ctx context.Context, c *diagnosis.Check, dir string) {
 	times, err := measureSync(ctx, dir)
 	if err != nil {
-		c.add(Failed, "data-dir must be a directory that the server's user can write to; run doctor as that user", "%v", err)
+		c.Add(Failed, "data-dir must be a directory that the server's user can write to; run doctor as that user", "%v", err)
 		return
 	}
 	judgeSync(c, times)
 }
 
-func judgeSync(c *check, times []time.Duration) {
+func judgeSync(c *diagnosis.Check, times []time.Duration) {
 	slices.Sort(times)
 	median, p90 := times[len(times)/2].Round(time.Microsecond), times[len(times)*9/10].Round(time.Microsecond)
 	if p90 > slowSync {
-		c.add(Warning, "every write waits for fsync: put data-dir on a dedicated SSD", "median %v, p90 %v, above %v", median, p90, slowSync)
+		c.Add(Warning, "every write waits for fsync: put data-dir on a dedicated SSD", "median %v, p90 %v, above %v", median, p90, slowSync)
 	}
-	c.pass("median %v, p90 %v", median, p90)
+	c.Pass("median %v, p90 %v", median, p90)
 }
 
 func measureSync(ctx context.Context, dir string) (times []time.Duration, err error) {
@@ -110,9 +99,9 @@ func measureSync(ctx context.Context, dir string) (times []time.Duration, err er
 	return times, nil
 }
 
-func (l Local) ports(c *check) {
+func localPorts(c *diagnosis.Check, l Local) {
 	if l.Running {
-		c.pass("a server is running and responds at %s", l.Config.Listen.Probe)
+		c.Pass("a server is running and responds at %s", l.Config.Listen.Probe)
 		return
 	}
 	for _, one := range l.Config.Listeners() {
@@ -124,12 +113,12 @@ func (l Local) ports(c *check) {
 			err = bind("udp", one.Addr)
 		}
 		if errors.Is(err, syscall.EACCES) {
-			c.add(Warning, "the server requires CAP_NET_BIND_SERVICE, which the packaged systemd unit grants", "%s: %v", one.Key, err)
+			c.Add(Warning, "the server requires CAP_NET_BIND_SERVICE, which the packaged systemd unit grants", "%s: %v", one.Key, err)
 		} else if err != nil {
-			c.add(Failed, "stop the program that uses the port, or choose another address of this machine", "%s: %v", one.Key, err)
+			c.Add(Failed, "stop the program that uses the port, or choose another address of this machine", "%s: %v", one.Key, err)
 		}
 	}
-	c.pass("all ports are available")
+	c.Pass("all ports are available")
 }
 
 func bind(network, address string) (err error) {

@@ -2,10 +2,12 @@
 
 package doctor
 
+import "supercluster/api/diagnosis"
+
 const linuxOnly = "checked on Linux only"
 
-func timeSync(c *check) { c.add(Skipped, syncClocks, linuxOnly) }
+func timeSync(c *diagnosis.Check) { c.Add(Skipped, diagnosis.SyncClocks, linuxOnly) }
 
-func localRoom(c *check, _ string) { c.add(Skipped, "see `df`", linuxOnly) }
+func localRoom(c *diagnosis.Check, _ string) { c.Add(Skipped, "see `df`", linuxOnly) }
 
-func localFiles(c *check) { c.add(Skipped, "see `ulimit -Hn`", linuxOnly) }
+func localFiles(c *diagnosis.Check) { c.Add(Skipped, "see `ulimit -Hn`", linuxOnly) }

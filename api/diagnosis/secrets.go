@@ -1,4 +1,4 @@
-package doctor
+package diagnosis
 
 import (
 	"cmp"
@@ -9,21 +9,24 @@ import (
 
 // secrets finds nodes that cannot decrypt what the region stores, or that could not decrypt what
 // another node will write.
-func (s *Survey) secrets(c *check) {
+func (s *Survey) secrets(c *Check) {
 	const advice = "use the same secrets.key file on every node, and restart the changed nodes"
 	nodes := map[string][]string{} // by key
 	for _, n := range s.Nodes {
 		status := n.Status.GetSecrets()
-		if status == nil {
-			c.add(Skipped, "run doctor again when the node runs this version and is reachable", "%s did not report this value", n.Name())
+		if status == nil && s.By != "" {
+			s.skip(c, n)
+			continue
+		} else if status == nil {
+			c.Add(Skipped, "run doctor again when the node runs this version and is reachable", "%s did not report this value", n.Name())
 			continue
 		}
 		for _, problem := range status.GetProblems() {
-			c.add(Failed, "this node cannot send the affected certificates to gateways: fix secrets.key and restart the node", "on %s, %s", n.Name(), problem)
+			c.Add(Failed, "this node cannot send the affected certificates to gateways: fix secrets.key and restart the node", "on %s, %s", n.Name(), problem)
 		}
 		key := cmp.Or(status.GetKeyId(), "none")
 		if l := s.Local; l.Config != nil && l.Err == nil && l.Config.Node == n.Name() && status.GetKeyId() != "" && l.SecretsKeyID != status.GetKeyId() {
-			c.add(Warning, "restore the previous file unless you are correcting the key: after a restart, the node cannot decrypt secrets encrypted with the running key",
+			c.Add(Warning, "restore the previous file unless you are correcting the key: after a restart, the node cannot decrypt secrets encrypted with the running key",
 				"%s is running with key %s, but its configured secrets.key now contains %s", n.Name(), key, cmp.Or(l.SecretsKeyID, "none"))
 		}
 		nodes[key] = append(nodes[key], n.Name())
@@ -33,7 +36,7 @@ func (s *Survey) secrets(c *check) {
 		lines = append(lines, key+" on "+strings.Join(nodes[key], ", "))
 	}
 	if len(nodes) > 1 {
-		c.add(Warning, advice, "secrets.key differs: %s", strings.Join(lines, "; "))
+		c.Add(Warning, advice, "secrets.key differs: %s", strings.Join(lines, "; "))
 	}
-	c.pass("every node can decrypt all stored secrets")
+	c.Pass("every node can decrypt all stored secrets")
 }
