@@ -3,6 +3,7 @@ package xds
 import (
 	"context"
 	"slices"
+	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
@@ -25,6 +26,12 @@ func (s *Server) newFigures() *figures.Server {
 
 // Traffic returns what the Envoys handle that are connected to this server, for figures.Merge.
 func (s *Server) Traffic(by pb.TrafficBy) []*pb.Traffic { return s.figures.Traffic(by) }
+
+// TrafficHistory returns this server's part of the history of a service, route or proxy, for
+// figures.MergeHistory.
+func (s *Server) TrafficHistory(req *pb.GetTrafficHistoryRequest) *pb.GetTrafficHistoryResponse {
+	return s.figures.History(req, time.Now())
+}
 
 // reporter says whose figures a stream brings. An Envoy sends them beside its discovery stream, and may say as much about itself.
 func (s *Server) reporter(ctx context.Context, n *corev3.Node) (figures.Proxy, error) {

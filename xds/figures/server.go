@@ -44,6 +44,7 @@ type Limits struct {
 	Named    int           // services and routes that metrics name; default 1,000
 	Silent   time.Duration // how long a proxy may send nothing; default 30 s
 	Idle     time.Duration // how long metrics name what gets no requests; default 1 h
+	Points   int           // points of the history, about 130 bytes each; default 400,000
 }
 
 func (l Limits) withDefaults() Limits {
@@ -54,6 +55,7 @@ func (l Limits) withDefaults() Limits {
 	or(&l.Named, 1_000)
 	or(&l.Silent, 30*time.Second)
 	or(&l.Idle, time.Hour)
+	or(&l.Points, 400_000)
 	return l
 }
 

@@ -8,6 +8,7 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -67,6 +68,7 @@ func (c *counts) add(o *counts, times float64) {
 type series struct {
 	counts
 	who                          who
+	key                          historyKey
 	active, connections, ejected float64
 	at                           int64
 }
@@ -74,6 +76,7 @@ type series struct {
 // proxy is one that is connected, with what it reported.
 type proxy struct {
 	Proxy
+	key historyKey
 	// at is when it took its last figures, in ms of its own clock, and period the time that they cover.
 	at     int64
 	period time.Duration
@@ -96,14 +99,16 @@ type table struct {
 	series  int
 	names   map[who]*named
 	dropped int64 // figures that found no place
+	history history
 }
 
 func newTable(l *Limits) table {
-	return table{limits: l, proxies: map[*proxy]struct{}{}, names: map[who]*named{}}
+	return table{limits: l, proxies: map[*proxy]struct{}{}, names: map[who]*named{}, history: history{limit: l.Points}}
 }
 
 func (s *Server) join(who Proxy) *proxy {
 	p := &proxy{Proxy: who, period: period, series: map[subject]*series{}}
+	p.key = keyOf(pb.TrafficBy_TRAFFIC_BY_PROXY, who.Tenant, who.Namespace, who.ID)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.table.proxies[p] = struct{}{}
@@ -147,6 +152,10 @@ func (s *Server) add(p *proxy, families []*dto.MetricFamily) {
 		x.take(figure, m, &c)
 		x.add(&c, 1)
 		s.table.count(x.who, &c, now)
+		s.table.history.add(x.key, &c, now, p.period)
+		if !route {
+			s.table.history.add(p.key, &c, now, p.period)
+		}
 	}
 }
 
@@ -181,11 +190,11 @@ func (t *table) seriesOf(p *proxy, of subject) *series {
 		if !ok {
 			return nil
 		}
-		x = &series{who: w, at: p.at}
+		x = &series{who: w, key: w.key(), at: p.at}
 		p.series[of] = x
 		t.series++
 	case x.at != p.at:
-		*x = series{who: x.who, at: p.at}
+		*x = series{who: x.who, key: x.key, at: p.at}
 	}
 	return x
 }

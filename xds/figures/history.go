@@ -1,0 +1,131 @@
+package figures
+
+import (
+	"slices"
+	"time"
+	"unique"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+const (
+	// historyStep is the length of an interval. Intervals are numbered from the Unix epoch, so they
+	// line up across nodes.
+	historyStep = 10 * time.Second
+	// historyLength is the number of complete intervals in a full history.
+	historyLength = int64(15 * time.Minute / historyStep)
+	// historyLag is the time after which every proxy has reported the end of an interval.
+	historyLag = period + time.Second
+)
+
+// historyName identifies a service with all its ports, a route or a proxy.
+type historyName struct {
+	by                      pb.TrafficBy
+	tenant, namespace, name string
+}
+
+// historyKey is an interned historyName, which keeps the points small.
+type historyKey = unique.Handle[historyName]
+
+func keyOf(by pb.TrafficBy, tenant, namespace, name string) historyKey {
+	return unique.Make(historyName{by, tenant, namespace, name})
+}
+
+func (w who) key() historyKey {
+	if w.route {
+		return keyOf(pb.TrafficBy_TRAFFIC_BY_ROUTE, w.tenant, w.namespace, w.name)
+	}
+	return keyOf(pb.TrafficBy_TRAFFIC_BY_SERVICE, w.tenant, w.namespace, w.name)
+}
+
+// point is counts in half the space.
+type point struct {
+	answers [classes]float32
+	times   [buckets]float32
+}
+
+// interval has a point for each name that had requests in it.
+type interval struct {
+	number int64
+	points map[historyKey]*point
+}
+
+// history holds the recent intervals. At its limit, it gets shorter for all names alike.
+type history struct {
+	limit, size int        // in points
+	intervals   []interval // in ascending order
+	// floor is the number of the first interval that has lost nothing to the limit.
+	floor int64
+}
+
+func intervalAt(t time.Time) int64 { return t.UnixNano() / int64(historyStep) }
+
+func startOf(number int64) time.Time { return time.Unix(0, number*int64(historyStep)) }
+
+// window returns the numbers of the first and the last interval that can be read at a time.
+func window(now time.Time) (first, last int64) {
+	last = intervalAt(now.Add(-historyLag)) - 1
+	return last - historyLength + 1, last
+}
+
+// add records the counts of the period that ends now. It divides them among the intervals that the
+// period overlaps, so that a rate does not depend on how many reports arrive within an interval.
+func (h *history) add(key historyKey, c *counts, now time.Time, period time.Duration) {
+	if *c == (counts{}) {
+		return
+	}
+	first, _ := window(now)
+	for len(h.intervals) > 0 && h.intervals[0].number < first {
+		h.dropOldest()
+	}
+	end := now.UnixNano()
+	for from := end - int64(period); from < end; {
+		number := from / int64(historyStep)
+		to := min((number+1)*int64(historyStep), end)
+		if p := h.pointOf(key, number); p != nil {
+			share := float64(to-from) / float64(period)
+			accumulate(p.answers[:], c.answers[:], share)
+			accumulate(p.times[:], c.times[:], share)
+		}
+		from = to
+	}
+}
+
+func accumulate(sum []float32, more []float64, share float64) {
+	for i, n := range more {
+		sum[i] += float32(n * share)
+	}
+}
+
+// pointOf finds or creates a point. It returns nil if the interval was dropped to stay within the
+// limit.
+func (h *history) pointOf(key historyKey, number int64) *point {
+	if number < h.floor {
+		return nil
+	}
+	i := len(h.intervals)
+	for i > 0 && h.intervals[i-1].number >= number {
+		i--
+	}
+	if i == len(h.intervals) || h.intervals[i].number != number {
+		h.intervals = slices.Insert(h.intervals, i, interval{number, map[historyKey]*point{}})
+	}
+	points := h.intervals[i].points
+	if p := points[key]; p != nil {
+		return p
+	}
+	if h.size >= h.limit {
+		h.floor = h.intervals[0].number + 1
+		h.dropOldest()
+		return h.pointOf(key, number)
+	}
+	p := &point{}
+	points[key] = p
+	h.size++
+	return p
+}
+
+func (h *history) dropOldest() {
+	h.size -= len(h.intervals[0].points)
+	h.intervals = slices.Delete(h.intervals, 0, 1)
+}

@@ -1,0 +1,72 @@
+package figures
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+// History returns this node's part of a history, for MergeHistory: the sums of the intervals that
+// had requests. The request must specify `by`, the tenant and the namespace.
+func (s *Server) History(req *pb.GetTrafficHistoryRequest, now time.Time) *pb.GetTrafficHistoryResponse {
+	key := keyOf(req.GetBy(), req.GetTenant(), req.GetNamespace(), req.GetName())
+	first, _ := window(now)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h := &s.table.history
+	part := &pb.GetTrafficHistoryResponse{Start: timestamppb.New(startOf(max(first, h.floor)))}
+	for _, in := range h.intervals {
+		if p := in.points[key]; p != nil && in.number >= first {
+			part.Points = append(part.Points, &pb.TrafficPoint{
+				Time: timestamppb.New(startOf(in.number + 1)), Answers: perSecond(p.answers[:]), Times: perSecond(p.times[:]),
+			})
+		}
+	}
+	return part
+}
+
+func perSecond(sums []float32) []float64 {
+	rates := make([]float64, len(sums))
+	for i, n := range sums {
+		rates[i] = float64(n) / historyStep.Seconds()
+	}
+	return rates
+}
+
+// MergeHistory adds up the parts of several nodes. It omits the intervals that are not complete
+// yet, and those that a node has dropped, because their sums would be too low.
+func MergeHistory(parts []*pb.GetTrafficHistoryResponse, now time.Time) *pb.GetTrafficHistoryResponse {
+	first, last := window(now)
+	sums := map[int64]*counts{}
+	for _, part := range parts {
+		first = max(first, intervalAt(part.GetStart().AsTime()))
+		for _, p := range part.GetPoints() {
+			number := intervalAt(p.GetTime().AsTime()) - 1
+			if sums[number] == nil {
+				sums[number] = &counts{}
+			}
+			addTo(sums[number].answers[:], p.GetAnswers())
+			addTo(sums[number].times[:], p.GetTimes())
+		}
+	}
+	merged := &pb.GetTrafficHistoryResponse{Step: durationpb.New(historyStep), Start: timestamppb.New(startOf(first))}
+	for number := first; number <= last; number++ {
+		sum := sums[number]
+		if sum == nil {
+			if len(merged.Points) == 0 {
+				continue
+			}
+			sum = &counts{}
+		}
+		row := &pb.Traffic{Answers: sum.answers[:], Times: sum.times[:]}
+		conclude(row)
+		merged.Points = append(merged.Points, &pb.TrafficPoint{
+			Time: timestamppb.New(startOf(number + 1)), Answers: row.GetAnswers(),
+			RequestsPerSecond: row.GetRequestsPerSecond(), ErrorPercent: row.GetErrorPercent(), P50: row.GetP50(), P99: row.GetP99(),
+		})
+	}
+	return merged
+}
