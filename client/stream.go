@@ -103,7 +103,12 @@ func (c *Client) WatchOnce(
 	if err := cmp.Or(s.SendMsg(request), s.CloseSend()); err != nil {
 		return s.fail(err)
 	}
-	if header, _ := s.Header(); header != nil && opened != nil { // without a header, RecvMsg returns the error
+	header, _ := s.Header() // without a header, RecvMsg returns the error
+	if header != nil && request.GetAllNamespaces() && len(header.Get("x-supercluster-all-namespaces")) == 0 {
+		return fault.New(fault.Unsupported, "%s runs a release that cannot watch all namespaces", c.config.Servers[s.at]).
+			WithHint("upgrade the server, or watch each namespace separately")
+	}
+	if header != nil && opened != nil {
 		if err := opened(header); err != nil {
 			return err
 		}

@@ -35,17 +35,43 @@ func WatchFlag(cmd *cobra.Command) *bool {
 // Show runs a view once. With watch, it runs the view again whenever a record of the kind and with
 // the name prefix changes.
 func (a *App) Show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, v View) error {
-	return a.show(cmd, watch, kind, prefix, v, kind == pb.Kind_KIND_UNSPECIFIED)
+	return a.show(cmd, watch, &pb.WatchRequest{Kind: kind, Prefix: prefix}, v, kind == pb.Kind_KIND_UNSPECIFIED)
+}
+
+// ShowAllNamespaces is Show for a view of any kinds in all namespaces of the tenant.
+func (a *App) ShowAllNamespaces(cmd *cobra.Command, watch bool, v View) error {
+	return a.show(cmd, watch, &pb.WatchRequest{AllNamespaces: true}, v, true)
+}
+
+// AllNamespacesFlag adds --all-namespaces to a command. It overrides the namespace of the context.
+func AllNamespacesFlag(cmd *cobra.Command) *bool {
+	return cmd.Flags().BoolP("all-namespaces", "A", false, "include every namespace of the tenant")
+}
+
+// CheckAllNamespaces rejects --all-namespaces together with --namespace.
+func CheckAllNamespaces(cmd *cobra.Command, all bool) error {
+	if all && cmd.Flags().Changed("namespace") {
+		return fault.Field("--all-namespaces", "cannot be combined with --namespace").WithHint("remove one of them")
+	}
+	return nil
+}
+
+// NamespaceUnless returns the namespace of a request, which is empty if it is for all namespaces.
+func (c *Client) NamespaceUnless(all bool) string {
+	if all {
+		return ""
+	}
+	return c.Namespace
 }
 
 // ShowOne is Show for one record.
 func (a *App) ShowOne(cmd *cobra.Command, watch bool, kind pb.Kind, name string, v View) error {
-	return a.show(cmd, watch, kind, name, v, true)
+	return a.show(cmd, watch, &pb.WatchRequest{Kind: kind, Prefix: name}, v, true)
 }
 
 // show implements Show. wider is true if the watch covers more kinds or names than the view shows.
 // A caller who is denied such a watch gets the view by polling.
-func (a *App) show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, v View, wider bool) error {
+func (a *App) show(cmd *cobra.Command, watch bool, of *pb.WatchRequest, v View, wider bool) error {
 	if !watch {
 		return a.Call(cmd, func(ctx context.Context, c *Client) error {
 			_, err := v(ctx, c)
@@ -61,7 +87,8 @@ func (a *App) show(cmd *cobra.Command, watch bool, kind pb.Kind, prefix string, 
 				return nil
 			}
 			err := r.drawChanges(ctx, c, o, &pb.WatchRequest{
-				Tenant: c.Tenant, Namespace: c.Namespace, Kind: kind, Prefix: prefix,
+				Tenant: c.Tenant, Namespace: c.NamespaceUnless(of.GetAllNamespaces()), AllNamespaces: of.GetAllNamespaces(),
+				Kind: of.GetKind(), Prefix: of.GetPrefix(),
 				FromRevision: at.GetRevision() + 1, FromIncarnation: at.GetIncarnation(),
 			})
 			if polling = wider && fault.Is(err, fault.Denied); polling {
@@ -227,23 +254,29 @@ func (a *App) WatchCommand(use, short, example string, kinds []pb.Kind, match fu
 	from := cmd.Flags().Uint64("from-revision", 0, "first revision to show; 0 starts after the latest")
 	incarnation := cmd.Flags().Uint64("from-incarnation", 0, "region incarnation that --from-revision belongs to, from the last event or response; 0 skips the check")
 	progress := cmd.Flags().Bool("progress", false, "also show progress events, which report the watch's position in this region and each other region")
+	all := AllNamespacesFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := CheckAllNamespaces(cmd, *all); err != nil {
+			return err
+		}
 		arg := strings.Join(args, "")
 		wanted := func(e *pb.Event) bool {
 			return slices.Contains(kinds, e.GetKind()) && (arg == "" || match(e.GetName(), arg))
 		}
 		return a.Connect(func(c *Client) error {
-			request := &pb.WatchRequest{Tenant: c.Tenant, Namespace: c.Namespace, Prefix: arg, FromRevision: *from, FromIncarnation: *incarnation}
+			request := &pb.WatchRequest{
+				Tenant: c.Tenant, Namespace: c.NamespaceUnless(*all), AllNamespaces: *all, Prefix: arg, FromRevision: *from, FromIncarnation: *incarnation,
+			}
 			if len(kinds) == 1 {
 				request.Kind = kinds[0]
 			}
 			check := func() {
-				if arg != "" && slices.Contains(kinds, pb.Kind_KIND_SERVICE) {
+				if arg != "" && !*all && slices.Contains(kinds, pb.Kind_KIND_SERVICE) {
 					a.warnNoService(cmd.Context(), c, arg)
 				}
 			}
 			return a.follow(cmd.Context(), c, request, check, func(w *pb.WatchResponse) error {
-				return a.printEvents(w, wanted, *progress)
+				return a.printEvents(w, wanted, *progress, *all)
 			})
 		})
 	}
@@ -264,7 +297,7 @@ func (a *App) warnNoService(ctx context.Context, c *Client, name string) {
 	}
 }
 
-func (a *App) printEvents(w *pb.WatchResponse, wanted func(*pb.Event) bool, progress bool) error {
+func (a *App) printEvents(w *pb.WatchResponse, wanted func(*pb.Event) bool, progress, namespaces bool) error {
 	w.Events = slices.DeleteFunc(w.Events, func(e *pb.Event) bool { return !wanted(e) })
 	events := w.Events
 	if len(events) == 0 && (!progress || !w.GetProgress()) {
@@ -274,7 +307,11 @@ func (a *App) printEvents(w *pb.WatchResponse, wanted func(*pb.Event) bool, prog
 		return a.printLine(w)
 	}
 	for _, e := range events {
-		_, err := fmt.Fprintln(a.Out, lines("%d  %-6s  %-12s  %s%s", w.GetRevision(), eventText(e), kindText(e.GetKind()), e.GetName(), eventDetail(e)))
+		name := e.GetName()
+		if namespaces {
+			name = fmt.Sprintf("%-12s  %s", e.GetNamespace(), name)
+		}
+		_, err := fmt.Fprintln(a.Out, lines("%d  %-6s  %-12s  %s%s", w.GetRevision(), eventText(e), kindText(e.GetKind()), name, eventDetail(e)))
 		if err != nil {
 			return WriteError(err)
 		}

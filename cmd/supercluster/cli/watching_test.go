@@ -24,7 +24,7 @@ func TestPrintEvents_Marks(t *testing.T) {
 		var out bytes.Buffer
 		a := &App{Out: &out}
 		a.Flags.Output = output
-		if err := a.printEvents(mark, func(*pb.Event) bool { return true }, progress); err != nil {
+		if err := a.printEvents(mark, func(*pb.Event) bool { return true }, progress, false); err != nil {
 			t.Fatal(err)
 		}
 		return out.String()

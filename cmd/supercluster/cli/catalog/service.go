@@ -22,7 +22,7 @@ import (
 func ServiceCommand(a *cli.App) *cobra.Command {
 	watched := []pb.Kind{pb.Kind_KIND_SERVICE, pb.Kind_KIND_INSTANCE, pb.Kind_KIND_CHECK, pb.Kind_KIND_CHECK_STATUS, pb.Kind_KIND_SUMMARY}
 	watch := a.WatchCommand("watch [SERVICE]", "Watch services, instances, health and summaries for changes",
-		"  supercluster service watch web\n  supercluster service watch -o json --from-revision 100", watched,
+		"  supercluster service watch web\n  supercluster service watch -A\n  supercluster service watch -o json --from-revision 100", watched,
 		func(name, service string) bool { return name == service || strings.HasPrefix(name, service+"/") })
 	return cli.Group("service", "Manage services and their instances",
 		"  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz\n  supercluster service ls",
@@ -251,32 +251,6 @@ func serviceDeleteCommand(a *cli.App) *cobra.Command {
 			}
 			a.Warn("service", args[0], r.GetWarnings())
 			return a.Print(r, func(t *cli.Table) { t.Note("definition of service %s deleted", args[0]) })
-		})
-	}
-	return cmd
-}
-
-func serviceListCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List services with the health of their instances", Example: "  supercluster service ls --tag v1 --watch", Args: cli.Args(0, 0)}
-	tag, watch := cmd.Flags().String("tag", "", "list only services that have an instance with this tag"), cli.WatchFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, "", func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			all, first, err := cli.ListAll(ctx, c.Registry.ListServices, &pb.ListServicesRequest{
-				Read: c.Read, Tenant: c.Tenant, Namespace: c.Namespace, Tag: *tag, PageSize: cli.PageSize,
-			}, (*pb.ListServicesResponse).GetServices)
-			if err != nil {
-				return nil, err
-			}
-			if len(all) == 0 && *tag != "" {
-				a.Remark("warning: no instance has the tag %q", *tag)
-			}
-			return first.GetHeader(), cli.PrintList(a, all, func(t *cli.Table) {
-				t.Header = []string{"SERVICE", "PROTOCOL", "INSTANCES", "PASSING", "WARNING", "CRITICAL", "DRAINING", "REGIONS", "ZONES", "TAGS"}
-				for _, s := range all {
-					t.Add(s.GetName(), cli.ProtocolText(s.GetProtocol()), fmt.Sprint(s.GetInstances()), fmt.Sprint(s.GetPassing()), fmt.Sprint(s.GetWarning()),
-						fmt.Sprint(s.GetCritical()), fmt.Sprint(s.GetDraining()), regionsText(s), joined(s.GetZones()), joined(s.GetTags()))
-				}
-			})
 		})
 	}
 	return cmd
