@@ -1593,6 +1593,61 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/login/finish:
+        post:
+            tags:
+                - LoginService
+            description: |-
+                FinishBrowserLogin redeems the authorization code that the provider has returned to the page,
+                 and exchanges the ID token for an API token. It requires no other credentials. Any node of the
+                 region can finish a login.
+            operationId: LoginService_FinishBrowserLogin
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/FinishBrowserLoginRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/FinishBrowserLoginResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/login/start:
+        post:
+            tags:
+                - LoginService
+            description: |-
+                StartBrowserLogin returns the URL at which a user logs in to a provider, for a web page that
+                 cannot contact the provider itself. It requires no credentials and stores nothing.
+            operationId: LoginService_StartBrowserLogin
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/StartBrowserLoginRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/StartBrowserLoginResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/logout:
         post:
             tags:
@@ -2736,6 +2791,27 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/SearchResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/servers:
+        get:
+            tags:
+                - ClusterService
+            description: |-
+                ListServers returns the addresses at which a client can reach the HTTP API of the region. It
+                 requires a credential, but no role.
+            operationId: ClusterService_ListServers
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListServersResponse'
                 default:
                     description: Default error response
                     content:
@@ -6468,6 +6544,44 @@ components:
             description: |-
                 A fault policy injects delays and errors into requests, to test how clients handle failures. It
                  expires automatically. At least one of `delay` and `status` must be set.
+        FinishBrowserLoginRequest:
+            type: object
+            properties:
+                issuer:
+                    type: string
+                    description: '`issuer`, `redirect_url` and `nonce` have the values with which the login was started.'
+                redirect_url:
+                    type: string
+                nonce:
+                    type: string
+                code:
+                    type: string
+                    description: |-
+                        The `code` parameter of the provider's redirect.
+                         Limit: at most 8 KiB.
+                code_verifier:
+                    type: string
+                    description: |-
+                        The secret from which `code_challenge` was derived.
+                         Limit: 43 to 128 characters.
+                iss:
+                    type: string
+                    description: The `iss` parameter of the provider's redirect, if it has one (RFC 9207).
+        FinishBrowserLoginResponse:
+            type: object
+            properties:
+                token:
+                    type: string
+                expires:
+                    type: string
+                    format: date-time
+                identity:
+                    $ref: '#/components/schemas/Identity'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+            description: See LoginResponse for the fields.
         FinishUpgradeRequest:
             type: object
             properties:
@@ -7893,6 +8007,17 @@ components:
                 system_revision:
                     type: string
                     description: The current revision of the system shard, which holds tenants, namespaces and peers.
+        ListServersResponse:
+            type: object
+            properties:
+                region_id:
+                    type: string
+                    description: The 16-byte ID of the region, in hexadecimal.
+                http_addresses:
+                    type: array
+                    items:
+                        type: string
+                    description: The advertised host and port of each member, beginning with the responding node.
         ListServicesResponse:
             type: object
             properties:
@@ -10531,6 +10656,32 @@ components:
                         $ref: '#/components/schemas/ChannelPosition'
                     description: The positions of the channels that carry the watched kinds.
             description: SourcePosition describes the progress of a watch through the records of another region.
+        StartBrowserLoginRequest:
+            type: object
+            properties:
+                issuer:
+                    type: string
+                    description: The name of an issuer that has a client ID.
+                redirect_url:
+                    type: string
+                    description: |-
+                        The URL of `/ui/callback`, as the browser reaches it. It must be registered at the provider, and
+                         use https unless its host is loopback.
+                state:
+                    type: string
+                    description: A random value that the provider returns with the code. The page must compare the two.
+                nonce:
+                    type: string
+                    description: A random value that the provider puts into the ID token.
+                code_challenge:
+                    type: string
+                    description: The SHA-256 hash of the code verifier, in base64url without padding (RFC 7636).
+        StartBrowserLoginResponse:
+            type: object
+            properties:
+                authorization_url:
+                    type: string
+                    description: The https URL to navigate to.
         Error:
             type: object
             required: [kind, message]

@@ -3,6 +3,7 @@ package native
 import (
 	"context"
 	"encoding/hex"
+	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -106,6 +107,21 @@ func (k clusterService) ListMembers(ctx context.Context, _ *pb.ListMembersReques
 			Leader: n.Leader, Alive: n.Alive, LastHeard: durationpb.New(n.LastHeard), Proxies: connected[n.Name], Self: n.Self,
 			Certificate: certificates[n.Name], Role: string(n.Role), Progress: progress[n.Name],
 		})
+	}
+	return resp, nil
+}
+
+func (k clusterService) ListServers(context.Context, *pb.ListServersRequest) (*pb.ListServersResponse, error) {
+	id := k.api.cfg.Region.Status().RegionID
+	resp := &pb.ListServersResponse{RegionId: hex.EncodeToString(id[:])}
+	for _, n := range k.api.cfg.Region.Nodes() {
+		switch address := n.HTTPAddress(); {
+		case address == "":
+		case n.Self:
+			resp.HttpAddresses = slices.Insert(resp.HttpAddresses, 0, address)
+		default:
+			resp.HttpAddresses = append(resp.HttpAddresses, address)
+		}
 	}
 	return resp, nil
 }

@@ -133,6 +133,8 @@ var services = []struct {
 			rpc.Row("DeleteIssuer", access.VerbDelete, access.KindIssuer, core.ClassWrite, rpc.Small, slog.LevelInfo),
 			rpc.Row("ListLoginProviders", access.VerbList, access.KindIssuer, core.ClassFree, rpc.Small, slog.LevelDebug).WithoutAuth(),
 			rpc.Row("Login", access.VerbCreate, record.KindToken, core.ClassFree, 4*rpc.Small, slog.LevelInfo).WithoutAuth(),
+			rpc.Row("StartBrowserLogin", access.VerbList, access.KindIssuer, core.ClassFree, rpc.Small, slog.LevelDebug).WithoutAuth(),
+			rpc.Row("FinishBrowserLogin", access.VerbCreate, record.KindToken, core.ClassFree, rpc.Small, slog.LevelInfo).WithoutAuth(),
 			rpc.Row("Logout", access.VerbGet, access.KindSelf, core.ClassWrite, rpc.Small, slog.LevelInfo),
 		},
 	},
@@ -197,6 +199,7 @@ var services = []struct {
 		methods: []rpc.Method{
 			rpc.Row("GetStatus", access.VerbGet, access.KindCluster, core.ClassRead, rpc.Small, slog.LevelDebug).OrAnyRole(),
 			rpc.Row("ListMembers", access.VerbList, access.KindCluster, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListServers", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("Compact", access.VerbAdmin, access.KindCluster, core.ClassWrite, rpc.Small, slog.LevelInfo),
 			rpc.Row("Backup", access.VerbAdmin, access.KindCluster, core.ClassOpen, rpc.Small, slog.LevelInfo),
 		},

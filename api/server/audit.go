@@ -47,7 +47,9 @@ func (r *row) changes() bool {
 }
 
 // sessionVerbs has the verbs of the methods whose rows do not describe what they do.
-var sessionVerbs = map[string]string{"LoginService/Login": audit.VerbLogin, "LoginService/Logout": audit.VerbLogout}
+var sessionVerbs = map[string]string{
+	"LoginService/Login": audit.VerbLogin, "LoginService/FinishBrowserLogin": audit.VerbLogin, "LoginService/Logout": audit.VerbLogout,
+}
 
 // routine reports whether a method is called so often that only its denials are recorded: health
 // checks, heartbeats, and the calls that proxies make for each request.

@@ -65,6 +65,9 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 	if err != nil && s.cfg.Homes != nil {
 		resp, err = s.core.Forwards.Redirect(ctx, c.shared, c.tried, err)
 	}
+	if err == nil && h == nil {
+		protectGRPCSecret(ctx, resp)
+	}
 	if err == nil && c.row.Class == core.ClassWrite {
 		if answer, ok := resp.(interface{ GetHeader() *pb.WriteHeader }); ok {
 			s.core.Writes.Stamp(answer.GetHeader(), c.row.Kind)

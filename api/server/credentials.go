@@ -63,7 +63,7 @@ func (h *httpHandler) checkCredentials(w http.ResponseWriter, r *http.Request) e
 		return err
 	}
 	switch {
-	case !authn.Unauthenticated(r.TLS) || r.URL.Path == "/healthz" || r.URL.Path == "/readyz":
+	case !authn.Unauthenticated(r.TLS) || r.URL.Path == "/healthz" || r.URL.Path == "/readyz" || h.isPage(r):
 	case h.isPublic(r):
 		if r.ContentLength > unauthenticatedBody {
 			return fault.Oversized("", "a request without credentials", int(r.ContentLength), unauthenticatedBody)

@@ -8,11 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/api/compress"
 	"supercluster/api/core"
 	"supercluster/api/gen"
+	"supercluster/api/origin"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
+	"supercluster/ui"
 )
 
 // Bounds of an HTTP request. The body bound leaves room for the base64 of what the largest request may carry.
@@ -26,7 +29,8 @@ const (
 // httpHandler is the one handler of the HTTP listener.
 type httpHandler struct {
 	s       *Server
-	guard   *guard
+	guard   *origin.Guard
+	pages   http.Handler // nil if the web UI is disabled
 	gateway http.Handler
 	routes  map[string]*row
 }
@@ -36,7 +40,11 @@ func (s *Server) newHTTP() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &httpHandler{s: s, guard: newGuard(s.cfg.Hosts), gateway: gateway, routes: s.rowsByRoute()}, nil
+	h := &httpHandler{s: s, guard: s.newGuard(), gateway: gateway, routes: s.rowsByRoute()}
+	if s.cfg.UI {
+		h.pages = ui.New(ui.Config{Dir: s.cfg.UIDir, Region: s.cfg.RegionName, Node: s.cfg.Node, Servers: h.guard.Others})
+	}
+	return h, nil
 }
 
 // ServeHTTP guards, names and bounds a request, then routes it. Routing is by hand: a ServeMux would redirect
@@ -49,29 +57,45 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("X-Request-Id", id)
 	header.Set("X-Content-Type-Options", "nosniff")
-	plain := w
+	header.Set("Cross-Origin-Resource-Policy", "same-origin")
+	header.Set("Vary", "Origin")
+	conn, plain := w, compress.NewWriter(w, r)
+	defer plain.Close()
 	w = newDeadlineWriter(plain, h.s.cfg.Limits.RequestTimeout)
-	ctx := h.withCredentials(r.Context(), plain, r)
-	if err := h.checkCredentials(plain, r); err != nil {
+	member, foreign := h.checkOrigin(r)
+	if member != "" {
+		r = withoutCertificate(r)
+	}
+	ctx := h.withCredentials(r.Context(), conn, r)
+	if member != "" && origin.Allow(w, r, member) {
+		return
+	}
+	if foreign == nil && h.isPage(r) {
+		h.pages.ServeHTTP(w, r)
+		return
+	}
+	if err := h.checkCredentials(conn, r); err != nil {
 		h.s.auditHTTP(ctx, r, id, access.Principal{}, err)
 		writeError(w, r, err, id)
 		return
 	}
-	switch r.URL.Path {
-	case "/healthz":
+	switch {
+	case r.URL.Path == "/healthz":
 		writeJSON(w, http.StatusOK, map[string]string{"status": "alive"})
-		return
-	case "/readyz":
+	case r.URL.Path == "/readyz":
 		h.readyz(w, r)
-		return
+	case foreign != nil:
+		h.s.log.Warn("rejected an HTTP request", "host", r.Host, "origin", r.Header.Get("Origin"), "request_id", id, "error", foreign)
+		h.s.auditHTTP(ctx, r, id, access.Principal{}, foreign)
+		writeError(w, r, foreign, id)
+	default:
+		r.Body = http.MaxBytesReader(conn, r.Body, maxBody)
+		h.route(ctx, w, plain, r, id)
 	}
-	if err := h.guard.check(r); err != nil {
-		h.s.log.Warn("rejected an HTTP request", "host", r.Host, "origin", r.Header.Get("Origin"), "request_id", id, "error", err)
-		h.s.auditHTTP(ctx, r, id, access.Principal{}, err)
-		writeError(w, r, err, id)
-		return
-	}
-	r.Body = http.MaxBytesReader(plain, r.Body, maxBody)
+}
+
+// route serves a request that has passed the guard. Streams write to plain, which sets no deadlines.
+func (h *httpHandler) route(ctx context.Context, w, plain http.ResponseWriter, r *http.Request, id string) {
 	call := &httpCall{requestID: id, header: r.Header}
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
 		call.writeQuery = r.URL.RawQuery

@@ -98,7 +98,10 @@ func TestTable_EveryRegisteredMethodHasARow(t *testing.T) {
 		if !registered[r.fullName] {
 			t.Errorf("the row of %s is of no registered method", r.fullName)
 		}
-		startsLogin := r.fullName == pb.LoginService_Login_FullMethodName || r.fullName == pb.LoginService_ListLoginProviders_FullMethodName
+		startsLogin := slices.Contains([]string{
+			pb.LoginService_Login_FullMethodName, pb.LoginService_ListLoginProviders_FullMethodName,
+			pb.LoginService_StartBrowserLogin_FullMethodName, pb.LoginService_FinishBrowserLogin_FullMethodName,
+		}, r.fullName)
 		if r.Public != (startsLogin || strings.HasPrefix(r.fullName, "/grpc.health.")) {
 			t.Errorf("%s: public is %v; only health checks and logins need no credentials", r.fullName, r.Public)
 		}

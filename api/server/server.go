@@ -75,8 +75,12 @@ type Config struct {
 	Certificates func() []*pb.Certificate
 	// Secrets encrypts private keys; nil: the server has no key for that.
 	Secrets *sealing.Key
-	// Hosts are further names under which HTTP may be called, beside loopback names and the address listened on.
-	Hosts []string
+	// Hosts, from http.hosts, and Names, of this machine, are accepted as the host of an HTTP request,
+	// as are loopback names and the address of the listener.
+	Hosts, Names []string
+	// UI enables the web UI. UIDir, if set, replaces its embedded files.
+	UI    bool
+	UIDir string
 	// Metrics serves /metrics; nil: not found.
 	Metrics http.Handler
 	// Audit is the audit log; the zero value records nothing.

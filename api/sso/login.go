@@ -70,7 +70,16 @@ func (s *service) ListLoginProviders(ctx context.Context, _ *pb.ListLoginProvide
 }
 
 func (s *service) Login(ctx context.Context, req *pb.LoginRequest) (*pb.LoginResponse, error) {
-	resp, err := s.login(ctx, req)
+	var resp *pb.LoginResponse
+	err := s.byAddress.Take(core.ClassWrite, addressOf(ctx))
+	if err == nil {
+		resp, err = s.login(ctx, req)
+	}
+	s.countLogin(ctx, err)
+	return resp, err
+}
+
+func (s *service) countLogin(ctx context.Context, err error) {
 	result := "allowed"
 	if fault.Is(err, fault.Unauthenticated) {
 		result = "denied"
@@ -78,13 +87,9 @@ func (s *service) Login(ctx context.Context, req *pb.LoginRequest) (*pb.LoginRes
 		result = "error"
 	}
 	s.verifier.logins.Add(ctx, 1, withResult(result))
-	return resp, err
 }
 
 func (s *service) login(ctx context.Context, req *pb.LoginRequest) (*pb.LoginResponse, error) {
-	if err := s.byAddress.Take(core.ClassWrite, addressOf(ctx)); err != nil {
-		return nil, err
-	}
 	jwt := strings.TrimSpace(req.GetJwt())
 	if jwt == "" {
 		return nil, fault.Field("jwt", "is required")

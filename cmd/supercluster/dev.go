@@ -23,7 +23,7 @@ import (
 var devKeys = []string{
 	"data-dir", "listen.http", "listen.grpc", "listen.dns", "listen.raft", "listen.federation", "listen.probe", "listen.admin",
 	"dns.domain", "dns.aliases", "dns.rate", "dns.trusted", "http.hosts", "log.level", "log.format", "otlp.endpoint", "otlp.sample", "health.allow-link-local",
-	"audit.enabled", "audit.reads", "audit.export-file", "audit.export-otlp",
+	"audit.enabled", "audit.reads", "audit.export-file", "audit.export-otlp", "ui.enabled", "ui.dir",
 }
 
 func devCommand() *cobra.Command {
@@ -144,7 +144,7 @@ func printRegionsReady(w io.Writer, d *devRegions, dir string, temporary bool, n
   supercluster --server %s lookup web --all-regions
 `, last.Listen.GRPC, first.Listen.GRPC))
 	fmt.Fprintf(w, `
-  Admin  http://%s/debug/pprof/, /dev/regions
+%s  Admin  http://%s/debug/pprof/, /dev/regions
   data   %s (%s)
 
   export SUPERCLUSTER_SERVER=%s
@@ -152,7 +152,7 @@ func printRegionsReady(w io.Writer, d *devRegions, dir string, temporary bool, n
 %s  supercluster dev cut %s %s
 
 ready in %d ms
-`, first.Listen.Admin, dir, kept, first.Listen.GRPC, next, first.Region, last.Region, took.Milliseconds())
+`, uiLine(first), first.Listen.Admin, dir, kept, first.Listen.GRPC, next, first.Region, last.Region, took.Milliseconds())
 }
 
 // devConfig is the configuration of dev: the defaults of a server, shifted, and what flags say.
@@ -228,7 +228,7 @@ func printReady(w io.Writer, c config.Server, temporary bool, next string, took 
 `, devCLI(c)))
 	fmt.Fprintf(w, `supercluster dev: region %s, node %s. For development only: anyone who can connect has full access.
 
-  HTTP   http://%s   (API, /metrics, /healthz, /readyz, /openapi.yaml)
+%s  HTTP   http://%s   (API, /metrics, /healthz, /readyz, /openapi.yaml)
   gRPC   %s   (API, xDS)
   DNS    %s   (*.service.%s)
   Raft   %s
@@ -241,6 +241,14 @@ func printReady(w io.Writer, c config.Server, temporary bool, next string, took 
 
 %s
 ready in %d ms
-`, c.Region, c.Node, c.Listen.HTTP, c.Listen.GRPC, c.Listen.DNS, c.DNS.Domain, c.Listen.Raft, c.Listen.Probe, c.Listen.Federation, c.Listen.Admin,
+`, c.Region, c.Node, uiLine(c), c.Listen.HTTP, c.Listen.GRPC, c.Listen.DNS, c.DNS.Domain, c.Listen.Raft, c.Listen.Probe, c.Listen.Federation, c.Listen.Admin,
 		c.DataDir, kept, c.Listen.GRPC, next, took.Milliseconds())
+}
+
+// uiLine returns the line with the URL of the web UI, or nothing if the UI is disabled.
+func uiLine(c config.Server) string {
+	if !c.UI.Enabled {
+		return ""
+	}
+	return "  UI     http://" + c.Listen.HTTP + "/ui/\n"
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -260,11 +259,12 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 		Region: p.region, Views: p.live, Proxies: p.xds, Heartbeats: p.health, Sources: p.sources(), Reach: p.reaches().Reach, Federation: p.exchange(),
 		Rollouts: p.rollouts, Members: p.region.Members(), Homes: p.homes(), ForwardedRole: p.forwardedRole(), Schedules: p.schedules, Adopter: p.federation.Adopter(),
 		Principal: p.principal(), Issuers: p.issuers, NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
-		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Hosts: hosts(c), Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),
+		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),
 		Limits: server.Limits{Limits: core.Limits{
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),
 			Watches: c.Limits.Watches,
 		}},
+		Hosts: c.HTTP.Hosts, Names: ownNames(c), UI: c.UI.Enabled, UIDir: c.UI.Dir,
 		Audit: p.apiAudit(),
 		Log:   t.Log().With("part", "api"), Meter: t.Meter("api"), Tracer: t.Tracer("api"),
 	})
@@ -326,9 +326,8 @@ func advertised(given, listen string) string {
 	return listen
 }
 
-// hosts are the names under which the HTTP API may be called beside loopback and its own address.
-func hosts(c config.Server) []string {
-	names := slices.Clone(c.HTTP.Hosts)
+// ownNames returns the advertised hosts of this node, and the name of its machine.
+func ownNames(c config.Server) (names []string) {
 	for _, addr := range []string{c.Advertise.HTTP, c.Advertise.GRPC} {
 		if host, _, err := net.SplitHostPort(addr); err == nil && host != "" {
 			names = append(names, host)

@@ -25,6 +25,7 @@ type Server struct {
 	Backup    Backup
 	Audit     Audit
 	HTTP      HTTP
+	UI        UI
 	// Operators, Readers, Authenticators and Proxies are names in client certificates (SANs), by what their owners may do.
 	Operators      []string
 	Readers        []string
@@ -119,6 +120,7 @@ func Default() Server {
 		Federation: Federation{Copies: true},
 		Limits:     Limits{ReadRate: 500_000, WriteRate: 200_000, OpenRate: 5_000, Watches: 4096},
 		Audit:      defaultAudit(),
+		UI:         UI{Enabled: true},
 		Log:        Log{Level: "info", Format: "text"},
 	}
 }

@@ -55,11 +55,16 @@ func Discover(ctx context.Context, client *http.Client, issuer string) (*Provide
 	return p, nil
 }
 
-func (i *Providers) fetch(ctx context.Context, from Source) (p *Provider, err error) {
-	client := i.client
+// HTTPClient returns the client for requests to a source.
+func (i *Providers) HTTPClient(from Source) *http.Client {
 	if from.CA != "" {
-		client = NewClient(from.CA, requestTimeout)
+		return NewClient(from.CA, requestTimeout)
 	}
+	return i.client
+}
+
+func (i *Providers) fetch(ctx context.Context, from Source) (p *Provider, err error) {
+	client := i.HTTPClient(from)
 	if p = (&Provider{JWKS: from.URL}); from.URL == "" {
 		if p, err = Discover(ctx, client, from.Issuer); err != nil {
 			return nil, err

@@ -980,6 +980,292 @@ func (x *LoginResponse) GetWarnings() []string {
 	return nil
 }
 
+type StartBrowserLoginRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of an issuer that has a client ID.
+	Issuer string `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	// The URL of `/ui/callback`, as the browser reaches it. It must be registered at the provider, and
+	// use https unless its host is loopback.
+	RedirectUrl string `protobuf:"bytes,2,opt,name=redirect_url,json=redirectUrl,proto3" json:"redirect_url,omitempty"`
+	// A random value that the provider returns with the code. The page must compare the two.
+	State string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	// A random value that the provider puts into the ID token.
+	Nonce string `protobuf:"bytes,4,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	// The SHA-256 hash of the code verifier, in base64url without padding (RFC 7636).
+	CodeChallenge string `protobuf:"bytes,5,opt,name=code_challenge,json=codeChallenge,proto3" json:"code_challenge,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartBrowserLoginRequest) Reset() {
+	*x = StartBrowserLoginRequest{}
+	mi := &file_supercluster_v1_login_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartBrowserLoginRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartBrowserLoginRequest) ProtoMessage() {}
+
+func (x *StartBrowserLoginRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_login_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartBrowserLoginRequest.ProtoReflect.Descriptor instead.
+func (*StartBrowserLoginRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_login_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *StartBrowserLoginRequest) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *StartBrowserLoginRequest) GetRedirectUrl() string {
+	if x != nil {
+		return x.RedirectUrl
+	}
+	return ""
+}
+
+func (x *StartBrowserLoginRequest) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *StartBrowserLoginRequest) GetNonce() string {
+	if x != nil {
+		return x.Nonce
+	}
+	return ""
+}
+
+func (x *StartBrowserLoginRequest) GetCodeChallenge() string {
+	if x != nil {
+		return x.CodeChallenge
+	}
+	return ""
+}
+
+type StartBrowserLoginResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The https URL to navigate to.
+	AuthorizationUrl string `protobuf:"bytes,1,opt,name=authorization_url,json=authorizationUrl,proto3" json:"authorization_url,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *StartBrowserLoginResponse) Reset() {
+	*x = StartBrowserLoginResponse{}
+	mi := &file_supercluster_v1_login_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartBrowserLoginResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartBrowserLoginResponse) ProtoMessage() {}
+
+func (x *StartBrowserLoginResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_login_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartBrowserLoginResponse.ProtoReflect.Descriptor instead.
+func (*StartBrowserLoginResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_login_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *StartBrowserLoginResponse) GetAuthorizationUrl() string {
+	if x != nil {
+		return x.AuthorizationUrl
+	}
+	return ""
+}
+
+type FinishBrowserLoginRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// `issuer`, `redirect_url` and `nonce` have the values with which the login was started.
+	Issuer      string `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	RedirectUrl string `protobuf:"bytes,2,opt,name=redirect_url,json=redirectUrl,proto3" json:"redirect_url,omitempty"`
+	Nonce       string `protobuf:"bytes,3,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	// The `code` parameter of the provider's redirect.
+	// Limit: at most 8 KiB.
+	Code string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
+	// The secret from which `code_challenge` was derived.
+	// Limit: 43 to 128 characters.
+	CodeVerifier string `protobuf:"bytes,5,opt,name=code_verifier,json=codeVerifier,proto3" json:"code_verifier,omitempty"`
+	// The `iss` parameter of the provider's redirect, if it has one (RFC 9207).
+	Iss           string `protobuf:"bytes,6,opt,name=iss,proto3" json:"iss,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishBrowserLoginRequest) Reset() {
+	*x = FinishBrowserLoginRequest{}
+	mi := &file_supercluster_v1_login_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishBrowserLoginRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishBrowserLoginRequest) ProtoMessage() {}
+
+func (x *FinishBrowserLoginRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_login_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishBrowserLoginRequest.ProtoReflect.Descriptor instead.
+func (*FinishBrowserLoginRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_login_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *FinishBrowserLoginRequest) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *FinishBrowserLoginRequest) GetRedirectUrl() string {
+	if x != nil {
+		return x.RedirectUrl
+	}
+	return ""
+}
+
+func (x *FinishBrowserLoginRequest) GetNonce() string {
+	if x != nil {
+		return x.Nonce
+	}
+	return ""
+}
+
+func (x *FinishBrowserLoginRequest) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *FinishBrowserLoginRequest) GetCodeVerifier() string {
+	if x != nil {
+		return x.CodeVerifier
+	}
+	return ""
+}
+
+func (x *FinishBrowserLoginRequest) GetIss() string {
+	if x != nil {
+		return x.Iss
+	}
+	return ""
+}
+
+// See LoginResponse for the fields.
+type FinishBrowserLoginResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	Expires       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expires,proto3" json:"expires,omitempty"`
+	Identity      *Identity              `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
+	Warnings      []string               `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishBrowserLoginResponse) Reset() {
+	*x = FinishBrowserLoginResponse{}
+	mi := &file_supercluster_v1_login_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishBrowserLoginResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishBrowserLoginResponse) ProtoMessage() {}
+
+func (x *FinishBrowserLoginResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_login_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishBrowserLoginResponse.ProtoReflect.Descriptor instead.
+func (*FinishBrowserLoginResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_login_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *FinishBrowserLoginResponse) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *FinishBrowserLoginResponse) GetExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expires
+	}
+	return nil
+}
+
+func (x *FinishBrowserLoginResponse) GetIdentity() *Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *FinishBrowserLoginResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type LogoutRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -988,7 +1274,7 @@ type LogoutRequest struct {
 
 func (x *LogoutRequest) Reset() {
 	*x = LogoutRequest{}
-	mi := &file_supercluster_v1_login_proto_msgTypes[14]
+	mi := &file_supercluster_v1_login_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1286,7 @@ func (x *LogoutRequest) String() string {
 func (*LogoutRequest) ProtoMessage() {}
 
 func (x *LogoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_login_proto_msgTypes[14]
+	mi := &file_supercluster_v1_login_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1299,7 @@ func (x *LogoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogoutRequest.ProtoReflect.Descriptor instead.
 func (*LogoutRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_login_proto_rawDescGZIP(), []int{14}
+	return file_supercluster_v1_login_proto_rawDescGZIP(), []int{18}
 }
 
 type LogoutResponse struct {
@@ -1024,7 +1310,7 @@ type LogoutResponse struct {
 
 func (x *LogoutResponse) Reset() {
 	*x = LogoutResponse{}
-	mi := &file_supercluster_v1_login_proto_msgTypes[15]
+	mi := &file_supercluster_v1_login_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1322,7 @@ func (x *LogoutResponse) String() string {
 func (*LogoutResponse) ProtoMessage() {}
 
 func (x *LogoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_login_proto_msgTypes[15]
+	mi := &file_supercluster_v1_login_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1335,7 @@ func (x *LogoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogoutResponse.ProtoReflect.Descriptor instead.
 func (*LogoutResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_login_proto_rawDescGZIP(), []int{15}
+	return file_supercluster_v1_login_proto_rawDescGZIP(), []int{19}
 }
 
 var File_supercluster_v1_login_proto protoreflect.FileDescriptor
@@ -1120,6 +1406,31 @@ const file_supercluster_v1_login_proto_rawDesc = "" +
 	"\x05token\x18\x01 \x01(\tB\x03\x80\x01\x01R\x05token\x124\n" +
 	"\aexpires\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x125\n" +
 	"\bidentity\x18\x03 \x01(\v2\x19.supercluster.v1.IdentityR\bidentity\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xe1\x01\n" +
+	"\x18StartBrowserLoginRequest\x12!\n" +
+	"\x06issuer\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x06issuer\x12-\n" +
+	"\fredirect_url\x18\x02 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01\x18\x80\x04R\vredirectUrl\x12 \n" +
+	"\x05state\x18\x03 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x10\x18\x80\x01R\x05state\x12 \n" +
+	"\x05nonce\x18\x04 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x10\x18\x80\x01R\x05nonce\x12/\n" +
+	"\x0ecode_challenge\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x98\x01+R\rcodeChallenge\"H\n" +
+	"\x19StartBrowserLoginResponse\x12+\n" +
+	"\x11authorization_url\x18\x01 \x01(\tR\x10authorizationUrl\"\xee\x01\n" +
+	"\x19FinishBrowserLoginRequest\x12!\n" +
+	"\x06issuer\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x06issuer\x12-\n" +
+	"\fredirect_url\x18\x02 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01\x18\x80\x04R\vredirectUrl\x12 \n" +
+	"\x05nonce\x18\x03 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x10\x18\x80\x01R\x05nonce\x12\x17\n" +
+	"\x04code\x18\x04 \x01(\tB\x03\x80\x01\x01R\x04code\x12(\n" +
+	"\rcode_verifier\x18\x05 \x01(\tB\x03\x80\x01\x01R\fcodeVerifier\x12\x1a\n" +
+	"\x03iss\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x03iss\"\xc0\x01\n" +
+	"\x1aFinishBrowserLoginResponse\x12\x19\n" +
+	"\x05token\x18\x01 \x01(\tB\x03\x80\x01\x01R\x05token\x124\n" +
+	"\aexpires\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x125\n" +
+	"\bidentity\x18\x03 \x01(\v2\x19.supercluster.v1.IdentityR\bidentity\x12\x1a\n" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x0f\n" +
 	"\rLogoutRequest\"\x10\n" +
 	"\x0eLogoutResponse*[\n" +
@@ -1127,14 +1438,16 @@ const file_supercluster_v1_login_proto_rawDesc = "" +
 	"IssuerType\x12\x1b\n" +
 	"\x17ISSUER_TYPE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10ISSUER_TYPE_OIDC\x10\x01\x12\x1a\n" +
-	"\x16ISSUER_TYPE_KUBERNETES\x10\x022\xbf\x06\n" +
+	"\x16ISSUER_TYPE_KUBERNETES\x10\x022\xdd\b\n" +
 	"\fLoginService\x12|\n" +
 	"\tPutIssuer\x12!.supercluster.v1.PutIssuerRequest\x1a\".supercluster.v1.PutIssuerResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\x1a\x1d/api/v1/issuers/{issuer.name}\x12r\n" +
 	"\tGetIssuer\x12!.supercluster.v1.GetIssuerRequest\x1a\".supercluster.v1.GetIssuerResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/issuers/{name}\x12q\n" +
 	"\vListIssuers\x12#.supercluster.v1.ListIssuersRequest\x1a$.supercluster.v1.ListIssuersResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/issuers\x12{\n" +
 	"\fDeleteIssuer\x12$.supercluster.v1.DeleteIssuerRequest\x1a%.supercluster.v1.DeleteIssuerResponse\"\x1e\x82\xd3\xe4\x93\x02\x18*\x16/api/v1/issuers/{name}\x12\x84\x01\n" +
 	"\x12ListLoginProviders\x12*.supercluster.v1.ListLoginProvidersRequest\x1a+.supercluster.v1.ListLoginProvidersResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/login\x12`\n" +
-	"\x05Login\x12\x1d.supercluster.v1.LoginRequest\x1a\x1e.supercluster.v1.LoginResponse\"\x18\x82\xd3\xe4\x93\x02\x12:\x01*\"\r/api/v1/login\x12d\n" +
+	"\x05Login\x12\x1d.supercluster.v1.LoginRequest\x1a\x1e.supercluster.v1.LoginResponse\"\x18\x82\xd3\xe4\x93\x02\x12:\x01*\"\r/api/v1/login\x12\x8a\x01\n" +
+	"\x11StartBrowserLogin\x12).supercluster.v1.StartBrowserLoginRequest\x1a*.supercluster.v1.StartBrowserLoginResponse\"\x1e\x82\xd3\xe4\x93\x02\x18:\x01*\"\x13/api/v1/login/start\x12\x8e\x01\n" +
+	"\x12FinishBrowserLogin\x12*.supercluster.v1.FinishBrowserLoginRequest\x1a+.supercluster.v1.FinishBrowserLoginResponse\"\x1f\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/api/v1/login/finish\x12d\n" +
 	"\x06Logout\x12\x1e.supercluster.v1.LogoutRequest\x1a\x1f.supercluster.v1.LogoutResponse\"\x19\x82\xd3\xe4\x93\x02\x13:\x01*\"\x0e/api/v1/logoutB\xb3\x01\n" +
 	"\x13com.supercluster.v1B\n" +
 	"LoginProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
@@ -1152,7 +1465,7 @@ func file_supercluster_v1_login_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_login_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_login_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_supercluster_v1_login_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_supercluster_v1_login_proto_goTypes = []any{
 	(IssuerType)(0),                    // 0: supercluster.v1.IssuerType
 	(*Issuer)(nil),                     // 1: supercluster.v1.Issuer
@@ -1169,50 +1482,60 @@ var file_supercluster_v1_login_proto_goTypes = []any{
 	(*ListLoginProvidersResponse)(nil), // 12: supercluster.v1.ListLoginProvidersResponse
 	(*LoginRequest)(nil),               // 13: supercluster.v1.LoginRequest
 	(*LoginResponse)(nil),              // 14: supercluster.v1.LoginResponse
-	(*LogoutRequest)(nil),              // 15: supercluster.v1.LogoutRequest
-	(*LogoutResponse)(nil),             // 16: supercluster.v1.LogoutResponse
-	nil,                                // 17: supercluster.v1.Issuer.RequiredClaimsEntry
-	(*durationpb.Duration)(nil),        // 18: google.protobuf.Duration
-	(*WriteOptions)(nil),               // 19: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                // 20: supercluster.v1.WriteHeader
-	(*timestamppb.Timestamp)(nil),      // 21: google.protobuf.Timestamp
-	(*Identity)(nil),                   // 22: supercluster.v1.Identity
+	(*StartBrowserLoginRequest)(nil),   // 15: supercluster.v1.StartBrowserLoginRequest
+	(*StartBrowserLoginResponse)(nil),  // 16: supercluster.v1.StartBrowserLoginResponse
+	(*FinishBrowserLoginRequest)(nil),  // 17: supercluster.v1.FinishBrowserLoginRequest
+	(*FinishBrowserLoginResponse)(nil), // 18: supercluster.v1.FinishBrowserLoginResponse
+	(*LogoutRequest)(nil),              // 19: supercluster.v1.LogoutRequest
+	(*LogoutResponse)(nil),             // 20: supercluster.v1.LogoutResponse
+	nil,                                // 21: supercluster.v1.Issuer.RequiredClaimsEntry
+	(*durationpb.Duration)(nil),        // 22: google.protobuf.Duration
+	(*WriteOptions)(nil),               // 23: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                // 24: supercluster.v1.WriteHeader
+	(*timestamppb.Timestamp)(nil),      // 25: google.protobuf.Timestamp
+	(*Identity)(nil),                   // 26: supercluster.v1.Identity
 }
 var file_supercluster_v1_login_proto_depIdxs = []int32{
 	0,  // 0: supercluster.v1.Issuer.type:type_name -> supercluster.v1.IssuerType
-	17, // 1: supercluster.v1.Issuer.required_claims:type_name -> supercluster.v1.Issuer.RequiredClaimsEntry
-	18, // 2: supercluster.v1.Issuer.token_ttl:type_name -> google.protobuf.Duration
+	21, // 1: supercluster.v1.Issuer.required_claims:type_name -> supercluster.v1.Issuer.RequiredClaimsEntry
+	22, // 2: supercluster.v1.Issuer.token_ttl:type_name -> google.protobuf.Duration
 	1,  // 3: supercluster.v1.PutIssuerRequest.issuer:type_name -> supercluster.v1.Issuer
-	19, // 4: supercluster.v1.PutIssuerRequest.options:type_name -> supercluster.v1.WriteOptions
-	20, // 5: supercluster.v1.PutIssuerResponse.header:type_name -> supercluster.v1.WriteHeader
+	23, // 4: supercluster.v1.PutIssuerRequest.options:type_name -> supercluster.v1.WriteOptions
+	24, // 5: supercluster.v1.PutIssuerResponse.header:type_name -> supercluster.v1.WriteHeader
 	1,  // 6: supercluster.v1.PutIssuerResponse.issuer:type_name -> supercluster.v1.Issuer
 	1,  // 7: supercluster.v1.GetIssuerResponse.issuer:type_name -> supercluster.v1.Issuer
 	1,  // 8: supercluster.v1.ListIssuersResponse.issuers:type_name -> supercluster.v1.Issuer
-	19, // 9: supercluster.v1.DeleteIssuerRequest.options:type_name -> supercluster.v1.WriteOptions
-	20, // 10: supercluster.v1.DeleteIssuerResponse.header:type_name -> supercluster.v1.WriteHeader
+	23, // 9: supercluster.v1.DeleteIssuerRequest.options:type_name -> supercluster.v1.WriteOptions
+	24, // 10: supercluster.v1.DeleteIssuerResponse.header:type_name -> supercluster.v1.WriteHeader
 	10, // 11: supercluster.v1.ListLoginProvidersResponse.providers:type_name -> supercluster.v1.LoginProvider
-	18, // 12: supercluster.v1.LoginRequest.ttl:type_name -> google.protobuf.Duration
-	21, // 13: supercluster.v1.LoginResponse.expires:type_name -> google.protobuf.Timestamp
-	22, // 14: supercluster.v1.LoginResponse.identity:type_name -> supercluster.v1.Identity
-	2,  // 15: supercluster.v1.LoginService.PutIssuer:input_type -> supercluster.v1.PutIssuerRequest
-	4,  // 16: supercluster.v1.LoginService.GetIssuer:input_type -> supercluster.v1.GetIssuerRequest
-	6,  // 17: supercluster.v1.LoginService.ListIssuers:input_type -> supercluster.v1.ListIssuersRequest
-	8,  // 18: supercluster.v1.LoginService.DeleteIssuer:input_type -> supercluster.v1.DeleteIssuerRequest
-	11, // 19: supercluster.v1.LoginService.ListLoginProviders:input_type -> supercluster.v1.ListLoginProvidersRequest
-	13, // 20: supercluster.v1.LoginService.Login:input_type -> supercluster.v1.LoginRequest
-	15, // 21: supercluster.v1.LoginService.Logout:input_type -> supercluster.v1.LogoutRequest
-	3,  // 22: supercluster.v1.LoginService.PutIssuer:output_type -> supercluster.v1.PutIssuerResponse
-	5,  // 23: supercluster.v1.LoginService.GetIssuer:output_type -> supercluster.v1.GetIssuerResponse
-	7,  // 24: supercluster.v1.LoginService.ListIssuers:output_type -> supercluster.v1.ListIssuersResponse
-	9,  // 25: supercluster.v1.LoginService.DeleteIssuer:output_type -> supercluster.v1.DeleteIssuerResponse
-	12, // 26: supercluster.v1.LoginService.ListLoginProviders:output_type -> supercluster.v1.ListLoginProvidersResponse
-	14, // 27: supercluster.v1.LoginService.Login:output_type -> supercluster.v1.LoginResponse
-	16, // 28: supercluster.v1.LoginService.Logout:output_type -> supercluster.v1.LogoutResponse
-	22, // [22:29] is the sub-list for method output_type
-	15, // [15:22] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	22, // 12: supercluster.v1.LoginRequest.ttl:type_name -> google.protobuf.Duration
+	25, // 13: supercluster.v1.LoginResponse.expires:type_name -> google.protobuf.Timestamp
+	26, // 14: supercluster.v1.LoginResponse.identity:type_name -> supercluster.v1.Identity
+	25, // 15: supercluster.v1.FinishBrowserLoginResponse.expires:type_name -> google.protobuf.Timestamp
+	26, // 16: supercluster.v1.FinishBrowserLoginResponse.identity:type_name -> supercluster.v1.Identity
+	2,  // 17: supercluster.v1.LoginService.PutIssuer:input_type -> supercluster.v1.PutIssuerRequest
+	4,  // 18: supercluster.v1.LoginService.GetIssuer:input_type -> supercluster.v1.GetIssuerRequest
+	6,  // 19: supercluster.v1.LoginService.ListIssuers:input_type -> supercluster.v1.ListIssuersRequest
+	8,  // 20: supercluster.v1.LoginService.DeleteIssuer:input_type -> supercluster.v1.DeleteIssuerRequest
+	11, // 21: supercluster.v1.LoginService.ListLoginProviders:input_type -> supercluster.v1.ListLoginProvidersRequest
+	13, // 22: supercluster.v1.LoginService.Login:input_type -> supercluster.v1.LoginRequest
+	15, // 23: supercluster.v1.LoginService.StartBrowserLogin:input_type -> supercluster.v1.StartBrowserLoginRequest
+	17, // 24: supercluster.v1.LoginService.FinishBrowserLogin:input_type -> supercluster.v1.FinishBrowserLoginRequest
+	19, // 25: supercluster.v1.LoginService.Logout:input_type -> supercluster.v1.LogoutRequest
+	3,  // 26: supercluster.v1.LoginService.PutIssuer:output_type -> supercluster.v1.PutIssuerResponse
+	5,  // 27: supercluster.v1.LoginService.GetIssuer:output_type -> supercluster.v1.GetIssuerResponse
+	7,  // 28: supercluster.v1.LoginService.ListIssuers:output_type -> supercluster.v1.ListIssuersResponse
+	9,  // 29: supercluster.v1.LoginService.DeleteIssuer:output_type -> supercluster.v1.DeleteIssuerResponse
+	12, // 30: supercluster.v1.LoginService.ListLoginProviders:output_type -> supercluster.v1.ListLoginProvidersResponse
+	14, // 31: supercluster.v1.LoginService.Login:output_type -> supercluster.v1.LoginResponse
+	16, // 32: supercluster.v1.LoginService.StartBrowserLogin:output_type -> supercluster.v1.StartBrowserLoginResponse
+	18, // 33: supercluster.v1.LoginService.FinishBrowserLogin:output_type -> supercluster.v1.FinishBrowserLoginResponse
+	20, // 34: supercluster.v1.LoginService.Logout:output_type -> supercluster.v1.LogoutResponse
+	26, // [26:35] is the sub-list for method output_type
+	17, // [17:26] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_login_proto_init() }
@@ -1228,7 +1551,7 @@ func file_supercluster_v1_login_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_login_proto_rawDesc), len(file_supercluster_v1_login_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

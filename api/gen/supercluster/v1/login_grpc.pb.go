@@ -27,6 +27,8 @@ const (
 	LoginService_DeleteIssuer_FullMethodName       = "/supercluster.v1.LoginService/DeleteIssuer"
 	LoginService_ListLoginProviders_FullMethodName = "/supercluster.v1.LoginService/ListLoginProviders"
 	LoginService_Login_FullMethodName              = "/supercluster.v1.LoginService/Login"
+	LoginService_StartBrowserLogin_FullMethodName  = "/supercluster.v1.LoginService/StartBrowserLogin"
+	LoginService_FinishBrowserLogin_FullMethodName = "/supercluster.v1.LoginService/FinishBrowserLogin"
 	LoginService_Logout_FullMethodName             = "/supercluster.v1.LoginService/Logout"
 )
 
@@ -51,6 +53,13 @@ type LoginServiceClient interface {
 	// Login exchanges an ID token, the JWT of a CI job or a Kubernetes service account token for an
 	// API token. It requires no other credentials.
 	Login(ctx context.Context, in *LoginRequest, opts ...grpc.CallOption) (*LoginResponse, error)
+	// StartBrowserLogin returns the URL at which a user logs in to a provider, for a web page that
+	// cannot contact the provider itself. It requires no credentials and stores nothing.
+	StartBrowserLogin(ctx context.Context, in *StartBrowserLoginRequest, opts ...grpc.CallOption) (*StartBrowserLoginResponse, error)
+	// FinishBrowserLogin redeems the authorization code that the provider has returned to the page,
+	// and exchanges the ID token for an API token. It requires no other credentials. Any node of the
+	// region can finish a login.
+	FinishBrowserLogin(ctx context.Context, in *FinishBrowserLoginRequest, opts ...grpc.CallOption) (*FinishBrowserLoginResponse, error)
 	// Logout revokes the token of the call, which must have been issued by Login.
 	Logout(ctx context.Context, in *LogoutRequest, opts ...grpc.CallOption) (*LogoutResponse, error)
 }
@@ -123,6 +132,26 @@ func (c *loginServiceClient) Login(ctx context.Context, in *LoginRequest, opts .
 	return out, nil
 }
 
+func (c *loginServiceClient) StartBrowserLogin(ctx context.Context, in *StartBrowserLoginRequest, opts ...grpc.CallOption) (*StartBrowserLoginResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StartBrowserLoginResponse)
+	err := c.cc.Invoke(ctx, LoginService_StartBrowserLogin_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *loginServiceClient) FinishBrowserLogin(ctx context.Context, in *FinishBrowserLoginRequest, opts ...grpc.CallOption) (*FinishBrowserLoginResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FinishBrowserLoginResponse)
+	err := c.cc.Invoke(ctx, LoginService_FinishBrowserLogin_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *loginServiceClient) Logout(ctx context.Context, in *LogoutRequest, opts ...grpc.CallOption) (*LogoutResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(LogoutResponse)
@@ -154,6 +183,13 @@ type LoginServiceServer interface {
 	// Login exchanges an ID token, the JWT of a CI job or a Kubernetes service account token for an
 	// API token. It requires no other credentials.
 	Login(context.Context, *LoginRequest) (*LoginResponse, error)
+	// StartBrowserLogin returns the URL at which a user logs in to a provider, for a web page that
+	// cannot contact the provider itself. It requires no credentials and stores nothing.
+	StartBrowserLogin(context.Context, *StartBrowserLoginRequest) (*StartBrowserLoginResponse, error)
+	// FinishBrowserLogin redeems the authorization code that the provider has returned to the page,
+	// and exchanges the ID token for an API token. It requires no other credentials. Any node of the
+	// region can finish a login.
+	FinishBrowserLogin(context.Context, *FinishBrowserLoginRequest) (*FinishBrowserLoginResponse, error)
 	// Logout revokes the token of the call, which must have been issued by Login.
 	Logout(context.Context, *LogoutRequest) (*LogoutResponse, error)
 	mustEmbedUnimplementedLoginServiceServer()
@@ -183,6 +219,12 @@ func (UnimplementedLoginServiceServer) ListLoginProviders(context.Context, *List
 }
 func (UnimplementedLoginServiceServer) Login(context.Context, *LoginRequest) (*LoginResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Login not implemented")
+}
+func (UnimplementedLoginServiceServer) StartBrowserLogin(context.Context, *StartBrowserLoginRequest) (*StartBrowserLoginResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StartBrowserLogin not implemented")
+}
+func (UnimplementedLoginServiceServer) FinishBrowserLogin(context.Context, *FinishBrowserLoginRequest) (*FinishBrowserLoginResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FinishBrowserLogin not implemented")
 }
 func (UnimplementedLoginServiceServer) Logout(context.Context, *LogoutRequest) (*LogoutResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Logout not implemented")
@@ -316,6 +358,42 @@ func _LoginService_Login_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LoginService_StartBrowserLogin_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StartBrowserLoginRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LoginServiceServer).StartBrowserLogin(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LoginService_StartBrowserLogin_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LoginServiceServer).StartBrowserLogin(ctx, req.(*StartBrowserLoginRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LoginService_FinishBrowserLogin_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FinishBrowserLoginRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LoginServiceServer).FinishBrowserLogin(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LoginService_FinishBrowserLogin_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LoginServiceServer).FinishBrowserLogin(ctx, req.(*FinishBrowserLoginRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _LoginService_Logout_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(LogoutRequest)
 	if err := dec(in); err != nil {
@@ -364,6 +442,14 @@ var LoginService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Login",
 			Handler:    _LoginService_Login_Handler,
+		},
+		{
+			MethodName: "StartBrowserLogin",
+			Handler:    _LoginService_StartBrowserLogin_Handler,
+		},
+		{
+			MethodName: "FinishBrowserLogin",
+			Handler:    _LoginService_FinishBrowserLogin_Handler,
 		},
 		{
 			MethodName: "Logout",

@@ -126,6 +126,96 @@ func (x *GetStatusRequest) GetStateHash() bool {
 	return false
 }
 
+type ListServersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListServersRequest) Reset() {
+	*x = ListServersRequest{}
+	mi := &file_supercluster_v1_operate_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListServersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListServersRequest) ProtoMessage() {}
+
+func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_operate_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
+func (*ListServersRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{1}
+}
+
+type ListServersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The 16-byte ID of the region, in hexadecimal.
+	RegionId string `protobuf:"bytes,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
+	// The advertised host and port of each member, beginning with the responding node.
+	HttpAddresses []string `protobuf:"bytes,2,rep,name=http_addresses,json=httpAddresses,proto3" json:"http_addresses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListServersResponse) Reset() {
+	*x = ListServersResponse{}
+	mi := &file_supercluster_v1_operate_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListServersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListServersResponse) ProtoMessage() {}
+
+func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_operate_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
+func (*ListServersResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ListServersResponse) GetRegionId() string {
+	if x != nil {
+		return x.RegionId
+	}
+	return ""
+}
+
+func (x *ListServersResponse) GetHttpAddresses() []string {
+	if x != nil {
+		return x.HttpAddresses
+	}
+	return nil
+}
+
 type BackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Backs up this node's state without contacting a quorum. The backup may lack the latest writes.
@@ -136,7 +226,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[1]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -148,7 +238,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[1]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -161,7 +251,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{1}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BackupRequest) GetLocal() bool {
@@ -180,7 +270,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[2]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -192,7 +282,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[2]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -205,7 +295,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -273,7 +363,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[3]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -285,7 +375,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[3]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -298,7 +388,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetStatusResponse) GetRegion() string {
@@ -511,7 +601,7 @@ type SecretsStatus struct {
 
 func (x *SecretsStatus) Reset() {
 	*x = SecretsStatus{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[4]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -523,7 +613,7 @@ func (x *SecretsStatus) String() string {
 func (*SecretsStatus) ProtoMessage() {}
 
 func (x *SecretsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[4]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -536,7 +626,7 @@ func (x *SecretsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretsStatus.ProtoReflect.Descriptor instead.
 func (*SecretsStatus) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SecretsStatus) GetKeyId() string {
@@ -569,7 +659,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[5]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +671,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[5]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +684,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Certificate) GetUse() string {
@@ -645,7 +735,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[6]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +747,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[6]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +760,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupStatus) GetLast() *timestamppb.Timestamp {
@@ -723,7 +813,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[7]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +825,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[7]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +838,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{9}
 }
 
 type Member struct {
@@ -773,7 +863,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[8]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -785,7 +875,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[8]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -798,7 +888,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Member) GetNode() *Node {
@@ -873,7 +963,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[9]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +975,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[9]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +988,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -917,7 +1007,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[10]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -929,7 +1019,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[10]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -942,7 +1032,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CompactRequest) GetRevision() uint64 {
@@ -961,7 +1051,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[11]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1063,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[11]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1076,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CompactResponse) GetCompactedRevision() uint64 {
@@ -1013,7 +1103,7 @@ type ListTrafficRequest struct {
 
 func (x *ListTrafficRequest) Reset() {
 	*x = ListTrafficRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[12]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1115,7 @@ func (x *ListTrafficRequest) String() string {
 func (*ListTrafficRequest) ProtoMessage() {}
 
 func (x *ListTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[12]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1128,7 @@ func (x *ListTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrafficRequest.ProtoReflect.Descriptor instead.
 func (*ListTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListTrafficRequest) GetBy() TrafficBy {
@@ -1108,7 +1198,7 @@ type Traffic struct {
 
 func (x *Traffic) Reset() {
 	*x = Traffic{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[13]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1210,7 @@ func (x *Traffic) String() string {
 func (*Traffic) ProtoMessage() {}
 
 func (x *Traffic) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[13]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1223,7 @@ func (x *Traffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Traffic.ProtoReflect.Descriptor instead.
 func (*Traffic) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{13}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Traffic) GetTenant() string {
@@ -1250,7 +1340,7 @@ type ListTrafficResponse struct {
 
 func (x *ListTrafficResponse) Reset() {
 	*x = ListTrafficResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[14]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1352,7 @@ func (x *ListTrafficResponse) String() string {
 func (*ListTrafficResponse) ProtoMessage() {}
 
 func (x *ListTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[14]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1365,7 @@ func (x *ListTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrafficResponse.ProtoReflect.Descriptor instead.
 func (*ListTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{14}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListTrafficResponse) GetTraffic() []*Traffic {
@@ -1299,7 +1389,7 @@ type ListProxiesRequest struct {
 
 func (x *ListProxiesRequest) Reset() {
 	*x = ListProxiesRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[15]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1311,7 +1401,7 @@ func (x *ListProxiesRequest) String() string {
 func (*ListProxiesRequest) ProtoMessage() {}
 
 func (x *ListProxiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[15]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1324,7 +1414,7 @@ func (x *ListProxiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProxiesRequest.ProtoReflect.Descriptor instead.
 func (*ListProxiesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{15}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListProxiesRequest) GetPageSize() uint32 {
@@ -1366,7 +1456,7 @@ type ProxyType struct {
 
 func (x *ProxyType) Reset() {
 	*x = ProxyType{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[16]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1468,7 @@ func (x *ProxyType) String() string {
 func (*ProxyType) ProtoMessage() {}
 
 func (x *ProxyType) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[16]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1391,7 +1481,7 @@ func (x *ProxyType) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProxyType.ProtoReflect.Descriptor instead.
 func (*ProxyType) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{16}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ProxyType) GetType() string {
@@ -1501,7 +1591,7 @@ type Proxy struct {
 
 func (x *Proxy) Reset() {
 	*x = Proxy{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[17]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1513,7 +1603,7 @@ func (x *Proxy) String() string {
 func (*Proxy) ProtoMessage() {}
 
 func (x *Proxy) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[17]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1526,7 +1616,7 @@ func (x *Proxy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proxy.ProtoReflect.Descriptor instead.
 func (*Proxy) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{17}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Proxy) GetId() string {
@@ -1638,7 +1728,7 @@ type ListProxiesResponse struct {
 
 func (x *ListProxiesResponse) Reset() {
 	*x = ListProxiesResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[18]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1740,7 @@ func (x *ListProxiesResponse) String() string {
 func (*ListProxiesResponse) ProtoMessage() {}
 
 func (x *ListProxiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[18]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1753,7 @@ func (x *ListProxiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProxiesResponse.ProtoReflect.Descriptor instead.
 func (*ListProxiesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{18}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListProxiesResponse) GetProxies() []*Proxy {
@@ -1689,7 +1779,7 @@ type GetProxyRequest struct {
 
 func (x *GetProxyRequest) Reset() {
 	*x = GetProxyRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[19]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1791,7 @@ func (x *GetProxyRequest) String() string {
 func (*GetProxyRequest) ProtoMessage() {}
 
 func (x *GetProxyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[19]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1804,7 @@ func (x *GetProxyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProxyRequest.ProtoReflect.Descriptor instead.
 func (*GetProxyRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{19}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetProxyRequest) GetId() string {
@@ -1733,7 +1823,7 @@ type GetProxyResponse struct {
 
 func (x *GetProxyResponse) Reset() {
 	*x = GetProxyResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1835,7 @@ func (x *GetProxyResponse) String() string {
 func (*GetProxyResponse) ProtoMessage() {}
 
 func (x *GetProxyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1848,7 @@ func (x *GetProxyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProxyResponse.ProtoReflect.Descriptor instead.
 func (*GetProxyResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{20}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetProxyResponse) GetProxies() []*Proxy {
@@ -1776,7 +1866,7 @@ type MakeBootstrapRequest struct {
 
 func (x *MakeBootstrapRequest) Reset() {
 	*x = MakeBootstrapRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +1878,7 @@ func (x *MakeBootstrapRequest) String() string {
 func (*MakeBootstrapRequest) ProtoMessage() {}
 
 func (x *MakeBootstrapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +1891,7 @@ func (x *MakeBootstrapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeBootstrapRequest.ProtoReflect.Descriptor instead.
 func (*MakeBootstrapRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{23}
 }
 
 type MakeBootstrapResponse struct {
@@ -1819,7 +1909,7 @@ type MakeBootstrapResponse struct {
 
 func (x *MakeBootstrapResponse) Reset() {
 	*x = MakeBootstrapResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[22]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1831,7 +1921,7 @@ func (x *MakeBootstrapResponse) String() string {
 func (*MakeBootstrapResponse) ProtoMessage() {}
 
 func (x *MakeBootstrapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[22]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1844,7 +1934,7 @@ func (x *MakeBootstrapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeBootstrapResponse.ProtoReflect.Descriptor instead.
 func (*MakeBootstrapResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MakeBootstrapResponse) GetRegion() string {
@@ -1882,7 +1972,11 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\x1dsupercluster/v1/operate.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/trafficstatus.proto\"1\n" +
 	"\x10GetStatusRequest\x12\x1d\n" +
 	"\n" +
-	"state_hash\x18\x01 \x01(\bR\tstateHash\"%\n" +
+	"state_hash\x18\x01 \x01(\bR\tstateHash\"\x14\n" +
+	"\x12ListServersRequest\"Y\n" +
+	"\x13ListServersResponse\x12\x1b\n" +
+	"\tregion_id\x18\x01 \x01(\tR\bregionId\x12%\n" +
+	"\x0ehttp_addresses\x18\x02 \x03(\tR\rhttpAddresses\"%\n" +
 	"\rBackupRequest\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\bR\x05local\"$\n" +
 	"\x0eBackupResponse\x12\x12\n" +
@@ -2036,10 +2130,11 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\x16TRAFFIC_BY_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12TRAFFIC_BY_SERVICE\x10\x01\x12\x14\n" +
 	"\x10TRAFFIC_BY_ROUTE\x10\x02\x12\x14\n" +
-	"\x10TRAFFIC_BY_PROXY\x10\x032\xa6\x03\n" +
+	"\x10TRAFFIC_BY_PROXY\x10\x032\x99\x04\n" +
 	"\x0eClusterService\x12j\n" +
 	"\tGetStatus\x12!.supercluster.v1.GetStatusRequest\x1a\".supercluster.v1.GetStatusResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/status\x12q\n" +
-	"\vListMembers\x12#.supercluster.v1.ListMembersRequest\x1a$.supercluster.v1.ListMembersResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/members\x12h\n" +
+	"\vListMembers\x12#.supercluster.v1.ListMembersRequest\x1a$.supercluster.v1.ListMembersResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/members\x12q\n" +
+	"\vListServers\x12#.supercluster.v1.ListServersRequest\x1a$.supercluster.v1.ListServersResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/servers\x12h\n" +
 	"\aCompact\x12\x1f.supercluster.v1.CompactRequest\x1a .supercluster.v1.CompactResponse\"\x1a\x82\xd3\xe4\x93\x02\x14:\x01*\"\x0f/api/v1/compact\x12K\n" +
 	"\x06Backup\x12\x1e.supercluster.v1.BackupRequest\x1a\x1f.supercluster.v1.BackupResponse0\x012\xf3\x05\n" +
 	"\fProxyService\x12q\n" +
@@ -2064,89 +2159,93 @@ func file_supercluster_v1_operate_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_operate_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_operate_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_supercluster_v1_operate_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_supercluster_v1_operate_proto_goTypes = []any{
 	(TrafficBy)(0),                    // 0: supercluster.v1.TrafficBy
 	(*GetStatusRequest)(nil),          // 1: supercluster.v1.GetStatusRequest
-	(*BackupRequest)(nil),             // 2: supercluster.v1.BackupRequest
-	(*BackupResponse)(nil),            // 3: supercluster.v1.BackupResponse
-	(*GetStatusResponse)(nil),         // 4: supercluster.v1.GetStatusResponse
-	(*SecretsStatus)(nil),             // 5: supercluster.v1.SecretsStatus
-	(*Certificate)(nil),               // 6: supercluster.v1.Certificate
-	(*BackupStatus)(nil),              // 7: supercluster.v1.BackupStatus
-	(*ListMembersRequest)(nil),        // 8: supercluster.v1.ListMembersRequest
-	(*Member)(nil),                    // 9: supercluster.v1.Member
-	(*ListMembersResponse)(nil),       // 10: supercluster.v1.ListMembersResponse
-	(*CompactRequest)(nil),            // 11: supercluster.v1.CompactRequest
-	(*CompactResponse)(nil),           // 12: supercluster.v1.CompactResponse
-	(*ListTrafficRequest)(nil),        // 13: supercluster.v1.ListTrafficRequest
-	(*Traffic)(nil),                   // 14: supercluster.v1.Traffic
-	(*ListTrafficResponse)(nil),       // 15: supercluster.v1.ListTrafficResponse
-	(*ListProxiesRequest)(nil),        // 16: supercluster.v1.ListProxiesRequest
-	(*ProxyType)(nil),                 // 17: supercluster.v1.ProxyType
-	(*Proxy)(nil),                     // 18: supercluster.v1.Proxy
-	(*ListProxiesResponse)(nil),       // 19: supercluster.v1.ListProxiesResponse
-	(*GetProxyRequest)(nil),           // 20: supercluster.v1.GetProxyRequest
-	(*GetProxyResponse)(nil),          // 21: supercluster.v1.GetProxyResponse
-	(*MakeBootstrapRequest)(nil),      // 22: supercluster.v1.MakeBootstrapRequest
-	(*MakeBootstrapResponse)(nil),     // 23: supercluster.v1.MakeBootstrapResponse
-	(*durationpb.Duration)(nil),       // 24: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 25: google.protobuf.Timestamp
-	(*Node)(nil),                      // 26: supercluster.v1.Node
-	(*TrafficRejection)(nil),          // 27: supercluster.v1.TrafficRejection
-	(*ListTrafficStatusRequest)(nil),  // 28: supercluster.v1.ListTrafficStatusRequest
-	(*PreviewTrafficRequest)(nil),     // 29: supercluster.v1.PreviewTrafficRequest
-	(*ListTrafficStatusResponse)(nil), // 30: supercluster.v1.ListTrafficStatusResponse
-	(*PreviewTrafficResponse)(nil),    // 31: supercluster.v1.PreviewTrafficResponse
+	(*ListServersRequest)(nil),        // 2: supercluster.v1.ListServersRequest
+	(*ListServersResponse)(nil),       // 3: supercluster.v1.ListServersResponse
+	(*BackupRequest)(nil),             // 4: supercluster.v1.BackupRequest
+	(*BackupResponse)(nil),            // 5: supercluster.v1.BackupResponse
+	(*GetStatusResponse)(nil),         // 6: supercluster.v1.GetStatusResponse
+	(*SecretsStatus)(nil),             // 7: supercluster.v1.SecretsStatus
+	(*Certificate)(nil),               // 8: supercluster.v1.Certificate
+	(*BackupStatus)(nil),              // 9: supercluster.v1.BackupStatus
+	(*ListMembersRequest)(nil),        // 10: supercluster.v1.ListMembersRequest
+	(*Member)(nil),                    // 11: supercluster.v1.Member
+	(*ListMembersResponse)(nil),       // 12: supercluster.v1.ListMembersResponse
+	(*CompactRequest)(nil),            // 13: supercluster.v1.CompactRequest
+	(*CompactResponse)(nil),           // 14: supercluster.v1.CompactResponse
+	(*ListTrafficRequest)(nil),        // 15: supercluster.v1.ListTrafficRequest
+	(*Traffic)(nil),                   // 16: supercluster.v1.Traffic
+	(*ListTrafficResponse)(nil),       // 17: supercluster.v1.ListTrafficResponse
+	(*ListProxiesRequest)(nil),        // 18: supercluster.v1.ListProxiesRequest
+	(*ProxyType)(nil),                 // 19: supercluster.v1.ProxyType
+	(*Proxy)(nil),                     // 20: supercluster.v1.Proxy
+	(*ListProxiesResponse)(nil),       // 21: supercluster.v1.ListProxiesResponse
+	(*GetProxyRequest)(nil),           // 22: supercluster.v1.GetProxyRequest
+	(*GetProxyResponse)(nil),          // 23: supercluster.v1.GetProxyResponse
+	(*MakeBootstrapRequest)(nil),      // 24: supercluster.v1.MakeBootstrapRequest
+	(*MakeBootstrapResponse)(nil),     // 25: supercluster.v1.MakeBootstrapResponse
+	(*durationpb.Duration)(nil),       // 26: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 27: google.protobuf.Timestamp
+	(*Node)(nil),                      // 28: supercluster.v1.Node
+	(*TrafficRejection)(nil),          // 29: supercluster.v1.TrafficRejection
+	(*ListTrafficStatusRequest)(nil),  // 30: supercluster.v1.ListTrafficStatusRequest
+	(*PreviewTrafficRequest)(nil),     // 31: supercluster.v1.PreviewTrafficRequest
+	(*ListTrafficStatusResponse)(nil), // 32: supercluster.v1.ListTrafficStatusResponse
+	(*PreviewTrafficResponse)(nil),    // 33: supercluster.v1.PreviewTrafficResponse
 }
 var file_supercluster_v1_operate_proto_depIdxs = []int32{
-	24, // 0: supercluster.v1.GetStatusResponse.age:type_name -> google.protobuf.Duration
-	25, // 1: supercluster.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
-	7,  // 2: supercluster.v1.GetStatusResponse.backup:type_name -> supercluster.v1.BackupStatus
-	24, // 3: supercluster.v1.GetStatusResponse.leaderless:type_name -> google.protobuf.Duration
-	6,  // 4: supercluster.v1.GetStatusResponse.certificates:type_name -> supercluster.v1.Certificate
-	5,  // 5: supercluster.v1.GetStatusResponse.secrets:type_name -> supercluster.v1.SecretsStatus
-	25, // 6: supercluster.v1.Certificate.not_after:type_name -> google.protobuf.Timestamp
-	25, // 7: supercluster.v1.BackupStatus.last:type_name -> google.protobuf.Timestamp
-	24, // 8: supercluster.v1.BackupStatus.took:type_name -> google.protobuf.Duration
-	25, // 9: supercluster.v1.BackupStatus.failed:type_name -> google.protobuf.Timestamp
-	26, // 10: supercluster.v1.Member.node:type_name -> supercluster.v1.Node
-	24, // 11: supercluster.v1.Member.last_heard:type_name -> google.protobuf.Duration
-	6,  // 12: supercluster.v1.Member.certificate:type_name -> supercluster.v1.Certificate
-	9,  // 13: supercluster.v1.ListMembersResponse.members:type_name -> supercluster.v1.Member
+	26, // 0: supercluster.v1.GetStatusResponse.age:type_name -> google.protobuf.Duration
+	27, // 1: supercluster.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	9,  // 2: supercluster.v1.GetStatusResponse.backup:type_name -> supercluster.v1.BackupStatus
+	26, // 3: supercluster.v1.GetStatusResponse.leaderless:type_name -> google.protobuf.Duration
+	8,  // 4: supercluster.v1.GetStatusResponse.certificates:type_name -> supercluster.v1.Certificate
+	7,  // 5: supercluster.v1.GetStatusResponse.secrets:type_name -> supercluster.v1.SecretsStatus
+	27, // 6: supercluster.v1.Certificate.not_after:type_name -> google.protobuf.Timestamp
+	27, // 7: supercluster.v1.BackupStatus.last:type_name -> google.protobuf.Timestamp
+	26, // 8: supercluster.v1.BackupStatus.took:type_name -> google.protobuf.Duration
+	27, // 9: supercluster.v1.BackupStatus.failed:type_name -> google.protobuf.Timestamp
+	28, // 10: supercluster.v1.Member.node:type_name -> supercluster.v1.Node
+	26, // 11: supercluster.v1.Member.last_heard:type_name -> google.protobuf.Duration
+	8,  // 12: supercluster.v1.Member.certificate:type_name -> supercluster.v1.Certificate
+	11, // 13: supercluster.v1.ListMembersResponse.members:type_name -> supercluster.v1.Member
 	0,  // 14: supercluster.v1.ListTrafficRequest.by:type_name -> supercluster.v1.TrafficBy
-	24, // 15: supercluster.v1.Traffic.p50:type_name -> google.protobuf.Duration
-	24, // 16: supercluster.v1.Traffic.p99:type_name -> google.protobuf.Duration
-	14, // 17: supercluster.v1.ListTrafficResponse.traffic:type_name -> supercluster.v1.Traffic
-	24, // 18: supercluster.v1.ProxyType.acked_age:type_name -> google.protobuf.Duration
-	25, // 19: supercluster.v1.ProxyType.nack_time:type_name -> google.protobuf.Timestamp
-	27, // 20: supercluster.v1.ProxyType.held_back:type_name -> supercluster.v1.TrafficRejection
-	25, // 21: supercluster.v1.Proxy.connected:type_name -> google.protobuf.Timestamp
-	17, // 22: supercluster.v1.Proxy.types:type_name -> supercluster.v1.ProxyType
-	18, // 23: supercluster.v1.ListProxiesResponse.proxies:type_name -> supercluster.v1.Proxy
-	18, // 24: supercluster.v1.GetProxyResponse.proxies:type_name -> supercluster.v1.Proxy
+	26, // 15: supercluster.v1.Traffic.p50:type_name -> google.protobuf.Duration
+	26, // 16: supercluster.v1.Traffic.p99:type_name -> google.protobuf.Duration
+	16, // 17: supercluster.v1.ListTrafficResponse.traffic:type_name -> supercluster.v1.Traffic
+	26, // 18: supercluster.v1.ProxyType.acked_age:type_name -> google.protobuf.Duration
+	27, // 19: supercluster.v1.ProxyType.nack_time:type_name -> google.protobuf.Timestamp
+	29, // 20: supercluster.v1.ProxyType.held_back:type_name -> supercluster.v1.TrafficRejection
+	27, // 21: supercluster.v1.Proxy.connected:type_name -> google.protobuf.Timestamp
+	19, // 22: supercluster.v1.Proxy.types:type_name -> supercluster.v1.ProxyType
+	20, // 23: supercluster.v1.ListProxiesResponse.proxies:type_name -> supercluster.v1.Proxy
+	20, // 24: supercluster.v1.GetProxyResponse.proxies:type_name -> supercluster.v1.Proxy
 	1,  // 25: supercluster.v1.ClusterService.GetStatus:input_type -> supercluster.v1.GetStatusRequest
-	8,  // 26: supercluster.v1.ClusterService.ListMembers:input_type -> supercluster.v1.ListMembersRequest
-	11, // 27: supercluster.v1.ClusterService.Compact:input_type -> supercluster.v1.CompactRequest
-	2,  // 28: supercluster.v1.ClusterService.Backup:input_type -> supercluster.v1.BackupRequest
-	16, // 29: supercluster.v1.ProxyService.ListProxies:input_type -> supercluster.v1.ListProxiesRequest
-	20, // 30: supercluster.v1.ProxyService.GetProxy:input_type -> supercluster.v1.GetProxyRequest
-	22, // 31: supercluster.v1.ProxyService.MakeBootstrap:input_type -> supercluster.v1.MakeBootstrapRequest
-	13, // 32: supercluster.v1.ProxyService.ListTraffic:input_type -> supercluster.v1.ListTrafficRequest
-	28, // 33: supercluster.v1.ProxyService.ListTrafficStatus:input_type -> supercluster.v1.ListTrafficStatusRequest
-	29, // 34: supercluster.v1.ProxyService.PreviewTraffic:input_type -> supercluster.v1.PreviewTrafficRequest
-	4,  // 35: supercluster.v1.ClusterService.GetStatus:output_type -> supercluster.v1.GetStatusResponse
-	10, // 36: supercluster.v1.ClusterService.ListMembers:output_type -> supercluster.v1.ListMembersResponse
-	12, // 37: supercluster.v1.ClusterService.Compact:output_type -> supercluster.v1.CompactResponse
-	3,  // 38: supercluster.v1.ClusterService.Backup:output_type -> supercluster.v1.BackupResponse
-	19, // 39: supercluster.v1.ProxyService.ListProxies:output_type -> supercluster.v1.ListProxiesResponse
-	21, // 40: supercluster.v1.ProxyService.GetProxy:output_type -> supercluster.v1.GetProxyResponse
-	23, // 41: supercluster.v1.ProxyService.MakeBootstrap:output_type -> supercluster.v1.MakeBootstrapResponse
-	15, // 42: supercluster.v1.ProxyService.ListTraffic:output_type -> supercluster.v1.ListTrafficResponse
-	30, // 43: supercluster.v1.ProxyService.ListTrafficStatus:output_type -> supercluster.v1.ListTrafficStatusResponse
-	31, // 44: supercluster.v1.ProxyService.PreviewTraffic:output_type -> supercluster.v1.PreviewTrafficResponse
-	35, // [35:45] is the sub-list for method output_type
-	25, // [25:35] is the sub-list for method input_type
+	10, // 26: supercluster.v1.ClusterService.ListMembers:input_type -> supercluster.v1.ListMembersRequest
+	2,  // 27: supercluster.v1.ClusterService.ListServers:input_type -> supercluster.v1.ListServersRequest
+	13, // 28: supercluster.v1.ClusterService.Compact:input_type -> supercluster.v1.CompactRequest
+	4,  // 29: supercluster.v1.ClusterService.Backup:input_type -> supercluster.v1.BackupRequest
+	18, // 30: supercluster.v1.ProxyService.ListProxies:input_type -> supercluster.v1.ListProxiesRequest
+	22, // 31: supercluster.v1.ProxyService.GetProxy:input_type -> supercluster.v1.GetProxyRequest
+	24, // 32: supercluster.v1.ProxyService.MakeBootstrap:input_type -> supercluster.v1.MakeBootstrapRequest
+	15, // 33: supercluster.v1.ProxyService.ListTraffic:input_type -> supercluster.v1.ListTrafficRequest
+	30, // 34: supercluster.v1.ProxyService.ListTrafficStatus:input_type -> supercluster.v1.ListTrafficStatusRequest
+	31, // 35: supercluster.v1.ProxyService.PreviewTraffic:input_type -> supercluster.v1.PreviewTrafficRequest
+	6,  // 36: supercluster.v1.ClusterService.GetStatus:output_type -> supercluster.v1.GetStatusResponse
+	12, // 37: supercluster.v1.ClusterService.ListMembers:output_type -> supercluster.v1.ListMembersResponse
+	3,  // 38: supercluster.v1.ClusterService.ListServers:output_type -> supercluster.v1.ListServersResponse
+	14, // 39: supercluster.v1.ClusterService.Compact:output_type -> supercluster.v1.CompactResponse
+	5,  // 40: supercluster.v1.ClusterService.Backup:output_type -> supercluster.v1.BackupResponse
+	21, // 41: supercluster.v1.ProxyService.ListProxies:output_type -> supercluster.v1.ListProxiesResponse
+	23, // 42: supercluster.v1.ProxyService.GetProxy:output_type -> supercluster.v1.GetProxyResponse
+	25, // 43: supercluster.v1.ProxyService.MakeBootstrap:output_type -> supercluster.v1.MakeBootstrapResponse
+	17, // 44: supercluster.v1.ProxyService.ListTraffic:output_type -> supercluster.v1.ListTrafficResponse
+	32, // 45: supercluster.v1.ProxyService.ListTrafficStatus:output_type -> supercluster.v1.ListTrafficStatusResponse
+	33, // 46: supercluster.v1.ProxyService.PreviewTraffic:output_type -> supercluster.v1.PreviewTrafficResponse
+	36, // [36:47] is the sub-list for method output_type
+	25, // [25:36] is the sub-list for method input_type
 	25, // [25:25] is the sub-list for extension type_name
 	25, // [25:25] is the sub-list for extension extendee
 	0,  // [0:25] is the sub-list for field type_name
@@ -2159,14 +2258,14 @@ func file_supercluster_v1_operate_proto_init() {
 	}
 	file_supercluster_v1_resource_proto_init()
 	file_supercluster_v1_trafficstatus_proto_init()
-	file_supercluster_v1_operate_proto_msgTypes[13].OneofWrappers = []any{}
+	file_supercluster_v1_operate_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_operate_proto_rawDesc), len(file_supercluster_v1_operate_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   23,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

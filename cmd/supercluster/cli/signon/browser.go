@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
-	"encoding/json"
 	"io"
 	"net"
 	"net/http"
@@ -51,14 +50,14 @@ func openBrowser(a *cli.App, address string) {
 // browserFlow obtains an ID token with the authorization code grant, PKCE and a loopback redirect
 // (RFC 8252).
 func (p *provider) browserFlow(ctx context.Context, a *cli.App) (string, error) {
-	if p.config.Endpoint.AuthURL == "" {
-		return "", fault.New(fault.Unsupported, "issuer %s has no authorization endpoint", p.name).WithHint("use --device or --jwt-file")
+	if p.OAuth.Endpoint.AuthURL == "" {
+		return "", fault.New(fault.Unsupported, "issuer %s has no authorization endpoint", p.Name).WithHint("use --device or --jwt-file")
 	}
-	listener, redirect, err := listen(p.config.RedirectURL)
+	listener, redirect, err := listen(p.OAuth.RedirectURL)
 	if err != nil {
 		return "", err
 	}
-	config := p.config
+	config := p.OAuth
 	config.RedirectURL = redirect.String()
 	verifier, nonce := oauth2.GenerateVerifier(), rand.Text()
 	back := &callback{path: cmp.Or(redirect.Path, "/"), state: rand.Text(), response: make(chan url.Values, 1)}
@@ -74,35 +73,20 @@ func (p *provider) browserFlow(ctx context.Context, a *cli.App) (string, error) 
 		return "", p.failure(ctx, ctx.Err())
 	}
 	switch {
-	case response.Has("iss") && response.Get("iss") != p.issuer: // RFC 9207
+	case response.Has("iss") && response.Get("iss") != p.Issuer: // RFC 9207
 		return "", fault.New(fault.Unauthenticated, "the login response is from a different provider")
 	case response.Get("code") == "":
-		return "", p.rejection(response.Get("error"), response.Get("error_description"))
+		return "", p.Rejection(response.Get("error"), response.Get("error_description"))
 	}
-	token, err := config.Exchange(p.context(ctx), response.Get("code"), oauth2.VerifierOption(verifier))
+	token, err := config.Exchange(p.Context(ctx), response.Get("code"), oauth2.VerifierOption(verifier))
 	if err != nil {
 		return "", p.failure(ctx, err)
 	}
-	id, err := p.idToken(token)
+	id, err := p.IDToken(token)
 	if err != nil {
 		return "", err
 	}
-	return id, checkNonce(id, nonce)
-}
-
-// checkNonce checks that an ID token was issued for this login. The region checks the signature.
-func checkNonce(idToken, nonce string) error {
-	token, err := oidc.Parse(idToken)
-	if err != nil {
-		return err
-	}
-	var claims struct {
-		Nonce string `json:"nonce"`
-	}
-	if json.Unmarshal(token.UnverifiedClaims(), &claims) != nil || claims.Nonce != nonce {
-		return fault.New(fault.Unauthenticated, "the provider's ID token does not belong to this login")
-	}
-	return nil
+	return id, oidc.CheckNonce(id, nonce)
 }
 
 // listen opens the port of a redirect URL, or a free port if it has none, and returns the URL with

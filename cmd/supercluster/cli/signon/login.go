@@ -125,7 +125,7 @@ func (l *login) interactive(a *cli.App, cmd *cobra.Command) (jwt, issuer string,
 		flow = p.deviceFlow
 	}
 	jwt, err = flow(ctx, a)
-	return jwt, p.name, err
+	return jwt, p.Name, err
 }
 
 // revokeReplaced revokes the token of the previous login, which `logout` cannot reach once it is

@@ -15,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/oidc"
 	"supercluster/internal/testutil/testoidc"
 )
 
@@ -65,7 +66,7 @@ func TestCallback_IgnoresOtherRequests(t *testing.T) {
 func TestCheckNonce(t *testing.T) {
 	id := testoidc.New("https://id.example")
 	for nonce, valid := range map[any]bool{"mine": true, "other": false, nil: false} {
-		if err := checkNonce(id.Sign(testoidc.Claims{"nonce": nonce}), "mine"); (err == nil) != valid {
+		if err := oidc.CheckNonce(id.Sign(testoidc.Claims{"nonce": nonce}), "mine"); (err == nil) != valid {
 			t.Errorf("nonce %v: %v", nonce, err)
 		}
 	}
