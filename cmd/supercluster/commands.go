@@ -12,6 +12,7 @@ import (
 	"supercluster/cmd/supercluster/cli/security"
 	"supercluster/cmd/supercluster/cli/signon"
 	"supercluster/cmd/supercluster/cli/traffic"
+	"supercluster/cmd/supercluster/cli/webui"
 )
 
 // rootCommand assembles the command tree.
@@ -37,7 +38,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 			security.RBACCommand(a, operate.RBACInitCommand(a), operate.RBACResetCommand(a)),
 		},
 		Operate: []*cobra.Command{
-			operate.StatusCommand(a), operate.MembersCommand(a), operate.UpgradeCommand(a), backup,
+			webui.Command(a), operate.StatusCommand(a), operate.MembersCommand(a), operate.UpgradeCommand(a), backup,
 			operate.DoctorCommand(a), operate.SupportBundleCommand(a), federation.FederationCommand(a),
 			auditing.Command(a),
 		},

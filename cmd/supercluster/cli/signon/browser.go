@@ -31,9 +31,9 @@ func hasBrowser(getenv func(string) string, goos string) bool {
 	return goos == "darwin" || getenv("BROWSER") != "" || getenv("DISPLAY") != "" || getenv("WAYLAND_DISPLAY") != ""
 }
 
-// openBrowser starts a browser without waiting for it. A failure is not an error, because the user
+// OpenBrowser starts a browser without waiting for it. A failure is not an error, because the user
 // can open the printed URL.
-func openBrowser(a *cli.App, address string) {
+func OpenBrowser(a *cli.App, address string) {
 	command := strings.Fields(a.Getenv("BROWSER"))
 	switch {
 	case len(command) > 0:
@@ -65,7 +65,7 @@ func (p *provider) browserFlow(ctx context.Context, a *cli.App) (string, error) 
 
 	address := config.AuthCodeURL(back.state, oauth2.S256ChallengeOption(verifier), oauth2.SetAuthURLParam("nonce", nonce))
 	a.Remark("To log in, open this URL in a browser on this machine. Waiting on %s.\n%s", redirect.Host, address)
-	openBrowser(a, address)
+	OpenBrowser(a, address)
 	var response url.Values
 	select {
 	case response = <-back.response:
