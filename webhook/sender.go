@@ -1,0 +1,170 @@
+package webhook
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"supercluster/internal/dialguard"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+)
+
+const (
+	// maxResponse bounds the header of a response, and separately the part of its body that is read.
+	maxResponse = 64 << 10
+	// bodyTimeout is how long a body may take. It is read only so that the connection can be reused.
+	bodyTimeout = 250 * time.Millisecond
+	idleTimeout = time.Minute
+	maxProblem  = 512
+)
+
+// message is the content of one request.
+type message struct {
+	id, contentType string
+	body            []byte
+}
+
+// result is the outcome of one request.
+type result struct {
+	// status is 0 if there was no response.
+	status int
+	// problem is empty if the receiver accepted the message.
+	problem    string
+	retryAfter time.Duration
+}
+
+// sender signs messages and posts them to the receiver of one webhook. It uses a transport directly,
+// so it follows no redirects, and it uses no proxy, which would bypass the address filter.
+type sender struct {
+	url, agent string
+	keys       [][]byte
+	timeout    time.Duration
+	transport  *http.Transport
+}
+
+func newSender(cfg *Config, hook *registry.WebhookView) (*sender, error) {
+	m := hook.Message
+	keys, err := registry.OpenWebhookKeys(cfg.Secrets, m)
+	if err != nil {
+		return nil, err
+	}
+	secure := &tls.Config{MinVersion: tls.VersionTLS12}
+	if m.GetCa() != "" {
+		secure.RootCAs = x509.NewCertPool()
+		secure.RootCAs.AppendCertsFromPEM([]byte(m.GetCa())) // validated when it was written
+	}
+	timeout := m.GetTimeout().AsDuration()
+	dialer := &net.Dialer{Timeout: timeout, Control: func(_, address string, _ syscall.RawConn) error {
+		return permit(cfg, hook.TenantBound, address)
+	}}
+	return &sender{url: m.GetUrl(), agent: "supercluster/" + cfg.Version, keys: keys, timeout: timeout, transport: &http.Transport{
+		DialContext: dialer.DialContext, TLSClientConfig: secure, TLSHandshakeTimeout: timeout, ForceAttemptHTTP2: true,
+		IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxResponse, DisableCompression: true,
+	}}, nil
+}
+
+// permit applies the address filter of HTTP health checks to the address that a socket is about to
+// connect to, which is after name resolution.
+func permit(cfg *Config, tenantBound bool, address string) error {
+	to, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return fault.Wrap(fault.Denied, err, "webhooks can only connect to IP addresses")
+	}
+	guard := dialguard.Guard{Who: "webhooks", AllowLinkLocal: cfg.AllowLinkLocal, DenyLoopback: tenantBound}
+	if err := guard.Check(to.Addr()); err != nil {
+		return err
+	}
+	if cfg.IsServer(to) { // a server may trust connections from its own machine
+		return fault.New(fault.Denied, "webhooks must not connect to %v: it belongs to a server of this region", to)
+	}
+	return nil
+}
+
+func (s *sender) close() { s.transport.CloseIdleConnections() }
+
+// send makes one attempt to deliver a message.
+func (s *sender) send(ctx context.Context, m message) result {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(m.body))
+	if err != nil {
+		return result{problem: "the URL is not valid"}
+	}
+	now := strconv.FormatInt(time.Now().Unix(), 10)
+	req.Header = http.Header{
+		"Content-Type": {m.contentType}, "User-Agent": {s.agent},
+		"Webhook-Id": {m.id}, "Webhook-Timestamp": {now}, "Webhook-Signature": {s.sign(m, now)},
+		"Idempotency-Key": nil, // not sent; lets the transport retry if the receiver had closed an idle connection
+	}
+	resp, err := s.transport.RoundTrip(req)
+	if err != nil {
+		s.close() // an HTTP/2 connection that hangs would be used again
+		if ctx.Err() != nil {
+			return result{problem: fmt.Sprintf("the receiver did not respond within %v", s.timeout)}
+		}
+		return result{problem: describe(err)}
+	}
+	if resp.ContentLength != 0 && resp.StatusCode >= http.StatusOK {
+		defer time.AfterFunc(bodyTimeout, cancel).Stop()
+		_, _ = io.CopyN(io.Discard, resp.Body, maxResponse) // only the status counts
+	}
+	_ = resp.Body.Close()
+	return resultOf(resp)
+}
+
+// sign returns the signatures of a message, one for each key.
+func (s *sender) sign(m message, timestamp string) string {
+	signatures := make([]string, len(s.keys))
+	for i, key := range s.keys {
+		mac := hmac.New(sha256.New, key)
+		mac.Write([]byte(m.id + "." + timestamp + "."))
+		mac.Write(m.body)
+		signatures[i] = "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
+	}
+	return strings.Join(signatures, " ")
+}
+
+// resultOf repeats nothing of a response but its status code, so that a webhook cannot be used to
+// read from hosts that only the server reaches.
+func resultOf(resp *http.Response) result {
+	res := result{status: resp.StatusCode}
+	if res.status/100 == 2 {
+		return res
+	}
+	res.problem = strings.TrimSpace(fmt.Sprintf("the receiver responded with %d %s", res.status, http.StatusText(res.status)))
+	if res.status/100 == 3 {
+		res.problem += "; redirects are not followed, so set url to the final address"
+	}
+	after := resp.Header.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(after, 10, 32); err == nil {
+		res.retryAfter = time.Duration(seconds) * time.Second
+	} else if at, err := http.ParseTime(after); err == nil {
+		res.retryAfter = max(time.Until(at), 0)
+	}
+	return res
+}
+
+// describe returns an error as a bounded text for the status of a webhook.
+func describe(err error) string {
+	text := err.Error()
+	if e, ok := fault.As(err); ok {
+		if text = e.Message; e.Hint != "" {
+			text += "; " + e.Hint
+		}
+	}
+	return strings.ToValidUTF8(text[:min(len(text), maxProblem)], "?")
+}
