@@ -73,6 +73,12 @@ func (g *addressFilter) permit(kind pb.CheckType, address string) error {
 	return nil
 }
 
+// IsServer reports whether this process or another node of the region listens on an address. Like
+// HTTP checks, other HTTP requests on behalf of users must not go there.
+func (r *Runner) IsServer(to netip.AddrPort) bool {
+	return r.filter.isOwn(to) || r.filter.nodeAt(to) != ""
+}
+
 // nodeAt returns the name of the region's node that listens on an address, or "". It does not resolve host names: a
 // node that is reached by a host name serves only clients with a certificate.
 func (g *addressFilter) nodeAt(to netip.AddrPort) string {

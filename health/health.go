@@ -94,6 +94,7 @@ type Runner struct {
 	nodes    atomic.Pointer[nodeSet] // nil until Run
 	active   atomic.Int64            // number of active checks, for the metrics
 	adopted  signal                  // signalled when the loop has applied a view
+	filter   *addressFilter
 	changes  chan change
 	results  chan result
 
@@ -107,6 +108,7 @@ func New(cfg Config) *Runner {
 	g := &addressFilter{allowLinkLocal: cfg.AllowLinkLocal, own: cfg.Own, nodes: func() []*pb.Node { return cfg.Views.View().Nodes() }, local: onThisMachine}
 	r := &Runner{
 		cfg: cfg, log: cfg.Log, epoch: time.Now(),
+		filter:     g,
 		probe:      g.prober().probe,
 		sessions:   newSessions(check.Guard{MaxGap: maxGap, Percent: 50, Minimum: 20}),
 		changes:    make(chan change),

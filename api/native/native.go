@@ -27,6 +27,7 @@ type Config struct {
 	Proxies    Proxies           // nil if this node serves no xDS clients
 	Rollouts   Rollouts          // required once a rollout exists
 	Schedules  Schedules         // nil if no backup schedules run
+	Webhooks   Webhooks          // nil if no webhooks are delivered
 	Federation Federation        // nil if the region has no identity
 	Adopter    *adoption.Adopter // set together with Federation
 	Issuers    *sso.Verifier     // nil to fetch the keys of issuers only on demand

@@ -163,6 +163,15 @@ var services = []struct {
 		},
 	},
 	{
+		desc: &pb.WebhookService_ServiceDesc,
+		impl: func(api *API) any { return webhookService{api: api} },
+		http: rpc.Gateway(pb.RegisterWebhookServiceHandlerClient, pb.NewWebhookServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("ListWebhookStatus", access.VerbList, record.KindWebhook, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("TestWebhook", access.VerbPut, record.KindWebhook, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		},
+	},
+	{
 		desc: &pb.WatchService_ServiceDesc,
 		impl: func(api *API) any { return watchService{api: api} },
 		methods: []rpc.Method{

@@ -131,6 +131,8 @@ var samples = []sample{
 
 	{"ConsumerService/FollowConsumers", `{}`, ""},
 	{"BackupService/ListScheduleStatus", `{}`, "get cluster"},
+	{"WebhookService/ListWebhookStatus", `{` + inTenant + `}`, "list webhook"},
+	{"WebhookService/TestWebhook", `{` + inTenant + `,"name":"deploys"}`, "put webhook deploys"},
 	{"MemberService/AddMember", `{"name":"n3"}`, "admin cluster"},
 	{"MemberService/PromoteMember", `{"name":"n3"}`, "admin cluster"},
 	{"MemberService/RemoveMember", `{"name":"n3"}`, "admin cluster"},

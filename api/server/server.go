@@ -34,6 +34,8 @@ import (
 type Config struct {
 	// Schedules is nil where no backup schedules run.
 	Schedules native.Schedules
+	// Webhooks is nil where no webhooks are delivered.
+	Webhooks native.Webhooks
 	// Adopter is set together with Federation.
 	Adopter *adoption.Adopter
 	// Issuers verifies the JWTs of logins. If it is nil, their keys are fetched only on demand.
@@ -201,7 +203,7 @@ func (s *Server) createAPIs() (err error) {
 	}
 	s.native, err = native.New(native.Config{
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
-		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,
+		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Webhooks: cfg.Webhooks, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,
 		Certificates: cfg.Certificates, Secrets: cfg.Secrets, Stopping: s.stopping, Log: cfg.Log, Meter: cfg.Meter,
 		SendTimeout: cfg.Limits.SendTimeout, BackupTimeout: cfg.Limits.BackupTimeout, Metrics: cfg.Metrics,

@@ -12,6 +12,7 @@ import (
 	"supercluster/cmd/supercluster/cli/security"
 	"supercluster/cmd/supercluster/cli/signon"
 	"supercluster/cmd/supercluster/cli/traffic"
+	"supercluster/cmd/supercluster/cli/webhooks"
 	"supercluster/cmd/supercluster/cli/webui"
 )
 
@@ -29,7 +30,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		},
 		Resources: append(resource.KindCommands(a), resource.ApplyCommand(a)),
 		Config: []*cobra.Command{
-			resource.ConfigCommand(a), resource.SchemaCommand(a), resource.TxnCommand(a),
+			resource.ConfigCommand(a), resource.SchemaCommand(a), resource.TxnCommand(a), webhooks.Command(a),
 			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),
 		},
 		Access: []*cobra.Command{

@@ -45,9 +45,10 @@ func (r *inspectedRows) add(key, value []byte) error {
 // warnings says what will not work as expected on the restored node.
 func (r *inspectedRows) warnings(c config.Server, h *backup.Header) (all []string, err error) {
 	b := registry.NewBuilder(h.Region)
-	grantsAccess := false
+	grantsAccess, hasWebhooks := false, false
 	if err := rowstate.Load(r.rows, inspectedKinds, func(rec record.Record) error {
 		grantsAccess = grantsAccess || rbac.Holds(rec.Key)
+		hasWebhooks = hasWebhooks || rec.Key.Kind == record.KindWebhook
 		b.Add(rec)
 		return nil
 	}); err != nil {
@@ -71,6 +72,9 @@ func (r *inspectedRows) warnings(c config.Server, h *backup.Header) (all []strin
 	if grantsAccess {
 		all = append(all, fmt.Sprintf("tokens, roles and bindings are restored as of %s, so any that were revoked or removed later are valid again; "+
 			"review `supercluster token list` and the bindings before clients can reach the region", h.Time.UTC().Format(time.RFC3339)))
+	}
+	if hasWebhooks && !c.Webhooks.Paused {
+		all = append(all, "the restored webhooks will send events to their receivers, starting with a gap event; for a drill, set webhooks.paused on every node")
 	}
 	key, err := loadSecretsKey(c.Secrets.Key)
 	if err != nil {

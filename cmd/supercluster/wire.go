@@ -31,6 +31,7 @@ import (
 	"supercluster/registry/live"
 	"supercluster/secrets/ca"
 	"supercluster/secrets/envelope"
+	"supercluster/webhook"
 	"supercluster/xds"
 	"supercluster/xds/rollouts"
 )
@@ -76,6 +77,7 @@ type process struct {
 	federation *federation.Federation
 
 	schedules *schedule.Runner
+	webhooks  *webhook.Runner
 	issuers   *sso.Verifier
 	audit     *audit.Log // nil if it is disabled
 
@@ -121,6 +123,7 @@ func (p *process) parts() []lifecycle.Part {
 		p.auditPart(),
 		{Name: "secrets check", Run: p.checkSecrets},
 		{Name: "backup schedules", Run: p.runSchedules},
+		{Name: "webhooks", Run: p.webhooks.Run},
 		{Name: "issuer keys", Run: p.issuers.Run},
 		{Name: "health", Run: p.health.Run},
 		{Name: "dns", Run: p.dns.Run},
@@ -235,7 +238,7 @@ func (p *process) makeParts() error {
 	} else if err != nil {
 		return portFault(err, "listen.dns", "--dns", c.Listen.DNS)
 	}
-	if err := errors.Join(p.makeFederation(), p.makeSchedules(), p.makeIssuers(), p.makeAudit()); err != nil {
+	if err := errors.Join(p.makeFederation(), p.makeSchedules(), p.makeWebhooks(), p.makeIssuers(), p.makeAudit()); err != nil {
 		return err
 	}
 	p.region.Handle(health.HeartbeatMethod, p.health.HandleHeartbeat)
@@ -257,7 +260,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 	c, t := p.config, p.telemetry
 	p.api, err = server.New(server.Config{
 		Region: p.region, Views: p.live, Proxies: p.xds, Heartbeats: p.health, Sources: p.sources(), Reach: p.reaches().Reach, Federation: p.exchange(),
-		Rollouts: p.rollouts, Members: p.region.Members(), Homes: p.homes(), ForwardedRole: p.forwardedRole(), Schedules: p.schedules, Adopter: p.federation.Adopter(),
+		Rollouts: p.rollouts, Members: p.region.Members(), Homes: p.homes(), ForwardedRole: p.forwardedRole(), Schedules: p.schedules, Webhooks: p.webhooks, Adopter: p.federation.Adopter(),
 		Principal: p.principal(), Issuers: p.issuers, NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
 		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),
 		Limits: server.Limits{Limits: core.Limits{

@@ -23,6 +23,7 @@ type Server struct {
 	TLS       TLS
 	Secrets   Secrets
 	Backup    Backup
+	Webhooks  Webhooks
 	Audit     Audit
 	HTTP      HTTP
 	UI        UI
@@ -73,6 +74,9 @@ type Backup struct {
 	Credentials string
 	Paused      bool
 }
+
+// Webhooks says whether this node delivers the events of webhooks.
+type Webhooks struct{ Paused bool }
 
 // HTTP says how the HTTP API is called.
 type HTTP struct{ Hosts []string }
