@@ -227,3 +227,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot export its audit log ({{ $labels.target }})"
           runbook: docs/operations/audit-log.md#export-entries
+  - name: supercluster-webhooks
+    rules:
+      - alert: WebhookFailing
+        expr: max by (job, tenant, namespace, webhook) (supercluster_webhook_failing_seconds) > 600
+        annotations:
+          summary: "Webhook {{ $labels.tenant }}/{{ $labels.namespace }}/{{ $labels.webhook }} has been failing or disabled for more than 10 minutes"
+          runbook: docs/guides/webhooks.md#troubleshoot
+      - alert: WebhookMissedChanges
+        expr: max by (job, tenant, namespace, webhook) (supercluster_webhook_last_gap_time_seconds > 0) > time() - 3600
+        annotations:
+          summary: "The receiver of webhook {{ $labels.tenant }}/{{ $labels.namespace }}/{{ $labels.webhook }} has missed changes"
+          runbook: docs/guides/webhooks.md#troubleshoot

@@ -261,3 +261,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="AuditExportFailing"}', value: 1}
       - {eval_time: 35m, expr: *firing}
+  - name: the receiver of a webhook is down for twenty minutes, and is then told of a gap
+    interval: 1m
+    input_series:
+      - {series: 'supercluster_webhook_failing_seconds{job="dc1",instance="n1",webhook="shop"}', values: '0+60x20 0x69'}
+      - {series: 'supercluster_webhook_last_gap_time_seconds{job="dc1",instance="n1",webhook="shop"}', values: '0x20 1260x69'}
+    promql_expr_test:
+      - {eval_time: 9m, expr: *firing}
+      - eval_time: 12m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="WebhookFailing"}', value: 1}
+      - eval_time: 30m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="WebhookMissedChanges"}', value: 1}
+      - {eval_time: 85m, expr: *firing}

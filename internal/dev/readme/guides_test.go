@@ -29,6 +29,7 @@ var guides = []struct {
 	{"regional-failover", "dev --regions 3", []string{"\nhello from dc2\n"}},
 	{"roles", "dev", []string{`allowed: binding "developers-edit"`, `denied: missing permission: put route "web"`, "registered cart/", "token:prometheus"}},
 	{"service-discovery", "dev", []string{"\n127.0.0.1\n", " 9002 7f000001.addr.sc.internal.", "404 File not found"}},
+	{"webhooks", "dev", []string{"supercluster.config.put shop/limit", "the receiver responded with 204"}},
 }
 
 // The commands of each task guide work as written, in an empty directory.
