@@ -134,7 +134,7 @@ func serviceFields() []Field {
 		number("limits.watches", "limits-watches", "Maximum concurrent watches for each principal.", func(s *Server) *int { return &s.Limits.Watches }),
 		text("log.level", "log-level", "Log level: debug, info, warn or error.", func(s *Server) *string { return &s.Log.Level }),
 		text("log.format", "log-format", "Log format: text or json.", func(s *Server) *string { return &s.Log.Format }),
-		text("otlp.endpoint", "otlp-endpoint", "URL of an OTLP/gRPC collector for traces (http:// or https://); if empty, traces are not exported.", func(s *Server) *string { return &s.OTLP.Endpoint }),
+		text("otlp.endpoint", "otlp-endpoint", "URL of an OTLP/gRPC collector for traces (http:// or https://); if empty, the OTEL_* variables apply, as they do to metrics and logs.", func(s *Server) *string { return &s.OTLP.Endpoint }),
 		text("otlp.sample", "otlp-sample", "Fraction of new traces to sample, from 0 to 1; a caller's sampling decision is respected. If empty, OTEL_TRACES_SAMPLER applies, which samples all traces by default.", func(s *Server) *string { return &s.OTLP.Sample }),
 	}
 }

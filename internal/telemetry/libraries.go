@@ -6,8 +6,6 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/go-logr/logr"
-	"go.opentelemetry.io/otel"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
@@ -39,11 +37,9 @@ func sampler(share string) ([]sdktrace.TracerProviderOption, error) {
 	return []sdktrace.TracerProviderOption{sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(ratio)))}, nil
 }
 
-// captureLibraryLogs sends the messages of libraries to log. They would otherwise be plain lines
-// on standard error, whatever the log format. These settings are global to the process.
-func captureLibraryLogs(log *slog.Logger) {
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("OpenTelemetry reported an error", "error", err) }))
-	otel.SetLogger(logr.FromSlogHandler(log.Handler()))
+// captureStandardLog sends the messages of libraries to log. They would otherwise be plain lines
+// on standard error, whatever the log format. This setting is global to the process.
+func captureStandardLog(log *slog.Logger) {
 	stdlog.SetFlags(0)
 	stdlog.SetOutput(slog.NewLogLogger(log.Handler(), slog.LevelWarn).Writer())
 }

@@ -1,35 +1,25 @@
 package telemetry
 
 import (
-	"context"
 	"io"
 	"log/slog"
 	"net/http"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	otelprometheus "go.opentelemetry.io/otel/exporters/prometheus"
 	"go.opentelemetry.io/otel/metric"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/exemplar"
-	"go.opentelemetry.io/otel/sdk/resource"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/telemetry/otelenv"
+	"supercluster/internal/telemetry/otlp"
 )
-
-// flushWithin bounds how long the end of a process waits for a collector.
-const flushWithin = 5 * time.Second
-
-// exportWithin bounds one delivery to a collector.
-const exportWithin = 2 * time.Second
 
 // Config says what goes where.
 type Config struct {
@@ -37,11 +27,16 @@ type Config struct {
 	Level  string
 	Format string
 	Output io.Writer
-	// Endpoint is the URL of an OTLP/gRPC collector for traces; empty: none.
+	// Endpoint is the URL of an OTLP/gRPC collector for traces. If it is empty, the OTEL_* variables
+	// decide, as they do for metrics and logs.
 	Endpoint string
 	// Sample is the share of new traces to sample, from 0 to 1; empty: OTEL_TRACES_SAMPLER decides.
 	Sample string
-	// Version, Region and Node name the process in traces.
+	// NoSpans is set by a process that creates no spans, so that it does not export traces.
+	NoSpans bool
+	// Service is the default service.name; empty means "supercluster".
+	Service string
+	// Version, Region and Node name the process in exported telemetry.
 	Version, Region, Node string
 	// Further writes more metrics in Prometheus text; nil: none.
 	Further func(io.Writer)
@@ -51,10 +46,16 @@ type Config struct {
 type Telemetry struct {
 	cfg      Config
 	log      *slog.Logger
+	local    *slog.Logger // printed, but not exported
 	level    *slog.LevelVar
 	registry *prometheus.Registry
 	meters   *sdkmetric.MeterProvider
-	tracers  *sdktrace.TracerProvider // nil without a collector
+
+	settings otelenv.Settings
+	// Each is nil if its signal is not exported.
+	tracers *sdktrace.TracerProvider
+	metrics *otlp.Metrics
+	logs    *otlp.Logs
 
 	mu          sync.Mutex
 	instruments map[string]Instrument
@@ -76,28 +77,38 @@ func New(cfg Config) (*Telemetry, error) {
 	if err != nil {
 		return nil, err
 	}
-	captureLibraryLogs(log)
-	t := &Telemetry{cfg: cfg, log: log, level: level, registry: prometheus.NewRegistry(), instruments: map[string]Instrument{}}
-	t.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	otlp.CaptureSDKLog(log)
+	t := &Telemetry{cfg: cfg, log: log, local: log, level: level, registry: prometheus.NewRegistry(), instruments: map[string]Instrument{}}
+	runtime := prometheus.NewRegistry()
+	for _, r := range []*prometheus.Registry{t.registry, runtime} {
+		r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	}
+	otlp.Quietly(func() {
+		if err = t.prepareExport(runtime); err == nil {
+			err = t.makeMeters()
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	captureStandardLog(t.log)
+	t.logExport()
+	return t, nil
+}
+
+func (t *Telemetry) makeMeters() error {
 	exporter, err := otelprometheus.New(otelprometheus.WithRegisterer(t.registry), otelprometheus.WithoutScopeInfo(), otelprometheus.WithoutTargetInfo())
 	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "cannot create the metrics exporter")
+		return fault.Wrap(fault.Internal, err, "cannot create the metrics exporter")
 	}
-	t.meters = sdkmetric.NewMeterProvider(append(seriesLimit(), sdkmetric.WithReader(exporter), sdkmetric.WithView(t.note),
+	options := append(seriesLimit(), sdkmetric.WithReader(exporter), sdkmetric.WithView(t.note),
 		// Prometheus text has no exemplars, and looking for a span costs every measurement.
-		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter))...)
-	if cfg.Endpoint != "" {
-		options, err := sampler(cfg.Sample)
-		if err != nil {
-			return nil, err
-		}
-		t.tracers = sdktrace.NewTracerProvider(append(options,
-			sdktrace.WithResource(resource.NewSchemaless(
-				attribute.String("service.name", "supercluster"), attribute.String("service.version", cfg.Version),
-				attribute.String("supercluster.region", cfg.Region), attribute.String("supercluster.node", cfg.Node))),
-		)...)
+		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter))
+	if t.metrics != nil {
+		options = append(options, sdkmetric.WithReader(t.metrics.Reader))
 	}
-	return t, nil
+	t.meters = sdkmetric.NewMeterProvider(options...)
+	return nil
 }
 
 func newLog(cfg Config, level *slog.LevelVar) (*slog.Logger, error) {
@@ -161,30 +172,4 @@ func (t *Telemetry) Metrics() http.Handler {
 			t.cfg.Further(w)
 		}
 	})
-}
-
-// Run exports spans until ctx ends, then flushes them.
-func (t *Telemetry) Run(ctx context.Context) error {
-	if t.tracers != nil {
-		// No retries: spans that a collector does not take are lost, and the end of the process does not wait for it.
-		client := otlptracegrpc.NewClient(otlptracegrpc.WithEndpointURL(t.cfg.Endpoint),
-			otlptracegrpc.WithTimeout(exportWithin), otlptracegrpc.WithRetry(otlptracegrpc.RetryConfig{}))
-		exporter, err := otlptrace.New(context.WithoutCancel(ctx), client)
-		if err != nil {
-			return fault.Wrap(fault.Invalid, err, "otlp.endpoint: cannot use %s", t.cfg.Endpoint)
-		}
-		t.tracers.RegisterSpanProcessor(sdktrace.NewBatchSpanProcessor(exporter))
-	}
-	<-ctx.Done()
-	flush, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushWithin)
-	defer cancel()
-	if t.tracers != nil {
-		if err := t.tracers.Shutdown(flush); err != nil {
-			t.log.Warn("some spans were lost during shutdown", "error", err)
-		}
-	}
-	if err := t.meters.Shutdown(flush); err != nil {
-		t.log.Warn("the metrics exporter did not shut down cleanly", "error", err)
-	}
-	return nil
 }

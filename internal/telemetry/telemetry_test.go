@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/telemetry/otlp"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -184,7 +185,7 @@ func TestRun_ACollectorThatIsAwayDoesNotHoldTheEndUp(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(2 * flushWithin):
+	case <-time.After(2 * otlp.FlushWithin):
 		t.Error("Run does not end")
 	}
 }
