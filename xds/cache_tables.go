@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"supercluster/xds/pushtrace"
 	"supercluster/xds/resources"
 )
 
@@ -130,6 +131,7 @@ type publication struct {
 	cache   *cache
 	tenant  *tenantResources
 	touched []*session
+	push    *pushtrace.Push // nil if the changes are not traced
 }
 
 // publish applies a batch, marks the changes in the subscriptions that want them, and sends them. It returns the
@@ -138,7 +140,7 @@ func (c *cache) publish(tr *tenantResources, b batch) int {
 	if b.empty() {
 		return 0
 	}
-	p := publication{cache: c, tenant: tr}
+	p := publication{cache: c, tenant: tr, push: b.push}
 	c.mu.Lock()
 	c.seq++
 	changed := 0
@@ -322,6 +324,7 @@ func (p *publication) empty(e *entry) {
 func (p *publication) mark(sub *subscription, e *entry) {
 	sub.dirty.add(e)
 	sub.dirtySeq = p.cache.seq
+	p.trace(sub)
 	p.touch(sub.session)
 }
 
@@ -329,6 +332,9 @@ func (p *publication) markRemoved(sub *subscription, e *entry) {
 	sub.gone.add(e)
 	sub.goneSeq = p.cache.seq
 	sub.forgetAcked(e)
+	if tracesRemoval(sub.typ) {
+		p.trace(sub)
+	}
 	p.touch(sub.session)
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/trace"
 
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -58,6 +59,7 @@ type Config struct {
 	Figures   figures.Limits // of what Envoys report about their traffic
 	Log       *slog.Logger   // nil: none
 	Meter     metric.Meter   // nil: none
+	Tracer    trace.Tracer   // nil: none
 }
 
 // sendLimit is the default of Limits.Send, and the time-out of TCP for unacknowledged data.

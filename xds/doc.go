@@ -44,6 +44,9 @@
 // versions. A session moves between variants on its open stream, and is sent what differs.
 // Envoys older than the newest supported version have variants too, one for each resources.Dialect.
 //
+// For a write that is part of a sampled trace, streams report their responses to package pushtrace
+// (stream_trace.go).
+//
 // Files are prefixed by their job: publish_ builds resources from views, cache_ stores them,
 // stream_ serves one client, and status_ reports on clients.
 //

@@ -1,6 +1,9 @@
 package xds
 
-import "supercluster/xds/resources"
+import (
+	"supercluster/xds/pushtrace"
+	"supercluster/xds/resources"
+)
 
 // batch is the changes of one publication. What is shared and puts apply first, then drops, then members, and every stream
 // sees them at once.
@@ -9,6 +12,7 @@ type batch struct {
 	puts    []put
 	drops   []drop
 	members []membership
+	push    *pushtrace.Push // nil if the changes are not traced
 }
 
 type put struct {

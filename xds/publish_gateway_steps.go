@@ -55,6 +55,7 @@ func (p *publisher) stepGateway(g *gateway, diffs map[string]ir.Diff, c registry
 		s.follow(tenant, diffs[tenant], all)
 	}
 	s.reach(time.Now())
+	s.b.push = p.push
 	p.stats.changed.Add(uint64(p.cache.publish(g.tenant, s.b)))
 	if plain != nil && g.plain == nil {
 		p.leaveGroup(s.ks, plain)

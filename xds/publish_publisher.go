@@ -14,6 +14,7 @@ import (
 	"supercluster/registry/plan"
 	"supercluster/secrets/envelope"
 	"supercluster/xds/ir"
+	"supercluster/xds/pushtrace"
 	"supercluster/xds/resources"
 )
 
@@ -35,6 +36,7 @@ type publisher struct {
 	view        *registry.View // nil before the first
 	viewChanged chan struct{}  // closed when view changes
 	reach       *plan.Reach
+	push        *pushtrace.Push    // set while a view with traced writes is applied
 	logged      resources.Features // those that the log has reported as missing
 	deferred    deferredServices
 	tenants     map[string]*tenantState
@@ -100,7 +102,10 @@ func (p *publisher) ready() bool {
 }
 
 // apply publishes the changes from the last view to this one.
-func (p *publisher) apply(v *registry.View, c registry.Changes) {
+func (p *publisher) apply(v *registry.View, c registry.Changes) { p.applyTraced(v, c, nil) }
+
+// applyTraced is apply for a view whose delivery is reported to push, unless that is nil.
+func (p *publisher) applyTraced(v *registry.View, c registry.Changes, push *pushtrace.Push) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.view != nil {
@@ -108,7 +113,9 @@ func (p *publisher) apply(v *registry.View, c registry.Changes) {
 	}
 	p.view = v
 	p.latest.Store(v)
+	p.push = push
 	p.step(c)
+	p.push = nil
 	close(p.viewChanged)
 	p.viewChanged = make(chan struct{})
 }
@@ -220,6 +227,7 @@ func (p *publisher) step(c registry.Changes) {
 				continue
 			}
 			b := p.observe(ks, c)
+			b.push = p.push
 			if !d.Empty() {
 				b.add(p.changes(t.mesh, ks, d))
 			}

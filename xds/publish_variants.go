@@ -9,6 +9,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/plan"
 	"supercluster/xds/ir"
+	"supercluster/xds/pushtrace"
 	"supercluster/xds/resources"
 )
 
@@ -33,6 +34,7 @@ func (x *variant) keys() []registry.RolloutKey {
 // variants gives views to all publishers, and each client to the right one. Its lock is taken before that of a publisher.
 type variants struct {
 	stable *publisher
+	pushes *pushtrace.Recorder // nil without tracing
 	// due has a token when clients may have to move.
 	due chan struct{}
 
@@ -61,9 +63,11 @@ func (vs *variants) apply(v *registry.View, c registry.Changes) {
 		default:
 		}
 	}
-	vs.stable.apply(v, c)
+	push := vs.pushes.Begin(v.At())
+	defer push.Published()
+	vs.stable.applyTraced(v, c, push)
 	for _, x := range vs.all {
-		x.publisher.apply(vs.viewOf(x), c)
+		x.publisher.applyTraced(vs.viewOf(x), c, push)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/figures"
+	"supercluster/xds/pushtrace"
 )
 
 // Server serves aggregated discovery streams.
@@ -57,6 +58,7 @@ func New(cfg Config) *Server {
 	s.publisher.secrets = cfg.Secrets
 	s.publisher.domains, s.publisher.node = cfg.Domains, cfg.Node
 	s.variants = newVariants(s.publisher)
+	s.variants.pushes = pushtrace.New(cfg.Tracer)
 	s.admission = rate.NewLimiter(rate.Limit(s.limits.NewStreams), max(1, int(s.limits.NewStreams)))
 	identifier := cfg.Region + "/" + cfg.Node
 	s.control = [2][]byte{controlField(false, identifier), controlField(true, identifier)}
@@ -74,6 +76,7 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.watchdog(ctx) })
 	background.Go(func() { s.publisher.runEnds(ctx) })
 	background.Go(func() { s.runVariants(ctx) })
+	background.Go(func() { s.variants.pushes.Run(ctx) })
 	if s.cfg.Reaches != nil {
 		s.variants.applyReach(s.cfg.Reaches.Reach())
 		background.Go(func() { s.followReach(ctx) })

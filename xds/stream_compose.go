@@ -23,6 +23,9 @@ func (s *session) next(now time.Time) (*response, time.Time) {
 	s.expireClusters(now)
 	for {
 		r, again, idle := s.pass(now)
+		if r == nil && idle {
+			s.settleDeliveries()
+		}
 		if r != nil || idle {
 			return r, again
 		}
@@ -226,6 +229,7 @@ func (s *session) sent(sub *subscription, c content, now time.Time) *response {
 	sub.nonce++
 	sub.pending = true
 	sub.sentAt = now
+	s.traceSent(sub, now)
 	if !sub.upserts() {
 		sub.sentSeq = s.cache.seq // marks that are still waiting are not covered
 	}

@@ -82,6 +82,7 @@ func (s *session) handleAnswer(sub *subscription, nonce string, rejected bool, t
 		s.stats.acknowledged(now.Sub(sub.sentAt))
 		s.resendCompleted(sub.accept(now))
 	}
+	s.traceAnswer(sub, rejected, text)
 	if sub.typ == resources.Secret {
 		s.wake() // the handler has the timer of reread
 	}

@@ -1,7 +1,6 @@
 package xds
 
 import (
-	"context"
 	"log/slog"
 	"sync/atomic"
 
@@ -60,10 +59,10 @@ func (s *session) logRejection(sub *subscription, bad []sentEntry) {
 // writeRejection writes the prepared log line, if there is one.
 func (s *session) writeRejection() {
 	s.mu.Lock()
-	pendingLog := s.pendingLog
-	s.pendingLog = nil
+	pendingLog, push := s.pendingLog, s.pendingPush
+	s.pendingLog, s.pendingPush = nil, nil
 	s.mu.Unlock()
 	if pendingLog != nil {
-		s.rejectionLog.log.LogAttrs(context.Background(), slog.LevelWarn, "xds: a client rejected its configuration", pendingLog...)
+		s.rejectionLog.log.LogAttrs(push.Context(), slog.LevelWarn, "xds: a client rejected its configuration", pendingLog...)
 	}
 }

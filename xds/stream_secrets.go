@@ -59,6 +59,7 @@ func (p *publication) unsettleSlots(listener *entry) {
 	for _, set := range listener.wildcards {
 		for sub := range set.subscribers {
 			sub.session.slots.unsettled = true
+			p.trace(&sub.session.subscriptions[resources.Secret])
 			p.touch(sub.session)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/xds/ir"
+	"supercluster/xds/pushtrace"
 	"supercluster/xds/resources"
 )
 
@@ -35,6 +36,7 @@ type session struct {
 	node         string                         // the name of this server
 	logLimiter   *rate.Limiter                  // nil before the first rejection
 	pendingLog   []slog.Attr                    // log line of the last rejection, not yet written
+	pendingPush  *pushtrace.Push                // the traced push that it rejects, if any
 	delta        bool
 	inside       bool // the route configuration contains the virtual hosts
 	started      time.Time
@@ -57,6 +59,7 @@ type session struct {
 	subscriptions [resources.Types]subscription
 	unknownTypes  []unknownTypeReply
 	judgements    []judgement
+	deliveries    []delivery
 	names         int // names subscribed, over all types
 	inFlight      int // unacknowledged bytes
 }
@@ -122,6 +125,7 @@ func (s *session) close() {
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
 	s.closed = true
+	s.abandonDeliveries()
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
 		s.leaveWildcard(sub)

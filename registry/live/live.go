@@ -33,6 +33,9 @@ type Config struct {
 	Log    *slog.Logger // nil: none
 	Meter  metric.Meter // nil: none
 	Tracer trace.Tracer // nil: none
+	// Traced is called with the span of each sampled commit that changes the view, before that view
+	// is published. It may be nil.
+	Traced func(at record.Position, span trace.SpanContext)
 	// Imports may be nil. Each step of an import is then published on its own.
 	Imports Imports
 }

@@ -2,6 +2,8 @@ package live
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -79,6 +81,9 @@ func (r *Runner) advance(ctx context.Context, m *meters, commits []record.Commit
 	spans := r.spans(ctx, commits)
 	old := r.View()
 	v, c := old.NextWithLate(commits, late)
+	if r.cfg.Traced != nil && !c.IsEmpty() {
+		r.announce(spans)
+	}
 	r.publish(v, c)
 	if len(commits) > 0 {
 		m.moved(ctx, commits[len(commits)-1].Writer.Time)
@@ -91,9 +96,28 @@ func (r *Runner) advance(ctx context.Context, m *meters, commits []record.Commit
 	}
 }
 
+// commitSpan is the span of a commit.
+type commitSpan struct {
+	trace.Span
+	commit *record.Commit
+}
+
+// viewKinds are the kinds of the records in the view.
+var viewKinds = sync.OnceValue(registry.Kinds)
+
+// announce passes the spans of the commits that have records of the view to Config.Traced.
+func (r *Runner) announce(spans []commitSpan) {
+	for _, s := range spans {
+		inView := slices.ContainsFunc(s.commit.Events, func(e record.Event) bool { return slices.Contains(viewKinds(), e.Record.Key.Kind) })
+		if inView && s.IsRecording() {
+			r.cfg.Traced(s.commit.Position, s.SpanContext())
+		}
+	}
+}
+
 // spans starts a span for each sampled write, from the commit to the published view.
-func (r *Runner) spans(ctx context.Context, commits []record.Commit) []trace.Span {
-	var spans []trace.Span
+func (r *Runner) spans(ctx context.Context, commits []record.Commit) []commitSpan {
+	var spans []commitSpan
 	for i := range commits {
 		c := &commits[i]
 		parent := trace.NewSpanContext(trace.SpanContextConfig{
@@ -108,7 +132,7 @@ func (r *Runner) spans(ctx context.Context, commits []record.Commit) []trace.Spa
 				attribute.Int64("supercluster.revision", int64(c.Position.Revision)),
 				attribute.Int("supercluster.batch", len(commits)),
 			))
-		spans = append(spans, span)
+		spans = append(spans, commitSpan{span, c})
 	}
 	return spans
 }
