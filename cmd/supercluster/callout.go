@@ -69,7 +69,7 @@ func (b *calloutServer) addFlags(flags *pflag.FlagSet, port int) {
 }
 
 func calloutTelemetry(a *cli.App, b *calloutServer) (*telemetry.Telemetry, error) {
-	return telemetry.New(telemetry.Config{Level: "info", Format: b.logFormat, Output: a.Err, Version: a.Version})
+	return telemetry.New(telemetry.Config{Level: "info", Format: b.logFormat, Output: a.Err, Service: "supercluster-" + b.name, NoSpans: true, Version: a.Version})
 }
 
 // runCallout serves until ctx ends. It deregisters the instance before it stops, so that no
@@ -89,6 +89,7 @@ func runCallout(ctx context.Context, a *cli.App, b *calloutServer, t *telemetry.
 		return err
 	}
 	defer stopMetrics()
+	defer startExport(t)()
 	return a.Connect(func(c *cli.Client) error { // not that of work: a client belongs to one goroutine
 		in, err := b.instance(c, l)
 		if err != nil {
