@@ -280,6 +280,14 @@ var services = []struct {
 		},
 	},
 	{
+		desc: &pb.TrafficHistoryService_ServiceDesc,
+		impl: func(api *API) any { return trafficHistoryService{api: api} },
+		http: rpc.Gateway(pb.RegisterTrafficHistoryServiceHandlerClient, pb.NewTrafficHistoryServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("GetTrafficHistory", access.VerbList, access.KindProxy, core.ClassRead, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
 		desc: &pb.FirewallService_ServiceDesc,
 		impl: func(api *API) any { return firewallService{api: api} },
 		http: rpc.Gateway(pb.RegisterFirewallServiceHandlerClient, pb.NewFirewallServiceClient),

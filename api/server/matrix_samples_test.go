@@ -175,6 +175,7 @@ var samples = []sample{
 	{"ProxyService/GetProxy", `{"id":"edge"}`, ""},
 	{"ProxyService/ListTraffic", `{` + inTenant + `}`, "list proxy"},
 	{"ProxyService/ListTraffic of all tenants", `{}`, ""},
+	{"TrafficHistoryService/GetTrafficHistory", `{` + inTenant + `,"name":"web"}`, "list proxy"},
 	{"ProxyService/ListTrafficStatus", `{` + inTenant + `,"kind":"route","name":"web"}`, ""},
 	{"ProxyService/PreviewTraffic", `{"resources":[{"route":{` + webRoute + `,"service":"web"}}]}`, ""},
 	{"ProxyService/MakeBootstrap", `{}`, "discover bootstrap"},

@@ -37,4 +37,5 @@ const (
 	Webhooks       uint8 = 31 // webhook: get the status of webhooks from the leader, or have it send a test event
 	AuditScan      uint8 = 32 // audit: get a page of the node's audit log
 	AuditVerify    uint8 = 33 // audit: verify the node's audit log
+	TrafficHistory uint8 = 34 // API: get the traffic history of the node's proxies
 )
