@@ -51,18 +51,16 @@ type unsaved struct {
 }
 
 // save stores the positions that need it, or with all those that have moved at all, and removes
-// those of deleted webhooks. It reports whether there were any. A failure is left to the next call.
-func (t *term) save(ctx context.Context, all bool) bool {
-	changed := t.unsaved(all)
-	for some := range slices.Chunk(changed, record.MaxOps) {
+// those of deleted webhooks. A failure is left to the next call.
+func (t *term) save(ctx context.Context, all bool) {
+	for some := range slices.Chunk(t.unsaved(all), record.MaxOps) {
 		if err := t.write(ctx, some); err != nil {
 			if ctx.Err() == nil || all {
 				t.cfg.Log.Warn("cannot store the positions of webhooks; the next leader may repeat events", "error", err)
 			}
-			break
+			return
 		}
 	}
-	return len(changed) > 0
 }
 
 func (t *term) unsaved(all bool) (changed []unsaved) {

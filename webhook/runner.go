@@ -114,7 +114,8 @@ func (r *Runner) lead(ctx, process context.Context) {
 	r.term.Store(t)
 	defer r.term.Store(nil)
 	for due := time.Now(); ctx.Err() == nil; lifecycle.Sleep(ctx, syncEvery) {
-		if t.sync(); time.Now().After(due) && t.save(ctx, false) {
+		if t.sync(); time.Now().After(due) {
+			t.save(ctx, false)
 			due = time.Now().Add(saveEvery)
 		}
 	}
