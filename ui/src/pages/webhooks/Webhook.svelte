@@ -98,7 +98,7 @@
 
 <style>
   dl {
-    grid-template-columns: 84px minmax(0, 1fr);
+    grid-template-columns: 96px minmax(0, 1fr);
     align-content: start;
     align-items: baseline;
   }
