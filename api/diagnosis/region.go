@@ -98,6 +98,7 @@ func (s *Survey) peers(c *Check) {
 			c.Add(Warning, links, "the link to %s is %s", name, cmp.Or(p.GetLink(), "down"))
 		}
 	}
+	s.reachability(c)
 	for _, d := range f.GetDisagreements() {
 		c.Add(Warning, status, "%s disagrees about %s: %s", d.GetRegion(), d.GetAbout(), d.GetProblem())
 	}
@@ -108,6 +109,26 @@ func (s *Survey) peers(c *Check) {
 		c.Pass("none")
 	}
 	c.Pass("%d linked and up to date", len(f.GetPeers()))
+}
+
+// reachability finds regions that clients cannot reach. It notices a cut sooner than the state of
+// the link does, and also while a third region relays the records. Only a server reports it.
+func (s *Survey) reachability(c *Check) {
+	const advice = "check the network path to its federation and probe ports; see `supercluster federation status`"
+	if s.By == "" {
+		return
+	}
+	if s.Federation.GetReachability().GetIsland() {
+		c.Add(Warning, "check the network of this region; see `supercluster federation status`", "this region cannot reach any other region")
+	}
+	for _, r := range s.Federation.GetReachability().GetRegions() {
+		switch r.GetState() {
+		case pb.ReachState_REACH_STATE_SUSPECT:
+			c.Add(Warning, advice, "region %s is suspect: %s", r.GetRegion(), r.GetWhy())
+		case pb.ReachState_REACH_STATE_AWAY:
+			c.Add(Warning, advice, "region %s is away, so clients use it last: %s", r.GetRegion(), r.GetWhy())
+		}
+	}
 }
 
 func (s *Survey) backups(c *Check) {

@@ -104,6 +104,13 @@ func TestSurveyor_SkipsWhatItCannotCheck(t *testing.T) {
 			},
 			"members failed, ports skipped, backups skipped", "",
 		},
+		"relayed peer": {
+			func(r *fakeRegion) {
+				r.Federation.Reachability = &pb.Reachability{Regions: []*pb.RegionReach{{State: pb.ReachState_REACH_STATE_AWAY}}}
+			},
+			"ports skipped, peers warning", "",
+		},
+		"island":     {func(r *fakeRegion) { r.Federation.Reachability = &pb.Reachability{Island: true} }, "ports skipped, peers warning", ""},
 		"no metrics": {func(r *fakeRegion) { r.Nodes[0].Metrics = "" }, "ports skipped, disk room skipped, file limits skipped", ""},
 		"one node":   {lone(false), "members warning, ports skipped, backups warning", ""},
 		"dev":        {lone(true), "members info, ports skipped, backups info", ""},
