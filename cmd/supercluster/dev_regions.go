@@ -208,12 +208,12 @@ func (d *devRegions) shapeOf(n int) func(peer net.Addr) (bool, time.Duration) {
 }
 
 // probingOf decides the fate of what region n probes: a cut loses it, and it takes as long as a packet there and back.
-func (d *devRegions) probingOf(n int) func(ctx context.Context, address string) error {
+func (d *devRegions) probingOf(n int) func(ctx context.Context, address string) (time.Duration, error) {
 	ports := map[int]int{}
 	for k, r := range d.all {
 		ports[portOf(r.config.Listen.Probe)] = k
 	}
-	return func(ctx context.Context, address string) error {
+	return func(ctx context.Context, address string) (time.Duration, error) {
 		d.mu.Lock()
 		k, known := ports[portOf(address)]
 		lost := known && d.cut[pair(n, k)]
@@ -224,9 +224,9 @@ func (d *devRegions) probingOf(n int) func(ctx context.Context, address string) 
 		}
 		select {
 		case <-wait:
-			return nil
+			return 2 * d.delay, nil
 		case <-ctx.Done():
-			return ctx.Err()
+			return 0, ctx.Err()
 		}
 	}
 }

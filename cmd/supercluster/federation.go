@@ -168,12 +168,15 @@ func (p *process) addressesOf(own string, of func(*pb.Node) string) []string {
 func (p *process) askProbe() func(ctx context.Context, address string) (time.Duration, error) {
 	dialer := health.Dialer(p.config.Health.AllowLinkLocal)
 	return func(ctx context.Context, address string) (time.Duration, error) {
-		if p.probing != nil {
-			if err := p.probing(ctx, address); err != nil {
-				return 0, err
-			}
+		if p.probing == nil {
+			return askProbe(ctx, dialer, address)
 		}
-		return askProbe(ctx, dialer, address)
+		delay, err := p.probing(ctx, address)
+		if err != nil {
+			return 0, err
+		}
+		roundTrip, err := askProbe(ctx, dialer, address)
+		return delay + roundTrip, err
 	}
 }
 

@@ -59,8 +59,8 @@ type start struct {
 	beside []string
 	// shape decides the fate of datagrams between regions; only dev has one.
 	shape shaper.Rule
-	// probing delays or refuses a probe of another region; only dev has one.
-	probing func(ctx context.Context, address string) error
+	// probing delays or refuses a probe of another region, and returns the delay; only dev has one.
+	probing func(ctx context.Context, address string) (time.Duration, error)
 }
 
 // process is the parts of one server, made and wired, not running.
