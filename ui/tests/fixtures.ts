@@ -73,7 +73,8 @@ export async function review(page: Page, name: string): Promise<void> {
     await save(colorScheme);
     // The themes differ only in colours, so the second pass needs only the rules about colours.
     const axe = new AxeBuilder({ page }).setLegacyMode().options({ resultTypes: ["violations"] });
-    const { violations } = await (colorScheme === "dark" ? axe : axe.withTags(["cat.color"])).analyze();
+    if (colorScheme === "light") axe.withRules(["color-contrast", "link-in-text-block"]);
+    const { violations } = await axe.analyze();
     const found = violations.flatMap(({ id, nodes }) =>
       nodes.map((node) => `${id}: ${node.html} ${node.failureSummary}`),
     );

@@ -44,6 +44,9 @@ operators: [ops.example.org, 'spiffe://example.org/ops']
 readers: [grafana.example.org]
 proxies: ['*.edge.example.org']
 authenticators: []
+ui:
+  enabled: true
+  dir: ""
 dns:
   domain: sc.internal
   aliases: [consul]

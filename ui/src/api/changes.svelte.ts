@@ -1,6 +1,6 @@
 // Follows the names of changed records. Browsers allow six HTTP/1.1 connections to a host, so one
 // tab holds the stream and passes its messages to the others.
-import { open } from "./http";
+import { api, open } from "./http";
 import { failOver, follow, loadServers, origin } from "./servers.svelte";
 import { session } from "./session.svelte";
 import { readToken } from "./token";
@@ -111,7 +111,11 @@ async function hold(): Promise<never> {
 }
 
 export function startChanges(): void {
-  tabs.onmessage = (event: MessageEvent<Message>) => receive(event.data);
+  tabs.onmessage = ({ data }: MessageEvent<Message>) => {
+    // If the stream has ended because the token was revoked, this request shows the sign-in form.
+    if (data.state === "lost" && connection.state !== "lost") api.get("/whoami").catch(() => {});
+    receive(data);
+  };
   // Locks exist only on HTTPS and loopback pages. Behind a plain HTTP proxy, each tab has a stream.
   void (navigator.locks ? navigator.locks.request("supercluster.changes", hold) : hold());
 }

@@ -1,16 +1,20 @@
 // Chooses the member of the region that receives this tab's requests.
+import { readToken } from "./token";
 
 interface Config {
   build: string;
   region: string;
   node: string;
   servers?: string[];
+  proxied?: boolean;
 }
 
-export const servers = $state({ region: "", node: "", outdated: false });
+/** `proxied` is true if `supercluster ui` serves the page. */
+export const servers = $state({ region: "", node: "", outdated: false, proxied: false });
 
 let current = location.origin;
 let members: string[] = [];
+let allowed: string[] | undefined;
 
 /** Returns the origin of the server in use. It is not reactive. */
 export const origin = (): string => current;
@@ -18,7 +22,15 @@ export const origin = (): string => current;
 /** Returns the number of servers that a request can try. */
 export const serverCount = (): number => candidates().length;
 
-const candidates = (): string[] => [location.origin, ...members.filter((member) => member !== location.origin)];
+const isLoopback = (server: string): boolean => /^(127\.|\[::1]$|(.*\.)?localhost$)/.test(new URL(server).hostname);
+
+function candidates(): string[] {
+  // The other members do not accept this page's client certificate.
+  if (location.protocol === "https:" && !readToken()) return [location.origin];
+  // For a browser on another machine, a loopback address would be a different program.
+  const usable = (member: string) => member !== location.origin && (isLoopback(location.origin) || !isLoopback(member));
+  return [location.origin, ...members.filter(usable)];
+}
 
 /** Moves to the next server, unless another request has already left the failed one. */
 export function failOver(failed: string): void {
@@ -42,7 +54,10 @@ export async function loadServers(): Promise<void> {
     servers.region = config.region;
     servers.node = config.node;
     if (server !== location.origin) return;
-    members = config.servers ?? [];
+    servers.proxied = !!config.proxied;
+    // The content security policy allows only the members that there were when the page was loaded.
+    allowed ??= config.servers ?? [];
+    members = allowed.filter((member) => config.servers?.includes(member));
     const script = document.querySelector<HTMLScriptElement>("script[type=module]")?.src ?? "";
     servers.outdated = import.meta.env.PROD && !!config.build && !script.endsWith(config.build);
   } catch {

@@ -48,6 +48,15 @@ export async function signOut(): Promise<void> {
   await identify();
 }
 
+/** `supercluster ui` passes its secret in the fragment, which is never sent to a server. */
+function takeHandedToken(): boolean {
+  const handed = /^#token=([\w.~-]+)$/.exec(location.hash);
+  if (!handed) return false;
+  writeToken(handed[1]);
+  history.replaceState(null, "", location.pathname + location.search);
+  return true;
+}
+
 export function startSession(): Promise<void> {
   onRejected((error) => {
     session.needsSignIn = true;
@@ -58,11 +67,7 @@ export function startSession(): Promise<void> {
     if (!readToken()) session.user = undefined;
     void identify();
   });
-  // `supercluster ui` passes its secret in the fragment, which is never sent to a server.
-  const handed = /^#token=([\w.~-]+)$/.exec(location.hash);
-  if (handed) {
-    writeToken(handed[1]);
-    history.replaceState(null, "", location.pathname + location.search);
-  }
+  addEventListener("hashchange", () => takeHandedToken() && identify());
+  takeHandedToken();
   return identify();
 }
