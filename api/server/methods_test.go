@@ -69,7 +69,10 @@ func TestTable_EveryHTTPRouteIsServed(t *testing.T) {
 	variable := regexp.MustCompile(`{.*?}`)
 	for route := range h.rowsByRoute() {
 		method, path, _ := strings.Cut(route, " ")
-		want, public := map[string]int{"GET /api/v1/login": http.StatusOK, "POST /api/v1/login": http.StatusBadRequest}[route]
+		want, public := map[string]int{
+			"GET /api/v1/login": http.StatusOK, "POST /api/v1/login": http.StatusBadRequest,
+			"POST /api/v1/login/start": http.StatusBadRequest, "POST /api/v1/login/finish": http.StatusBadRequest,
+		}[route]
 		if !public {
 			want = http.StatusUnauthorized
 		}
