@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lni/dragonboat/v4"
+	"go.opentelemetry.io/otel/trace"
 
 	"supercluster/api/core"
 	"supercluster/api/server"
@@ -131,6 +132,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "rollouts", Run: p.rollouts.Run},
 		p.tokenSweepPart(),
 		p.adminSocketPart(),
+		metricsExportPart(p.telemetry),
 		{Name: "api", Run: p.runAPI, Ready: p.serving},
 		// The API would wait for these streams: their clients never end them.
 		{Name: "xds streams", Run: p.xds.Drain},
@@ -212,6 +214,7 @@ func (p *process) makeParts() error {
 	p.live = live.New(live.Config{
 		Source: p.region, Region: c.Region, Imports: p.region,
 		Log: t.Log().With("part", "live"), Meter: t.Meter("live"), Tracer: t.Tracer("live"),
+		Traced: func(at record.Position, span trace.SpanContext) { p.xds.TraceCommit(at, span) },
 	})
 	p.health = health.New(health.Config{
 		Views: p.live, Propose: p.region.Propose, Node: c.Node, Alive: p.region.Alive, Call: p.region.Call,
@@ -219,7 +222,7 @@ func (p *process) makeParts() error {
 	})
 	p.xds = xds.New(xds.Config{
 		Views: p.live, Reaches: p.reaches(), Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node, Secrets: p.secrets, Synced: p.synced, Recent: p.recent,
-		OpenProxy: p.openProxy, Leaderless: p.region.Leaderless, Log: t.Log().With("part", "xds"), Meter: t.Meter("xds"),
+		OpenProxy: p.openProxy, Leaderless: p.region.Leaderless, Log: t.Log().With("part", "xds"), Meter: t.Meter("xds"), Tracer: t.Tracer("xds"),
 	})
 	if p.limits, err = limits.New(limits.Config{
 		Node: c.Node, Nodes: p.region, View: p.live.View, Caller: server.Caller, Meter: t.Meter("limits"),
@@ -260,7 +263,7 @@ func (p *process) makeParts() error {
 func (p *process) makeAPI(ctx context.Context) (err error) {
 	c, t := p.config, p.telemetry
 	p.api, err = server.New(server.Config{
-		Region: p.region, Views: p.live, Proxies: p.xds, Heartbeats: p.health, Sources: p.sources(), Reach: p.reaches().Reach, Federation: p.exchange(),
+		Region: p.apiRegion(), Views: p.live, Proxies: p.xds, Heartbeats: p.health, Sources: p.sources(), Reach: p.reaches().Reach, Federation: p.exchange(),
 		Rollouts: p.rollouts, Members: p.region.Members(), Homes: p.homes(), ForwardedRole: p.forwardedRole(), Schedules: p.schedules, Webhooks: p.webhooks, Adopter: p.federation.Adopter(),
 		Principal: p.principal(), Issuers: p.issuers, NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
 		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),
