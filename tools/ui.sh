@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds, checks and tests the web UI. ui/README.md describes the make targets that call this script.
 #
-#   tools/ui.sh install|build|check|test|screenshots
+#   tools/ui.sh install|build|check|test|bench|screenshots
 set -euo pipefail
 cd "$(dirname "$0")/../ui"
 
@@ -22,6 +22,7 @@ check)
 	diff -r -q .build dist || { echo "ui/dist differs from its source: run make ui, and commit the result" >&2 && exit 1; }
 	;;
 test) npm test --silent ;;
+bench) npx playwright test --config bench/playwright.config.ts ;;
 screenshots) npx playwright test --config playwright.screenshots.ts ;;
-*) echo "usage: tools/ui.sh install|build|check|test|screenshots" >&2 && exit 2 ;;
+*) echo "usage: tools/ui.sh install|build|check|test|bench|screenshots" >&2 && exit 2 ;;
 esac

@@ -3,6 +3,7 @@
   import { readToken } from "../api/token";
   import Icon from "../components/Icon.svelte";
   import ScopePicker from "./ScopePicker.svelte";
+  import Search from "./Search.svelte";
   import ThemeButton from "./ThemeButton.svelte";
 
   let { menu = $bindable() }: { menu: boolean } = $props();
@@ -19,7 +20,7 @@
     <Icon path="M4 6h16M4 12h16M4 18h16" size={18} />
   </button>
   <ScopePicker />
-  <div class="search"></div>
+  <div class="search"><Search /></div>
   <ThemeButton />
   <bdi class="user muted" title={session.user?.name}>{session.user?.name}</bdi>
   {#if session.epoch && readToken()}

@@ -1,0 +1,107 @@
+<script lang="ts">
+  import { may } from "../../api/access.svelte";
+  import type { Change } from "../../api/changes.svelte";
+  import { api, listAll } from "../../api/http";
+  import { query } from "../../api/query.svelte";
+  import type { ExplainResponse, GetServiceResponse } from "../../api/types";
+  import TrafficCharts from "../../charts/TrafficCharts.svelte";
+  import Card from "../../components/Card.svelte";
+  import Empty from "../../components/Empty.svelte";
+  import { count } from "../../components/format";
+  import Load from "../../components/Load.svelte";
+  import Page from "../../components/Page.svelte";
+  import Tabs, { selectedTab } from "../../components/Tabs.svelte";
+  import { href, inScope, scope } from "../../shell/router.svelte";
+  import Checks from "./Checks.svelte";
+  import Definition from "./Definition.svelte";
+  import { stateOfAll } from "./health";
+  import Health from "./Health.svelte";
+  import Instances from "./Instances.svelte";
+  import { serviceOf } from "./mirror.svelte";
+  import Policies from "./Policies.svelte";
+  import Regions from "./Regions.svelte";
+  import Register from "./Register.svelte";
+  import Routes from "./Routes.svelte";
+
+  let { name }: { name: string } = $props();
+
+  const concerns = (change: Change): boolean => inScope(change) && serviceOf(change) === name;
+
+  async function read(): Promise<GetServiceResponse> {
+    const pages = await listAll(`/services/${encodeURIComponent(name)}`, { ...scope }, (p: GetServiceResponse) => [p]);
+    return { ...pages[0], instances: pages.flatMap(({ instances }) => instances) };
+  }
+  const service = query(read, { on: concerns });
+
+  // A tab stays while its permission is unknown, so that the selection does not jump.
+  const explains = $derived(may("list", "route"));
+  const tabs = $derived(
+    [
+      { id: "instances", title: "Instances", count: service.data?.instances.length },
+      { id: "checks", title: "Checks", count: service.data?.instances.reduce((n, i) => n + i.checks.length, 0) },
+      { id: "regions", title: "Regions", allowed: explains },
+      { id: "traffic", title: "Traffic", allowed: may("list", "proxy") },
+      { id: "routes", title: "Routes", allowed: explains },
+      { id: "policies", title: "Policies" },
+    ].filter(({ allowed }) => allowed !== false),
+  );
+  const tab = $derived(selectedTab(tabs));
+
+  // The order of regions also depends on measured latency, which is not a stored record.
+  const needsPlan = $derived(explains && ["regions", "routes", "policies"].includes(tab));
+  const plan = query(
+    () => (needsPlan ? api.get<ExplainResponse>(`/explain/${encodeURIComponent(name)}`, { ...scope }) : undefined),
+    { on: (change) => concerns(change) || (change.kind === "route" && inScope(change)), poll: 2000 },
+  );
+</script>
+
+<Page title={name} trail={[{ title: "Services", href: href(["services"]) }]}>
+  {#snippet actions()}
+    {#if service.data && may("put", "service", name)}
+      <a class="button" href={href(["resources", "service", name])}>
+        {service.data.defined ? "Edit definition" : "Add definition"}
+      </a>
+    {/if}
+    <Register service={name} />
+  {/snippet}
+  {#if service.error?.kind === "not-found"}
+    <Card flush>
+      <Empty title="This service does not exist">
+        It has neither instances nor a definition in this namespace. Register an instance, or return to the
+        <a href={href(["services"])}>list of services</a>.
+      </Empty>
+    </Card>
+  {:else}
+    <Load query={service}>
+      {#snippet children(data)}
+        <p class="row muted summary">
+          <Health value={stateOfAll(data.instances)} />
+          <span>{count(data.instances.length, "instance")}</span>
+          <span>{count(new Set(data.instances.map(({ region }) => region)).size, "region")}</span>
+        </p>
+        <Tabs {tabs} />
+        {#if tab === "instances"}
+          <Instances {name} {data} />
+          <Definition {data} />
+        {:else if tab === "checks"}
+          <Checks {name} instances={data.instances} />
+        {:else if tab === "regions"}
+          <Load query={plan}>{#snippet children(explained)}<Regions plan={explained} />{/snippet}</Load>
+        {:else if tab === "traffic"}
+          {#if may("list", "proxy")}<TrafficCharts by="service" {name} />{/if}
+        {:else if tab === "routes"}
+          <Load query={plan}>{#snippet children({ routes })}<Routes {name} {routes} />{/snippet}</Load>
+        {:else if tab === "policies"}
+          <Policies {name} routes={plan.data?.routes.map((route) => route.name) ?? []} />
+        {/if}
+      {/snippet}
+    </Load>
+  {/if}
+</Page>
+
+<style>
+  .summary {
+    gap: 4px 16px;
+    margin-top: -12px;
+  }
+</style>

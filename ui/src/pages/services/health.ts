@@ -1,0 +1,25 @@
+// The health of services, instances and checks.
+import type { Instance } from "../../api/types";
+
+export const states = ["passing", "warning", "critical", "empty"] as const;
+export type State = (typeof states)[number];
+
+/** Converts a value of Health or ServiceHealth. A check without a status counts as critical. */
+export const stateOf = (health = ""): State => states.find((s) => health.endsWith(s.toUpperCase())) ?? "critical";
+
+export const labels: Record<State, string> = {
+  passing: "Passing",
+  warning: "Warning",
+  critical: "Critical",
+  empty: "No instances",
+};
+
+/** Summarizes instances by the same rule as the server. */
+export function stateOfAll(instances: Instance[]): State {
+  const all = (state: State): boolean => instances.every(({ health }) => stateOf(health) === state);
+  if (!instances.length) return "empty";
+  return all("passing") ? "passing" : all("critical") ? "critical" : "warning";
+}
+
+export const hostPort = ({ address, port }: { address: string; port: number }): string =>
+  address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;

@@ -1,0 +1,54 @@
+// Turns pages, proxies and the results of the search API into links.
+import type { Proxy, SearchResult } from "../api/types";
+import { pages } from "./pages";
+import { href } from "./router.svelte";
+
+export interface Hit {
+  kind: string;
+  name: string;
+  /** The tenant and namespace, as far as the kind has them. */
+  place: string;
+  href: string;
+}
+
+const perKind = 5;
+
+const placeOf = ({ tenant, namespace }: { tenant: string; namespace: string }): string =>
+  tenant === "*" ? "region-wide" : [tenant, namespace].filter(Boolean).join(" / ");
+
+function linkTo({ kind, tenant, namespace, name }: SearchResult): string {
+  const where = tenant === "*" ? { "region-wide": true } : tenant ? { tenant, namespace } : {};
+  const [service, instance] = name.split("/");
+  if (kind === "tenant") return href(["services"], { tenant: name, namespace: "" });
+  if (kind === "namespace") return href(["services"], { tenant, namespace: name });
+  if (kind === "service" || kind === "instance") return href(["services", service], { ...where, instance });
+  return href(kind === "config" ? ["config", name] : ["resources", kind, name], where);
+}
+
+export const recordHit = (r: SearchResult): Hit => ({ kind: r.kind, name: r.name, place: placeOf(r), href: linkTo(r) });
+
+/** `text` is in lower case, here and below. */
+export const pageHits = (text: string): Hit[] =>
+  pages
+    .filter(({ title, visible }) => title.toLowerCase().includes(text) && visible?.() !== false)
+    .map(({ title, path }) => ({ kind: "page", name: title, place: "", href: href([path]) }));
+
+export const proxyHits = (text: string, proxies: Proxy[]): Hit[] =>
+  proxies
+    .filter(({ id }) => id.toLowerCase().includes(text))
+    .slice(0, perKind)
+    .map(({ id, tenant, namespace }) => ({
+      kind: "proxy",
+      name: id,
+      place: placeOf({ tenant, namespace }),
+      href: href(["proxies"], { tenant, namespace, id }),
+    }));
+
+/** Puts exact matches first, then names that start with the text. */
+export function ranked(text: string, hits: Hit[]): Hit[] {
+  const rank = ({ kind, name }: Hit): number => {
+    const own = (kind === "instance" && !text.includes("/") ? name.split("/")[1] : name).toLowerCase();
+    return own === text ? 0 : own.startsWith(text) ? 1 : 2;
+  };
+  return hits.sort((a, b) => rank(a) - rank(b));
+}
