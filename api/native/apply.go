@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/core"
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/federation"
@@ -59,6 +60,7 @@ func (r resourceService) CheckResources(ctx context.Context, req *pb.CheckResour
 		if c.results[i].GetError() == nil {
 			c.results[i].Error = documentError(cmp.Or(core.MayWrite(core.CallFrom(ctx).Caller, r.api.cfg.Views.View(), x), c.denied[i]))
 		}
+		document.Locate(c.results[i].GetError(), x.Resource().GetConfig())
 	}
 	return &pb.CheckResourcesResponse{Results: c.results, Steps: steps}, nil
 }

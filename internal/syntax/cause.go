@@ -30,7 +30,7 @@ func Explain(language Language, text []byte, line, column int, message string) *
 	if e := s.flaw(); e != nil && !strings.Contains(message, "a tab character") {
 		return e
 	}
-	return &Error{Line: max(line, 1), Text: message, Hint: s.fix(message)}
+	return &Error{Line: max(line, 1), Column: column, Text: message, Hint: s.fix(message)}
 }
 
 // source is a rejected text and the place of the parser's error.

@@ -13,6 +13,8 @@ import (
 // Error is what is wrong with a text, and on which line, from 1.
 type Error struct {
 	Line int
+	// Column counts characters from 1. It is 0 if unknown.
+	Column int
 	Text string
 	// Hint says how to fix it, if Text is the message of a parser.
 	Hint string

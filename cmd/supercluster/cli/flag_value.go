@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,13 +13,12 @@ import (
 
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 )
-
-var zeros = regexp.MustCompile(`^(\+?)0[0_]*([0-9][0-9_]*)$`)
 
 // Decimal strips leading zeros from a number, which Go and YAML 1.1 would read as octal: port 0443
 // is 443.
-func Decimal(text string) string { return zeros.ReplaceAllString(text, "$1$2") }
+func Decimal(text string) string { return syntax.Decimal(text) }
 
 // decimalFlag is a flag for a number.
 type decimalFlag struct{ pflag.Value }

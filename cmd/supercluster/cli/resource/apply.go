@@ -3,19 +3,14 @@ package resource
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
-	"buf.build/go/protovalidate"
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v4"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document"
 	"supercluster/api/gen/applyschema"
-	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/refusal"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -27,7 +22,7 @@ type applied struct {
 	document registry.Document
 	name     string
 	message  proto.Message
-	at       document
+	file     string
 	line     int
 	// warnings are known before the write; diff is what --diff found.
 	warnings []string
@@ -40,7 +35,7 @@ func (x *applied) item() registry.Item { return registry.ItemOf(x.kind, x.messag
 
 // problem returns an error text that says which document it is about.
 func (x *applied) problem(text string) string {
-	return fmt.Sprintf("%s:%d: %s %s: %s", x.at.file, x.line, x.kind.Name(), x.name, text)
+	return fmt.Sprintf("%s:%d: %s %s: %s", x.file, x.line, x.kind.Name(), x.name, text)
 }
 
 // ApplyCommand returns the `apply` command.
@@ -102,7 +97,7 @@ func printApplySchema(a *cli.App, cmd *cobra.Command) error {
 }
 
 // readDocuments reads the documents of all files.
-func readDocuments(a *cli.App, files []string) (docs []document, err error) {
+func readDocuments(a *cli.App, files []string) (docs []document.Document, err error) {
 	if len(files) == 0 {
 		return nil, fault.Field("--file", "is required").WithHint("use -f FILE, or -f - for standard input")
 	}
@@ -114,7 +109,7 @@ func readDocuments(a *cli.App, files []string) (docs []document, err error) {
 		if err != nil {
 			return nil, err
 		}
-		more, err := parseDocuments(file, data)
+		more, err := document.Parse(file, data)
 		if err != nil {
 			return nil, err
 		}
@@ -122,14 +117,14 @@ func readDocuments(a *cli.App, files []string) (docs []document, err error) {
 			a.Remark("warning: %s contains no documents", file)
 		}
 		for _, d := range more {
-			docs = append(docs, printed(a, d)...)
+			docs = append(docs, d.Expand(func(line int, reason string) { a.Remark("%s:%d: %s", file, line, reason) })...)
 		}
 	}
 	return docs, nil
 }
 
 // prepare turns documents into messages and checks them; nothing is written when one of them is wrong.
-func prepare(c *cli.Client, docs []document) ([]applied, error) {
+func prepare(c *cli.Client, docs []document.Document) ([]applied, error) {
 	var all []applied
 	var problems []string
 	for _, d := range docs {
@@ -149,48 +144,13 @@ func prepare(c *cli.Client, docs []document) ([]applied, error) {
 	return all, nil
 }
 
-func prepareOne(c *cli.Client, d document) (applied, error) {
-	line := d.node.Line
-	if err := d.scalars("kind"); err != nil {
+func prepareOne(c *cli.Client, d document.Document) (applied, error) {
+	p, err := d.Prepare(scopeOf(c))
+	if err != nil {
 		return applied{}, err
 	}
-	kind, at := d.take("kind")
-	x := applied{kind: record.KindNamed(strings.ToLower(kind)), at: d, line: line}
-	if x.document = registry.KindOf(x.kind).Document; x.document == nil {
-		return x, unknownKind(d, kind, at)
-	}
-	x.message = x.document.New()
-	if err := d.message(x.message); err != nil {
-		return x, err
-	}
-	x.warnings = d.ignored(x.message)
-	if b, ok := x.message.(*pb.Binding); ok && len(b.GetNamespaces()) == 0 && c.Namespace != "" && c.Namespace != registry.DefaultNamespace {
-		x.warnings = append(x.warnings, "the binding covers the whole tenant, not only namespace "+strconv.Quote(c.Namespace)+": set `namespaces` to limit it")
-	}
-	x.ownWarnings = x.warnings
-	setScope(c, x.message)
-	x.name = x.document.Name(x.message)
-	if err := protovalidate.Validate(x.message); err != nil {
-		var why []string
-		for _, e := range refusal.Rules(x.message, err) {
-			why = append(why, e.Text())
-		}
-		return x, fault.New(fault.Invalid, "%s", x.problem(strings.Join(why, "; ")))
-	}
-	if err := registry.CheckWrite(x.message); err != nil {
-		return x, fault.New(fault.Invalid, "%s", x.problem(withoutKind(x.kind.Name(), cli.ErrorText(err))))
-	}
-	return x, nil
-}
-
-func unknownKind(d document, kind string, at *yaml.Node) error {
-	known := registry.DocumentKinds(record.Kind.Name)
-	if kind == "" {
-		return d.fail(d.node, `"kind" is required: use one of %s`, strings.Join(known, ", "))
-	}
-	// Short names are all near each other: a kind `zone` of a later version is no misspelling of `role`.
-	if near := config.Nearest(strings.ToLower(kind), known); near != "" && (len(near) > 4 || strings.EqualFold(near[:1], kind[:1])) {
-		return d.fail(at, "unknown kind %q; did you mean %q?", kind, near)
-	}
-	return d.fail(at, "unknown kind %q; this version supports %s", kind, strings.Join(known, ", "))
+	return applied{
+		kind: p.Kind, document: registry.KindOf(p.Kind).Document, name: p.Name, message: p.Message,
+		file: d.File, line: p.Line, warnings: p.Warnings, ownWarnings: p.Warnings,
+	}, nil
 }

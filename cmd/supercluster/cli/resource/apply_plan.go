@@ -11,6 +11,7 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
@@ -163,7 +164,7 @@ func (p *problems) add(x *applied, err error, dry bool) {
 	if len(p.texts) == 0 {
 		p.kind = fault.KindOf(err)
 	}
-	p.texts = append(p.texts, x.problem(withoutKind(x.kind.Name(), cli.ErrorText(err))))
+	p.texts = append(p.texts, x.problem(document.WithoutKind(x.kind.Name(), cli.ErrorText(err))))
 }
 
 // rejected returns problems as one error; nil if there are none.

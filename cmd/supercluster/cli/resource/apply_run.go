@@ -99,11 +99,11 @@ func (r *applyRun) distinct(all []applied) ([]applied, error) {
 		case !twice:
 			at[ref], kept = len(kept), append(kept, x)
 		case proto.Equal(kept[i].message, x.message):
-		case kept[i].at.file == x.at.file:
+		case kept[i].file == x.file:
 			problems = append(problems, x.problem(fmt.Sprintf(
 				"the document on line %d has the same kind and name: remove or rename one of them", kept[i].line)))
 		default:
-			r.a.Warn(x.kind.Name(), x.name, []string{fmt.Sprintf("%s:%d replaces %s:%d", x.at.file, x.line, kept[i].at.file, kept[i].line)})
+			r.a.Warn(x.kind.Name(), x.name, []string{fmt.Sprintf("%s:%d replaces %s:%d", x.file, x.line, kept[i].file, kept[i].line)})
 			kept[i] = x
 		}
 	}
@@ -277,7 +277,7 @@ func stopped(err error, done, all int, x applied) error {
 	if !ok {
 		return err
 	}
-	hint := fmt.Sprintf("%s:%d, %s %s; %d of %d documents were written", x.at.file, x.line, x.kind.Name(), x.name, done, all)
+	hint := fmt.Sprintf("%s:%d, %s %s; %d of %d documents were written", x.file, x.line, x.kind.Name(), x.name, done, all)
 	if e.Hint != "" {
 		hint = e.Hint + "; " + hint
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
@@ -48,13 +49,13 @@ func showChange(ctx context.Context, a *cli.App, c *cli.Client, x *applied) erro
 	if described := registry.ResourceOf(x.kind, after); x.kind.Numbered() && aboutOf(described) == "" {
 		setAbout(described, aboutOf(r.GetResource())) // apply takes none away
 	}
-	setScope(&cli.Client{Tenant: registry.DefaultTenant, Namespace: registry.DefaultNamespace}, after)
+	document.Scope{Tenant: registry.DefaultTenant, Namespace: registry.DefaultNamespace}.Fill(after)
 	text, err := Describe(kind, after)
 	if err != nil {
 		return err
 	}
 	name := kind + " " + x.name
-	if x.diff = string(diff.Diff(name, before, name+" of "+x.at.file, text)); x.diff != "" && a.Flags.Output == cli.OutputTable {
+	if x.diff = string(diff.Diff(name, before, name+" of "+x.file, text)); x.diff != "" && a.Flags.Output == cli.OutputTable {
 		return a.PrintText([]byte(x.diff))
 	}
 	a.Say("%s is unchanged", name)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"supercluster/api/document"
 	"supercluster/cmd/supercluster/cli"
 )
 
@@ -40,7 +41,7 @@ func checkExamples(t *testing.T, page, text string) (found int) {
 		if strings.Contains(block[1], " ...\n") {
 			continue // it has a placeholder
 		}
-		docs, err := parseDocuments(page, []byte(block[1]))
+		docs, err := document.Parse(page, []byte(block[1]))
 		if err == nil {
 			_, err = prepare(&cli.Client{}, docs)
 		}

@@ -57,7 +57,7 @@ func checkPlaces(ctx context.Context, a *cli.App, c *cli.Client, all []applied, 
 			missing[k] = why
 		}
 		if why != "" {
-			problems = append(problems, fmt.Sprintf("%s:%d: %s %s: %s", x.at.file, x.line, x.kind.Name(), x.name, why))
+			problems = append(problems, fmt.Sprintf("%s:%d: %s %s: %s", x.file, x.line, x.kind.Name(), x.name, why))
 		}
 	}
 	if len(problems) > 0 {

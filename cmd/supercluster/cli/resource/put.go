@@ -1,7 +1,6 @@
 package resource
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -9,26 +8,16 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
-// setScope fills in the tenant and namespace of the flags where a message has none.
-func setScope(c *cli.Client, m proto.Message) {
-	fields := m.ProtoReflect().Descriptor().Fields()
-	tenant, namespace := fields.ByName("tenant"), fields.ByName("namespace")
-	fill := func(f protoreflect.FieldDescriptor, text string) {
-		if f != nil && !m.ProtoReflect().Has(f) {
-			m.ProtoReflect().Set(f, protoreflect.ValueOfString(text))
-		}
-	}
-	if namespace == nil { // the namespace itself, which is called by the name of its tenant too
-		fill(tenant, cmp.Or(c.Tenant, registry.DefaultTenant))
-	}
-	fill(tenant, c.Tenant)
-	fill(namespace, c.Namespace)
+// scopeOf returns the tenant and namespace of the flags.
+func scopeOf(c *cli.Client) document.Scope {
+	return document.Scope{Tenant: c.Tenant, Namespace: c.Namespace}
 }
 
 // putDocument writes a message with the RPC for its kind and returns the response.

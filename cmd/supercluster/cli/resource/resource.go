@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
@@ -190,42 +190,22 @@ func resourceOf(c *cli.Client, file string, data []byte, kindName, name string) 
 	if err != nil {
 		return nil, err
 	}
-	docs, err := parseDocuments(file, data)
+	docs, err := document.Parse(file, data)
 	if err != nil {
 		return nil, err
 	}
 	if len(docs) != 1 {
 		return nil, fault.New(fault.Invalid, "%s contains %d documents: `put` accepts only one; use `apply` for multiple documents", file, len(docs))
 	}
-	r := &pb.Resource{}
-	m := r.ProtoReflect()
-	value := m.Mutable(m.Descriptor().Fields().ByName(registry.FieldOf(kind))).Message()
-	if err := docs[0].scalars("kind", "name"); err != nil {
-		return nil, err
-	}
-	if said, at := docs[0].take("kind"); said != "" && !strings.EqualFold(said, kind.Name()) {
-		return nil, docs[0].fail(at, "the document's kind is %s, not %s", said, kind.Name())
-	}
-	if said, at := docs[0].take("name"); said != "" && said != name {
-		return nil, docs[0].fail(at, "the document's name is %s, not %s", said, name)
-	}
-	if err := docs[0].message(value.Interface()); err != nil {
-		return nil, err
-	}
-	field := value.Descriptor().Fields().ByName("name")
-	if field == nil { // a placement is called by its prefix
-		field, name = value.Descriptor().Fields().ByName("prefix"), strings.TrimPrefix(name, "/")
-		if at := child(docs[0].node, "prefix"); at != nil && strings.TrimPrefix(at.Value, "/") != name {
-			return nil, docs[0].fail(at, "the document's prefix is %q, not %q", at.Value, name)
-		}
-	}
-	for _, warning := range docs[0].ignored(value.Interface()) {
+	r, warnings, err := docs[0].Resource(kind, name, scopeOf(c))
+	for _, warning := range warnings {
 		c.Remark("warning: %s %s: %s", kind.Name(), name, warning)
 	}
-	value.Set(field, protoreflect.ValueOfString(name))
-	setScope(c, value.Interface())
-	return r, nil
+	return r, err
 }
+
+// Describe returns a message as a YAML document for `apply`.
+func Describe(kind string, m proto.Message) ([]byte, error) { return document.Describe(kind, m) }
 
 func resourceDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
@@ -39,7 +40,7 @@ If a comparison is false, the transaction runs "else"; this is not an error.`,
 		if err != nil {
 			return err
 		}
-		docs, err := parseDocuments(file, data)
+		docs, err := document.Parse(file, data)
 		if err != nil {
 			return err
 		}
@@ -47,7 +48,7 @@ If a comparison is false, the transaction runs "else"; this is not an error.`,
 			return fault.New(fault.Invalid, "%s: contains %d transactions, expected one", file, len(docs))
 		}
 		var request pb.TxnRequest
-		if err := docs[0].message(&request); err != nil {
+		if err := docs[0].Message(&request); err != nil {
 			return err
 		}
 		return runTxn(a, cmd, &request, *message)

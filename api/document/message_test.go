@@ -1,4 +1,4 @@
-package resource
+package document
 
 import (
 	"strings"
@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -34,12 +33,12 @@ checks:
 ports: {admin: 81}
 draining: true
 `
-	docs, err := parseDocuments("f.yaml", []byte(text))
+	docs, err := Parse("f.yaml", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var in pb.Instance
-	if err := docs[0].message(&in); err != nil {
+	if err := docs[0].Message(&in); err != nil {
 		t.Fatal(err)
 	}
 	check := `{"type":"CHECK_TYPE_HTTP","path":"/","interval":"90s","timeout":"0.500s"}`
@@ -66,9 +65,9 @@ func TestDocuments_Errors(t *testing.T) {
 		{"draining: perhaps", "f:1: "},
 	}
 	for _, tt := range tests {
-		docs, err := parseDocuments("f", []byte(tt.text))
+		docs, err := Parse("f", []byte(tt.text))
 		if err == nil {
-			err = docs[0].message(&pb.Instance{})
+			err = docs[0].Message(&pb.Instance{})
 		}
 		if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%q: error = %v, want %q", tt.text, err, tt.want)
@@ -83,13 +82,13 @@ func TestDocuments_AsToolsWriteThem(t *testing.T) {
 		"\ufeff{\"name\": \"web\",\r\n\"metadata\": {\"team\": \"😀\", \"path\": \"/healthz\"}}",
 		"\ufeffname: web\r\nmetadata: {<<: {team: 😀}, path: /healthz}\r\n",
 	} {
-		docs, err := parseDocuments("f", []byte(text))
+		docs, err := Parse("f", []byte(text))
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
 			continue
 		}
 		var s pb.Service
-		if err := docs[0].message(&s); err != nil || s.GetName() != "web" || s.GetMetadata()["team"] != "😀" || s.GetMetadata()["path"] != "/healthz" {
+		if err := docs[0].Message(&s); err != nil || s.GetName() != "web" || s.GetMetadata()["team"] != "😀" || s.GetMetadata()["path"] != "/healthz" {
 			t.Errorf("%s: read as %v, %v", text, &s, err)
 		}
 	}
@@ -97,12 +96,12 @@ func TestDocuments_AsToolsWriteThem(t *testing.T) {
 
 // TestDocuments_NumbersAreDecimal: YAML 1.1 has numbers in base 8.
 func TestDocuments_NumbersAreDecimal(t *testing.T) {
-	docs, err := parseDocuments("f", []byte("port: 0443\nweight: 0100\nports: {admin: \"0081\", x: 0x10}\n"))
+	docs, err := Parse("f", []byte("port: 0443\nweight: 0100\nports: {admin: \"0081\", x: 0x10}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var in pb.Instance
-	if err := docs[0].message(&in); err != nil || in.GetPort() != 443 || in.GetWeight() != 100 || in.GetPorts()["admin"] != 81 || in.GetPorts()["x"] != 16 {
+	if err := docs[0].Message(&in); err != nil || in.GetPort() != 443 || in.GetWeight() != 100 || in.GetPorts()["admin"] != 81 || in.GetPorts()["x"] != 16 {
 		t.Errorf("read as %v, %v", &in, err)
 	}
 }
@@ -113,15 +112,15 @@ func FuzzDocuments(f *testing.F) {
 	f.Add([]byte("a: &a [*a]"))
 	f.Add([]byte("checks: &c [{type: ttl}, *c]"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		docs, err := parseDocuments("f", data)
+		docs, err := Parse("f", data)
 		if err != nil {
 			return
 		}
 		for _, d := range docs {
-			if _, err := prepareOne(&cli.Client{}, d); err != nil && fault.KindOf(err) == fault.Internal {
+			if _, err := d.Prepare(Scope{}); err != nil && fault.KindOf(err) == fault.Internal {
 				t.Errorf("%q: %v", data, err)
 			}
-			_ = d.message(&pb.TxnRequest{})
+			_ = d.Message(&pb.TxnRequest{})
 		}
 	})
 }
@@ -148,9 +147,9 @@ func TestPrepare_Words(t *testing.T) {
 		"{kind: route, name: a, hosts: [a.example], redirect: {scheme: ftp}}": `f:1: route a: redirect.scheme: must be one of http, https (got "ftp")`,
 		"{kind: fault, name: a, target: {kind: namespace}}":                   "f:1: fault a: does not specify a fault to inject (set delay, status or both)",
 	} {
-		docs, err := parseDocuments("f", []byte(text))
+		docs, err := Parse("f", []byte(text))
 		if err == nil {
-			_, err = prepareOne(&cli.Client{}, docs[0])
+			_, err = docs[0].Prepare(Scope{})
 		}
 		if err == nil || err.Error() != want {
 			t.Errorf("%s: %v\nwant %s", text, err, want)

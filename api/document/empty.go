@@ -1,4 +1,4 @@
-package resource
+package document
 
 import (
 	"fmt"
@@ -51,7 +51,7 @@ var emptyMeans = map[string]string{
 func isNull(n *yaml.Node) bool { return n.Tag == "!!null" }
 
 // checkEmpty rejects a field without a value, and an empty value that would not mean "none".
-func (d document) checkEmpty(f protoreflect.FieldDescriptor, key, value *yaml.Node) error {
+func (d Document) checkEmpty(f protoreflect.FieldDescriptor, key, value *yaml.Node) error {
 	if isNull(value) {
 		if slices.Contains(mayBeNull, f.Name()) && f.Kind() != protoreflect.BoolKind {
 			return nil
@@ -85,7 +85,7 @@ func (d document) checkEmpty(f protoreflect.FieldDescriptor, key, value *yaml.No
 
 // isGenerated reports whether the API printed a document. It then has `meta`, or, if that was
 // filtered out, every field that the API always prints.
-func (d document) isGenerated(of protoreflect.MessageDescriptor) bool {
+func (d Document) isGenerated(of protoreflect.MessageDescriptor) bool {
 	if meta := child(d.node, "meta"); meta != nil && len(meta.Content) > 0 {
 		return true
 	}
@@ -99,7 +99,7 @@ func (d document) isGenerated(of protoreflect.MessageDescriptor) bool {
 }
 
 // scalars rejects keys that are present and do not hold exactly one non-empty value.
-func (d document) scalars(keys ...string) error {
+func (d Document) scalars(keys ...string) error {
 	for _, key := range keys {
 		switch n := child(d.node, key); {
 		case n == nil:
@@ -121,7 +121,7 @@ var serverSet = map[protoreflect.Name][]string{
 }
 
 // ignored returns warnings about parts of a document that have no effect.
-func (d document) ignored(m proto.Message) (warnings []string) {
+func (d Document) ignored(m proto.Message) (warnings []string) {
 	of := m.ProtoReflect().Descriptor()
 	if !d.isGenerated(of) {
 		for _, name := range serverSet[of.Name()] {

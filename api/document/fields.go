@@ -1,4 +1,4 @@
-package resource
+package document
 
 import (
 	"slices"
@@ -34,7 +34,7 @@ func inputFields(of protoreflect.MessageDescriptor) (names []string) {
 }
 
 // unknown returns the error for a key that is not a field of a message.
-func (d document) unknown(of protoreflect.MessageDescriptor, name string, key *yaml.Node) error {
+func (d Document) unknown(of protoreflect.MessageDescriptor, name string, key *yaml.Node) error {
 	known := inputFields(of)
 	if len(known) == 0 {
 		return d.fail(key, "unknown field %q; %s has no fields", key.Value, name)
@@ -46,7 +46,7 @@ func (d document) unknown(of protoreflect.MessageDescriptor, name string, key *y
 }
 
 // notMapping returns the error for a scalar or list in place of a message.
-func (d document) notMapping(of protoreflect.MessageDescriptor, name string, n *yaml.Node) error {
+func (d Document) notMapping(of protoreflect.MessageDescriptor, name string, n *yaml.Node) error {
 	known := inputFields(of)
 	if len(known) == 0 {
 		return d.fail(n, "%s must be an empty mapping: write {}", name)
@@ -56,7 +56,7 @@ func (d document) notMapping(of protoreflect.MessageDescriptor, name string, n *
 
 // notScalar returns the error for a mapping or list in place of a scalar. YAML parses unquoted JSON
 // as such a collection.
-func (d document) notScalar(f protoreflect.FieldDescriptor, name string, n *yaml.Node) error {
+func (d Document) notScalar(f protoreflect.FieldDescriptor, name string, n *yaml.Node) error {
 	got := "a mapping"
 	if n.Kind == yaml.SequenceNode {
 		got = "a list"
@@ -100,9 +100,9 @@ func snakeCase(name string) string {
 	return strings.ToLower(b.String())
 }
 
-// withoutKind removes the kind from the field path at the start of an error text, for messages that
+// WithoutKind removes the kind from the field path at the start of an error text, for messages that
 // already identify the document.
-func withoutKind(kind, text string) string {
+func WithoutKind(kind, text string) string {
 	if rest, ok := strings.CutPrefix(text, kind+"."); ok {
 		return rest
 	}

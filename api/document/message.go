@@ -1,4 +1,4 @@
-package resource
+package document
 
 import (
 	"encoding/base64"
@@ -14,76 +14,12 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"supercluster/api/refusal"
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/syntax"
 )
 
-// A document is a message of the API as people write it, in YAML or JSON: the fields of the API, enum values in
-// short (`http` for PROTOCOL_HTTP), bytes as text.
-
-// maxDocuments bounds the documents of one file.
-const maxDocuments = 10_000
-
-// document is one document of a file.
-type document struct {
-	file string
-	node *yaml.Node // a mapping
-	// generated is set while a document is read that the API printed, with all its empty fields.
-	generated bool
-}
-
-// parseDocuments splits a file into its documents; empty ones are left out.
-func parseDocuments(file string, data []byte) ([]document, error) {
-	read, err := syntax.File(file, data)
-	if err != nil {
-		return nil, err
-	}
-	var all []document
-	for _, n := range read {
-		if len(n.Content) == 0 || n.Content[0].Tag == "!!null" {
-			continue
-		}
-		parts := []*yaml.Node{n.Content[0]}
-		if parts[0].Kind == yaml.SequenceNode { // as lists are printed
-			parts = parts[0].Content
-		}
-		for _, part := range parts {
-			d := document{file: file, node: part}
-			if part.Kind != yaml.MappingNode {
-				return nil, d.fail(part, "a document must be a mapping of keys to values")
-			}
-			if all = append(all, d); len(all) > maxDocuments {
-				return nil, fault.New(fault.TooLarge, "%s contains more than %d documents", file, maxDocuments)
-			}
-		}
-	}
-	return all, nil
-}
-
-func (d document) fail(n *yaml.Node, format string, args ...any) error {
-	text := fmt.Sprintf(format, args...)
-	if odd := syntax.OddCharacter(n.Value); odd != "" {
-		text += "; " + odd
-	}
-	return fault.New(fault.Invalid, "%s:%d: %s", d.file, n.Line, text)
-}
-
-// take removes a key of the document and gives its text.
-func (d document) take(key string) (value string, at *yaml.Node) {
-	c := d.node.Content
-	for i := 0; i+1 < len(c); i += 2 {
-		if c[i].Value == key {
-			value, at = c[i+1].Value, c[i]
-			d.node.Content = append(append([]*yaml.Node{}, c[:i]...), c[i+2:]...)
-			return value, at
-		}
-	}
-	return "", d.node
-}
-
-// message fills a message from the document.
-func (d document) message(m proto.Message) error {
+// Message fills a message from the document.
+func (d Document) Message(m proto.Message) error {
 	of := m.ProtoReflect().Descriptor()
 	d.generated = d.isGenerated(of)
 	tree, err := d.mapping(of, strings.ToLower(string(of.Name())), d.node)
@@ -92,7 +28,7 @@ func (d document) message(m proto.Message) error {
 	}
 	text, err := json.Marshal(tree)
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "cannot convert %s", d.file)
+		return fault.Wrap(fault.Internal, err, "cannot convert %s", d.File)
 	}
 	if err := protojson.Unmarshal(text, m); err != nil {
 		if e := refusal.Field(m, text); e != nil {
@@ -109,7 +45,7 @@ func (d document) message(m proto.Message) error {
 
 // mapping turns a YAML mapping into the JSON tree of a message. Here and below, name is how errors
 // refer to the node: the key as written in the file, with an index for a list item or map entry.
-func (d document) mapping(of protoreflect.MessageDescriptor, name string, n *yaml.Node) (map[string]any, error) {
+func (d Document) mapping(of protoreflect.MessageDescriptor, name string, n *yaml.Node) (map[string]any, error) {
 	if n.Kind != yaml.MappingNode {
 		return nil, d.notMapping(of, name, n)
 	}
@@ -141,7 +77,7 @@ func (d document) mapping(of protoreflect.MessageDescriptor, name string, n *yam
 	return tree, nil
 }
 
-func (d document) field(f protoreflect.FieldDescriptor, name string, n *yaml.Node) (any, error) {
+func (d Document) field(f protoreflect.FieldDescriptor, name string, n *yaml.Node) (any, error) {
 	if f.IsMap() || !f.IsList() || isNull(n) {
 		return d.value(f, name, n)
 	}
@@ -162,7 +98,7 @@ func (d document) field(f protoreflect.FieldDescriptor, name string, n *yaml.Nod
 	return list, nil
 }
 
-func (d document) value(f protoreflect.FieldDescriptor, name string, n *yaml.Node) (any, error) {
+func (d Document) value(f protoreflect.FieldDescriptor, name string, n *yaml.Node) (any, error) {
 	switch {
 	case isNull(n):
 		return nil, nil
@@ -184,8 +120,8 @@ func (d document) value(f protoreflect.FieldDescriptor, name string, n *yaml.Nod
 		return d.duration(name, n)
 	case f.Kind() == protoreflect.StringKind:
 		return n.Value, nil
-	case f.Kind() != protoreflect.BoolKind && cli.Decimal(n.Value) != n.Value:
-		return cli.Decimal(n.Value), nil
+	case f.Kind() != protoreflect.BoolKind && syntax.Decimal(n.Value) != n.Value:
+		return syntax.Decimal(n.Value), nil
 	}
 	var v any
 	if err := n.Decode(&v); err != nil {
@@ -194,7 +130,7 @@ func (d document) value(f protoreflect.FieldDescriptor, name string, n *yaml.Nod
 	return v, nil
 }
 
-func (d document) plainMap(f protoreflect.FieldDescriptor, name string, n *yaml.Node) (any, error) {
+func (d Document) plainMap(f protoreflect.FieldDescriptor, name string, n *yaml.Node) (any, error) {
 	if n.Kind != yaml.MappingNode {
 		return nil, d.fail(n, "%s must be a mapping of keys to values", name)
 	}
@@ -213,7 +149,7 @@ func (d document) plainMap(f protoreflect.FieldDescriptor, name string, n *yaml.
 }
 
 // enum takes a value by its short name in any case, its full name, or an operator's sign.
-func (d document) enum(of protoreflect.EnumDescriptor, field string, n *yaml.Node) (any, error) {
+func (d Document) enum(of protoreflect.EnumDescriptor, field string, n *yaml.Node) (any, error) {
 	text := strings.ToUpper(strings.ReplaceAll(operator(n.Value), "-", "_"))
 	prefix := strings.TrimSuffix(string(of.Values().Get(0).Name()), "UNSPECIFIED")
 	var known []string
@@ -245,7 +181,7 @@ func operator(text string) string {
 }
 
 // duration takes 1m30s, and seconds as protobuf writes them.
-func (d document) duration(name string, n *yaml.Node) (any, error) {
+func (d Document) duration(name string, n *yaml.Node) (any, error) {
 	v, err := time.ParseDuration(n.Value)
 	if err != nil {
 		return nil, d.fail(n, "%s: %q is not a duration such as 5s or 1h30m: the valid units are ns, us, ms, s, m and h", name, n.Value)

@@ -1,4 +1,4 @@
-package resource
+package document
 
 import (
 	"testing"
@@ -49,13 +49,13 @@ func TestDescribed_Applies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		documents, err := parseDocuments("f", text)
+		documents, err := Parse("f", text)
 		if err != nil {
 			t.Fatalf("%v of\n%s", err, text)
 		}
 		documents[0].take("kind")
 		got := &pb.Config{}
-		if err := documents[0].message(got); err != nil {
+		if err := documents[0].Message(got); err != nil {
 			t.Fatalf("%v of\n%s", err, text)
 		}
 		if len(m.Value) == 0 {

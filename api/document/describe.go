@@ -1,4 +1,4 @@
-package resource
+package document
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
@@ -14,7 +15,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 )
 
@@ -73,7 +73,7 @@ func describeValue(f protoreflect.FieldDescriptor, v protoreflect.Value) *yaml.N
 		case *durationpb.Duration:
 			return plainNode(m.AsDuration().String())
 		case *timestamppb.Timestamp:
-			return plainNode(cli.TimeText(m))
+			return plainNode(m.AsTime().Format(time.RFC3339Nano))
 		}
 		n := &yaml.Node{Kind: yaml.MappingNode}
 		describeFields(n, v.Message(), nil)

@@ -1,13 +1,13 @@
-package resource
+package document
 
 import (
 	"encoding/base64"
+	"fmt"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/registry"
 )
 
@@ -38,20 +38,22 @@ func childText(n *yaml.Node, key string) string {
 	return ""
 }
 
-// printed gives the documents that a document stands for, each with its kind: `service get` prints a service with its instances.
-func printed(a *cli.App, d document) []document {
+// Expand returns the documents that the output of a command stands for, each with its kind. For
+// example, `service get` prints a service with its instances. It calls skip for each part that
+// cannot be applied.
+func (d Document) Expand(skip func(line int, reason string)) []Document {
 	if child(d.node, "kind") != nil {
-		return []document{d}
+		return []Document{d}
 	}
 	if service, instances := child(d.node, "service"), child(d.node, "instances"); service != nil && instances != nil && child(service, "meta") != nil {
-		var all []document
+		var all []Document
 		if childText(d.node, "defined") == "true" {
 			all = append(all, d.of("service", service))
 		}
 		here := childText(child(d.node, "header"), "region")
 		for _, in := range instances.Content {
 			if region := childText(in, "region"); region != here {
-				a.Remark("%s:%d: instance %s is skipped: it belongs to region %s", d.file, in.Line, childText(in, "id"), region)
+				skip(in.Line, fmt.Sprintf("instance %s is skipped: it belongs to region %s", childText(in, "id"), region))
 				continue
 			}
 			all = append(all, d.of("instance", in))
@@ -60,32 +62,32 @@ func printed(a *cli.App, d document) []document {
 	}
 	for _, kind := range registry.ResourceKinds() { // as `get -o yaml` prints it, with who wrote it beside it
 		if record := child(d.node, strings.ReplaceAll(kind, "-", "_")); child(record, "meta") != nil {
-			return []document{d.of(kind, record)}
+			return []Document{d.of(kind, record)}
 		}
 	}
 	if child(d.node, "meta") != nil {
 		for _, k := range answerKinds {
 			if child(d.node, k.field) != nil {
-				return []document{d.of(k.kind, d.node)}
+				return []Document{d.of(k.kind, d.node)}
 			}
 		}
 	}
-	return []document{d}
+	return []Document{d}
 }
 
 // of gives a document of a kind.
-func (d document) of(kind string, n *yaml.Node) document {
+func (d Document) of(kind string, n *yaml.Node) Document {
 	whole := *n
 	text := func(s string) *yaml.Node {
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: s, Line: n.Line}
 	}
 	whole.Content = append([]*yaml.Node{text("kind"), text(kind)}, n.Content...)
-	return document{file: d.file, node: &whole}
+	return Document{File: d.File, node: &whole}
 }
 
 // answeredValue gives the content of an entry whose value is in base64, as the API has it: that is where the format has its full name, and
 // what it decodes to is of that format. It is in tree in base64 once more, like all bytes.
-func (d document) answeredValue(n *yaml.Node, tree map[string]any) error {
+func (d Document) answeredValue(n *yaml.Node, tree map[string]any) error {
 	value, digest := childText(n, "value"), childText(n, "digest")
 	if child(n, "digest") != nil && child(n, "meta") != nil && value == "" && digest == "" {
 		return d.fail(n, "the value is missing from this listing: use `supercluster config ls --values`")

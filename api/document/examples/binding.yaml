@@ -1,0 +1,5 @@
+kind: binding
+name: example
+roles: [reader]
+subjects:
+  - token: example

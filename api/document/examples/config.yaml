@@ -1,0 +1,5 @@
+kind: config
+name: example
+format: yaml
+value: |
+  max_items: 50

@@ -1,0 +1,4 @@
+kind: consumer
+name: example
+# Add keys with `supercluster consumer key add`.
+plan: free

@@ -1,0 +1,5 @@
+kind: gateway
+name: example
+listeners:
+  - name: http
+    port: 8080

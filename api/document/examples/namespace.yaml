@@ -1,0 +1,3 @@
+kind: namespace
+name: example
+description: An example namespace

@@ -1,0 +1,7 @@
+kind: resilience
+name: example
+target: {kind: service, name: web}
+retry:
+  attempts: 2
+timeouts:
+  total: 5s

@@ -1,0 +1,5 @@
+kind: role
+name: example
+rules:
+  - verbs: [get, list, watch]
+    kinds: [service, route]

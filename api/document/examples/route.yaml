@@ -1,0 +1,4 @@
+kind: route
+name: example
+hosts: [www.example.com]
+service: web

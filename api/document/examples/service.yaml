@@ -1,0 +1,3 @@
+kind: service
+name: example
+protocol: http

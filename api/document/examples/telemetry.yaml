@@ -1,0 +1,6 @@
+kind: telemetry
+name: example
+target: {kind: namespace}
+access_log:
+  to: /dev/stdout
+  format: json

@@ -1,0 +1,3 @@
+kind: tenant
+name: example
+description: An example tenant

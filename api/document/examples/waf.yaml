@@ -1,0 +1,4 @@
+kind: waf
+name: example
+target: {kind: service, name: web}
+mode: block
