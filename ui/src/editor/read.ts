@@ -1,0 +1,125 @@
+// Reads resources and their history as text.
+import { api, ApiError, listAll, request, segment, type Params } from "../api/http";
+import type {
+  Config,
+  FormatResourcesResponse,
+  GetResourceResponse,
+  KindInfo,
+  ListConfigHistoryResponse,
+  ListResourceHistoryResponse,
+  Meta,
+  Resource,
+  Source,
+} from "../api/types";
+import { enumText } from "../components/format";
+import { placeOf } from "./kinds";
+import { fromBase64 } from "./text";
+import { languages, type Content, type Stored, type Target, type Version } from "./types";
+
+/** The fields that the messages of all kinds share. A record without a name is named by its prefix. */
+interface Common {
+  name?: string;
+  prefix?: string;
+  meta?: Meta;
+  source?: Source;
+}
+
+export const pathOf = ({ kind, name }: Target): string => `${segment(kind)}/${segment(name)}`;
+
+export function versionOf(kind: KindInfo, resource: Resource): Version {
+  const { name, prefix, meta, source } = resource[kind.field as keyof Resource] as Common;
+  const id = meta?.modify_revision ?? "";
+  return {
+    name: name ?? (prefix || "/"),
+    id,
+    revision: source?.revision ?? id,
+    region: source?.region ?? meta?.region ?? "",
+    author: resource.author,
+    time: resource.time,
+    message: resource.message,
+  };
+}
+
+/** Converts an entry of ConfigService to the form that ResourceService returns. */
+export const asResource = (config: Config): Resource => ({
+  config,
+  author: config.author,
+  time: config.time,
+  message: config.message,
+});
+
+const valueOf = (config: Config): Content => ({
+  text: fromBase64(config.value),
+  language: languages.find((language) => language === enumText(config.format, "FORMAT_")) ?? "text",
+});
+
+async function yamlOf(resource: Resource): Promise<Content> {
+  const options = { body: { resources: [resource] }, repeatable: true };
+  const { texts } = await request<FormatResourcesResponse>("POST", "/document-format", options);
+  return { text: texts[0], language: "yaml" };
+}
+
+function absentAs<T>(value: T): (error: unknown) => T {
+  return (error) => {
+    const { kind, field } = ApiError.from(error);
+    if (kind === "not-found" && field !== "tenant" && field !== "namespace") return value;
+    throw error;
+  };
+}
+
+/**
+ * Reads a resource as YAML, or with `asValue` the value of a config entry. The result is null if it
+ * does not exist. `session` is the token of a write that the read must include.
+ */
+export async function read(kind: KindInfo, target: Target, asValue: boolean, session = ""): Promise<Stored | null> {
+  const params = { ...placeOf(target), "read.session": session };
+  const response = await api.get<GetResourceResponse>(`/resources/${pathOf(target)}`, params).catch(absentAs(null));
+  const resource = response?.resource;
+  if (!resource) return null;
+  const content = asValue && resource.config ? valueOf(resource.config) : await yamlOf(resource);
+  return { ...versionOf(kind, resource), ...content };
+}
+
+export interface PastVersion extends Version {
+  deleted: boolean;
+  /** Reads the content once. It is empty for a deletion. */
+  content(): Promise<Content>;
+}
+
+const configHistory = (target: Target, params: Params) =>
+  listAll(
+    `/config-history/${segment(target.name)}`,
+    { ...placeOf(target), ...params },
+    (page: ListConfigHistoryResponse) => page.versions,
+  );
+
+/** Reads a value from the history, which unlike a read at a revision works after a compaction. */
+async function pastValue(target: Target, id: string, position: number): Promise<Content> {
+  // The second attempt is for a version that newer writes have moved down the list.
+  for (const limit of [position + 1, undefined]) {
+    const found = (await configHistory(target, { limit })).find(({ config }) => config?.meta?.modify_revision === id);
+    if (found?.config) return valueOf(found.config);
+  }
+  throw new ApiError({ kind: "not-found", message: "this version is no longer kept", hint: "select a newer version" });
+}
+
+/** Lists the kept versions, newest first. Config values can be large, so they are read on demand. */
+export async function readHistory(kind: KindInfo, target: Target): Promise<PastVersion[]> {
+  const listing =
+    kind.name === "config"
+      ? configHistory(target, { keys_only: true }).then((all) =>
+          all.map(({ config, deleted }) => ({ resource: config && asResource(config), deleted })),
+        )
+      : listAll(
+          `/resource-history/${pathOf(target)}`,
+          placeOf(target),
+          (page: ListResourceHistoryResponse) => page.versions,
+        );
+  return (await listing.catch(absentAs([]))).flatMap(({ resource, deleted }, position) => {
+    if (!resource) return [];
+    const version = versionOf(kind, resource);
+    let loaded: Content | undefined = deleted ? { text: "", language: "text" } : undefined;
+    const load = () => (resource.config ? pastValue(target, version.id, position) : yamlOf(resource));
+    return { ...version, deleted, content: async () => (loaded ??= await load()) };
+  });
+}

@@ -1,0 +1,113 @@
+<script lang="ts">
+  import { api, segment } from "../../api/http";
+  import { query } from "../../api/query.svelte";
+  import type { KindInfo, ListResourcesResponse } from "../../api/types";
+  import Card from "../../components/Card.svelte";
+  import Empty from "../../components/Empty.svelte";
+  import { count } from "../../components/format";
+  import Load from "../../components/Load.svelte";
+  import Name from "../../components/Name.svelte";
+  import Page from "../../components/Page.svelte";
+  import Table from "../../components/Table.svelte";
+  import Time from "../../components/Time.svelte";
+  import { allowed, concerns, noun, pluralTitle, resourceHref, targetOf } from "../../editor/kinds";
+  import { versionOf } from "../../editor/read";
+  import type { Version } from "../../editor/types";
+  import { route, scope, setParams } from "../../shell/router.svelte";
+
+  let { kind, trail }: { kind: KindInfo; trail: { title: string; href: string }[] } = $props();
+
+  const all = $derived(targetOf(kind));
+  const tenant = $derived(all.tenant);
+  const namespace = $derived(all.namespace);
+  const filter = $derived(route.param("q"));
+
+  // A list contains whole resources, so further pages are read only on request.
+  let pages = $state(2);
+
+  async function list(tenant: string, namespace: string, pages: number): Promise<{ rows: Version[]; more: boolean }> {
+    const rows: Version[] = [];
+    let page_token = "";
+    do {
+      const params = { tenant, namespace, page_size: 5000, page_token };
+      const page = await api.get<ListResourcesResponse>(`/resources/${segment(kind.name)}`, params);
+      rows.push(...page.resources.map((resource) => versionOf(kind, resource)));
+      page_token = page.next_page_token;
+    } while (page_token && --pages);
+    return { rows, more: !!page_token };
+  }
+
+  const resources = query(() => list(tenant, namespace, pages), { on: (change) => concerns(all, change) });
+  const matches = ({ name }: Version): boolean => name.toLowerCase().includes(filter.trim().toLowerCase());
+  const mayCreate = $derived(allowed(kind.conditional_put ? "create" : "put", all));
+</script>
+
+<Page title={tenant === "*" ? `Region-wide ${kind.plural}` : pluralTitle(kind)} {trail}>
+  {#snippet actions()}
+    {#if mayCreate}<a class="button primary" href={resourceHref(all, true)}>New {noun(kind)}</a>{/if}
+  {/snippet}
+  <div class="row">
+    <input
+      type="search"
+      aria-label="Filter by name"
+      placeholder="Filter by name"
+      bind:value={() => filter, (q) => setParams({ q })}
+    />
+    {#if kind.region_wide && allowed("list", { ...all, tenant: "*" })}
+      <select aria-label="Scope" bind:value={() => tenant === "*", (wide) => setParams({ "region-wide": wide })}>
+        <option value={false}>Tenant {scope.tenant}</option>
+        <option value={true}>Region-wide</option>
+      </select>
+    {/if}
+  </div>
+  <Card flush>
+    <Load query={resources}>
+      {#snippet children({ rows, more })}
+        <Table
+          label={pluralTitle(kind)}
+          columns={["Name", "Home", ">Revision", "Changed", "Author", "Message"]}
+          rows={rows.filter(matches)}
+          key={(row) => row.name}
+        >
+          {#snippet cells(row)}
+            <td><a href={resourceHref({ ...all, name: row.name })}><Name value={row.name} /></a></td>
+            <td class="nowrap">{row.region}</td>
+            <td class="number">{row.revision}</td>
+            <td><Time value={row.time} /></td>
+            <td><Name value={row.author} /></td>
+            <td class="muted"><Name value={row.message} /></td>
+          {/snippet}
+          {#snippet empty()}
+            {#if rows.length}
+              <Empty title="No name matches the filter">Try a shorter filter.</Empty>
+            {:else}
+              <Empty title="There are no {kind.plural} here">
+                {#if mayCreate}
+                  <a href={resourceHref(all, true)}>Start from an example</a>, or use <code>supercluster apply</code>.
+                {:else}
+                  Select another tenant or namespace.
+                {/if}
+              </Empty>
+            {/if}
+          {/snippet}
+        </Table>
+        {#if more}
+          <p class="row muted">
+            Only the first {count(rows.length, noun(kind), kind.plural)} are loaded.
+            <button class="small" onclick={() => (pages *= 2)}>Load more</button>
+          </p>
+        {/if}
+      {/snippet}
+    </Load>
+  </Card>
+</Page>
+
+<style>
+  input {
+    width: 280px;
+  }
+  p {
+    padding: 10px 16px;
+    border-top: 1px solid var(--border);
+  }
+</style>
