@@ -8,6 +8,7 @@ import (
 
 	"supercluster/api/browse"
 	"supercluster/api/core"
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
 	"supercluster/region/record"
@@ -106,6 +107,16 @@ var services = []struct {
 			rpc.Row("ListResourceHistory", access.VerbList, nil, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("RollbackResource", access.VerbPut, nil, core.ClassWrite, rpc.Small, slog.LevelInfo),
 			rpc.Row("WatchResources", access.VerbWatch, nil, core.ClassOpen, rpc.Small, slog.LevelDebug),
+		},
+	},
+	{
+		desc: &pb.DocumentService_ServiceDesc,
+		impl: func(*API) any { return document.NewService() },
+		http: rpc.Gateway(pb.RegisterDocumentServiceHandlerClient, pb.NewDocumentServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("ListKinds", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ParseDocuments", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Batch, slog.LevelDebug),
+			rpc.Row("FormatResources", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Batch, slog.LevelDebug),
 		},
 	},
 	{

@@ -106,6 +106,10 @@ var samples = []sample{
 	{"BrowseService/WatchChanges", `{}`, ""},
 	{"BrowseService/Search", `{"query":"a","limit":50}`, ""},
 
+	{"DocumentService/ListKinds", `{}`, ""},
+	{"DocumentService/ParseDocuments", `{` + inTenant + `,"text":"{kind: service, name: web}"}`, ""},
+	{"DocumentService/FormatResources", `{"resources":[{"route":{` + inTenant + `}}]}`, ""},
+
 	{"RBACService/CreateToken", `{` + inTenant + `,"name":"new"}`, "create token new"},
 	{"RBACService/ListTokens", `{` + inTenant + `}`, "list token"},
 	{"RBACService/RevokeToken", `{` + inTenant + `,"name":"new"}`, "delete token new"},
