@@ -1,6 +1,7 @@
 // Measures the service list with 10,000 services: `make bench BENCH=ui`. It fails on a wrong count,
 // and never on a duration. RUNS sets the number of page loads.
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { expect, test, type Browser, type Page } from "@playwright/test";
@@ -12,27 +13,23 @@ const nameOf = (i: number): string => `svc-${String(i).padStart(5, "0")}`;
 
 let written = 0;
 
-/** Each registration has another weight, so that it is a change. */
+/** Each instance has another weight than the one before, so that registering it again is a change. */
+function instanceOf(service: string, port: number) {
+  const weight = 1 + (++written % 997);
+  return { service, address: "192.0.2.1", port, zone: "a", weight, tags: ["v1", `team-${port % 20}`] };
+}
+
 async function register(server: Server, service: string, port: number): Promise<void> {
-  const instance = {
-    service,
-    address: "192.0.2.1",
-    port,
-    zone: "a",
-    weight: 1 + (++written % 1000),
-    tags: ["v1", `team-${port % 20}`],
-  };
-  const url = new URL("/api/v1/instances", server.url());
-  const response = await fetch(url, { method: "POST", body: JSON.stringify({ instance }) });
+  const body = JSON.stringify({ instance: instanceOf(service, port) });
+  const response = await fetch(new URL("/api/v1/instances", server.url()), { method: "POST", body });
   expect(response.status, await response.text()).toBe(200);
 }
 
 async function populate(server: Server): Promise<void> {
-  let next = 0;
-  const writer = async () => {
-    for (let i = next++; i < services; i = next++) await register(server, nameOf(i), 1000 + i);
-  };
-  await Promise.all(Array.from({ length: 32 }, writer));
+  const document = (i: number): string => JSON.stringify({ kind: "instance", ...instanceOf(nameOf(i), 1000 + i) });
+  const documents = Array.from({ length: services }, (_, i) => document(i));
+  writeFileSync(join(server.dir, "services.yaml"), documents.join("\n---\n"));
+  await server.sh("supercluster apply -f services.yaml --timeout 5m");
 }
 
 /** Runs in the page. `painted` resolves to the time of the frame in which a selector first matches. */

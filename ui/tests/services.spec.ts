@@ -125,6 +125,8 @@ test("a service shows checks, routes, policies and history, and a reader gets no
   await review(page, "services-policies");
   await open("Traffic");
   await expect(page.getByText("No requests in the last")).toBeVisible();
+  await open("History");
+  await expect(page.getByText(hostile.markup.slice(0, 25)).first()).toBeVisible();
   await page.getByRole("link", { name: "Edit definition" }).click();
   await expect(page).toHaveURL(/resources\/service\/wine\?tenant=cellar/);
 

@@ -6,8 +6,9 @@
   import ErrorNote from "../components/ErrorNote.svelte";
   import { count } from "../components/format";
   import Name from "../components/Name.svelte";
+  import { listKinds } from "../editor/kinds";
   import { navigate, scope } from "./router.svelte";
-  import { pageHits, proxyHits, ranked, recordHit } from "./search";
+  import { kindHits, pageHits, proxyHits, ranked, recordHit } from "./search";
 
   let { close }: { close: () => void } = $props();
 
@@ -35,11 +36,13 @@
     listsProxies ? api.get<ListProxiesResponse>("/proxies", { page_size: 5000 }) : undefined,
   );
 
+  const kinds = query(listKinds);
+
   const hits = $derived.by(() => {
     if (!text) return pageHits("");
     const records = found.data?.results.map(recordHit) ?? [];
     const connected = proxyHits(text, proxies.data?.proxies ?? []);
-    return ranked(text, [...pageHits(text), ...records, ...connected]);
+    return ranked(text, [...pageHits(text), ...records, ...connected, ...kindHits(text, kinds.data ?? [])]);
   });
   const pending = $derived(!!text && found.data?.text !== text && !found.error);
   const partial = $derived(found.data?.more || found.data?.incomplete || proxies.data?.next_page_token);

@@ -1,5 +1,7 @@
 // Turns pages, proxies and the results of the search API into links.
-import type { Proxy, SearchResult } from "../api/types";
+import { may } from "../api/access.svelte";
+import type { KindInfo, Proxy, SearchResult } from "../api/types";
+import { pluralTitle } from "../editor/kinds";
 import { pages } from "./pages";
 import { href } from "./router.svelte";
 
@@ -32,6 +34,18 @@ export const pageHits = (text: string): Hit[] =>
   pages
     .filter(({ title, visible }) => title.toLowerCase().includes(text) && visible?.() !== false)
     .map(({ title, path }) => ({ kind: "page", name: title, place: "", href: href([path]) }));
+
+/** Returns the lists of the kinds whose name matches. */
+export const kindHits = (text: string, kinds: KindInfo[]): Hit[] =>
+  kinds
+    .filter(({ name, plural }) => (plural.toLowerCase().includes(text) || name.includes(text)) && may("list", name))
+    .slice(0, perKind)
+    .map((kind) => ({
+      kind: "page",
+      name: pluralTitle(kind),
+      place: "Resources",
+      href: href(["resources", kind.name]),
+    }));
 
 export const proxyHits = (text: string, proxies: Proxy[]): Hit[] =>
   proxies

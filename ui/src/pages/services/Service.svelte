@@ -11,6 +11,7 @@
   import Load from "../../components/Load.svelte";
   import Page from "../../components/Page.svelte";
   import Tabs, { selectedTab } from "../../components/Tabs.svelte";
+  import History from "../../editor/History.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
   import Checks from "./Checks.svelte";
   import Definition from "./Definition.svelte";
@@ -43,6 +44,7 @@
       { id: "traffic", title: "Traffic", allowed: may("list", "proxy") },
       { id: "routes", title: "Routes", allowed: explains },
       { id: "policies", title: "Policies" },
+      { id: "history", title: "History", allowed: may("list", "service", name) },
     ].filter(({ allowed }) => allowed !== false),
   );
   const tab = $derived(selectedTab(tabs));
@@ -93,6 +95,8 @@
           <Load query={plan}>{#snippet children({ routes })}<Routes {name} {routes} />{/snippet}</Load>
         {:else if tab === "policies"}
           <Policies {name} routes={plan.data?.routes.map((route) => route.name) ?? []} />
+        {:else if may("list", "service", name)}
+          <History kind="service" {name} />
         {/if}
       {/snippet}
     </Load>
