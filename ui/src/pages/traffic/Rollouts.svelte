@@ -1,0 +1,128 @@
+<script lang="ts">
+  import { may } from "../../api/access.svelte";
+  import { api, listAll } from "../../api/http";
+  import { query } from "../../api/query.svelte";
+  import type { AnswerCounts, ListRolloutsResponse, RolloutStatus } from "../../api/types";
+  import { percent } from "../../charts/format";
+  import { act } from "../../components/action.svelte";
+  import Badge, { type Tone } from "../../components/Badge.svelte";
+  import Card from "../../components/Card.svelte";
+  import { cli, scopeFlags } from "../../components/cli";
+  import Empty from "../../components/Empty.svelte";
+  import Field from "../../components/Field.svelte";
+  import { enumText, number, sentence } from "../../components/format";
+  import Load from "../../components/Load.svelte";
+  import Name from "../../components/Name.svelte";
+  import Table from "../../components/Table.svelte";
+  import Time from "../../components/Time.svelte";
+  import { href, inScope, scope } from "../../shell/router.svelte";
+
+  const rollouts = query(() => listAll("/rollouts", { ...scope }, (page: ListRolloutsResponse) => page.rollouts), {
+    on: (change) => inScope(change) && !["instance", "config"].includes(change.kind),
+    poll: 1000,
+  });
+
+  const controls = {
+    Promote: { text: "All proxies and regions receive the new version at once.", done: "promoted" },
+    Stop: { text: "All proxies return to the old version. You can retry the rollout later.", done: "stopped" },
+    Retry: { text: "The rollout starts again at its first step.", done: "restarted" },
+    Discard: {
+      text: "The rollout and its record of the new version are deleted. The policy is unchanged.",
+      done: "discarded",
+    },
+  };
+  type Control = keyof typeof controls;
+
+  const states: Record<string, { tone: Tone; offers: Control[] }> = {
+    running: { tone: "info", offers: ["Promote", "Stop"] },
+    waiting: { tone: "warning", offers: ["Promote", "Stop"] },
+    promoted: { tone: "good", offers: ["Discard"] },
+    "rolled back": { tone: "bad", offers: ["Retry", "Promote", "Discard"] },
+    stopped: { tone: "neutral", offers: ["Retry", "Promote", "Discard"] },
+  };
+
+  let message = $state("");
+
+  async function control({ kind, name }: RolloutStatus, verb: Control): Promise<void> {
+    message = "";
+    const action = `ROLLOUT_ACTION_${verb.toUpperCase()}`;
+    await act({
+      title: `${verb} the rollout of ${kind} ${name}?`,
+      text: controls[verb].text,
+      confirm: verb,
+      destructive: verb === "Discard",
+      form,
+      command: () => cli("rollout", verb.toLowerCase(), kind, name, !!message && ["-m", message], scopeFlags()),
+      run: () => api.post(`/rollouts/${kind}/${name}`, { ...scope, action, options: { message } }),
+      done: `The rollout was ${controls[verb].done}.`,
+    });
+    rollouts.refresh();
+  }
+
+  function errors(counts?: AnswerCounts): string {
+    const failed = Number(counts?.refused) + Number(counts?.failed);
+    const all = failed + Number(counts?.succeeded);
+    return all ? `${percent((100 * failed) / all)} of ${number(all)}` : "–";
+  }
+</script>
+
+{#snippet form()}
+  <Field label="Reason" hint="Optional."><input bind:value={message} /></Field>
+{/snippet}
+
+<Card
+  title="Rollouts"
+  description="The latest rollout of each policy. Errors are responses with status 400 to 599."
+  flush
+>
+  <Load query={rollouts}>
+    {#snippet children(rows)}
+      <Table
+        label="Rollouts"
+        columns={["Policy", "State", "Step", "Canaries", ">Errors, new", ">Errors, old", "Since", "Actions"]}
+        {rows}
+        key={({ kind, name }) => `${kind}/${name}`}
+      >
+        {#snippet cells(rollout)}
+          {@const { kind, name, step, steps, progress } = rollout}
+          {@const phase = enumText(String(rollout.state), "ROLLOUT_STATE_")}
+          <td><a href={href(["resources", kind, name])}><Name value="{kind} {name}" /></a></td>
+          <td>
+            <Badge tone={states[phase]?.tone}>{phase}</Badge>
+            {#if rollout.reason}<div><small class="muted"><Name value={sentence(rollout.reason)} /></small></div>{/if}
+          </td>
+          <td class="nowrap">
+            {step ? `${step} of ${steps.length}` : "not started"}
+            <div><small class="muted">{steps.map((share) => `${share}%`).join(" → ")}</small></div>
+          </td>
+          <td>
+            <span class="nowrap">{progress?.canaries ?? 0} of {progress?.proxies ?? 0}</span>
+            <div><small class="muted"><Name value={progress?.canary_ids.join(", ") ?? ""} /></small></div>
+          </td>
+          <td class="number">{errors(progress?.new_version)}</td>
+          <td class="number">{errors(progress?.old_version)}</td>
+          <td><Time value={rollout.since} /></td>
+          <td class="actions">
+            {#each may("put", kind, name) ? (states[phase]?.offers ?? []) : [] as verb (verb)}
+              <button class="small" aria-label="{verb} {kind} {name}" onclick={() => control(rollout, verb)}>
+                {verb}
+              </button>
+            {/each}
+          </td>
+        {/snippet}
+        {#snippet empty()}
+          <Empty title="No policy in this namespace has a rollout">
+            Add <code>rollout: &#123;&#125;</code> to a policy to try its next version on a few proxies first. Rollouts are
+            listed in the home region of the policy.
+          </Empty>
+        {/snippet}
+      </Table>
+    {/snippet}
+  </Load>
+</Card>
+
+<style>
+  button:not(:first-child) {
+    margin-left: 6px;
+  }
+</style>

@@ -1,0 +1,110 @@
+// Reduces routes and forwarding listeners to one form: what they match, and where that goes.
+import type { Gateway, Route } from "../../api/types";
+import { percent } from "../../charts/format";
+import { enumText } from "../../components/format";
+
+/** A service that receives requests. With `region`, only the instances in that region do. */
+export interface Destination {
+  id: string;
+  service: string;
+  namespace: string;
+  port: string;
+  region: string;
+}
+
+export interface Branch {
+  to: Destination;
+  /** The share of the requests, from 0 to 1. */
+  share: number;
+  /** The destination receives copies, and its responses are discarded. */
+  mirror: boolean;
+}
+
+export interface Path {
+  id: string;
+  name: string;
+  /** Set for a listener that forwards connections. A route belongs to every HTTP listener. */
+  gateway?: string;
+  matches: string;
+  branches: Branch[];
+  /** Describes a response that the proxy sends itself. */
+  answer: string;
+  hosts: string[];
+}
+
+type Target = { service: string; namespace?: string; port: string; region?: string };
+
+function destination({ service, namespace: other, port, region = "" }: Target, own: string): Destination {
+  const namespace = other || own;
+  return { id: ["service", namespace, service, port, region].join("/"), service, namespace, port, region };
+}
+
+export const destinationName = ({ service, namespace, port, region }: Destination, own: string): string =>
+  `${service}${namespace === own ? "" : `.${namespace}`}${port && `:${port}`}${region && ` in ${region}`}`;
+
+function branchesOf(route: Route): Branch[] {
+  // The API omits optional fields that are not set.
+  const backends = route.service ? [{ ...route, weight: 1 }] : route.backends;
+  const total = backends.reduce((sum, { weight = 1 }) => sum + weight, 0);
+  const branches: Branch[] = [];
+  for (const { weight = 1, ...target } of backends) {
+    const to = destination(target, route.namespace);
+    const same = branches.find((branch) => branch.to.id === to.id);
+    if (same) same.share += weight / total;
+    else branches.push({ to, share: weight / total, mirror: false });
+  }
+  if (!route.mirror) return branches;
+  const share = (route.mirror.percent ?? 100) / 100;
+  return [...branches, { to: destination(route.mirror, route.namespace), share, mirror: true }];
+}
+
+function matchesOf({ hosts, prefix, match }: Route): string {
+  const path = match?.path || (match?.regex && ` ~ ${match.regex}`) || match?.prefix || prefix || "/";
+  const host = hosts.includes("*") ? "" : hosts[0] + (hosts.length > 1 ? ` (+${hosts.length - 1}) ` : "");
+  const conditions = [match?.headers, match?.header_patterns, match?.query, match?.query_patterns].flatMap((map) =>
+    Object.keys(map ?? {}),
+  );
+  return [match?.methods.join(","), host + path, conditions.length && `if ${conditions.join(", ")}`]
+    .filter(Boolean)
+    .join(" ");
+}
+
+function answerOf({ redirect, answer }: Route): string {
+  if (redirect) return "redirects";
+  return answer ? `responds with ${answer.status || 200}` : "";
+}
+
+export const pathOfRoute = (route: Route): Path => ({
+  id: `route/${route.name}`,
+  name: route.name,
+  matches: matchesOf(route),
+  branches: branchesOf(route),
+  answer: answerOf(route),
+  hosts: route.hosts,
+});
+
+export const pathsOfGateway = (gateway: Gateway): Path[] =>
+  gateway.listeners.flatMap(({ name, port, protocol, forward }) =>
+    forward.map((target, i) => ({
+      id: `listener/${gateway.name}/${name}/${i}`,
+      name: `listener ${name}`,
+      gateway: gateway.name,
+      matches: `${enumText(String(protocol), "LISTENER_PROTOCOL_")} ${target.hosts.join(", ")}:${port}`,
+      branches: [{ to: destination(target, gateway.namespace), share: 1, mirror: false }],
+      answer: "",
+      hosts: target.hosts,
+    })),
+  );
+
+/** Formats a share. One that is almost everything is not rounded up to 100%. */
+export function shareText({ share, mirror }: Branch): string {
+  const text =
+    share > 0.1 ? `${Math.min(Math.round(share * 1000) / 10, share < 1 ? 99.9 : 100)}%` : percent(100 * share);
+  return mirror ? `copy ${text}` : text;
+}
+
+/** Reports whether the name, a host, the path or a service contains a lowercase text. */
+export const contains = (path: Path, text: string): boolean =>
+  [path.name, path.matches, ...path.hosts, ...path.branches.map(({ to }) => to.service)].some((part) =>
+    part.toLowerCase().includes(text),
+  );

@@ -1,0 +1,40 @@
+// Runs Envoy and other programs beside a server.
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { createServer, type AddressInfo } from "node:net";
+import { test as base } from "./fixtures";
+import type { Server } from "./server";
+
+export async function freePort(): Promise<number> {
+  const probe = createServer().listen(0, "127.0.0.1");
+  await once(probe, "listening");
+  const { port } = probe.address() as AddressInfo;
+  await once(probe.close(), "close");
+  return port;
+}
+
+interface Programs {
+  /** Runs a command in the background until the test ends or the returned function is called. */
+  run(server: Server, command: string, ...args: string[]): () => void;
+  /** Runs Envoy with the bootstrap that `proxy bootstrap` prints for the given flags. */
+  envoy(server: Server, id: string, flags: string): Promise<() => void>;
+}
+
+export const test = base.extend<{ programs: Programs }>({
+  programs: async ({}, use) => {
+    const children: ChildProcess[] = [];
+    const run: Programs["run"] = (server, command, ...args) => {
+      const child = spawn(command, args, { cwd: server.dir, env: server.env, stdio: "ignore" });
+      children.push(child);
+      return () => child.kill("SIGKILL");
+    };
+    await use({
+      run,
+      async envoy(server, id, flags) {
+        const bootstrap = await server.sh(`supercluster proxy bootstrap "$ID" ${flags}`, { ID: id });
+        return run(server, "envoy", "--config-yaml", bootstrap, "--concurrency", "1", "--disable-hot-restart");
+      },
+    });
+    for (const child of children) child.kill("SIGKILL");
+  },
+});
