@@ -4,6 +4,7 @@
   import { query } from "../../api/query.svelte";
   import type { ListTenantsResponse } from "../../api/types";
   import { act } from "../../components/action.svelte";
+  import Badge from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import { cli } from "../../components/cli";
   import Empty from "../../components/Empty.svelte";
@@ -11,7 +12,10 @@
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
-  import { href } from "../../shell/router.svelte";
+  import { href, navigate, scope } from "../../shell/router.svelte";
+  import Description from "./Description.svelte";
+  import Namespaces from "./Namespaces.svelte";
+  import Quota from "./Quota.svelte";
 
   const tenants = query(() => listAll("/tenants", {}, (page: ListTenantsResponse) => page.tenants), { on: ["tenant"] });
   let draft = $state({ name: "", description: "" });
@@ -29,9 +33,10 @@
     });
   }
 
-  function remove(name: string): void {
-    void act({
+  async function remove(name: string): Promise<void> {
+    const deleted = await act({
       title: `Delete the tenant ${name}?`,
+      text: "The tenant must be empty, and have no namespace other than default. Its tokens stop working.",
       confirm: "Delete",
       destructive: true,
       retype: name,
@@ -39,6 +44,7 @@
       run: () => api.delete(`/tenants/${segment(name)}`),
       done: "The tenant was deleted.",
     });
+    if (deleted && name === scope.tenant) navigate(href(["access"], { tenant: "", namespace: "" }), { replace: true });
   }
 </script>
 
@@ -47,26 +53,40 @@
   <Field label="Description"><input bind:value={draft.description} /></Field>
 {/snippet}
 
-<Card title="Tenants" flush>
-  {#snippet actions()}
-    {#if may("create", "tenant")}<button class="primary" onclick={create}>Create tenant</button>{/if}
-  {/snippet}
-  <Load query={tenants}>
-    {#snippet children(rows)}
-      <Table label="Tenants" columns={["Name", "Description", "Actions"]} {rows} key={(row) => row.name}>
-        {#snippet cells(row)}
-          <td><a href={href(["access"], { tenant: row.name, namespace: "" })}><Name value={row.name} /></a></td>
-          <td><Name value={row.description} /></td>
-          <td class="actions">
-            {#if row.name !== "default" && may("delete", "tenant", row.name, { tenant: row.name })}
-              <button class="small" aria-label="Delete {row.name}" onclick={() => remove(row.name)}>Delete</button>
-            {/if}
-          </td>
-        {/snippet}
-        {#snippet empty()}
-          <Empty title="You cannot see any tenant">Ask an administrator for a role.</Empty>
-        {/snippet}
-      </Table>
+<div class="grid wide">
+  <Card title="Tenants" description="Select a tenant to see its namespaces and its quota." flush>
+    {#snippet actions()}
+      {#if may("create", "tenant")}<button class="primary" onclick={create}>Create tenant</button>{/if}
     {/snippet}
-  </Load>
-</Card>
+    <Load query={tenants}>
+      {#snippet children(rows)}
+        <Table label="Tenants" columns={["Name", "Actions"]} {rows} key={(row) => row.name}>
+          {#snippet cells(row)}
+            <td>
+              <a href={href(["access"], { tenant: row.name, namespace: "" })}><Name value={row.name} /></a>
+              {#if row.name === scope.tenant}<Badge tone="info">selected</Badge>{/if}
+              <Description text={row.description} />
+            </td>
+            <td class="actions">
+              {#if row.name !== "default" && may("delete", "tenant", row.name, { tenant: row.name })}
+                <button class="small" aria-label="Delete {row.name}" onclick={() => remove(row.name)}>Delete</button>
+              {/if}
+            </td>
+          {/snippet}
+          {#snippet empty()}
+            <Empty title="You cannot see any tenant">Ask an administrator for a role.</Empty>
+          {/snippet}
+        </Table>
+      {/snippet}
+    </Load>
+  </Card>
+  {#if tenants.data?.some(({ name }) => name === scope.tenant)}
+    <div class="stack"><Namespaces /><Quota /></div>
+  {/if}
+</div>
+
+<style>
+  .grid {
+    align-items: start;
+  }
+</style>
