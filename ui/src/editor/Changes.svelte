@@ -122,7 +122,7 @@
 {#snippet saveForm()}
   {#if saving}
     {@const { before, after } = saving}
-    {#if before}<Diff {before} {after} label="Your changes" --diff-height="220px" />{/if}
+    {#if before}<Diff {before} {after} label="Your changes" compact />{/if}
     {@render messageField()}
     {#if fileFor(after)}
       <p class="row muted">

@@ -29,7 +29,7 @@
       Your text is unchanged. If you keep it, saving {theirs ? "replaces their version" : `creates the ${noun} again`}.
     </p>
   </div>
-  {#if theirs}<Diff before={base} after={theirs} label="Their changes" --diff-height="260px" />{/if}
+  {#if theirs}<Diff before={base} after={theirs} label="Their changes" compact />{/if}
   <div class="row">
     <button onclick={onkeep}>Keep my text</button>
     <button onclick={ondiscard}>{theirs ? "Use their version" : "Discard my text"}</button>

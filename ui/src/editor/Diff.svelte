@@ -4,8 +4,15 @@
   import { compare, type DiffRow } from "./compare";
   import type { Content } from "./types";
 
-  /** A content of null stands for a resource that does not exist. */
-  let { before, after, label }: { before: Content | null; after: Content | null; label: string } = $props();
+  interface Props {
+    /** A content of null stands for a resource that does not exist. */
+    before: Content | null;
+    after: Content | null;
+    label: string;
+    /** Limits the height, as for a dialog. */
+    compact?: boolean;
+  }
+  let { before, after, label, compact = false }: Props = $props();
 
   const step = 300;
   const maxLine = 2000;
@@ -40,7 +47,7 @@
   </p>
   {#if result.added || result.removed}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard must be able to scroll it) -->
-    <div class="lines mono" role="group" aria-label={label} tabindex="0" dir="ltr">
+    <div class="lines mono" class:compact role="group" aria-label={label} tabindex="0" dir="ltr">
       {#each result.rows.slice(0, limit) as row, i (i)}
         <div class={row.type}>
           <span class="position" aria-hidden="true">{row.before || ""}</span>
@@ -73,12 +80,15 @@
     font-size: 13px;
   }
   .lines {
-    max-height: var(--diff-height, 420px);
+    max-height: 420px;
     overflow-y: auto;
     border: 1px solid var(--border);
     border-radius: var(--radius);
     background: var(--surface);
     line-height: 1.6;
+  }
+  .compact {
+    max-height: 220px;
   }
   .lines > div {
     display: grid;

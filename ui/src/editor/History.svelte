@@ -87,7 +87,7 @@
         {before}
         {after}
         label="Changes of the rollback"
-        --diff-height="220px"
+        compact
       />{/snippet}
   </Load>
   <Field label="Message" hint="Optional. The history shows it."><input bind:value={message} /></Field>
