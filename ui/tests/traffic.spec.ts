@@ -57,6 +57,16 @@ test("rollouts are stopped, retried, promoted and discarded", async ({ page, dev
     await expect(table).toContainText(result);
   }
   expect(await dev.sh("supercluster get resilience web -n rollouts -o json")).toContain('"2s"');
+
+  // A reader sees the rollout, but no controls.
+  await start("3s");
+  const token = await dev.token("rollout-reader", "default", "reader");
+  await page.goto("about:blank");
+  const decided = page.waitForResponse((response) => !!response.request().postData()?.includes('"resilience"'));
+  await page.goto(dev.url(`traffic?tab=rollouts&namespace=rollouts#token=${token}`));
+  await decided;
+  await expect(table).toContainText(/running|waiting/);
+  await expect(table.getByRole("button")).toHaveCount(0);
 });
 
 test("the flow stays bounded with 300 routes, and shows shares of the whole", async ({ page, dev }) => {

@@ -70,6 +70,9 @@
 </details>
 
 <style>
+  .grid {
+    column-gap: 32px;
+  }
   summary {
     width: fit-content;
     font-size: 13px;

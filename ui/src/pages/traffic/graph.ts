@@ -78,7 +78,7 @@ function describePlan(plan: Plan | undefined): Pick<FlowNode, "detail" | "tone">
   const sum = (field: "instances" | "serving"): number => plan.regions.reduce((n, region) => n + region[field], 0);
   if (!sum("instances") && !plan.tiers.length) return { detail: "no instances", tone: "bad" };
   if (plan.last_known || !plan.tiers.length) return { detail: "no healthy instance", tone: "bad" };
-  const detail = `${sum("serving")} of ${sum("instances")} serving`;
+  const detail = `${sum("serving")} of ${sum("instances")} available`;
   return { detail, tone: sum("serving") < sum("instances") ? "warning" : undefined };
 }
 
@@ -100,7 +100,8 @@ function regionsOf({ destinations, plans, serviceTraffic }: Sources): { nodes: F
     }
   }
   for (const node of nodes.values()) {
-    node.detail ||= `serves ${count(edges.filter((e) => e.to === node.id && e.kind === "active").length, "service")}`;
+    const active = edges.filter(({ to, kind }) => to === node.id && kind === "active").length;
+    node.detail ||= active ? `serves ${count(active, "service")}` : "not in use";
   }
   return { nodes: [...nodes.values()].sort((a, b) => a.name.localeCompare(b.name)), edges };
 }
@@ -110,7 +111,7 @@ export function buildGraph(sources: Sources): Graph {
   const routes = paths.map((path) => ({
     id: path.id,
     name: path.name,
-    detail: path.answer ? `${path.matches} ${path.answer}` : path.matches,
+    detail: path.answer ? `${path.matches} · ${path.answer}` : path.matches,
     href: href(path.gateway ? ["resources", "gateway", path.gateway] : ["resources", "route", path.name]),
     traffic: routeTraffic(path),
   }));
