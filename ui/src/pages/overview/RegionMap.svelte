@@ -1,0 +1,143 @@
+<!-- Draws regions and their links. A link that is not up differs in shape and text, not only in colour. -->
+<script lang="ts">
+  import { count, duration } from "../../components/format";
+  import { cardHeight, cardWidth, layOut } from "./layout";
+  import { linkTones, maxLag, type MapLink, type MapRegion, type Topology } from "./topology";
+
+  let { topology }: { topology: Topology } = $props();
+
+  let width = $state(0);
+  const layout = $derived(layOut(topology, width));
+  const summary = $derived.by(() => {
+    const cut = topology.links.filter(({ state }) => state === "cut").length;
+    const links = count(topology.links.length, "link");
+    return `Map of ${count(topology.regions.length, "region")} and ${links}, ${cut || "none"} of them cut`;
+  });
+
+  const shorten = (name: string): string => (name.length > 15 ? `${name.slice(0, 7)}…${name.slice(-7)}` : name);
+  const label = ({ state, roundTrip }: MapLink): string =>
+    state === "up" && roundTrip !== undefined ? duration(roundTrip) : state;
+  const stale = ({ self, lag }: MapRegion): boolean => !self && (lag === undefined || lag > maxLag);
+
+  function detail(region: MapRegion): string {
+    if (region.self) return "this region";
+    const lag =
+      region.lag === undefined
+        ? "no data"
+        : `lag ${region.lag < 10 ? region.lag.toFixed(1) + " s" : duration(region.lag)}`;
+    if (!layout.compact) return lag;
+    return `${region.roundTrip === undefined ? region.state : duration(region.roundTrip)} · ${lag}`;
+  }
+</script>
+
+<div bind:clientWidth={width}>
+  {#if width}
+    <svg role="img" aria-label={summary} viewBox="0 0 {width} {layout.height}" height={layout.height}>
+      {#each layout.links as { link, path } (link.from.id + link.to.id)}
+        <path class="link {link.state} {linkTones[link.state]}" d={path} />
+      {/each}
+      {#each layout.links as { link, x, y } (link.from.id + link.to.id)}
+        <g class="label {link.state} {linkTones[link.state]}" transform="translate({x} {y})">
+          {#if !layout.compact}
+            <rect x="-31" y="-11" width="62" height="22" rx="11" />
+            {#if link.state === "cut"}<path d="M-19 -4l8 8m0 -8l-8 8" />{/if}
+            <text x={link.state === "cut" ? 7 : 0} y="4">{label(link)}</text>
+          {:else if link.state === "cut"}
+            <circle r="9" /><path d="M-3.5 -3.5l7 7m0 -7l-7 7" />
+          {/if}
+        </g>
+      {/each}
+      {#each layout.regions as { region, x, y } (region.id)}
+        <g
+          class="region {stale(region) ? 'bad' : linkTones[region.state]}"
+          class:self={region.self}
+          class:troubled={region.state !== "up" || stale(region)}
+          transform="translate({x - cardWidth / 2} {y - cardHeight / 2})"
+        >
+          <title>{region.name}</title>
+          <rect width={cardWidth} height={cardHeight} rx="10" />
+          <text class="name" x={cardWidth / 2} y="19">{shorten(region.name)}</text>
+          <text class="detail" x={cardWidth / 2} y="35">{detail(region)}</text>
+        </g>
+      {/each}
+    </svg>
+  {/if}
+</div>
+
+<style>
+  div {
+    min-height: 140px;
+    padding-block: 8px;
+    border-radius: var(--radius);
+    background: radial-gradient(var(--border) 1px, transparent 1px) center / 18px 18px;
+  }
+  svg {
+    display: block;
+    width: 100%;
+    font-size: 11.5px;
+    font-variant-numeric: tabular-nums;
+    text-anchor: middle;
+  }
+  .link {
+    fill: none;
+    stroke: var(--tone);
+    stroke-width: 2;
+    stroke-dasharray: 2 6;
+    stroke-linecap: round;
+  }
+  .link.up {
+    stroke: color-mix(in srgb, var(--good) 55%, var(--surface));
+    stroke-dasharray: none;
+  }
+  .link.cut {
+    stroke-dasharray: 7 7;
+  }
+  .label :is(rect, circle) {
+    fill: var(--soft);
+    stroke: var(--tone);
+  }
+  .label.up rect {
+    fill: var(--surface);
+    stroke: var(--border-strong);
+  }
+  .label path {
+    stroke: var(--tone);
+    stroke-width: 2;
+    stroke-linecap: round;
+  }
+  .label text {
+    fill: var(--tone);
+    font-weight: 600;
+  }
+  .label.up text {
+    fill: var(--text);
+    font-weight: 500;
+  }
+  .region rect {
+    fill: var(--surface);
+    stroke: var(--border-strong);
+    filter: drop-shadow(0 1px 2px rgb(10 15 30 / 10%));
+  }
+  .name {
+    fill: var(--text);
+    font-size: 13px;
+    font-weight: 600;
+  }
+  .detail {
+    fill: var(--muted);
+  }
+  .troubled rect {
+    fill: var(--soft);
+    stroke: var(--tone);
+  }
+  .troubled .detail {
+    fill: var(--tone);
+  }
+  .self rect {
+    fill: var(--accent-solid);
+    stroke: var(--accent-solid);
+  }
+  .self text {
+    fill: #fff;
+  }
+</style>

@@ -1,0 +1,61 @@
+import { expect, hostile, review, test } from "./fixtures";
+import { Server } from "./server";
+
+// The test changes placements and cuts a link, so it has regions of its own.
+let regions: Server;
+test.beforeAll(async () => void (regions = await Server.dev("--regions", "3")));
+test.afterAll(() => regions.close());
+
+test("channels, quarantine, verification and a cut link in three regions", async ({ page }) => {
+  const dev = `--admin 127.0.0.1:${8505 + regions.offset}`;
+  await page.goto(regions.url("federation"));
+  await expect(page.getByRole("row", { name: /^dc[23] up/ })).toHaveCount(2);
+  await page.getByRole("button", { name: "Verify" }).click();
+  await expect(page.getByText(/Every copy matches its source \(\d+ channels\)/)).toBeVisible();
+  await regions.sh((await page.getByTestId("command").textContent())!);
+
+  // Records that both regions wrote before the namespace was federated collide.
+  await regions.sh(
+    `for server in $SUPERCLUSTER_SERVER 127.0.0.1:${8512 + regions.offset}; do
+       export SUPERCLUSTER_SERVER=$server
+       supercluster namespace create late
+       for name in "$MARKUP" "$LONG" "$RTL"; do supercluster config put -n late "$name" 1; done
+       supercluster namespace federate late --home dc2
+     done`,
+    { MARKUP: hostile.markup, LONG: hostile.long, RTL: "שלום" },
+  );
+  await page.getByRole("link", { name: "Quarantine 3" }).click();
+  for (const name of [hostile.markup, hostile.long, "שלום"]) {
+    await expect(page.getByRole("row").filter({ hasText: name })).toContainText(/dc2\s*collision/);
+  }
+  await regions.sh(`supercluster dev cut dc1 dc3 ${dev}`);
+  await review(page, "federation-quarantine");
+  await page.getByRole("link", { name: "Placements" }).click();
+  await expect(page.getByRole("row", { name: /late whole namespace dc2/ })).toBeVisible();
+  await review(page, "federation-placements");
+  await page.getByRole("link", { name: "Channels" }).click();
+  await expect(page.getByRole("row", { name: /dc3 config all following via dc2/ })).toBeVisible();
+  await review(page, "federation-channels");
+
+  await page.getByRole("link", { name: /^Peers/ }).click();
+  await expect(page.getByRole("row", { name: /^dc3 .*away/ })).toBeVisible();
+  await page.getByRole("button", { name: "Verify" }).click();
+  await expect(page.getByRole("row", { name: /dc3 .*failed/ }).first()).toBeVisible();
+  await review(page, "federation-cut");
+
+  await page.getByRole("link", { name: "Overview" }).click();
+  await expect(
+    page.getByRole("img", { name: /3 links, 1 of them cut/ }).getByText("cut", { exact: true }),
+  ).toBeVisible();
+  await expect(page.getByRole("listitem").filter({ hasText: "dc3 is away" })).toContainText("network path");
+  await review(page, "overview-cut");
+  await regions.sh(`supercluster dev heal ${dev}`);
+  await expect(page.getByRole("img", { name: /none of them cut/ })).toBeVisible();
+});
+
+test("a region without peers says how to federate", async ({ page, dev }) => {
+  await page.goto(dev.url("federation"));
+  await expect(page.getByRole("heading", { name: "This region has no peers" })).toBeVisible();
+  const invite = await page.getByText("region peer invite").textContent();
+  await dev.sh(`${invite} && test -s dc1.invitation`);
+});

@@ -1,0 +1,101 @@
+import { expect, hostile, review, test } from "./fixtures";
+
+test("the overview shows three regions, their links and the checks", async ({ page, demo }) => {
+  await page.goto(demo.url());
+  const map = page.getByRole("img", { name: "Map of 3 regions and 3 links, none of them cut" });
+  // The regions run with a delay of 15 ms in each direction.
+  await expect(map.getByText(/^([3-9]\d|\d{3}) ms$/)).toHaveCount(3);
+  await expect(map.getByText(/^lag \d/)).toHaveCount(2);
+  const { counts } = await (await page.request.get(demo.url().replace("/ui/", "/api/v1/services"))).json();
+  await expect(page.getByRole("link", { name: new RegExp(`^Services ${counts.total} .*passing`) })).toBeVisible();
+  await expect(page.getByRole("row", { name: /n1 leader alive voter/ })).toBeVisible();
+  await expect(page.getByText("No problems found")).toBeVisible();
+  await review(page, "overview");
+
+  await page.getByRole("button", { name: "Show as table" }).click();
+  await page.getByRole("button", { name: "Show all checks" }).click();
+  await page.reload();
+  await expect(page.getByRole("row", { name: /dc2 dc3 up \d+ ms/ })).toBeVisible();
+  const findings = page.getByRole("list", { name: "Findings" }).getByRole("listitem");
+  await expect(findings.filter({ hasText: "one voter fails" })).toContainText(/fine in dev.*members add NAME/);
+  await expect(findings.filter({ hasText: "Ports" })).toContainText("skipped");
+});
+
+test("a tenant's user sees only that tenant, and how to start", async ({ page, dev }) => {
+  await dev.sh("supercluster tenant create florist");
+  const token = await dev.token("florist", "florist", "editor");
+  const rejected: string[] = [];
+  page.on("response", (response) => response.status() >= 400 && rejected.push(response.url()));
+  await page.goto(dev.url(`#token=${token}`));
+  await expect(page.getByText("florist/default has no services yet")).toBeVisible();
+  await expect(page.getByText("supercluster dev --demo")).toBeVisible();
+  await expect(page.getByText("shown to users with a region-wide role")).toBeVisible();
+  await expect(page.getByRole("heading", { name: /Problems|Regions|Members/ })).toHaveCount(0);
+  await review(page, "overview-tenant");
+
+  await dev.sh((await page.getByText("service register").textContent())!);
+  await expect(page.getByRole("link", { name: "Services 1 1 passing" })).toBeVisible();
+  await dev.sh("supercluster service register mail --address 127.0.0.1 --port 9 --check ttl:1h -t florist");
+  await expect(page.getByRole("row", { name: "mail critical 0 of 1" })).toBeVisible();
+
+  for (const [link, heading] of [
+    ["Federation", "Placements"],
+    ["Operations", "Gateway certificates"],
+  ]) {
+    await page.getByRole("link", { name: link }).click();
+    await expect(page.getByRole("heading", { level: 2 })).toHaveText([heading]);
+    await expect(page.locator("[aria-busy=true]")).toHaveCount(0);
+  }
+  expect(rejected).toEqual([]);
+});
+
+// One machine cannot run this many regions, so the test adds them to the server's responses.
+test("the map stays legible with 1, 5 and 20 regions", async ({ page, dev }) => {
+  const peer = (i: number) => ({ id: `id${i}`, name: i === 1 ? "r".repeat(63) : `region-${i}`, addresses: [] });
+  let peers = 0;
+  await page.route("**/api/v1/federation", async (route) => {
+    const status = await (await route.fetch()).json();
+    const all = Array.from({ length: peers }, (_, i) => peer(i));
+    status.peers = all.map((region, i) => ({ region, alias: i, link: i === 2 ? "connecting" : "up", age: "0.4s" }));
+    status.reachability.regions = all.map(({ id }, i) => ({ region_id: id, round_trip: `${0.012 * (i + 1)}s` }));
+    status.reachability.rows = all.map(({ id }, i) => ({
+      region_id: id,
+      age: "1s",
+      seen: all.map((other, k) => ({ region_id: other.id, reached: i !== 0 || k !== 3, round_trip: "0.08s" })),
+    }));
+    await route.fulfill({ json: status });
+  });
+  await page.route("**/api/v1/doctor", async (route) => {
+    const report = await (await route.fetch()).json();
+    for (const detail of Object.values(hostile)) {
+      report.findings.push({ check: "backups", result: "failed", detail, advice: `see \`${detail}\`` });
+    }
+    await route.fulfill({ json: report });
+  });
+
+  for (const [regions, links] of [
+    [1, "0 links, none"],
+    [5, "10 links, 2"],
+    [20, "190 links, 2"],
+  ] as const) {
+    peers = regions - 1;
+    await page.goto(dev.url());
+    const map = page.getByRole("img", { name: new RegExp(`^Map of ${regions} regions? and ${links} of`) });
+    for (const width of [390, 1360]) {
+      await page.setViewportSize({ width, height: 860 });
+      await expect(map.locator(".region")).toHaveCount(regions);
+      const collisions = (svg: Element) => {
+        const frame = svg.getBoundingClientRect();
+        const boxes = [...svg.querySelectorAll(".region, .label:has(*)")].map((one) => one.getBoundingClientRect());
+        const apart = (a: DOMRect, b: DOMRect) =>
+          a === b || a.right <= b.left || b.right <= a.left || a.bottom <= b.top || b.bottom <= a.top;
+        return boxes.filter((a) => a.left < frame.left || a.right > frame.right || !boxes.every((b) => apart(a, b)));
+      };
+      await expect.poll(() => map.evaluate(collisions)).toEqual([]);
+    }
+    if (regions === 20 || process.env.SCREENSHOTS) await review(page, `overview-${regions}`);
+  }
+  await expect(page.getByText("dc1 to region-2, region-0 to region-3")).toBeVisible();
+  await expect(page.getByRole("list", { name: "Findings" })).toContainText(hostile.markup);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
