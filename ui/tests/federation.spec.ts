@@ -24,7 +24,7 @@ test("channels, quarantine, verification and a cut link in three regions", async
      done`,
     { MARKUP: hostile.markup, LONG: hostile.long, RTL: "שלום" },
   );
-  await page.getByRole("link", { name: "Quarantine 3" }).click();
+  await page.getByRole("link", { name: /^Quarantine ?3$/ }).click();
   for (const name of [hostile.markup, hostile.long, "שלום"]) {
     await expect(page.getByRole("row").filter({ hasText: name })).toContainText(/dc2\s*collision/);
   }
