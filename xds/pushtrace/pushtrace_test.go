@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/goleak"
 
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 )
 
@@ -21,7 +22,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // recording runs a test with a running Recorder and a fake clock.
 func recording(t *testing.T, test func(t *testing.T, r *Recorder, ended func() []sdktrace.ReadOnlySpan)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		spans := tracetest.NewSpanRecorder()
 		r := New(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans), sdktrace.WithSampler(sdktrace.AlwaysSample())).Tracer("test"))
 		go r.Run(t.Context())

@@ -11,13 +11,13 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	sdklog "go.opentelemetry.io/otel/sdk/log"
 	"go.uber.org/goleak"
 
 	"supercluster/internal/telemetry/otelenv"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/testotlp"
 )
 
@@ -59,7 +59,7 @@ func TestReport_IsRateLimited(t *testing.T) {
 
 func TestFlush_DoesNotWaitForAStalledCollector(t *testing.T) {
 	for failing, want := range map[bool]time.Duration{false: FlushWithin, true: flushFailing} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			c, began := unused(t, &bytes.Buffer{}), time.Now()
 			c.failing = failing
 			c.flush(func(ctx context.Context) error {
