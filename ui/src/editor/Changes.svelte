@@ -88,10 +88,12 @@
     message = "";
     const done = await act({
       title: `Delete the ${noun(kind)} ${what.name}?`,
-      text: "Its history is kept.",
+      text: kind.conditional_delete
+        ? "Its history is kept, so you can restore it."
+        : "This also affects whatever it contains or controls, and a rollback restores only the resource itself.",
       confirm: "Delete",
       destructive: true,
-      // Without a condition, and for what holds other resources, a click is too little.
+      // The kinds without a conditional delete are those that contain or control other resources.
       retype: kind.conditional_delete ? undefined : what.name,
       form: messageField,
       command: () => deleteCommand(what, { revision, message }),

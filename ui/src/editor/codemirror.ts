@@ -66,6 +66,17 @@ const theme = EditorView.theme({
 
 const external = Annotation.define<boolean>();
 
+// When Chromium replaces a selection itself, it preserves the colours in a style attribute, which
+// the content security policy reports.
+const replaceSelection = EditorView.domEventHandlers({
+  beforeinput({ inputType, data }, view) {
+    if (inputType !== "insertText" || !data || view.state.readOnly) return false;
+    if (view.state.selection.main.empty && !data.includes("\n")) return false;
+    view.dispatch(view.state.replaceSelection(data), { userEvent: "input.type", scrollIntoView: true });
+    return true;
+  },
+});
+
 function configuration(s: Settings): Extension {
   return [
     languages[s.language](),
@@ -114,6 +125,7 @@ export function mount(
       EditorView.lineWrapping,
       syntaxHighlighting(highlighting),
       theme,
+      replaceSelection,
       keymap.of([...defaultKeymap, ...historyKeymap]),
       configured.of(configuration(settings)),
       EditorView.updateListener.of((update) => {
