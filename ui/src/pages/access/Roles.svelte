@@ -119,7 +119,7 @@
   }
   .title {
     width: 30%;
-    min-width: 180px;
+    min-width: 160px;
   }
   .row {
     gap: 4px;

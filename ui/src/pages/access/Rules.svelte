@@ -34,7 +34,7 @@
   ul {
     display: grid;
     gap: 4px;
-    min-width: 240px;
+    min-width: 170px;
     margin: 0;
     padding: 0;
     list-style: none;
