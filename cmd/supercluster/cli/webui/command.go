@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strconv"
 	"sync"
 	"time"
@@ -30,6 +32,7 @@ const maxConnections = 256
 type options struct {
 	port    int
 	noOpen  bool
+	dir     string
 	servers []string
 }
 
@@ -52,6 +55,7 @@ Other users can see the arguments of the browser's process, so use --no-open on 
 	f.IntVar(&o.port, "port", 0, "loopback port to listen on (default: a free port)")
 	f.BoolVar(&o.noOpen, "no-open", false, "print the URL without opening a browser")
 	f.StringSliceVar(&o.servers, "http-server", nil, "host:port of the HTTP API, or a comma-separated list (default: the addresses that the members advertise)")
+	f.StringVar(&o.dir, "ui-dir", "", "directory with a build of the web UI to serve instead of the embedded one")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return o.run(a, cmd) }
 	return cmd
 }
@@ -59,6 +63,9 @@ Other users can see the arguments of the browser's process, so use --no-open on 
 func (o *options) check() error {
 	if o.port < 0 || o.port > 65535 {
 		return fault.Field("--port", "is %d; must be between 1 and 65535, or 0 for a free port", o.port)
+	}
+	if _, err := os.Stat(filepath.Join(o.dir, "index.html")); err != nil && o.dir != "" {
+		return fault.Field("--ui-dir", "must be a directory with an index.html: %v", err)
 	}
 	for _, server := range o.servers {
 		if u, err := url.Parse("http://" + server); err != nil || u.Host != server || u.Port() == "" {
@@ -77,10 +84,10 @@ func (o *options) run(a *cli.App, cmd *cobra.Command) error {
 		return err
 	}
 	defer up.transport.CloseIdleConnections()
-	pages, scope := ui.Config{Proxied: true}, url.Values{}
+	pages, scope := ui.Config{Dir: o.dir, Proxied: true}, url.Values{}
 	if err := a.Call(cmd, func(ctx context.Context, c *cli.Client) (err error) {
 		for name, value := range map[string]string{"tenant": c.Tenant, "namespace": c.Namespace} {
-			if value != "" {
+			if value != "" && value != "*" {
 				scope.Set(name, value)
 			}
 		}

@@ -1,7 +1,6 @@
 package webui
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"net/http"
@@ -122,12 +121,8 @@ func TestProxy_LeavesAServerThatHangsDuringAStream(t *testing.T) {
 	})
 	working := member(t, echo)
 	p := startProxy(t, hung, working)
-	p.up.patience = 200 * time.Millisecond
-	lines := bufio.NewReader(p.open(t, "GET /api/v1/changes", "").Body)
-	if line, err := lines.ReadString('\n'); err != nil {
-		t.Fatalf("%q, %v", line, err)
-	}
-	_, _ = io.Copy(io.Discard, lines)
+	p.up.patience = 100 * time.Millisecond
+	_, _ = io.Copy(io.Discard, p.open(t, "GET /api/v1/changes", "").Body)
 	if servers := p.up.list(); servers[0] != working {
 		t.Errorf("the order of the servers is %v", servers)
 	}

@@ -21,8 +21,8 @@ type upstream struct {
 	transport        *http.Transport
 	// authorize adds the token of the context to a request, if there is one.
 	authorize func(*http.Request) error
-	// patience is how long a server may be silent before its health is checked, and how long that
-	// check may take.
+	// patience is the time between two health checks of a server while a request to it is open. A
+	// check may take three times as long.
 	patience time.Duration
 
 	mu sync.Mutex
@@ -125,7 +125,8 @@ func (u *upstream) watchHealth(ctx context.Context, server string, cancel contex
 			return
 		case <-time.After(u.patience):
 		}
-		if !u.healthy(ctx, server) && ctx.Err() == nil {
+		// The page may give up first, and its next request should still go elsewhere.
+		if !u.healthy(context.WithoutCancel(ctx), server) {
 			u.demote(server)
 			cancel(errUnresponsive)
 		}
@@ -133,7 +134,7 @@ func (u *upstream) watchHealth(ctx context.Context, server string, cancel contex
 }
 
 func (u *upstream) healthy(ctx context.Context, server string) bool {
-	ctx, cancel := context.WithTimeout(ctx, u.patience)
+	ctx, cancel := context.WithTimeout(ctx, 3*u.patience)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodHead, u.scheme+"://"+server+"/healthz", nil)
 	if err != nil {
