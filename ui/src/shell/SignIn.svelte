@@ -38,7 +38,9 @@
   }
 
   const signInWith = (issuer: string): Promise<void> =>
-    attempt(() => (session.user ? startLoginInNewTab(issuer) : startLogin(issuer, location.pathname + location.search)));
+    attempt(() =>
+      session.user ? startLoginInNewTab(issuer) : startLogin(issuer, location.pathname + location.search),
+    );
 </script>
 
 <svelte:head><title>Sign in · SuperCluster</title></svelte:head>
