@@ -4,7 +4,6 @@ import { Region } from "./region";
 
 const test = base.extend<object, { region: Region }>({
   region: [
-    // eslint-disable-next-line no-empty-pattern -- Playwright requires a pattern
     async ({}, use) => {
       const region = await Region.create();
       await use(region);
