@@ -46,15 +46,14 @@ func TestDocs_NameTestsThatExist(t *testing.T) {
 	}
 }
 
-// testsOf lists the packages that have each test.
+// testsOf lists the packages that have each test. An RPC whose name looks like that of a test counts
+// as one, so that documents can name it.
 func testsOf(tr *tree) map[string][]string {
 	all := map[string][]string{}
 	for _, f := range tr.files {
-		if !f.test {
-			continue
-		}
 		for _, d := range f.ast.Decls {
-			if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv == nil {
+			fn, ok := d.(*ast.FuncDecl)
+			if ok && (f.test && fn.Recv == nil || f.generated() && strings.HasPrefix(fn.Name.Name, "Test")) {
 				all[fn.Name.Name] = append(all[fn.Name.Name], f.pkg)
 			}
 		}
