@@ -31,9 +31,10 @@
     kind: route.param("kind"),
     name: route.param("name"),
   });
-  let draft = $state({ as: "", subject: "", verb: "", kind: "", name: "" });
-  $effect.pre(() => {
-    draft = { ...asked, verb: asked.verb || "put", kind: asked.kind || "route" };
+  // The form starts again from the URL whenever that changes.
+  const draft = $derived.by(() => {
+    const fields = $state({ ...asked, verb: asked.verb || "put", kind: asked.kind || "route" });
+    return fields;
   });
 
   const kinds = query(listKinds);
