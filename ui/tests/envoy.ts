@@ -26,6 +26,7 @@ export const test = base.extend<{ programs: Programs }>({
     const run: Programs["run"] = (server, command, ...args) => {
       const child = spawn(command, args, { cwd: server.dir, env: server.env, stdio: "ignore" });
       children.push(child);
+      process.once("exit", () => child.kill("SIGKILL"));
       return () => child.kill("SIGKILL");
     };
     await use({

@@ -106,11 +106,13 @@ test("the firewall's events are listed and filtered", async ({ page, dev, progra
 ---
 {kind: route, namespace: firewall, name: hello, hosts: ["*"], answer: {status: 200}}
 ---
-{kind: waf, namespace: firewall, name: guard, target: {kind: route, name: hello}, timeout: 5s}`);
+{kind: waf, namespace: firewall, name: guard, target: {kind: route, name: hello}, service: waf.firewall, timeout: 5s}`);
   await page.goto(dev.url("traffic?tab=firewall&namespace=firewall"));
   await expect(page.getByText("No request has matched a rule")).toBeVisible();
 
   programs.run(dev, "supercluster", "waf", "-n", "firewall", "--listen", `127.0.0.1:${await freePort()}`);
+  const registered = () => dev.sh("supercluster service get waf -n firewall").catch(String);
+  await expect.poll(registered, { timeout: 90_000 }).toContain("passing");
   const port = await freePort();
   await programs.envoy(dev, "guarded", `-n firewall --listen 127.0.0.1:${port}`);
   const url = `http://127.0.0.1:${port}/search?q=${encodeURIComponent(hostile.markup)}`;

@@ -83,7 +83,10 @@
           {#if policy || rule || refused}
             <Empty title="No event matches">The filters require the whole policy name and rule ID.</Empty>
           {:else}
-            <Empty title="No request has matched a rule since the servers started" command={cli("waf", scopeFlags())}>
+            <Empty
+              title="No request has matched a rule since the servers started"
+              command={cli("waf", scopeFlags({ tenant: scope.tenant }))}
+            >
               To inspect requests, run the firewall and apply a policy of the kind <code>waf</code>.
             </Empty>
           {/if}

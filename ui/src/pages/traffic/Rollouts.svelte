@@ -97,7 +97,9 @@
           </td>
           <td>
             <span class="nowrap">{progress?.canaries ?? 0} of {progress?.proxies ?? 0}</span>
-            {#if progress?.canary_ids.length}<div><small class="muted"><Name value={progress.canary_ids.join(", ")} /></small></div>{/if}
+            {#if progress?.canary_ids.length}<div>
+                <small class="muted"><Name value={progress.canary_ids.join(", ")} /></small>
+              </div>{/if}
           </td>
           <td class="number">{errors(progress?.new_version)}</td>
           <td class="number">{errors(progress?.old_version)}</td>
