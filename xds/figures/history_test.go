@@ -5,13 +5,13 @@ import (
 	"math"
 	"runtime"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/bubble"
 )
 
 const (
@@ -47,7 +47,7 @@ func took(name string, n uint64, ms float64, at int64) *dto.MetricFamily {
 }
 
 func TestHistory_AddsUpNodesAndPorts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a, pa := reporting(t, Limits{}, "a")
 		b, second := reporting(t, Limits{}, "b")
 		for range 20 * 12 {
@@ -86,7 +86,7 @@ func TestHistory_AddsUpNodesAndPorts(t *testing.T) {
 }
 
 func TestHistory_OutlivesTheProxyAndExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s, p := reporting(t, Limits{}, "a")
 		time.Sleep(5 * time.Second)
 		s.add(p, []*dto.MetricFamily{counter("cluster.web.upstream_rq_2xx", 50, 1)})
@@ -107,7 +107,7 @@ func TestHistory_OutlivesTheProxyAndExpires(t *testing.T) {
 }
 
 func TestHistory_GetsShorterAtItsLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		full, p := reporting(t, Limits{Points: 100}, "a")
 		roomy, q := reporting(t, Limits{}, "b")
 		for range 60 {
