@@ -43,6 +43,7 @@ test("the list is filtered, is navigated by keyboard, and refreshes only changed
   await filter.fill(hostile.markup);
   await page.getByRole("button", { name: "Clear the filters" }).click();
   await page.getByLabel("All namespaces").check();
+  await filter.fill("else");
   await table.getByRole("link", { name: "elsewhere" }).click();
   await expect(page).toHaveURL(/services\/elsewhere\?tenant=fleet&namespace=other/);
 });
