@@ -35,7 +35,7 @@ async function cancel(page: Page): Promise<string> {
 test("a region without an identity says how to federate", async ({ page }) => {
   await page.goto(nodes[0].url("federation"));
   await expect(page.getByText("This region has no identity")).toBeVisible();
-  await expect(page.getByText("supercluster region init")).toBeVisible();
+  await expect(page.getByText(/supercluster region init .* --region-id [0-9a-f]{32}/)).toBeVisible();
   await review(page, "federation-setup");
 });
 

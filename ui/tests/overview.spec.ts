@@ -42,7 +42,7 @@ test("a tenant's user sees only that tenant, and how to start", async ({ page, d
     ["Federation", "Placements"],
     ["Operations", "Gateway certificates"],
   ]) {
-    await page.getByRole("link", { name: link }).click();
+    await page.getByRole("link", { name: link, exact: true }).click();
     await expect(page.getByRole("heading", { level: 2 })).toHaveText([heading]);
     await expect(page.locator("[aria-busy=true]")).toHaveCount(0);
   }

@@ -1,6 +1,9 @@
 <!-- The steps that remain until this region federates with another. -->
 <script lang="ts">
+  import { api } from "../../api/http";
+  import { query } from "../../api/query.svelte";
   import { session } from "../../api/session.svelte";
+  import type { GetStatusResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import { cli } from "../../components/cli";
   import Command from "../../components/Command.svelte";
@@ -8,11 +11,14 @@
   let { identity }: { identity: boolean } = $props();
 
   const region = $derived(session.user?.region ?? "");
+  // The region is already running, so its identity must keep its ID.
+  const status = query(() => (identity ? undefined : api.get<GetStatusResponse>("/status")));
+  const id = $derived(status.data?.region_id ?? "ID");
   const steps = $derived(
     [
       !identity && {
-        text: "Create an identity, copy it to every node, and set identity.dir in their configuration. Do this before the region's first start.",
-        command: cli("region", "init", "--out", "/etc/supercluster/identity", "--name", region),
+        text: "Create an identity, copy it to every node, set identity.dir in their configuration, and restart them.",
+        command: cli("region", "init", "--out", "/etc/supercluster/identity", "--name", region, "--region-id", id),
       },
       {
         text: "Create an invitation, and transfer it over a confidential channel.",

@@ -22,7 +22,7 @@
   );
 </script>
 
-<Card title="Gateway certificates" description="In {scope.tenant}/{scope.namespace}, the first to expire first." flush>
+<Card title="Gateway certificates" description="In {scope.tenant}/{scope.namespace}, by expiry." flush>
   {#snippet actions()}
     {#if may("put", kind)}<a class="button" href={href(["resources", kind], { new: true })}>Add certificate</a>{/if}
   {/snippet}

@@ -1,20 +1,24 @@
 <!-- Draws regions and their links. A link that is not up differs in shape and text, not only in colour. -->
 <script lang="ts">
   import { count, duration } from "../../components/format";
-  import { cardHeight, cardWidth, layOut } from "./layout";
+  import { cardHeight, layOut } from "./layout";
   import { linkTones, maxLag, type MapLink, type MapRegion, type Topology } from "./topology";
 
   let { topology }: { topology: Topology } = $props();
 
   let width = $state(0);
   const layout = $derived(layOut(topology, width));
+  const cardWidth = $derived(layout.cardWidth);
   const summary = $derived.by(() => {
     const cut = topology.links.filter(({ state }) => state === "cut").length;
     const links = count(topology.links.length, "link");
     return `Map of ${count(topology.regions.length, "region")} and ${links}, ${cut || "none"} of them cut`;
   });
 
-  const shorten = (name: string): string => (name.length > 15 ? `${name.slice(0, 7)}…${name.slice(-7)}` : name);
+  function shorten(name: string): string {
+    const half = Math.floor(cardWidth / 19);
+    return name.length > 2 * half + 1 ? `${name.slice(0, half)}…${name.slice(-half)}` : name;
+  }
   const label = ({ state, roundTrip }: MapLink): string =>
     state === "up" && roundTrip !== undefined ? duration(roundTrip) : state;
   const stale = ({ self, lag }: MapRegion): boolean => !self && (lag === undefined || lag > maxLag);

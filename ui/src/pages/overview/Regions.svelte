@@ -16,7 +16,7 @@
   const named = 3;
 </script>
 
-<Card title="Regions" description="Round trips between regions, and the lag of their data here." flush={asTable}>
+<Card title="Regions" description="Round trips, and the lag of imported data." flush={asTable}>
   {#snippet actions()}
     {#if regions.data?.links.length}
       <button class="small" onclick={() => setParams({ links: asTable ? "" : "table" })}>

@@ -7,7 +7,7 @@
 </script>
 
 <Card title="Get started" description="{scope.tenant}/{scope.namespace} has no services yet.">
-  <div class="grid">
+  <div class="steps">
     {#if may("put", "instance", "web/10.0.0.1-80")}
       <div class="step">
         <h3>Register a service</h3>
@@ -24,10 +24,13 @@
 </Card>
 
 <style>
-  .grid {
-    --column: 340px;
+  .steps {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 16px 48px;
   }
   .step {
+    flex: 1 1 auto;
     display: grid;
     grid-template-columns: minmax(0, 1fr);
     align-content: start;

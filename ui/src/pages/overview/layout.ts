@@ -1,7 +1,7 @@
 // Places regions and links in pixels, so that text keeps its size at any width.
 import type { MapLink, MapRegion, Topology } from "./topology";
 
-export const cardWidth = 136;
+const cardWidth = 136;
 export const cardHeight = 44;
 
 export interface Point {
@@ -11,6 +11,7 @@ export interface Point {
 
 export interface Layout {
   height: number;
+  cardWidth: number;
   /** True if round trips are shown on the cards, because the links are too close for labels. */
   compact: boolean;
   regions: (Point & { region: MapRegion })[];
@@ -29,7 +30,9 @@ export function layOut(topology: Topology, width: number): Layout {
 
 function ring({ regions, links }: Topology, width: number): Layout {
   const height = [204, 240, 260][regions.length - 1] ?? 340;
-  const spanX = Math.min(width - cardWidth - 4, 420);
+  // On a phone, narrower cards leave room for the label between two of them.
+  const card = width < 380 ? 112 : cardWidth;
+  const spanX = Math.min(width - card - 4, 420);
   const spanY = height - cardHeight - 2 * margin;
   // Unit coordinates. This region is first: on the left of a pair, otherwise at the top.
   const units = regions.map((_, i) => {
@@ -49,6 +52,7 @@ function ring({ regions, links }: Topology, width: number): Layout {
   const placed = regions.map((region, i) => ({ region, x: xs[i] ?? 0, y: ys[i] ?? 0 }));
   return {
     height,
+    cardWidth: card,
     compact: false,
     regions: placed,
     links: ends(links, placed).map(({ link, a, b }) => {
@@ -87,6 +91,7 @@ function columns({ regions, links }: Topology, width: number): Layout {
   const own = links.filter((link) => link.from.self);
   return {
     height,
+    cardWidth,
     compact: true,
     regions: placed,
     links: ends(own, placed).map(({ link, a, b }) => {
