@@ -15,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/noderpc"
 )
 
@@ -116,7 +117,7 @@ func TestSurveyor_SkipsWhatItCannotCheck(t *testing.T) {
 		"dev":        {lone(true), "members info, ports skipped, backups info", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				r := newFakeRegion()
 				c.spoil(r)
 				report := r.report(t)
@@ -154,7 +155,7 @@ func TestRegion_WarnsAboutDevInTheCLI(t *testing.T) {
 }
 
 func TestSurveyor_SharesASurveyForTwoSeconds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := newFakeRegion()
 		r.n3 = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 		v := NewSurveyor(r.sources("n1"))
