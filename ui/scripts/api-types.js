@@ -15,6 +15,8 @@ const canBeAbsent = (schema) => reference(schema) || isDuration(schema) || schem
 function typeOf(schema) {
   if (reference(schema)) return reference(schema).split("/").pop();
   if (schema.enum) return `(${schema.enum.map((value) => JSON.stringify(value)).join(" | ")})`;
+  // The document describes enums as integers, but responses contain their names.
+  if (schema.format === "enum") return "string";
   if (schema.type === "array") return `${typeOf(schema.items)}[]`;
   if (schema.additionalProperties) return `Record<string, ${typeOf(schema.additionalProperties)}>`;
   return { string: "string", boolean: "boolean", integer: "number", number: "number" }[schema.type] ?? "unknown";
