@@ -15,7 +15,7 @@ type Error struct {
 	Line int
 	// Column counts characters from 1. It is 0 if unknown.
 	Column int
-	Text string
+	Text   string
 	// Hint says how to fix it, if Text is the message of a parser.
 	Hint string
 }

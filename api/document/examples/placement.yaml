@@ -1,3 +1,4 @@
 kind: placement
-# The region in which the records of the namespace are written.
+# Without a prefix, this federates the whole namespace, which cannot be undone.
+# The home is the region in which the records are written.
 home: dc1

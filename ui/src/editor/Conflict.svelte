@@ -21,7 +21,7 @@
     <p><strong>This {noun} was {theirs ? "changed" : "deleted"} while you were editing it.</strong></p>
     {#if theirs}
       <p>
-        <Name value={theirs.author || "Somebody"} /> wrote revision {theirs.revision}
+        <Name value={theirs.author || "Somebody"} /> changed it
         <Time value={theirs.time} absent="" />{#if theirs.message}: <Name value={theirs.message} />{/if}
       </p>
     {/if}

@@ -83,12 +83,7 @@
 
 {#snippet form()}
   <Load query={preview}>
-    {#snippet children([before, after])}<Diff
-        {before}
-        {after}
-        label="Changes of the rollback"
-        compact
-      />{/snippet}
+    {#snippet children([before, after])}<Diff {before} {after} label="Changes of the rollback" compact />{/snippet}
   </Load>
   <Field label="Message" hint="Optional. The history shows it."><input bind:value={message} /></Field>
 {/snippet}

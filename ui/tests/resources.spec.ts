@@ -1,0 +1,151 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { compare } from "../src/editor/compare";
+import { fromBase64, fromEditor, layoutOf, toBase64, toEditor } from "../src/editor/text";
+import { again, button, call, editor, namespace, perform, prepend, replaceText } from "./editing";
+import { confirm, expect, hostile, review, test } from "./fixtures";
+
+test("a resource is created, edited, rolled back and deleted, and the commands do the same", async ({ page, dev }) => {
+  await namespace(dev, "generic");
+  await page.goto(dev.url("resources?namespace=generic"));
+  await expect(page.getByRole("link", { name: /Backup schedules/ })).toBeVisible();
+  await review(page, "resources-kinds");
+  await page.getByRole("link", { name: /Limits/ }).click();
+  await page.getByRole("link", { name: "Start from an example" }).click();
+  const create = await perform(page, "Create", Object.values(hostile).join(" "));
+  await expect(page).toHaveURL(dev.url("resources/limit/example?namespace=generic"));
+  await expect(page.getByRole("status", { name: "Notifications" })).toContainText('there is no service "web"');
+
+  const problems = page.getByTestId("problems");
+  const limit = (name: string, rate: string) =>
+    `kind: limit\nname: ${name}\ntarget: {kind: namespace}\nrates:\n  - ${rate}\n`;
+  await replaceText(page, limit("other", "{requests: 5, per: 1s}"));
+  await expect(problems).toContainText(/Line 2\s*The name must remain "example"/);
+  await replaceText(page, limit("example", "{reqests: 5, per: 1s}"));
+  await expect(problems).toContainText(/Line 5.*did you mean "requests"/s);
+  await review(page, "resources-editor");
+  await replaceText(page, limit("example", "{requests: 5, per: 1s}"));
+  const save = await perform(page, "Save");
+  await expect(editor(page)).toContainText("- requests: 5");
+  await page.getByRole("list", { name: "Versions" }).getByRole("button").nth(1).click();
+  await button(page, "Roll back to this version").click();
+  const rollback = await confirm(page, "Roll back");
+  await expect(editor(page)).toContainText("requests: 100");
+  const remove = await perform(page, "Delete");
+
+  await page.getByRole("link", { name: "Limits" }).click();
+  await expect(page.getByText("There are no limits here")).toBeVisible();
+  await dev.sh(create);
+  await expect(page.getByRole("row", { name: /example/ })).toContainText(hostile.markup);
+  await review(page, "resources-list");
+  const resource = "limit/example?namespace=generic";
+  await dev.sh(await again(dev, save, resource));
+  expect(await dev.sh("supercluster get limit example -n generic")).toContain("requests: 5");
+  await dev.sh(await again(dev, rollback, resource));
+  expect(await dev.sh("supercluster get limit example -n generic")).toContain("requests: 100");
+  await dev.sh(await again(dev, remove, resource));
+  await expect(page.getByText("There are no limits here")).toBeVisible();
+});
+
+test("a region-wide role has the tenant *", async ({ page, dev }) => {
+  await page.goto(dev.url("resources/role"));
+  await page.getByLabel("Scope").selectOption("Region-wide");
+  await page.getByRole("link", { name: "New role" }).click();
+  const create = await perform(page, "Create");
+  await expect(page).toHaveURL(/resources\/role\/example\?region-wide/);
+  await expect(editor(page)).toContainText("tenant: '*'");
+  await expect(page.getByRole("list", { name: "Versions" })).toContainText("Current");
+  await button(page, "Delete").click();
+  await page.getByLabel("Type example to confirm").fill("example");
+  const remove = await confirm(page, "Delete");
+  await expect(editor(page)).toBeHidden();
+  await dev.sh(create);
+  await expect(editor(page)).toContainText("tenant: '*'");
+  await dev.sh(remove);
+  await expect(editor(page)).toBeHidden();
+});
+
+test("every kind can be opened and saved unchanged, which keeps its write-only fields", async ({ page, dev }) => {
+  const receiver = createServer((_, response) => response.end()).listen(0, "127.0.0.1");
+  await once(receiver.unref(), "listening");
+  const [key, chain] = (
+    await dev.sh(
+      "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=walk -days 90 -keyout -",
+    )
+  ).split(/(?=-----BEGIN)/);
+  // The placeholders of the examples, and the destinations that must stay within this test.
+  const filled = (example: string) =>
+    example
+      .replace(/^chain: \|[^]*/m, `chain: ${JSON.stringify(chain)}\nkey: ${JSON.stringify(key)}\n`)
+      .replace("whsec_...", `whsec_${Buffer.alloc(32, 7).toString("base64")}`)
+      .replace(/^url: .*/m, `url: http://127.0.0.1:${(receiver.address() as AddressInfo).port}`)
+      .replace(/^to: \/.*/m, `to: ${dev.dir}/walk`);
+
+  await call(dev, "PUT", "/resources", { resource: { tenant: { name: "walk" } } });
+  const { kinds } = await call(dev, "GET", "/kinds");
+  expect(kinds.length).toBeGreaterThan(20);
+  await page.goto(dev.url("resources?tenant=walk"));
+  for (const kind of kinds) {
+    await test.step(kind.name, async () => {
+      const parse = async (text: string) => {
+        const { documents, errors } = await call(dev, "POST", "/document-parse", { text, tenant: "walk" });
+        expect(errors).toEqual([]);
+        return documents[0];
+      };
+      const { document, name, tenant } = await parse(filled(kind.example));
+      await call(dev, "PUT", "/resources", { resource: document.resource });
+      const path = `/resources/${kind.name}/${encodeURIComponent(name)}?tenant=${tenant}`;
+      const read = async () => {
+        const { resource } = await call(dev, "GET", path);
+        return (await call(dev, "POST", "/document-format", { resources: [resource] })).texts[0];
+      };
+      const before = await read();
+
+      await page.getByRole("link", { name: new RegExp(`kind: ${kind.name}$`) }).click();
+      await page.getByRole("table").getByRole("link", { name, exact: true }).click();
+      await prepend(page, "# unchanged\n");
+      await perform(page, "Save", "saved in the editor");
+      await expect(editor(page)).not.toContainText("# unchanged");
+      expect(await read()).toBe(before);
+      expect(before).not.toMatch(/PRIVATE KEY|whsec_/);
+      // A write without the secret succeeds only if the server still has the stored one.
+      await call(dev, "PUT", "/resources", { resource: (await parse(before)).document.resource });
+      await page.getByRole("navigation", { name: "Breadcrumb" }).getByRole("link", { name: "Resources" }).click();
+      if (name !== "/") await call(dev, "DELETE", path); // a namespace stays federated
+    });
+  }
+  receiver.close();
+});
+
+/** Returns a function that generates the same texts in every run. */
+function texts(parts: string[]): () => string {
+  let seed = 1;
+  const next = (n: number) => (seed = (seed * 48_271) % 2_147_483_647) % n;
+  return () => Array.from({ length: next(30) }, () => parts[next(parts.length)]).join("");
+}
+
+test("any text passes through the editor's conversions unchanged", () => {
+  const next = texts(["\r\n", "\r\n", "\r", "\n", "\ufeff", "␍", "\u{f0000}", "é😀", "a", "\0"]);
+  const changed = Array.from({ length: 5000 }, next).filter((text) => {
+    const layout = layoutOf(text);
+    const shown = toEditor(text, layout);
+    return shown.includes("\r") || fromBase64(toBase64(fromEditor(shown, layout))) !== text;
+  });
+  expect(changed).toEqual([]);
+});
+
+test("a diff turns one text into the other, also when its time runs out", () => {
+  const patched = (before: string, after: string) => {
+    const { rows, minimal } = compare(before, after);
+    const removed = new Set(rows.filter(({ type }) => type === "removed").map((row) => row.before));
+    const lines = before.split(/(?<=\n)/).filter((_, i) => !removed.has(i + 1));
+    for (const row of rows) if (row.type === "added") lines.splice(row.after - 1, 0, row.text);
+    return { correct: lines.join("") === after, minimal };
+  };
+  const next = texts(["a\n", "a\n", "a\n", "a\n", "a\n", "b\n", "a\r\n", "c"]);
+  const pairs = Array.from({ length: 2000 }, () => [next(), next()]);
+  expect(pairs.filter(([before, after]) => !patched(before, after).correct)).toEqual([]);
+  const lines = Array.from({ length: 50_000 }, (_, i) => `line ${i}\n`);
+  expect(patched(lines.join(""), lines.toReversed().join(""))).toEqual({ correct: true, minimal: false });
+});
