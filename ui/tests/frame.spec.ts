@@ -12,7 +12,7 @@ test("seven tabs share one stream, which passes on when its tab is closed", asyn
   const tabs = [page, ...(await Promise.all(Array.from({ length: 6 }, () => context.newPage())))];
   for (const tab of tabs) {
     await tab.goto(dev.url("access"));
-    await expect(tab.getByRole("row", { name: /^default/ })).toBeVisible();
+    await expect(tab.getByRole("row", { name: /^default/ }).first()).toBeVisible();
   }
   await dev.sh("supercluster tenant create seven-tabs");
   for (const tab of tabs) await expect(tab.getByRole("row", { name: /seven-tabs/ })).toBeVisible();
@@ -32,7 +32,7 @@ test("a tab from before an upgrade keeps working and offers to reload", async ({
   try {
     await server.start(args, /ready in/);
     await page.goto(server.url("access"));
-    await expect(page.getByRole("row", { name: /^default/ })).toBeVisible();
+    await expect(page.getByRole("row", { name: /^default/ }).first()).toBeVisible();
     await server.kill("SIGTERM");
     await expect(page.getByText("Live updates have stopped")).toBeVisible();
 
@@ -80,7 +80,7 @@ test("a page of another origin can link to the UI, but not read, write or frame 
       expect(outcomes).toEqual(["", "", ""]);
       await expect(page.frameLocator("iframe").getByRole("navigation")).toHaveCount(0);
       await page.getByRole("link", { name: "Open" }).click();
-      await expect(page.getByRole("row", { name: /^default/ })).toBeVisible();
+      await expect(page.getByRole("row", { name: /^default/ }).first()).toBeVisible();
     }
     expect(await dev.sh("supercluster tenant list")).not.toContain("foreign");
     expect(problems.splice(0).filter((problem) => !problem.includes("blocked by CORS policy"))).toEqual([]);
