@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -14,6 +13,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -67,7 +67,7 @@ func TestPending_OnlyVisibleChangesOverflow(t *testing.T) {
 }
 
 func TestPace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		start, ready := time.Now(), make(chan struct{}, 1)
@@ -96,7 +96,7 @@ func (s stalled) Send(*pb.WatchChangesResponse) error {
 }
 
 func TestSend_GivesUpOnSlowClient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := &Service{SendTimeout: time.Second}
 		if err := s.send(t.Context(), stalled{closed: t.Context().Done()}, nil); !fault.Is(err, fault.SlowConsumer) {
 			t.Error(err)
@@ -122,7 +122,7 @@ func (e *endless) Range(_ context.Context, rng record.Range, _ uint64, _ record.
 
 func TestSearch_IsBounded(t *testing.T) {
 	for delay, reads := range map[time.Duration]int{0: 10, 400 * time.Millisecond: 3} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			store := &endless{delay: delay}
 			q := &search{who: &access.Principal{Role: access.RoleDev}, view: twoTenants(), region: store, found: newRanking("key", 2)}
 			if err := q.run(t.Context(), 10*keysPerRead); err != nil || !q.incomplete || store.reads != reads || len(q.found.results()) != 2 {
