@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -116,7 +117,7 @@ func (s *sender) send(ctx context.Context, m message) result {
 		if ctx.Err() != nil {
 			return result{problem: fmt.Sprintf("the receiver did not respond within %v", s.timeout)}
 		}
-		return result{problem: describe(err)}
+		return result{problem: describeTransport(err)}
 	}
 	if resp.ContentLength != 0 && resp.StatusCode >= http.StatusOK {
 		defer time.AfterFunc(bodyTimeout, cancel).Stop()
@@ -156,6 +157,22 @@ func resultOf(resp *http.Response) result {
 		res.retryAfter = max(time.Until(at), 0)
 	}
 	return res
+}
+
+// describeTransport describes a failed request. The errors of net/http quote what the peer sent, so
+// only the errors of other layers are repeated.
+func describeTransport(err error) string {
+	_, own := fault.As(err)
+	_, network := errors.AsType[*net.OpError](err)
+	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
+	_, plaintext := errors.AsType[tls.RecordHeaderError](err)
+	switch {
+	case own || network || certificate || plaintext:
+		return describe(err)
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
+		return "the receiver closed the connection without a response"
+	}
+	return "the receiver did not send a valid HTTP response; check the scheme and port of the URL"
 }
 
 // describe returns an error as a bounded text for the status of a webhook.

@@ -111,7 +111,7 @@ var services = []struct {
 	},
 	{
 		desc: &pb.DocumentService_ServiceDesc,
-		impl: func(*API) any { return document.NewService() },
+		impl: func(*API) any { return documentService{document.NewService(), &document.Turns{}} },
 		http: rpc.Gateway(pb.RegisterDocumentServiceHandlerClient, pb.NewDocumentServiceClient),
 		methods: []rpc.Method{
 			rpc.Row("ListKinds", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Small, slog.LevelDebug),

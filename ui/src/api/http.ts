@@ -74,6 +74,10 @@ async function errorOf(response: Response): Promise<ApiError> {
 
 /** Sends a request below /api/v1, and returns the response if it is successful. */
 export async function open(method: string, path: string, options: Options = {}): Promise<Response> {
+  // The browser would resolve these segments, and address another record than the page names.
+  if (path.split("/").some((part) => part === "." || part === "..")) {
+    throw new ApiError({ kind: "invalid", message: 'a name cannot have the segment "." or ".."' });
+  }
   const token = options.token ?? readToken();
   const headers = new Headers(token ? { Authorization: `Bearer ${token}` } : {});
   const body = options.body === undefined ? undefined : JSON.stringify(options.body);

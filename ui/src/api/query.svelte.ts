@@ -24,7 +24,7 @@ export class Query<T> {
 }
 
 const temporary = (error: ApiError): boolean =>
-  ["unreachable", "unavailable", "unauthenticated", "exhausted", "deadline"].includes(error.kind);
+  ["unreachable", "unavailable", "unauthenticated", "busy", "deadline"].includes(error.kind);
 
 /** Runs one read at a time. Requests to read during a read result in one more. */
 function run<T>(result: Query<T>, first: Promise<T>, read: () => Promise<T> | undefined): () => void {

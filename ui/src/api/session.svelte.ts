@@ -1,5 +1,6 @@
 // Tracks who is signed in.
 import { api, ApiError, onRejected, request } from "./http";
+import { loadServers, servers } from "./servers.svelte";
 import { readToken, tokenKey, writeToken } from "./token";
 import type { WhoAmIResponse } from "./types";
 
@@ -48,16 +49,19 @@ export async function signOut(): Promise<void> {
   await identify();
 }
 
-/** `supercluster ui` passes its secret in the fragment, which is never sent to a server. */
-function takeHandedToken(): boolean {
+/**
+ * `supercluster ui` passes its secret in the fragment, which is never sent to a server. Other pages
+ * ignore the fragment, because a link could otherwise sign the user in as somebody else.
+ */
+async function takeHandedToken(): Promise<void> {
   const handed = /^#token=([\w.~-]+)$/.exec(location.hash);
-  if (!handed) return false;
-  writeToken(handed[1]);
+  if (!handed) return;
   history.replaceState(null, "", location.pathname + location.search);
-  return true;
+  await loadServers();
+  if (servers.proxied) await signIn(handed[1]).catch(() => {});
 }
 
-export function startSession(): Promise<void> {
+export async function startSession(): Promise<void> {
   onRejected((error) => {
     session.needsSignIn = true;
     session.error = error;
@@ -67,7 +71,7 @@ export function startSession(): Promise<void> {
     if (!readToken()) session.user = undefined;
     void identify();
   });
-  addEventListener("hashchange", () => takeHandedToken() && identify());
-  takeHandedToken();
-  return identify();
+  addEventListener("hashchange", takeHandedToken);
+  await takeHandedToken();
+  if (!session.user) await identify();
 }

@@ -11,9 +11,12 @@ export const quote = (word: string): string =>
 export const cli = (...words: Word[]): string =>
   ["supercluster", ...words.flat().filter((word) => typeof word === "string")].map(quote).join(" ");
 
-/** Returns the flags that select a tenant and a namespace, by default the current ones. */
+/**
+ * Returns the flags that select a tenant and a namespace, by default the current ones. `default` is
+ * spelled out, because the user's context may select another one.
+ */
 export function scopeFlags({ tenant, namespace }: { tenant?: string; namespace?: string } = scope): string[] {
-  const flag = (name: string, value?: string): string[] => (value && value !== "default" ? [name, value] : []);
+  const flag = (name: string, value?: string): string[] => (value ? [name, value] : []);
   return [...flag("-t", tenant), ...flag("-n", namespace)];
 }
 

@@ -104,7 +104,7 @@
 {/if}
 {#if drafts.unstored}
   <p class="note warning" role="alert">
-    The browser has no room to keep your text. Save it before you reload this page.
+    Your text is too large or too confidential for the browser to store. Save it before you reload this page.
   </p>
 {/if}
 

@@ -1,5 +1,5 @@
-// Keeps unsaved text in sessionStorage, so that it survives a reload and a sign-in. That storage
-// belongs to one tab and ends with it, which matters because a draft can contain a private key.
+// Keeps unsaved text in sessionStorage, so that it survives a reload and a sign-in. Browsers can
+// write that storage to disk, so text that contains a secret stays in memory.
 import { session } from "../api/session.svelte";
 import { beforeLeave } from "../shell/router.svelte";
 import type { Content } from "./types";
@@ -13,14 +13,16 @@ export interface Draft extends Content {
 
 const prefix = "supercluster.draft:";
 
-// Signing out removes the drafts. An expired session keeps its user, so it does not.
+const confidential = /whsec_|PRIVATE KEY|secret["']?\s*[:=]/;
+
+// Signing out or changing the user removes the drafts. An expired session keeps its user, so it does not.
 $effect.root(() => {
-  let signedIn = false;
+  let owner: string | undefined;
   $effect(() => {
-    if (signedIn && !session.user) {
+    if (owner !== undefined && owner !== session.user?.name) {
       for (const key of Object.keys(sessionStorage)) if (key.startsWith(prefix)) sessionStorage.removeItem(key);
     }
-    signedIn = !!session.user;
+    owner = session.user?.name;
   });
 });
 
@@ -38,7 +40,7 @@ export class DraftStore {
   #draft = $state.raw<Draft>();
   #key: string;
   #timer?: number;
-  /** True if the browser has refused to store the draft. */
+  /** True if the draft is only in memory, because it contains a secret or the storage is full. */
   unstored = $state(false);
 
   constructor(id: string) {
@@ -77,6 +79,8 @@ export class DraftStore {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     sessionStorage.removeItem(this.#key);
+    this.unstored = confidential.test(this.#draft?.text ?? "");
+    if (this.unstored) return;
     try {
       if (this.#draft && session.user) sessionStorage.setItem(this.#key, JSON.stringify(this.#draft));
       this.unstored = false;

@@ -1,0 +1,32 @@
+package webhook
+
+import (
+	"bufio"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestSend_DoesNotRepeatWhatAnotherProtocolSends(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = listener.Close() }()
+	go func() {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		defer func() { _ = conn.Close() }()
+		_, _ = http.ReadRequest(bufio.NewReader(conn))
+		_, _ = conn.Write([]byte("private-banner\r\n\r\n"))
+	}()
+	s := &sender{url: "http://" + listener.Addr().String(), timeout: time.Minute, transport: &http.Transport{}}
+	problem := s.send(t.Context(), message{id: "1"}).problem
+	if strings.Contains(problem, "banner") || !strings.Contains(problem, "valid HTTP response") {
+		t.Errorf("the problem is %q", problem)
+	}
+}
