@@ -189,7 +189,7 @@ test("a token's secret is shown once, and the token is granted a role and revoke
 });
 
 test("an operator of the region manages tenants, but not access", async ({ page, dev }) => {
-  await page.goto(dev.url(`access#token=${await dev.token("access-operator", "*", "operator")}`));
+  await page.goto(dev.url(`access#as=${await dev.token("access-operator", "*", "operator")}`));
   await expect(tabs(page)).toHaveText(["Tenants", "Your identity"]);
   for (const name of ["Create tenant", "Create namespace", "Edit quota"])
     await expect(button(page, name)).toBeVisible();
@@ -206,7 +206,7 @@ function failures(page: Page): string[] {
 test("a tenant's administrator is offered nothing region-wide", async ({ page, dev }) => {
   await dev.sh("supercluster tenant create quarry");
   const failed = failures(page);
-  await page.goto(dev.url(`access#token=${await dev.token("chief", "quarry", "admin")}`));
+  await page.goto(dev.url(`access#as=${await dev.token("chief", "quarry", "admin")}`));
   await expect(tabs(page)).toHaveText(["Tenants", "Roles", "Tokens", "Audit log", "Your identity"]);
   await expect(row(page, "Quota", "Entries")).toBeVisible();
   await expect(page.getByRole("main").getByRole("button")).toHaveText(["Create namespace"]);
@@ -227,7 +227,7 @@ test("a tenant's administrator is offered nothing region-wide", async ({ page, d
 test("a reader sees their identity, no action, and no error", async ({ page, dev }) => {
   await dev.sh("supercluster tenant create library; supercluster namespace create attic -t library");
   const failed = failures(page);
-  await page.goto(dev.url(`access?tab=tokens#token=${await dev.token("visitor", "library", "reader")}`));
+  await page.goto(dev.url(`access?tab=tokens#as=${await dev.token("visitor", "library", "reader")}`));
   await page.getByRole("link", { name: "your roles" }).click();
   await expect(tabs(page)).toHaveText(["Tenants", "Your identity"]);
   await expect(page.getByRole("main")).toContainText("library/token:visitor");
@@ -257,7 +257,7 @@ test("the administrator of one namespace reads its audit log, and nothing else",
 {kind: config, tenant: garden, name: hedge}`);
   const token = (await dev.sh("supercluster token create keeper -t garden")).trim();
   const failed = failures(page);
-  await page.goto(dev.url(`access?namespace=shed&tab=audit&kind=config#token=${token}`));
+  await page.goto(dev.url(`access?namespace=shed&tab=audit&kind=config#as=${token}`));
   await expect(tabs(page)).toHaveText(["Tenants", "Audit log", "Your identity"]);
   await expect(row(page, "Audit entries", "put config")).toHaveText([/rake/]);
   expect(failed).toEqual([]);

@@ -186,7 +186,7 @@ test("unsaved text survives a reload and an expired session, and leaving asks fi
   const entries = await namespace(dev, "config-draft");
   await entries.put("app", "stored");
   const [first, second] = await Promise.all(["draft-1", "draft-2"].map((name) => dev.token(name, "default", "editor")));
-  await page.goto(`${entries.url("app")}#token=${first}`);
+  await page.goto(`${entries.url("app")}#as=${first}`);
   await prepend(page, "unsaved ");
   const asked: string[] = [];
   page.on("dialog", (dialog) => {
@@ -212,7 +212,7 @@ test("a reader is offered no change", async ({ page, dev }) => {
   const entries = await namespace(dev, "config-reader");
   await entries.put("app", "one");
   await entries.put("app", "two");
-  await page.goto(`${entries.url("app")}#token=${await dev.token("config-reader", "default", "reader")}`);
+  await page.goto(`${entries.url("app")}#as=${await dev.token("config-reader", "default", "reader")}`);
   await expect(page.getByText("Read-only")).toBeVisible();
   await editor(page).press("x");
   await page.getByRole("list", { name: "Versions" }).getByRole("button").last().click();

@@ -50,6 +50,15 @@ export const test = base.extend<{ problems: string[] }, Servers>({
           reportProblem(`CSP: ${e.violatedDirective} ${e.blockedURI}`),
         );
         window.alert = (text) => reportProblem(`alert: ${text}`);
+        // A test signs in without the form by opening a URL that ends in #as=TOKEN.
+        const storeToken = () => {
+          if (!location.hash.startsWith("#as=")) return false;
+          localStorage.setItem("supercluster.token", location.hash.slice("#as=".length));
+          history.replaceState(null, "", location.pathname + location.search);
+          return true;
+        };
+        storeToken();
+        addEventListener("hashchange", () => storeToken() && location.reload());
       });
       await use(problems);
       expect(problems).toEqual([]);
@@ -65,6 +74,7 @@ export const test = base.extend<{ problems: string[] }, Servers>({
 export async function review(page: Page, name: string): Promise<void> {
   const save = async (variant: string) => {
     const dir = process.env.SCREENSHOTS;
+    if (dir) await page.evaluate(() => scrollTo(0, 0));
     if (dir) await page.screenshot({ path: `${dir}/${name}-${variant}.png`, fullPage: true });
   };
   await expect(page.locator("[aria-busy=true]")).toHaveCount(0);

@@ -86,7 +86,7 @@ test("backups show their schedules and problems, and a reader can change nothing
 
   const token = await dev.token("backup-reader", "*", "reader");
   const checked = page.waitForResponse((response) => !!response.request().postData()?.includes('"nightly"'));
-  await page.goto(dev.url(`operations?tab=backups&namespace=default#token=${token}`));
+  await page.goto(dev.url(`operations?tab=backups&namespace=default#as=${token}`));
   await checked;
   await expect(page.getByRole("row", { name: /^nightly ok/ })).toBeVisible();
   await expect(page.getByRole("link", { name: /Edit|Create schedule/ })).toHaveCount(0);

@@ -26,7 +26,7 @@ test("a tenant's user sees only that tenant, and how to start", async ({ page, d
   const token = await dev.token("florist", "florist", "editor");
   const rejected: string[] = [];
   page.on("response", (response) => response.status() >= 400 && rejected.push(response.url()));
-  await page.goto(dev.url(`#token=${token}`));
+  await page.goto(dev.url(`#as=${token}`));
   await expect(page.getByText("florist/default has no services yet")).toBeVisible();
   await expect(page.getByText("supercluster dev --demo")).toBeVisible();
   await expect(page.getByText("shown to users with a region-wide role")).toBeVisible();

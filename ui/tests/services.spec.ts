@@ -133,7 +133,7 @@ test("a service shows checks, routes, policies and history, and a reader gets no
 
   const token = await dev.token("taster", "cellar", "reader");
   const checked = page.waitForResponse((r) => !!r.request().postData()?.includes("wine/red"));
-  await page.goto(dev.url(`services/wine#token=${token}`));
+  await page.goto(dev.url(`services/wine#as=${token}`));
   await (await checked).finished();
   await open("Instances");
   await expect(page.getByRole("row", { name: /red/ })).toBeVisible();
@@ -183,7 +183,7 @@ test("the search finds pages and records by keyboard, and only those that the us
   await box.press("Enter");
   await expect(page).toHaveURL(/resources\/route\/okapi-pen\?tenant=zoo/);
 
-  await page.goto(dev.url(`services#token=${await dev.token("keeper", "zoo", "reader")}`));
+  await page.goto(dev.url(`services#as=${await dev.token("keeper", "zoo", "reader")}`));
   await expect(page.getByRole("link", { name: "okapi" })).toBeVisible();
   await page.keyboard.press("/");
   await box.fill(hostile.markup);

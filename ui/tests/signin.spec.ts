@@ -95,7 +95,7 @@ test("a refusal and a response with the wrong state sign nobody in", async ({ pa
 
 test("unsaved text survives an expired token and single sign-on", async ({ page, context, region }) => {
   await region.apply(`{kind: binding, tenant: "*", name: brief, roles: [admin], subjects: [{token: brief}]}`);
-  await page.goto(region.url(`access#token=${await region.token("patient", "*", "admin")}`));
+  await page.goto(region.url(`access#as=${await region.token("patient", "*", "admin")}`));
   await draftTenant(page, "unsaved");
   // The short-lived token replaces the other only when the text is there, however slow the machine is.
   const token = (await region.sh("supercluster token create brief -t '*' --ttl 2s")).trim();
@@ -139,7 +139,7 @@ test("pages stay live when their server is lost, also through supercluster ui", 
   });
   const lost = Number(((await status.json()) as { node: string }).node.slice(1));
   const typed = region.url("access", lost).replace("127.0.0.1", "localhost");
-  await page.goto(`${typed}#token=${await region.token("steady", "*", "admin")}`);
+  await page.goto(`${typed}#as=${await region.token("steady", "*", "admin")}`);
   await expect(tenantRow(page, "shop")).toBeVisible();
   await expect(proxied.getByText("shop/token:bound").first()).toBeVisible();
   expect(await storedToken(proxied)).not.toBe(token);

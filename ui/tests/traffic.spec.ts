@@ -63,7 +63,7 @@ test("rollouts are stopped, retried, promoted and discarded", async ({ page, dev
   const token = await dev.token("rollout-reader", "default", "reader");
   await page.goto("about:blank");
   const decided = page.waitForResponse((response) => !!response.request().postData()?.includes('"resilience"'));
-  await page.goto(dev.url(`traffic?tab=rollouts&namespace=rollouts#token=${token}`));
+  await page.goto(dev.url(`traffic?tab=rollouts&namespace=rollouts#as=${token}`));
   await decided;
   await expect(table).toContainText(/running|waiting/);
   await expect(table.getByRole("button")).toHaveCount(0);

@@ -45,7 +45,7 @@ test("webhooks show their status, and can be tested", async ({ page, dev }) => {
 
     const token = await dev.token("viewer", "hooks", "reader");
     await page.goto("about:blank");
-    await page.goto(dev.url(`webhooks?tenant=hooks#token=${token}`));
+    await page.goto(dev.url(`webhooks?tenant=hooks#as=${token}`));
     await expect(page.getByRole("link", { name: "View deploys" })).toBeVisible();
     await expect(page.getByRole("button", { name: /^Test/ })).toHaveCount(0);
     await expect(page.getByRole("link", { name: "New webhook" })).toHaveCount(0);
