@@ -28,12 +28,15 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 	@tools/quick.sh
 
 # The tests share one set of compiled packages, and compile them as cheaply as possible: without a
-# profile, without debug information, without cgo (like the releases), and with fewer garbage collections.
+# profile, with fewer garbage collections, without debug information, and without cgo, like the releases.
+# LEAN=0 restores the last two, to reuse the packages that `make lint` or a plain `go test` has compiled.
 TESTS := test test-all test-ui
 $(TESTS): PGO := off
+$(TESTS): export GOGC := 400
+ifneq ($(LEAN),0)
 $(TESTS): export CGO_ENABLED := 0
 $(TESTS): export GOFLAGS := $(shell go env GOFLAGS) -gcflags=all=-dwarf=false
-$(TESTS): export GOGC := 400
+endif
 
 test: tools build ## test every package, also with real Envoy (12 minutes with an empty build cache, 5 with a warm one)
 	tools/test.sh

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,6 +50,8 @@ sends it light traffic. With --data-dir, a restart keeps your changes to the rou
 		Args:    cli.UnknownCommand,
 	}
 	keyFlags(cmd, false, devKeys...)
+	level := cmd.Flags().Lookup("log-level")
+	level.Usage = strings.Replace(level.Usage, "(default info)", "(default warn)", 1)
 	offset := cmd.Flags().Int("port-offset", 0, "offset to add to every default port")
 	regions := cmd.Flags().Int("regions", 1, fmt.Sprintf("number of regions to run, at most %d", maxDevRegions))
 	delay := cmd.Flags().Duration("delay", 0, "one-way delay between regions")

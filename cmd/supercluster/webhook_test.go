@@ -138,7 +138,7 @@ func testWebhookSecrets(c webhookCLI, server string) {
 	c.expect(true, `\+kind: webhook`, both, "apply -f - --diff --dry-run")
 	c.apply(both)
 	first := c.revision("keys")
-	c.expect(true, "is unchanged", both, "apply -f - --diff --dry-run")
+	c.expect(true, "its secrets cannot be compared", both, "apply -f - --diff --dry-run")
 	for _, format := range []string{"table", "json", "yaml"} {
 		c.apply(c.ok("keys", "get webhook keys -o "+format))
 		c.ok("keys", "get webhook -o "+format)

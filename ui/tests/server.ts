@@ -63,7 +63,9 @@ export class Server {
   /** Runs the binary in the background, and waits until its output matches. */
   start(args: string[], ready: RegExp): Promise<void> {
     const child = (this.process = spawn(binary, args, { cwd: this.dir, env: this.env }));
-    process.once("exit", () => child.kill());
+    const stop = () => child.kill();
+    process.once("exit", stop);
+    child.once("exit", () => process.off("exit", stop));
     this.output = "";
     return new Promise((done, fail) => {
       for (const stream of [child.stdout, child.stderr]) {

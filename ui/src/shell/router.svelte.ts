@@ -16,7 +16,6 @@ function decode(text: string): string {
 }
 
 const segments = $derived(path.slice(base.length).split("/").filter(Boolean).map(decode));
-// eslint-disable-next-line svelte/prefer-svelte-reactivity -- replaced as a whole, never changed
 const params = $derived(new URLSearchParams(search));
 
 export const route = {

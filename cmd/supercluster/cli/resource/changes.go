@@ -58,6 +58,10 @@ func showChange(ctx context.Context, a *cli.App, c *cli.Client, x *applied) erro
 	if x.diff = string(diff.Diff(name, before, name+" of "+x.file, text)); x.diff != "" && a.Flags.Output == cli.OutputTable {
 		return a.PrintText([]byte(x.diff))
 	}
+	if hook, ok := x.message.(*pb.Webhook); ok && hook.GetSecret() != "" {
+		a.Say("%s has the same settings; its secrets cannot be compared, and will be replaced", name)
+		return nil
+	}
 	a.Say("%s is unchanged", name)
 	return nil
 }

@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { ExplainedRegion, ExplainResponse } from "../../api/types";
-  import Badge from "../../components/Badge.svelte";
+  import Badge, { type Tone } from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
   import { duration, number, sentence } from "../../components/format";
@@ -10,12 +10,12 @@
 
   let { plan }: { plan: ExplainResponse } = $props();
 
-  const reachability = {
+  const reachability: Record<string, [Tone, string]> = {
     REGION_STATE_UNSPECIFIED: ["neutral", "Unknown"],
     REGION_STATE_UP: ["good", "Up"],
     REGION_STATE_SUSPECT: ["warning", "Suspect"],
     REGION_STATE_AWAY: ["bad", "Away"],
-  } as const;
+  };
 
   const tierName = (priority: number): string => (priority ? `Failover ${priority}` : "Primary");
   const tierOf = ({ region }: ExplainedRegion) => plan.tiers.find((tier) => tier.region === region);
@@ -35,7 +35,7 @@
   >
     {#snippet cells(row)}
       {@const tier = tierOf(row)}
-      {@const [tone, state] = reachability[row.state]}
+      {@const [tone, state] = reachability[row.state] ?? reachability.REGION_STATE_UNSPECIFIED}
       <td class="nowrap"><strong>{row.region}</strong></td>
       <td>
         <Badge tone={tier?.priority === 0 ? "info" : "neutral"}>{tier ? tierName(tier.priority) : "Not used"}</Badge>
