@@ -128,6 +128,7 @@ test("pages stay live when their server is lost, also through supercluster ui", 
   const token = await region.token("bound", "shop", "admin");
   const proxied = await context.newPage();
   await proxied.goto((await region.openUI(token)).replace("/ui/", "/ui/access"));
+  await expect(proxied.getByText("shop/token:bound").first()).toBeVisible();
   // The tab passes on what it reads from its stream.
   const changes = await proxied.evaluateHandle(() => {
     const messages: string[] = [];
@@ -141,7 +142,6 @@ test("pages stay live when their server is lost, also through supercluster ui", 
   const typed = region.url("access", lost).replace("127.0.0.1", "localhost");
   await page.goto(`${typed}#as=${await region.token("steady", "*", "admin")}`);
   await expect(tenantRow(page, "shop")).toBeVisible();
-  await expect(proxied.getByText("shop/token:bound").first()).toBeVisible();
   expect(await storedToken(proxied)).not.toBe(token);
 
   await region.nodes[lost - 1].kill();
