@@ -84,7 +84,9 @@ func (w *world) checksAccessInBatches(t *testing.T) {
 	rbac, ctx := pb.NewRBACServiceClient(w.conn), w.callAs(t, "prefix")
 	allowed := &pb.AccessCheck{Tenant: shop, Verb: "put", Kind: "config", Name: "web/a"}
 	resp, err := rbac.BatchCheckAccess(ctx, &pb.BatchCheckAccessRequest{Checks: []*pb.AccessCheck{
-		allowed, {Tenant: shop, Verb: "put", Kind: "config", Name: "unaudited"}, {Tenant: rival, Verb: "put", Kind: "config", Name: "web/a"},
+		allowed,
+		{Tenant: shop, Verb: "put", Kind: "config", Name: "unaudited"},
+		{Tenant: rival, Verb: "put", Kind: "config", Name: "web/a"},
 		{Tenant: shop, Verb: "list", Kind: "instance", Name: "web"},
 	}})
 	if err != nil || !slices.Equal(resp.GetAllowed(), []bool{true, false, false, true}) {

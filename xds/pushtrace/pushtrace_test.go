@@ -98,7 +98,7 @@ func TestPush_TimesOut(t *testing.T) {
 		if n := len(ended()); n != 0 {
 			t.Fatalf("%d spans before the timeout", n)
 		}
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		spans := ended()
 		if len(spans) != 1 || spans[0].Status().Description != "1 of 1 proxies did not respond" || value(spans[0], "supercluster.revision").AsInt64() != 2 {
 			t.Fatalf("spans after the timeout: %v", spans)
