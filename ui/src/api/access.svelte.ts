@@ -43,6 +43,18 @@ onChange((changes) => {
   void flush();
 });
 
+/** Reports whether the user may list a kind in the current namespace, or in one that a binding names. */
+export function mayListSomewhere(kind: string): boolean | undefined {
+  const bound = (session.user?.roles ?? []).flatMap(({ tenant, namespaces }) =>
+    (namespaces.length ? namespaces : [scope.namespace]).map((namespace) => ({
+      tenant: tenant && tenant !== "*" ? tenant : scope.tenant,
+      namespace,
+    })),
+  );
+  const results = [{}, ...bound].map((where) => may("list", kind, "", where));
+  return results.includes(true) || (results.includes(undefined) ? undefined : false);
+}
+
 /**
  * Reports whether the user may use a verb, by default in the current tenant and namespace. The
  * result is reactive, and undefined until the server has responded.

@@ -9,6 +9,8 @@ export interface QueryOptions {
   on?: readonly string[] | ((change: Change) => boolean);
   /** Reads again at this interval in milliseconds, for values that are measured and not stored. */
   poll?: number;
+  /** Skips a poll if it returns false. */
+  pollIf?: () => boolean;
   /** Keeps the previous result while the read runs with new arguments, as for a filter. */
   keep?: boolean;
 }
@@ -63,7 +65,7 @@ function run<T>(result: Query<T>, first: Promise<T>, read: () => Promise<T> | un
  */
 export function query<T>(read: () => Promise<T> | undefined, options: QueryOptions = {}): Query<T> {
   const result = new Query<T>();
-  const { on = [], poll, keep } = options;
+  const { on = [], poll, pollIf = () => true, keep } = options;
   const concerns = typeof on === "function" ? on : (change: Change) => on.includes(change.kind);
 
   $effect(() => {
@@ -82,7 +84,7 @@ export function query<T>(read: () => Promise<T> | undefined, options: QueryOptio
     };
     const shown = (): void => void (stale && refresh());
     const unsubscribe = onChange((changes) => void ((changes === "all" || changes.some(concerns)) && refresh()));
-    const timer = poll ? setInterval(refresh, poll) : undefined;
+    const timer = poll ? setInterval(() => pollIf() && refresh(), poll) : undefined;
     document.addEventListener("visibilitychange", shown);
     return () => {
       unsubscribe();

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { notify } from "../api/changes.svelte";
+  import { session } from "../api/session.svelte";
   import { actions, toast } from "./action.svelte";
   import Command from "./Command.svelte";
   import ErrorNote from "./ErrorNote.svelte";
@@ -52,7 +53,9 @@
         <Field label="Type {action.retype} to confirm"><input autocomplete="off" bind:value={typed} /></Field>
       {/if}
       <div>
-        <small class="muted">Equivalent command</small>
+        <small class="muted">
+          Equivalent command{#if session.user?.region}, for a CLI connected to {session.user.region}{/if}
+        </small>
         <Command text={action.command()} />
       </div>
       {#if error}<ErrorNote {error} />{/if}

@@ -1,6 +1,6 @@
 <script lang="ts">
   import { ApiError } from "../api/http";
-  import { sentence } from "./format";
+  import Message from "./Message.svelte";
 
   let { error, retry }: { error: unknown; retry?: () => void } = $props();
 
@@ -14,8 +14,8 @@
 </script>
 
 <div class="note bad" role="alert">
-  <p><strong><bdi>{cause.field ? `${cause.field}: ${cause.message}` : sentence(cause.message)}</bdi></strong></p>
-  {#if hint}<p><bdi>{sentence(hint)}</bdi></p>{/if}
+  <p><strong><Message text={cause.message} field={cause.field} /></strong></p>
+  {#if hint}<p><Message text={hint} /></p>{/if}
   {#if retry}<button type="button" class="small" onclick={retry}>Try again</button>{/if}
 </div>
 

@@ -1,13 +1,14 @@
 <script lang="ts">
   import { actions, dismiss } from "./action.svelte";
   import Icon from "./Icon.svelte";
+  import Message from "./Message.svelte";
   import Name from "./Name.svelte";
 </script>
 
 <div class="toasts" role="status" aria-label="Notifications">
   {#each actions.toasts as { id, text, tone } (id)}
     <div class="note {tone}">
-      <Name value={text} />
+      {#if tone === "warning"}<Message {text} />{:else}<Name value={text} />{/if}
       <button class="quiet icon small" aria-label="Dismiss" onclick={() => dismiss(id)}>
         <Icon path="M6 6l12 12M18 6L6 18" />
       </button>

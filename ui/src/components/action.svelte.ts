@@ -54,9 +54,9 @@ export function dismiss(id: number): void {
   actions.toasts = actions.toasts.filter((other) => other.id !== id);
 }
 
-/** Shows a message. A warning stays until it is dismissed. */
+/** Shows a message, in place of an identical one. A warning stays until it is dismissed. */
 export function toast(text: string, tone: Toast["tone"] = "good"): void {
   const id = ++lastToast;
-  actions.toasts = [...actions.toasts.slice(-4), { id, text, tone }];
+  actions.toasts = [...actions.toasts.filter((other) => other.text !== text).slice(-4), { id, text, tone }];
   if (tone === "good") setTimeout(() => dismiss(id), 5000);
 }

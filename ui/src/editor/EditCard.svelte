@@ -12,13 +12,13 @@
   import Name from "../components/Name.svelte";
   import Time from "../components/Time.svelte";
   import Changes from "./Changes.svelte";
-  import { checkDocument, checkValue, type Checked } from "./check";
+  import { checkDocument, checkValue, isInvalid, type Checked } from "./check";
   import Conflict from "./Conflict.svelte";
   import { DraftStore, type Draft } from "./draft.svelte";
   import Editor from "./Editor.svelte";
   import { allowed, noun } from "./kinds";
   import { read } from "./read";
-  import { languages, type Content, type Problem, type Stored, type Target } from "./types";
+  import { languages, type Content, type Stored, type Target } from "./types";
 
   interface Props {
     kind: KindInfo;
@@ -60,25 +60,34 @@
     if (confirm("Discard your unsaved changes?")) drafts.value = undefined;
   }
 
-  let problems = $state.raw<Problem[]>([]);
+  let latest = $state.raw<Checked>();
+  const problems = $derived(latest?.problems ?? []);
   let checks = 0;
 
   async function check(): Promise<Checked> {
     const number = ++checks;
     const pending = asValue ? checkValue({ ...target, name }, content) : checkDocument(target, content);
     const checked = await pending.catch((error): Checked => {
-      const message = `the text could not be checked: ${ApiError.from(error).message}`;
-      return { problems: [{ severity: "error", message, line: 0, column: 0 }] };
+      const cause = ApiError.from(error);
+      const message = `the text could not be checked: ${cause.message}`;
+      const incomplete = !isInvalid(cause) && cause.kind !== "denied";
+      return { problems: [{ severity: "error", message, line: 0, column: 0 }], incomplete };
     });
-    if (number === checks) problems = checked.problems;
+    if (number === checks) latest = checked;
     return checked;
   }
 
   $effect(() => {
     checks++;
-    if (!draft) problems = [];
+    if (!draft) latest = undefined;
     if (!draft || session.needsSignIn) return;
     const timer = setTimeout(check, draft.text.length > 50_000 ? 1000 : 300);
+    return () => clearTimeout(timer);
+  });
+
+  $effect(() => {
+    if (!latest?.incomplete || session.needsSignIn) return;
+    const timer = setTimeout(check, 2000);
     return () => clearTimeout(timer);
   });
 

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import { sentence } from "../components/format";
-  import Name from "../components/Name.svelte";
+  import Message from "../components/Message.svelte";
   import type { CodeEditor } from "./codemirror";
   import { fromEditor, layoutOf, toEditor, type Layout } from "./text";
   import type { Language, Problem } from "./types";
@@ -98,7 +98,7 @@
       {:else}
         <strong>{sentence(`${problem.severity} `)}</strong>
       {/if}
-      <Name value={sentence(problem.message)} />
+      <Message text={problem.message} />
     </p>
   {/each}
 </div>

@@ -3,6 +3,7 @@
   import { untrack } from "svelte";
   import { api, ApiError } from "../api/http";
   import { query } from "../api/query.svelte";
+  import { session } from "../api/session.svelte";
   import type { KindInfo } from "../api/types";
   import { act } from "../components/action.svelte";
   import Badge from "../components/Badge.svelte";
@@ -41,10 +42,13 @@
   const position = $derived(
     Math.max(
       0,
-      versions.findIndex(({ id }) => id === route.param("version")),
+      versions.findIndex(({ revision }) => revision === route.param("version")),
     ),
   );
   const selected = $derived(versions.at(position));
+  const oldest = $derived(position === versions.length - 1);
+  const home = $derived(versions.at(0)?.region);
+  const isCopy = $derived(!!home && home !== session.user?.region);
   const selectedId = $derived(selected?.id);
 
   const contentOf = async (version?: PastVersion) => (!version || version.deleted ? null : version.content());
@@ -98,7 +102,7 @@
               <li>
                 <button
                   aria-current={i === position ? "true" : undefined}
-                  onclick={() => setParams({ version: i ? version.id : "" })}
+                  onclick={() => setParams({ version: i ? version.revision : "" })}
                 >
                   <span class="row">
                     <strong>Revision {version.revision}</strong>
@@ -115,12 +119,18 @@
           <div class="change">
             <div class="row">
               <h3>
-                {position === versions.length - 1 ? "Oldest kept version" : `Changes in revision ${selected.revision}`}
+                {#if !oldest}Changes in revision {selected.revision}{:else if isCopy}Oldest version in this region{:else}Oldest
+                  kept version{/if}
               </h3>
               {#if position > 0 && !selected.deleted && allowed("put", target) && allowed("get", target)}
                 <button class="small" onclick={() => restore(target, selected)}>Roll back to this version</button>
               {/if}
             </div>
+            {#if oldest && isCopy}
+              <p class="muted">
+                This region has only the versions that it received. The home region, {home}, may have older ones.
+              </p>
+            {/if}
             {#if selected.message}<p><Name value={selected.message} /></p>{/if}
             <Load query={change}>
               {#snippet children([before, after])}<Diff {before} {after} label="Changes in this version" />{/snippet}

@@ -7,6 +7,7 @@
   import History from "./History.svelte";
   import { allowed, concerns, targetOf } from "./kinds";
   import { read } from "./read";
+  import StaleCopies from "./StaleCopies.svelte";
   import type { Target } from "./types";
 
   interface Props {
@@ -33,6 +34,7 @@
   {:else}
     <Load query={current}>
       {#snippet children(stored)}
+        <StaleCopies {kind} rows={stored ? [stored] : []} />
         <EditCard {kind} {target} {asValue} {stored} onread={(newer) => (current.data = newer)} />
       {/snippet}
     </Load>

@@ -10,6 +10,8 @@ export interface Checked {
   problems: Problem[];
   /** The resource to write. It is absent if the text is invalid. */
   write?: { target: Target; resource: unknown };
+  /** True if the check did not finish, and may do so later. */
+  incomplete?: boolean;
 }
 
 const maxValue = 1 << 20;
@@ -21,7 +23,7 @@ const warning = (message: string): Problem => ({ severity: "warning", message, l
 
 type Failure = Pick<DocumentError, "kind" | "field" | "message" | "hint"> & Partial<DocumentError>;
 
-const isInvalid = ({ kind }: Failure): boolean => kind === "invalid" || kind === "too-large";
+export const isInvalid = ({ kind }: Failure): boolean => kind === "invalid" || kind === "too-large";
 
 /** Returns the path of an error's field within its document, such as `hosts[0]`. */
 const fieldOf = ({ field }: Failure): string => field.replace(/^(documents\[0\]\.resource\.)?\w+\./, "");
@@ -31,6 +33,12 @@ function describe(failure: Failure): string {
   const message = failure.line ? failure.message.replace(/: line \d+(, column \d+)?:/, ":") : failure.message;
   const subject = field === "value" ? (message.startsWith("is ") ? "the value " : "") : field && `${field}: `;
   return subject + message + (failure.hint && ` (${failure.hint})`);
+}
+
+function denial({ name }: Target, { message, hint }: Failure): Problem {
+  const reason = message.replace(/^permission denied( for ".*?")?:? ?/, "");
+  const advice = hint || "use another name, or ask an administrator for a role that allows it";
+  return error(`you may not write "${name}"${reason && `: ${reason}`} (${advice})`);
 }
 
 /**
@@ -44,8 +52,13 @@ async function checkStored(target: Target, resource: unknown, locate: (failure: 
   );
   const problems = result.warnings.map(warning);
   if (result.error && isInvalid(result.error)) return { problems: [locate(result.error), ...problems] };
-  if (result.error) problems.unshift(warning(`the check is incomplete: ${describe(result.error)}`));
-  return { problems, write: { target, resource } };
+  const denied = result.error?.kind === "denied";
+  if (result.error) {
+    problems.unshift(
+      denied ? denial(target, result.error) : warning(`the check is incomplete: ${describe(result.error)}`),
+    );
+  }
+  return { problems, write: { target, resource }, incomplete: !!result.error && !denied };
 }
 
 /** Checks the value of a config entry. */

@@ -80,6 +80,12 @@ export async function read(kind: KindInfo, target: Target, asValue: boolean, ses
   return { ...versionOf(kind, resource), ...content };
 }
 
+/** Reads where a resource was written, and the age of the local copy. */
+export async function readSource(kind: KindInfo, target: Target): Promise<Source | undefined> {
+  const { resource } = await api.get<GetResourceResponse>(`/resources/${pathOf(target)}`, placeOf(target));
+  return resource && (resource[kind.field as keyof Resource] as Common).source;
+}
+
 export interface PastVersion extends Version {
   deleted: boolean;
   /** Reads the content once. It is empty for a deletion. */

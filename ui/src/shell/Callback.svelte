@@ -2,7 +2,7 @@
 <script lang="ts">
   import { continueLogin, type Outcome } from "../api/sso";
   import ErrorNote from "../components/ErrorNote.svelte";
-  import { sentence } from "../components/format";
+  import Message from "../components/Message.svelte";
   import logo from "./logo.svg";
 
   let outcome = $state.raw<Outcome>();
@@ -23,7 +23,7 @@
     <h1>{outcome.error ? "The sign-in failed" : "You are signed in"}</h1>
     {#if outcome.error}<ErrorNote error={outcome.error} />{/if}
     {#each outcome.warnings ?? [] as warning (warning)}
-      <p class="note warning"><bdi>{sentence(warning)}</bdi></p>
+      <p class="note warning"><Message text={warning} /></p>
     {/each}
     {#if outcome.back}
       <button class="primary" onclick={() => location.replace(outcome?.back ?? "/ui/")}>

@@ -9,8 +9,7 @@
   import Command from "../../components/Command.svelte";
   import ErrorNote from "../../components/ErrorNote.svelte";
   import Field from "../../components/Field.svelte";
-  import { sentence } from "../../components/format";
-  import Name from "../../components/Name.svelte";
+  import Message from "../../components/Message.svelte";
   import { route, scope, setParams } from "../../shell/router.svelte";
   import { wholeRegion } from "./permissions";
   import { listKinds, verbs, withoutSecret } from "./rbac";
@@ -119,7 +118,7 @@
         aria-label="Decision"
       >
         <p><strong>{answer.data.allowed ? "Allowed" : "Denied"}</strong></p>
-        <p><Name value={sentence(answer.data.reason)} /></p>
+        <p><Message text={answer.data.reason} /></p>
         {#if asked.as === "oidc" && !answer.data.allowed}<p>
             The user's groups are not considered. Check each of them too.
           </p>{/if}

@@ -11,6 +11,7 @@
   import Page from "../../components/Page.svelte";
   import { findKind } from "../../editor/kinds";
   import ResourceView from "../../editor/ResourceView.svelte";
+  import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, inScope, navigate, route, scope, setParams } from "../../shell/router.svelte";
   import Recent from "./Recent.svelte";
   import { childrenOf, search } from "./tree";
@@ -107,11 +108,22 @@
           <Load query={kind}>
             {#snippet children(info)}
               {#if info}
-                <ResourceView kind={info} {name} asValue oncreated={(at) => navigate(href(["config", at.name]))} />
+                <ResourceView
+                  kind={info}
+                  {name}
+                  asValue
+                  oncreated={(at) => navigate(href(["config", at.name], { q: filter }))}
+                />
               {/if}
             {/snippet}
           </Load>
         {:else if entries.data?.length}
+          {#if kind.data}
+            <StaleCopies
+              kind={kind.data}
+              rows={entries.data.map(({ name, source }) => ({ name, region: source?.region }))}
+            />
+          {/if}
           <Recent entries={entries.data} />
         {/if}
       </div>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { GetFederationResponse } from "../../api/types";
   import Name from "../../components/Name.svelte";
-  import Message from "../overview/Message.svelte";
+  import Message from "../../components/Message.svelte";
 
   let { status }: { status: GetFederationResponse } = $props();
 </script>

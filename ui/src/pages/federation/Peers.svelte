@@ -8,7 +8,7 @@
   import { bytes, duration } from "../../components/format";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
-  import Message from "../overview/Message.svelte";
+  import Message from "../../components/Message.svelte";
   import { linkState, linkTones, reachOf } from "../overview/topology";
 
   let { status }: { status: GetFederationResponse } = $props();

@@ -9,7 +9,7 @@
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
-  import Message from "../overview/Message.svelte";
+  import Message from "../../components/Message.svelte";
 
   const list = query(() => api.get<ListQuarantineResponse>("/federation/quarantine", { limit: 1000 }), { poll: 2000 });
 

@@ -9,7 +9,7 @@
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
-  import Message from "../overview/Message.svelte";
+  import Message from "../../components/Message.svelte";
 
   let outcome = $state.raw<VerifyResponse & { time: string }>();
   let error = $state.raw<unknown>();

@@ -17,7 +17,7 @@
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
   import { href } from "../../shell/router.svelte";
-  import Message from "../overview/Message.svelte";
+  import Message from "../../components/Message.svelte";
 
   const kind = "backup-schedule";
   const mayList = $derived(may("list", kind));
@@ -45,7 +45,7 @@
   <Load query={status}>
     {#snippet children({ schedules })}
       {#if status.error}<p class="note warning">
-          This status is out of date: <Name value={status.error.message} />
+          This status is out of date: <Message text={status.error.message} />
         </p>{/if}
       <Table
         label="Backup schedules"

@@ -2,7 +2,7 @@
 <script lang="ts">
   import Badge from "../../components/Badge.svelte";
   import Time from "../../components/Time.svelte";
-  import Message from "../overview/Message.svelte";
+  import Message from "../../components/Message.svelte";
 
   /** `problem` is the reason why a replacement is not in use. */
   let { expires = "", soon, problem = "" }: { expires?: string; soon: boolean; problem?: string } = $props();

@@ -7,7 +7,7 @@
   import Icon from "../../components/Icon.svelte";
   import Load from "../../components/Load.svelte";
   import { route, setParams } from "../../shell/router.svelte";
-  import Message from "./Message.svelte";
+  import Message from "../../components/Message.svelte";
 
   let { doctor }: { doctor: Query<DiagnoseResponse> } = $props();
 

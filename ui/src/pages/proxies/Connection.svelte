@@ -3,7 +3,8 @@
   import type { Proxy } from "../../api/types";
   import Badge from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
-  import { duration, number, sentence } from "../../components/format";
+  import { duration, number } from "../../components/format";
+  import Message from "../../components/Message.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
@@ -46,7 +47,7 @@
     </div>
   {/each}
 {/each}
-{#each proxy.warnings as warning, i (i)}<p class="note warning"><Name value={sentence(warning)} /></p>{/each}
+{#each proxy.warnings as warning, i (i)}<p class="note warning"><Message text={warning} /></p>{/each}
 
 <Card title="Connection">
   {#snippet actions()}<Badge tone={tones[status]}>{status}</Badge>{/snippet}

@@ -6,8 +6,9 @@
   import Badge, { type Tone } from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
-  import { count, enumText, number, sentence } from "../../components/format";
+  import { count, enumText, number } from "../../components/format";
   import Load from "../../components/Load.svelte";
+  import Message from "../../components/Message.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import { href, route, scope, setParams, withParams } from "../../shell/router.svelte";
@@ -93,7 +94,7 @@
               <pre class="muted"><Name value={reason} /></pre>
             {/each}
             {#if rejections.length > 3}<p>At least {count(rejections.length - 3, "more rejection")}.</p>{/if}
-            {#each notes(status) as note, i (i)}<p class="muted"><Name value={sentence(note)} /></p>{/each}
+            {#each notes(status) as note, i (i)}<p class="muted"><Message text={note} /></p>{/each}
           </td>
         {/snippet}
         {#snippet empty()}

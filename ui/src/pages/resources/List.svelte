@@ -12,6 +12,7 @@
   import Time from "../../components/Time.svelte";
   import { allowed, concerns, noun, pluralTitle, resourceHref, targetOf } from "../../editor/kinds";
   import { versionOf } from "../../editor/read";
+  import StaleCopies from "../../editor/StaleCopies.svelte";
   import type { Version } from "../../editor/types";
   import { route, scope, setParams } from "../../shell/router.svelte";
 
@@ -60,6 +61,7 @@
       </select>
     {/if}
   </div>
+  <StaleCopies {kind} rows={resources.data?.rows ?? []} />
   <Card flush>
     <Load query={resources}>
       {#snippet children({ rows, more })}

@@ -3,6 +3,7 @@
   import Card from "../../components/Card.svelte";
   import { cli, scopeFlags } from "../../components/cli";
   import Empty from "../../components/Empty.svelte";
+  import Message from "../../components/Message.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import { href } from "../../shell/router.svelte";
@@ -21,7 +22,7 @@
       <td>
         <a href={href(["resources", "route", row.name])}><Name value={row.name} /></a>
         {#each problems(row) as problem, index (index)}<div>
-            <small class="problem"><Name value={problem} /></small>
+            <small class="problem"><Message text={problem} /></small>
           </div>{/each}
       </td>
       <td><Name value={row.hosts.join(", ")} /></td>

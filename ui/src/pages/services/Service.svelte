@@ -32,7 +32,13 @@
     const pages = await listAll(`/services/${encodeURIComponent(name)}`, { ...scope }, (p: GetServiceResponse) => [p]);
     return { ...pages[0], instances: pages.flatMap(({ instances }) => instances) };
   }
-  const service = query(read, { on: concerns });
+
+  // The age of another region's records grows without a change.
+  function showsAges(): boolean {
+    const { instances = [], summaries = [], header } = service.data ?? {};
+    return tab === "instances" && (summaries.length > 0 || instances.some(({ region }) => region !== header?.region));
+  }
+  const service = query(read, { on: concerns, poll: 2000, pollIf: showsAges });
 
   // A tab stays while its permission is unknown, so that the selection does not jump.
   const explains = $derived(may("list", "route"));

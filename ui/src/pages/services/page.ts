@@ -1,3 +1,4 @@
+import { mayListSomewhere } from "../../api/access.svelte";
 import type { PageInfo } from "../../shell/pages";
 import Services from "./Services.svelte";
 
@@ -7,4 +8,5 @@ export default {
   order: 10,
   icon: "M12 3l8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9",
   component: Services,
+  visible: () => mayListSomewhere("service"),
 } satisfies PageInfo;

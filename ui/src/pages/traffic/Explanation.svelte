@@ -3,7 +3,7 @@
   import type { ExplainedRecord, ExplainRouteResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
-  import { sentence } from "../../components/format";
+  import Message from "../../components/Message.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import { href } from "../../shell/router.svelte";
@@ -25,7 +25,7 @@
 
 <Card title="Result">
   <div class="stack">
-    {#each warnings as warning, i (i)}<p class="note warning"><Name value={sentence(warning)} /></p>{/each}
+    {#each warnings as warning, i (i)}<p class="note warning"><Message text={warning} /></p>{/each}
     {#if namespace}
       <p class="note info">The gateway assigns this host to the namespace {namespace} of the tenant {tenant}.</p>
     {/if}

@@ -10,8 +10,9 @@
   import { cli, scopeFlags } from "../../components/cli";
   import Empty from "../../components/Empty.svelte";
   import Field from "../../components/Field.svelte";
-  import { enumText, number, sentence } from "../../components/format";
+  import { enumText, number } from "../../components/format";
   import Load from "../../components/Load.svelte";
+  import Message from "../../components/Message.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
@@ -89,7 +90,7 @@
           <td><a href={href(["resources", kind, name])}><Name value="{kind} {name}" /></a></td>
           <td>
             <Badge tone={states[phase]?.tone}>{phase}</Badge>
-            {#if rollout.reason}<div><small class="muted"><Name value={sentence(rollout.reason)} /></small></div>{/if}
+            {#if rollout.reason}<div><small class="muted"><Message text={rollout.reason} /></small></div>{/if}
           </td>
           <td class="nowrap">
             {step ? `${step} of ${steps.length}` : "not started"}

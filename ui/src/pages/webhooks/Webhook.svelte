@@ -6,7 +6,8 @@
   import Badge, { type Tone } from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import { cli, scopeFlags } from "../../components/cli";
-  import { count, sentence } from "../../components/format";
+  import { count } from "../../components/format";
+  import Message from "../../components/Message.svelte";
   import Name from "../../components/Name.svelte";
   import Time from "../../components/Time.svelte";
   import { href } from "../../shell/router.svelte";
@@ -51,7 +52,7 @@
   <div class="stack">
     {#if webhook.failing_since}
       <p class="note bad">
-        <Name value={sentence(webhook.last_error)} />. This began <Time value={webhook.failing_since} />.
+        <Message text={webhook.last_error} />. This began <Time value={webhook.failing_since} />.
         {#if webhook.next_attempt}Retrying after {count(webhook.failures, "failed request")}.{/if}
       </p>
     {/if}
@@ -89,7 +90,7 @@
         <dd>{webhook.lag === "0" ? "Up to date" : count(webhook.lag, "revision")}</dd>
         {#if webhook.last_error && !webhook.failing_since}
           <dt>Last error</dt>
-          <dd><Name value={sentence(webhook.last_error)} />, <Time value={webhook.last_error_time} /></dd>
+          <dd><Message text={webhook.last_error} />, <Time value={webhook.last_error_time} /></dd>
         {/if}
       </dl>
     </div>
