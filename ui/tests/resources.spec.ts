@@ -15,7 +15,7 @@ test("a resource is created, edited, rolled back and deleted, and the commands d
   await page.getByRole("link", { name: "Start from an example" }).click();
   const create = await perform(page, "Create", Object.values(hostile).join(" "));
   await expect(page).toHaveURL(dev.url("resources/limit/example?namespace=generic"));
-  await expect(page.getByRole("status", { name: "Notifications" })).toContainText('there is no service "web"');
+  await expect(page.getByRole("status", { name: "Notifications" })).toContainText('There is no service "web"');
 
   const problems = page.getByTestId("problems");
   const limit = (name: string, rate: string) =>
