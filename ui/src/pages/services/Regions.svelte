@@ -44,7 +44,7 @@
       <td class="number">{number(row.serving)} of {number(row.instances)}</td>
       <td class="number">{duration(row.cost)}</td>
       <td class="number">{duration(row.age)}</td>
-      <td class="reason">{sentence(row.why)}</td>
+      <td class="reason">{sentence(row.why)}{tier || row.serving ? "" : ", but none of its instances is serving"}</td>
     {/snippet}
   </Table>
 </Card>
