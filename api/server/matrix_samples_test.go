@@ -106,9 +106,10 @@ var samples = []sample{
 	{"BrowseService/WatchChanges", `{}`, ""},
 	{"BrowseService/Search", `{"query":"a","limit":50}`, ""},
 
+	// These methods only convert the request, so they are not aimed at a tenant.
 	{"DocumentService/ListKinds", `{}`, ""},
-	{"DocumentService/ParseDocuments", `{` + inTenant + `,"text":"{kind: service, name: web}"}`, ""},
-	{"DocumentService/FormatResources", `{"resources":[{"route":{` + inTenant + `}}]}`, ""},
+	{"DocumentService/ParseDocuments", `{"text":"{kind: service, name: web}"}`, ""},
+	{"DocumentService/FormatResources", `{"resources":[{"route":{"name":"web"}}]}`, ""},
 
 	{"RBACService/CreateToken", `{` + inTenant + `,"name":"new"}`, "create token new"},
 	{"RBACService/ListTokens", `{` + inTenant + `}`, "list token"},

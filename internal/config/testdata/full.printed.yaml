@@ -38,6 +38,8 @@ secrets:
 backup:
   credentials: ""
   paused: false
+webhooks:
+  paused: false
 http:
   hosts: [registry.example.org]
 operators: [ops.example.org, 'spiffe://example.org/ops']
