@@ -8,6 +8,9 @@ import (
 	"supercluster/internal/fault"
 )
 
+// stopGrace is how long a watch that is ending waits for the result of a send in flight.
+const stopGrace = 500 * time.Millisecond
+
 // sender sends the messages of one watch, each within a time. gRPC has no deadline for one send, so sends run in
 // their own goroutine. When one is late the handler returns without it: that ends the stream, and the end of the
 // stream ends the send.
@@ -48,18 +51,30 @@ func (w *sender) send(msg *pb.WatchResponse) error {
 	w.queue <- msg // run is waiting: it took the result of the message before
 	select {
 	case err := <-w.done:
-		if err == nil {
-			w.last, w.resume = time.Now(), max(w.resume, msg.GetRevision()+1)
-		}
-		return err
+		return w.sent(msg, err)
 	case <-w.timer.C:
 		w.late = true
 		return fault.New(fault.SlowConsumer, "the client did not read for %s", w.timeout).
 			WithHint("resume from revision %d", w.resume).WithRevision(w.resume)
 	case <-w.ctx.Done():
-		w.late = true
-		return w.ctx.Err()
 	}
+	// The client may already have the message, in which case it must resume after it.
+	w.timer.Reset(stopGrace)
+	select {
+	case err := <-w.done:
+		_ = w.sent(msg, err) // the end of the context explains more than a failed send
+	case <-w.timer.C:
+		w.late = true
+	}
+	return w.ctx.Err()
+}
+
+// sent records the result of a send, and returns it.
+func (w *sender) sent(msg *pb.WatchResponse, err error) error {
+	if err == nil {
+		w.last, w.resume = time.Now(), max(w.resume, msg.GetRevision()+1)
+	}
+	return err
 }
 
 // close ends the goroutine. A late send is left to the end of the stream, which comes with the handler's return.
