@@ -3,7 +3,12 @@ module supercluster
 go 1.26.7
 
 // Some npm packages contain Go files.
-ignore ./ui/node_modules
+ignore (
+	./client/node
+	./client/python
+	./client/rust
+	./ui/node_modules
+)
 
 require (
 	buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go v1.36.12-20260825204119-511051f7f437.2

@@ -43,7 +43,7 @@ other_versions() {
 # with_slow_tests prints the packages that define a slow test, which saves linking the others.
 with_slow_tests() {
 	sed -e '/^#/d' -e '/^$/d' -e 's,/.*,,' -e 's/.*/func &(/' tools/slow-tests.txt |
-		grep -rlF -f - --include='*_test.go' --exclude-dir='.?*' --exclude-dir=bench --exclude-dir=node_modules . |
+		grep -rlF -f - --include='*_test.go' --exclude-dir='.?*' --exclude-dir=bench --exclude-dir=node_modules --exclude-dir=target . |
 		sed 's,/[^/]*$,,' | sort -u
 }
 

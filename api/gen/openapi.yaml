@@ -3276,6 +3276,34 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/subscribe:
+        post:
+            tags:
+                - SubscriptionService
+            description: |-
+                Subscribe sends the current state of each target, followed by its changes. A target that
+                 states its position receives the changes since then, or its current state if that history is
+                 gone. Over HTTP, each line is one JSON message.
+            operationId: SubscriptionService_Subscribe
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/SubscribeRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/SubscribeResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/tenants:
         get:
             tags:
@@ -10729,6 +10757,97 @@ components:
                         - $ref: '#/components/schemas/RegionSubject'
                     description: Callers whose requests another region forwards to this region.
             description: A subject selects callers. Set exactly one field.
+        SubscribeRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                targets:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SubscribeTarget'
+                    description: 'Limit: 1 to 10,000.'
+                once:
+                    type: boolean
+                    description: |-
+                        Ends the stream after the current state of every target has been sent. The targets must not
+                         state a position.
+                heartbeat:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The maximum interval between messages.
+                         Default: 5s.
+                         Limit: 1s to 1m.
+        SubscribeResponse:
+            type: object
+            properties:
+                updates:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/TargetUpdate'
+                more:
+                    type: boolean
+                    description: |-
+                        True if the next message continues this one. The client must not apply any update until it
+                         has received a message without `more`, and then applies all of them, in order.
+                revision:
+                    type: string
+                    description: |-
+                        After applying the updates, every target without an error is complete up to this revision.
+                         0 advances no target.
+                epoch:
+                    type: string
+                    description: Identifies the history that revisions belong to. It changes when the region is restored.
+                age_ms:
+                    type: string
+                    description: The time since the server last confirmed that it is up to date.
+                region:
+                    type: string
+                    description: The name of the server's region.
+        SubscribeTarget:
+            type: object
+            properties:
+                kind:
+                    type: string
+                    description: '`config`, `flag` or `service`.'
+                names:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The names of the records. A `service` target has exactly one. If there are none, the target
+                         selects every record whose name starts with `prefix`.
+                         Limit: at most 64.
+                prefix:
+                    type: string
+                    description: Cannot be combined with `names`.
+                raw:
+                    type: boolean
+                    description: 'For `config`: sends values as they are stored, instead of converting them to JSON.'
+                expand_region:
+                    type: boolean
+                    description: 'For `config`: replaces `{region}` in `names` with the name of the server''s region.'
+                port:
+                    type: string
+                    description: |-
+                        For `service`: the named port.
+                         Default: the default port.
+                tag:
+                    type: string
+                    description: 'For `service`: selects only the instances with this tag.'
+                zone:
+                    type: string
+                    description: 'For `service`: the zone of the client.'
+                epoch:
+                    type: string
+                    description: The `epoch` of the message that last advanced this target. Empty if the client has no copy.
+                revision:
+                    type: string
+                    description: The revision up to which the client's copy is complete. 0 if the client has no copy.
+            description: SubscribeTarget selects records of one kind, which the client updates as a unit.
         Superseded:
             type: object
             properties:
@@ -10834,6 +10953,64 @@ components:
                         The gateway that the listener belongs to. Must be set for a listener, and omitted otherwise.
                          Limit: at most 63 characters.
             description: The target of a traffic policy, in the policy's namespace.
+        TargetEntry:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: The name of the record. For a target with `names`, it is spelled as in the request.
+                revision:
+                    type: string
+                    description: The revision of the last change in this region. 0 for a service.
+                deleted:
+                    type: boolean
+                    description: True if the record was deleted.
+                format:
+                    type: string
+                    description: |-
+                        `json` if `value` is a JSON document, and `text` if it is plain text. With `raw`, the stored
+                         format, which can also be `yaml` or `toml`.
+                value:
+                    type: string
+                error:
+                    type: string
+                    description: The reason why the value has no JSON form. `value` is empty in that case.
+            description: TargetEntry is the state of one record.
+        TargetError:
+            type: object
+            properties:
+                kind:
+                    type: string
+                    description: An error kind, such as `denied` or `invalid`.
+                message:
+                    type: string
+                hint:
+                    type: string
+            description: TargetError is the reason why a target is not served.
+        TargetUpdate:
+            type: object
+            properties:
+                target:
+                    type: integer
+                    description: The index of the target in the request.
+                    format: uint32
+                replace:
+                    type: boolean
+                    description: True if the client must discard its copy before it applies `entries`.
+                entries:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/TargetEntry'
+                revision:
+                    type: string
+                    description: The revision up to which the target is complete after this update.
+                error:
+                    allOf:
+                        - $ref: '#/components/schemas/TargetError'
+                    description: |-
+                        Set if the server does not serve the target, for example because the caller lacks a
+                         permission. The stream continues for the other targets and never mentions this one again.
+            description: TargetUpdate changes the client's copy of one target.
         Telemetry:
             type: object
             properties:
@@ -12199,6 +12376,8 @@ tags:
       description: |-
         RolloutService lists and controls rollouts. A rollout starts when a policy with `rollout` is
          written, and runs in the policy's home region.
+    - name: SubscriptionService
+      description: SubscriptionService keeps a client's copy of config entries, flags and endpoints current.
     - name: TenantService
       description: TenantService manages tenants and their namespaces.
     - name: TrafficHistoryService

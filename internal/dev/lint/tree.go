@@ -35,7 +35,7 @@ type tree struct {
 }
 
 // skipDirs are folders without source of this module.
-var skipDirs = map[string]bool{".git": true, ".tools": true, ".generate": true, "bin": true, "testdata": true, "node_modules": true, ".build": true, "test-results": true}
+var skipDirs = map[string]bool{".git": true, ".tools": true, ".generate": true, "bin": true, "testdata": true, "node_modules": true, ".build": true, "test-results": true, "target": true, ".venv": true}
 
 // load parses every Go file below root, nested modules left out.
 func load(root string) (*tree, error) {
