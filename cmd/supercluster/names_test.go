@@ -48,7 +48,7 @@ func texts(t *testing.T) map[string]string {
 	root := os.DirFS("../..")
 	err := fs.WalkDir(root, ".", func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
-			if path == "api/gen" || path == "bin" || d.Name() == "node_modules" || path == "client/rust/target" || path != "." && strings.HasPrefix(path, ".") {
+			if path == "api/gen" || path == "bin" || err == nil && e.Name() == "node_modules" || path == "client/rust/target" || path != "." && strings.HasPrefix(path, ".") {
 				return fs.SkipDir
 			}
 			return err
