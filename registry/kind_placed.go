@@ -52,6 +52,8 @@ type placedKind[M placedMessage] struct {
 	words Words
 	// judges: its records say what others of their namespace may hold, or are named by them. They are written first.
 	judges bool
+	// name checks a name; nil: it must be a DNS label.
+	name func(field, name string) error
 	// normal checks a message and fills in defaults. Its name is checked already.
 	normal func(M) error
 	// view gives what the view shows of a record; nil: the record itself.
@@ -73,8 +75,15 @@ func (k placedKind[M]) row() Kind {
 			return inPlace(k.kind.Name(), m, err)
 		}, k.judges},
 		Watch{k.event, k.kind, nil},
-		Resource{valid.Label, k.check, k.put, nil, nil},
+		Resource{k.checkName, k.check, k.put, nil, nil},
 	}
+}
+
+func (k placedKind[M]) checkName(field, name string) error {
+	if k.name != nil {
+		return k.name(field, name)
+	}
+	return valid.Label(field, name)
 }
 
 func (k placedKind[M]) empty() M {
@@ -100,7 +109,7 @@ func (k placedKind[M]) check(m proto.Message) (proto.Message, error) {
 	for _, answered := range []protoreflect.Name{"meta", "source"} {
 		in.ProtoReflect().Clear(in.ProtoReflect().Descriptor().Fields().ByName(answered))
 	}
-	if err := valid.Label(k.kind.Name()+".name", in.GetName()); err != nil {
+	if err := k.checkName(k.kind.Name()+".name", in.GetName()); err != nil {
 		return nil, err
 	}
 	return in, k.normal(in)

@@ -178,6 +178,7 @@ var kinds = [...]Kind{
 	}.row(),
 	record.KindCertificate: certificateKind(),
 	record.KindWebhook:     webhookKind(),
+	record.KindFlag:        flagKind(),
 	record.KindConsumer:    consumerKind(),
 	record.KindFault:       trafficKind(record.KindFault, pb.Kind_KIND_FAULT, Words{"fault", "fault", "faults", nil}, serviceTargets, policy.NormalizeFault),
 	record.KindResilience: trafficKind(record.KindResilience, pb.Kind_KIND_RESILIENCE,

@@ -38,6 +38,7 @@ var emptyMeans = map[string]string{
 	"Cors.methods":         "allow GET, HEAD and POST",
 	"Compress.types":       "compress the default types",
 	"Rollout.steps":        "use the default steps",
+	"FlagRule.when":        "match every context",
 	"Instance.weight":      "mean 100",
 	"Check.rise":           "mean 1",
 	"Check.fall":           "mean 3",
@@ -69,6 +70,9 @@ func (d Document) checkEmpty(f protoreflect.FieldDescriptor, key, value *yaml.No
 	means := emptyMeans[string(parent)+"."+string(f.Name())]
 	if slices.Contains(conditionMessages, parent) {
 		means = "match every request"
+	}
+	if parent == "FlagCondition" && f.Name() != "attribute" {
+		means = "turn this operator off"
 	}
 	switch {
 	case means == "":

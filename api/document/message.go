@@ -102,10 +102,12 @@ func (d Document) value(f protoreflect.FieldDescriptor, name string, n *yaml.Nod
 	switch {
 	case isNull(n):
 		return nil, nil
-	case strings.HasPrefix(n.Tag, "!") && !strings.HasPrefix(n.Tag, "!!") && n.Tag != "!":
-		return nil, d.fail(n, "%s: YAML tags are not supported: use a literal value, quoted if it starts with !", name)
+	case hasCustomTag(n):
+		return nil, d.customTag(name, n)
 	case f.IsMap():
 		return d.plainMap(f, name, n)
+	case holdsJSON(f):
+		return d.jsonField(f, name, n)
 	case f.Message() != nil && f.Message().FullName().Parent() != "google.protobuf":
 		return d.mapping(f.Message(), name, n)
 	case n.Kind != yaml.ScalarNode:
@@ -128,6 +130,14 @@ func (d Document) value(f protoreflect.FieldDescriptor, name string, n *yaml.Nod
 		return nil, d.fail(n, "%s: %v", name, err)
 	}
 	return v, nil
+}
+
+func hasCustomTag(n *yaml.Node) bool {
+	return strings.HasPrefix(n.Tag, "!") && !strings.HasPrefix(n.Tag, "!!") && n.Tag != "!"
+}
+
+func (d Document) customTag(name string, n *yaml.Node) error {
+	return d.fail(n, "%s: YAML tags are not supported: use a literal value, quoted if it starts with !", name)
 }
 
 func (d Document) plainMap(f protoreflect.FieldDescriptor, name string, n *yaml.Node) (any, error) {

@@ -1352,6 +1352,62 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/flag-evaluation:
+        post:
+            tags:
+                - FlagService
+            description: EvaluateFlags evaluates every flag of a namespace that the caller may get.
+            operationId: FlagService_EvaluateFlags
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/EvaluateFlagsRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/EvaluateFlagsResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/flag-evaluation/{name}:
+        post:
+            tags:
+                - FlagService
+            description: EvaluateFlag returns the variant of one flag for a context.
+            operationId: FlagService_EvaluateFlag
+            parameters:
+                - name: name
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/EvaluateFlagRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/EvaluateFlagResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/heartbeat:
         post:
             tags:
@@ -6053,6 +6109,52 @@ components:
                         - $ref: '#/components/schemas/Source'
                     description: The region in which the instance was registered, and the age of the local copy.
             description: Endpoint is an address that discovery returns to a client.
+        EvaluateFlagRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                name:
+                    type: string
+                context:
+                    type: object
+                    description: The attributes that rules test. `targetingKey` identifies the subject.
+                read:
+                    $ref: '#/components/schemas/ReadOptions'
+        EvaluateFlagResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                evaluation:
+                    $ref: '#/components/schemas/FlagEvaluation'
+        EvaluateFlagsRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                prefix:
+                    type: string
+                    description: Includes only names with this prefix.
+                context:
+                    type: object
+                    description: The attributes that rules test. `targetingKey` identifies the subject.
+                read:
+                    $ref: '#/components/schemas/ReadOptions'
+        EvaluateFlagsResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                evaluations:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/FlagEvaluation'
+                    description: Sorted by name.
         Event:
             type: object
             properties:
@@ -6122,6 +6224,8 @@ components:
                     $ref: '#/components/schemas/Binding'
                 webhook:
                     $ref: '#/components/schemas/Webhook'
+                flag:
+                    $ref: '#/components/schemas/Flag'
                 previous_config:
                     allOf:
                         - $ref: '#/components/schemas/Config'
@@ -6679,6 +6783,210 @@ components:
                     type: string
                     description: The first 100 bytes of the matching value. Empty if the value may be a secret.
             description: FirewallMatch describes a rule that a request matched.
+        Flag:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
+                namespace:
+                    type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
+                name:
+                    type: string
+                    description: |-
+                        The key of the flag. It starts with a letter or a digit, and can also contain `-`, `_` and `.`.
+                         Required.
+                         Limit: at most 128 characters.
+                variants:
+                    type: object
+                    additionalProperties:
+                        $ref: '#/components/schemas/GoogleProtobufValue'
+                    description: |-
+                        The possible values, by variant name. They are all booleans, all strings, all numbers or all
+                         objects and lists.
+                         Required.
+                         Limit: 1 to 64 variants.
+                default_variant:
+                    type: string
+                    description: |-
+                        The variant that is served when no rule matches.
+                         Required.
+                rules:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/FlagRule'
+                    description: |-
+                        The targeting rules. The first rule that matches selects the variant.
+                         Limit: at most 100 rules.
+                disabled:
+                    type: boolean
+                    description: Skips all rules, so that every context receives `default_variant`.
+                description:
+                    type: string
+                    description: |-
+                        The purpose of the flag.
+                         Limit: at most 1,024 bytes.
+                meta:
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
+                source:
+                    allOf:
+                        - $ref: '#/components/schemas/Source'
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
+            description: |-
+                A feature flag selects one of its variants for each evaluation context, such as a user. Client
+                 libraries evaluate flags in process, and OpenFeature SDKs can ask the server. A flag can have a
+                 size of up to 256 KiB.
+        FlagCondition:
+            type: object
+            properties:
+                attribute:
+                    type: string
+                    description: |-
+                        The name of the attribute. If the context has no attribute of that name, dots select the
+                         fields of nested objects.
+                         Required.
+                         Limit: at most 256 bytes.
+                in:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/GoogleProtobufValue'
+                    description: The attribute equals one of these strings, numbers or booleans.
+                not_in:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/GoogleProtobufValue'
+                    description: The attribute exists, and neither it nor any of its items equals one of these values.
+                starts_with:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The attribute is a string that starts with one of these.
+                         Limit: at most 100 strings.
+                ends_with:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The attribute is a string that ends with one of these.
+                         Limit: at most 100 strings.
+                contains:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The attribute is a string that contains one of these.
+                         Limit: at most 100 strings.
+                at_least:
+                    type: number
+                    description: The attribute is a number that is at least this number.
+                    format: double
+                less_than:
+                    type: number
+                    description: The attribute is a number that is less than this number.
+                    format: double
+                version_at_least:
+                    type: string
+                    description: The attribute is a semantic version that is at least this version.
+                version_less_than:
+                    type: string
+                    description: The attribute is a semantic version that is less than this version.
+                exists:
+                    type: boolean
+                    description: Whether the attribute must exist or must not exist. A null attribute does not exist.
+            description: |-
+                FlagCondition tests one attribute of the context. Every operator that is set must be true. If the
+                 attribute is a list, an operator is true if it is true for any item.
+        FlagEvaluation:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: The name of the flag.
+                value:
+                    allOf:
+                        - $ref: '#/components/schemas/GoogleProtobufValue'
+                    description: The value of the variant.
+                variant:
+                    type: string
+                reason:
+                    type: string
+                    description: '`STATIC`, `DEFAULT`, `TARGETING_MATCH`, `SPLIT`, `DISABLED` or `ERROR`.'
+                rule:
+                    type: string
+                    description: The name of the rule that matched, if it has one.
+                error:
+                    type: string
+                    description: |-
+                        With the reason `ERROR`: why this node cannot evaluate the flag. This happens if a region with
+                         a later release wrote a rule that this node does not support.
+            description: FlagEvaluation is the result of one flag for a context.
+        FlagRule:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: |-
+                        A label for the rule, which evaluation results include.
+                         Limit: at most 63 bytes.
+                when:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/FlagCondition'
+                    description: |-
+                        The conditions, all of which must be true.
+                         Default: every context matches.
+                         Limit: at most 16 conditions.
+                variant:
+                    type: string
+                    description: The variant to serve. Set either this field or `split`.
+                split:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/FlagShare'
+                    description: |-
+                        Divides the contexts between variants. The percentages must add up to 100.
+                         Limit: at most 100 shares.
+                split_by:
+                    type: string
+                    description: |-
+                        The attribute that assigns a context to a share. A context without it does not match the rule.
+                         Default: `targetingKey`.
+                seed:
+                    type: string
+                    description: |-
+                        Flags with the same seed assign a context to the same percentile.
+                         Default: the name of the flag.
+                         Limit: at most 128 bytes.
+            description: FlagRule serves a variant, or a split between variants, to the contexts that match.
+        FlagShare:
+            type: object
+            properties:
+                variant:
+                    type: string
+                    description: |-
+                        The variant to serve.
+                         Required.
+                percent:
+                    type: number
+                    description: |-
+                        The percentage of contexts.
+                         Limit: 0 to 100, with at most two decimal places.
+                    format: double
+            description: FlagShare is one part of a split.
         FormatResourcesRequest:
             type: object
             properties:
@@ -7089,6 +7397,8 @@ components:
                     items:
                         type: string
                     description: The nodes that did not respond. The traffic that was reported to them is missing.
+        GoogleProtobufValue:
+            description: Represents a dynamically typed value which can be either null, a number, a string, a boolean, a recursive struct value, or a list of values.
         Hash:
             type: object
             properties:
@@ -9652,6 +9962,8 @@ components:
                     $ref: '#/components/schemas/Binding'
                 webhook:
                     $ref: '#/components/schemas/Webhook'
+                flag:
+                    $ref: '#/components/schemas/Flag'
                 author:
                     type: string
                     description: |-
@@ -12337,6 +12649,10 @@ tags:
       description: FederationService inspects and configures replication between this region and its peers.
     - name: FirewallService
       description: FirewallService collects and lists firewall events.
+    - name: FlagService
+      description: |-
+        FlagService evaluates feature flags from the memory of a node. Use ResourceService to write them.
+         In every request, an empty tenant or namespace means `default`.
     - name: LoginService
       description: |-
         LoginService manages the issuers that a region trusts, and exchanges their JWTs for API tokens.
@@ -12364,7 +12680,7 @@ tags:
       description: |-
         ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
          of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
-         `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `webhook`, `tenant`,
+         `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `webhook`, `flag`, `tenant`,
          `namespace`, `placement`, `backup-schedule`, `role` and `binding`.
 
          In every request, an empty tenant or namespace means `default`. Tenants and backup schedules

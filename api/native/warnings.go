@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/flagspec"
 	"supercluster/registry/rbac"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -55,6 +56,8 @@ func ownWarnings(ctx context.Context, v *registry.View, answer *pb.Resource) []s
 		return append(missingCertificates(v, m), missingNamespaces(ctx, v, m)...)
 	case *pb.TLSCertificate:
 		return registry.CertificateWarnings(m, time.Now())
+	case *pb.Flag:
+		return flagspec.Warnings(m)
 	case *pb.Consumer:
 		return registry.ConsumerWarnings(m)
 	default: // kinds without a source, which include roles and bindings

@@ -60,6 +60,7 @@ const (
 	// KindSuperseded is a record that a former home set aside after an adoption; see SupersededKey.
 	KindSuperseded Kind = 35
 	KindWebhook    Kind = 36 // name = the webhook's name
+	KindFlag       Kind = 37 // name = the flag's name
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -140,6 +141,7 @@ var kinds = [...]KindRow{
 	KindBinding:   {"binding", "bindings", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
 	KindAuditHead: {"audit-head", "audit-heads", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 	KindWebhook:   {"webhook", "webhooks", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
+	KindFlag:      {"flag", "flags", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Neutral},
 }
 
 // unknownKind is the row of unknown kinds.

@@ -60,7 +60,7 @@ func (s *staging) idle() time.Duration {
 // isTraffic reports whether a kind configures proxies and is replicated.
 func isTraffic(k record.Kind) bool {
 	row := k.Row()
-	return row.Class == record.ClassConfig && row.Scope == record.ScopePlaced && k != record.KindConfig && k != record.KindSchema
+	return row.Class == record.ClassConfig && row.Scope == record.ScopePlaced && k != record.KindConfig && k != record.KindSchema && k != record.KindFlag
 }
 
 func (s *staging) stage(e record.Event) *stagedHome {

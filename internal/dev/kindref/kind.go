@@ -145,7 +145,7 @@ func typeOf(f protoreflect.FieldDescriptor) protoreflect.Descriptor {
 func scalarType(f protoreflect.FieldDescriptor) string {
 	switch f = element(f); f.Kind() {
 	case protoreflect.MessageKind:
-		return strings.ToLower(string(f.Message().Name())) // duration or timestamp
+		return strings.ToLower(string(f.Message().Name())) // duration, timestamp, or value for any JSON value
 	case protoreflect.StringKind, protoreflect.BytesKind:
 		return "string"
 	case protoreflect.BoolKind:

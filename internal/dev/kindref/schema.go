@@ -31,6 +31,7 @@ func scalarSchemas() map[string]object {
 		"boolean":   {"type": "boolean"},
 		"integer":   {"type": []string{"integer", "string"}, "pattern": number, "minimum": 0},
 		"number":    {"type": []string{"number", "string"}, "pattern": number},
+		"value":     {"type": []string{"string", "number", "boolean", "object", "array"}},
 		"timestamp": {"type": "string", "pattern": `^[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}`},
 		"duration": {
 			"type":                []string{"string", "integer"},

@@ -26,7 +26,8 @@ const (
 )
 
 // A feature flag selects one of its variants for each evaluation context, such as a user. Client
-// libraries evaluate flags in process, and OpenFeature SDKs can ask the server.
+// libraries evaluate flags in process, and OpenFeature SDKs can ask the server. A flag can have a
+// size of up to 256 KiB.
 type Flag struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant that the resource belongs to.
@@ -171,7 +172,7 @@ func (x *Flag) GetSource() *Source {
 type FlagRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A label for the rule, which evaluation results include.
-	// Limit: at most 63 characters.
+	// Limit: at most 63 bytes.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The conditions, all of which must be true.
 	// Default: every context matches.
@@ -180,6 +181,7 @@ type FlagRule struct {
 	// The variant to serve. Set either this field or `split`.
 	Variant string `protobuf:"bytes,3,opt,name=variant,proto3" json:"variant,omitempty"`
 	// Divides the contexts between variants. The percentages must add up to 100.
+	// Limit: at most 100 shares.
 	Split []*FlagShare `protobuf:"bytes,4,rep,name=split,proto3" json:"split,omitempty"`
 	// The attribute that assigns a context to a share. A context without it does not match the rule.
 	// Default: `targetingKey`.
@@ -278,10 +280,13 @@ type FlagCondition struct {
 	// The attribute exists, and neither it nor any of its items equals one of these values.
 	NotIn []*structpb.Value `protobuf:"bytes,3,rep,name=not_in,json=notIn,proto3" json:"not_in,omitempty"`
 	// The attribute is a string that starts with one of these.
+	// Limit: at most 100 strings.
 	StartsWith []string `protobuf:"bytes,4,rep,name=starts_with,json=startsWith,proto3" json:"starts_with,omitempty"`
 	// The attribute is a string that ends with one of these.
+	// Limit: at most 100 strings.
 	EndsWith []string `protobuf:"bytes,5,rep,name=ends_with,json=endsWith,proto3" json:"ends_with,omitempty"`
 	// The attribute is a string that contains one of these.
+	// Limit: at most 100 strings.
 	Contains []string `protobuf:"bytes,6,rep,name=contains,proto3" json:"contains,omitempty"`
 	// The attribute is a number that is at least this number.
 	AtLeast *float64 `protobuf:"fixed64,7,opt,name=at_least,json=atLeast,proto3,oneof" json:"at_least,omitempty"`
