@@ -1,0 +1,237 @@
+"""The targets of a client: loads them, applies messages to them, and updates their handles."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+from ._cache import CacheFile
+from ._callbacks import Callbacks
+from ._connection import Connection
+from ._credentials import FilePath
+from ._stream import PATH, SILENCE, Stream
+from ._target import Message, Progress, Selector, Target, messages
+from ._transport import Transport, check_timeout
+from .errors import ClosedError, DecodeError, NotFoundError, SuperClusterError, TooLargeError
+from .handle import Handle
+
+H = TypeVar("H", bound=Handle[Any])
+
+MAX_TARGETS = 10_000
+CACHE_AFTER = 2.0
+
+
+def _read_once(connection: Connection) -> Message:
+    received = list(messages(connection.lines(SILENCE), 1))
+    updates = [update for message in received for update in message.updates.get(0, ())]
+    if not updates:
+        raise ConnectionResetError("the response ended before the current state was complete")
+    if updates[-1].error:
+        raise updates[-1].error
+    return received[-1]._replace(updates={0: updates})
+
+
+class Subscriptions:
+    """Safe for concurrent use. Handles and their callbacks never wait for its lock."""
+
+    def __init__(
+        self,
+        transport: Transport,
+        callbacks: Callbacks,
+        scope: dict[str, str],
+        cache_file: FilePath | None,
+    ) -> None:
+        self.lock = threading.RLock()
+        """Guards the targets, and is held while their values are decoded."""
+        self.callbacks = callbacks
+        self.error: SuperClusterError | None = None
+        """Why the stream is down."""
+        self.closed = False
+        self.observed: set[Handle[Any]] = set()
+        """The handles with callbacks, which stay open even if the program drops them."""
+        self._transport = transport
+        self._scope = scope
+        self._targets: dict[Selector, Target] = {}
+        self._reported: set[str] = set()
+        self._offline: SuperClusterError | None = None
+        """Set while no server responds, so that further handles use the cache file at once."""
+        self._stream = Stream(transport, self)
+        self._cache = None
+        if cache_file is not None:
+            self._cache = CacheFile(cache_file, scope, self.lock, callbacks.report)
+
+    def request(self, targets: list[dict[str, Any]]) -> dict[str, Any]:
+        return {**self._scope, "targets": targets}
+
+    def open(self, selector: Selector, build: Callable[[Target], H], timeout: float | None) -> H:
+        """Return the handle that ``build`` creates, once its target has been loaded."""
+        timeout = self._transport.timeout if timeout is None else check_timeout(timeout)
+        deadline = time.monotonic() + timeout
+        with self.lock:
+            target = self._targets.get(selector)
+            if target and not (target.from_cache and not target.handles):
+                return self.attach(target, build)
+        cached = self._cache.restore(selector) if self._cache else None
+        if cached:
+            cached.error = self._offline
+            if not cached.error:
+                try:
+                    return self._load(selector, build, min(timeout, CACHE_AFTER), one_round=True)
+                except SuperClusterError as error:
+                    if not error.retryable:
+                        raise
+                    cached.error = self._offline = error
+            # If the file has no usable value, only a server can provide one.
+            with contextlib.suppress(DecodeError, NotFoundError):
+                return self.attach(cached, build)
+        return self._load(selector, build, max(deadline - time.monotonic(), 0.01))
+
+    def _load(
+        self,
+        selector: Selector,
+        build: Callable[[Target], H],
+        timeout: float,
+        one_round: bool = False,
+    ) -> H:
+        return self.attach(self.fetch(selector, timeout, one_round), build)
+
+    def fetch(self, selector: Selector, timeout: float | None, one_round: bool = False) -> Target:
+        """Return the current state of a target, without subscribing to it."""
+        body = {**self.request([selector.to_json()]), "once": True}
+        message = self._transport.call(
+            "POST", PATH, body, _read_once, timeout=timeout, one_round=one_round
+        )
+        self._offline = None
+        target = Target(selector)
+        target.apply(message.updates[0], message.epoch)
+        target.progress.advance(message)
+        return target
+
+    def attach(self, loaded: Target, build: Callable[[Target], H]) -> H:
+        with self.lock:
+            if self.closed:
+                raise ClosedError("the client is closed")
+            target = self._targets.get(loaded.selector, loaded)
+            is_new = loaded.selector not in self._targets
+            if is_new and len(self._targets) >= MAX_TARGETS and len(self.sweep()) >= MAX_TARGETS:
+                raise TooLargeError(
+                    f"a client can watch at most {MAX_TARGETS:,} different targets",
+                    hint="watch a prefix, or close the handles that are no longer needed",
+                )
+            handle = build(target)
+            target.handles.add(handle)
+            self._targets[target.selector] = target
+            if is_new or handle._view.error:
+                self._remember(target, [handle])
+        if is_new:
+            self._stream.refresh(reachable=not target.from_cache)
+        return handle
+
+    def _remember(self, target: Target, handles: list[Handle[Any]]) -> None:
+        """Pass the entries that the handles could decode to the cache file."""
+        if self._cache and handles:
+            failed = (h._view.accepted for h in handles if isinstance(h._view.error, DecodeError))
+            target.decodable = next(failed, target.entries)
+            self._cache.changed(target)
+
+    def release(self, handle: Handle[Any]) -> None:
+        """Drop the target of a closed handle soon, unless other handles use it."""
+        self.observed.discard(handle)
+        self._stream.refresh()
+
+    def sweep(self) -> list[Target]:
+        """Drop the targets without an open handle, and return the others."""
+        with self.lock:
+            for selector, target in list(self._targets.items()):
+                if all(handle._closed for handle in target.handles):
+                    del self._targets[selector]
+                    target.follow(Progress(confirmed=target.progress.confirmed))
+                    if self._cache:
+                        self._cache.release(target)
+            return list(self._targets.values())
+
+    def apply(
+        self, targets: list[Target], message: Message, progress: Progress, first: bool
+    ) -> bool:
+        """Apply a message of the stream, and return whether it rejected a target."""
+        with self.lock:
+            rejected = set()
+            for index, updates in message.updates.items():
+                if error := updates[-1].error:
+                    rejected.add(index)
+                    self._reject(targets[index], error)
+            if first:
+                for index, target in enumerate(targets):
+                    if index not in rejected:
+                        target.follow(progress)
+                        if target.error and not target.from_cache:
+                            self._set_error(target, None)
+            progress.advance(message)
+            for index, updates in message.updates.items():
+                if index not in rejected:
+                    self._update(targets[index], targets[index].apply(updates, message.epoch))
+            if self._cache:
+                self._cache.confirmed()
+            return bool(rejected)
+
+    def _update(self, target: Target, touched: set[str]) -> None:
+        handles = [handle for handle in target.handles if not handle._closed]
+        for handle in handles:
+            handle._update(touched)
+        if target.from_cache:
+            target.from_cache = False
+            self._set_error(target, None)
+        self._remember(target, handles)
+
+    def _reject(self, target: Target, error: SuperClusterError) -> None:
+        target.follow(Progress(confirmed=target.progress.confirmed))
+        if str(error) != str(target.error):
+            self.callbacks.report(error)
+        self._set_error(target, error)
+
+    def _set_error(self, target: Target, error: SuperClusterError | None) -> None:
+        target.error = error
+        for handle in target.handles:
+            handle._announce_connection()
+
+    def connected(self) -> None:
+        self._offline = None
+        if self.error:
+            self._reported.clear()
+            self._set_stream_error(None)
+
+    def disconnected(self, error: SuperClusterError, first_of_round: bool) -> None:
+        if not error.retryable:
+            self._offline = None
+        # A rejection by one server says more than the absence of another.
+        if first_of_round or not error.retryable or not self.error:
+            self._set_stream_error(error)
+        if error.kind not in self._reported:
+            self._reported.add(error.kind)
+            self.callbacks.report(error)
+
+    def _set_stream_error(self, error: SuperClusterError | None) -> None:
+        self.error = error
+        for handle in self.observed.copy():
+            handle._announce_connection()
+
+    def close(self) -> None:
+        self.closed = True
+        self._stream.close()
+        for handle in self.observed.copy():
+            handle.close()
+        if self._cache:
+            self._cache.close()
+
+    def after_fork(self) -> None:
+        """Give a forked child its own stream. The parent held ``lock`` while it forked."""
+        self._stream = Stream(self._transport, self)
+        if self._cache:
+            self._cache.after_fork()
+        for handle in self.observed.copy():
+            handle._resume_callbacks()
+        if self._targets:
+            self._stream.refresh()

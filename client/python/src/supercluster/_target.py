@@ -1,0 +1,170 @@
+"""The local copy of one subscription target, and the messages that update it."""
+
+from __future__ import annotations
+
+import time
+import weakref
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from .errors import SuperClusterError, from_json
+
+if TYPE_CHECKING:
+    from .handle import Handle
+
+
+class Selector(NamedTuple):
+    """The records that a target selects. Handles with equal selectors share a target."""
+
+    kind: str
+    names: tuple[str, ...] = ()
+    prefix: str = ""
+    raw: bool = False
+    expand_region: bool = False
+    port: str = ""
+    tag: str = ""
+    zone: str = ""
+
+    def to_json(self) -> dict[str, Any]:
+        return {key: value for key, value in zip(self._fields, self, strict=True) if value}
+
+    @classmethod
+    def from_json(cls, body: dict[str, Any]) -> Selector:
+        fields = {key: body[key] for key in cls._fields if key in body}
+        return cls(**{**fields, "names": tuple(body.get("names", ()))})
+
+
+class Entry(NamedTuple):
+    """One record, as the server sent it."""
+
+    name: str
+    revision: int
+    format: str
+    value: str
+    error: str = ""
+    deleted: bool = False
+
+    def same_value(self, other: Entry | None) -> bool:
+        return other is not None and self[2:] == other[2:]
+
+    def to_json(self) -> dict[str, Any]:
+        revision = str(self.revision)
+        return {"name": self.name, "revision": revision, "format": self.format, "value": self.value}
+
+    @classmethod
+    def from_json(cls, body: dict[str, Any]) -> Entry:
+        return cls(
+            str(body["name"]),
+            int(body.get("revision", 0)),
+            str(body.get("format", "")),
+            str(body.get("value", "")),
+            str(body.get("error", "")),
+            bool(body.get("deleted")),
+        )
+
+
+class Update(NamedTuple):
+    """A change to one target."""
+
+    replace: bool
+    entries: list[Entry]
+    revision: int
+    error: SuperClusterError | None = None
+
+
+class Message(NamedTuple):
+    """A complete message, with its updates by the index of their target."""
+
+    updates: dict[int, list[Update]]
+    revision: int
+    epoch: str
+    age: float
+
+
+def messages(lines: Iterable[dict[str, Any]], targets: int) -> Iterator[Message]:
+    """Join the lines of a stream into complete messages. An incomplete one is discarded."""
+    updates: dict[int, list[Update]] = {}
+    for line in lines:
+        for body in line.get("updates") or ():
+            index = int(body.get("target", 0))
+            if not 0 <= index < targets:
+                raise ValueError(f"it has an update for the unknown target {index}")
+            update = Update(
+                bool(body.get("replace")),
+                [Entry.from_json(entry) for entry in body.get("entries") or ()],
+                int(body.get("revision", 0)),
+                from_json(body["error"]) if body.get("error") else None,
+            )
+            updates.setdefault(index, []).append(update)
+        if not line.get("more"):
+            age = int(line.get("age_ms", 0)) / 1000
+            yield Message(updates, int(line.get("revision", 0)), str(line.get("epoch", "")), age)
+            updates = {}
+
+
+@dataclass
+class Progress:
+    """How far a stream has come. Its targets share it, so a heartbeat takes constant time."""
+
+    epoch: str = ""
+    revision: int = 0
+    confirmed: float = 0.0
+    """The monotonic time at which the data was last known to be current."""
+
+    def advance(self, message: Message) -> None:
+        self.confirmed = time.monotonic() - message.age
+        if message.revision:
+            self.epoch, self.revision = message.epoch, message.revision
+
+
+class Target:
+    """The entries and the position of one target. The lock of its Subscriptions guards it."""
+
+    def __init__(self, selector: Selector) -> None:
+        self.selector = selector
+        self.entries: dict[str, Entry] = {}
+        """Replaced on each change, and never modified."""
+        self.decodable = self.entries
+        """The last entries that the handles could decode, for the cache file."""
+        self.epoch = ""
+        self.revision = 0
+        self.progress = Progress(confirmed=time.monotonic())
+        self.error: SuperClusterError | None = None
+        self.from_cache = False
+        self.handles: weakref.WeakSet[Handle[Any]] = weakref.WeakSet()
+
+    def position(self) -> tuple[str, int]:
+        """Return the epoch and the revision up to which the copy is complete."""
+        if self.progress.revision > self.revision:
+            return self.progress.epoch, self.progress.revision
+        return self.epoch, self.revision
+
+    def follow(self, progress: Progress) -> None:
+        """Keep the position reached so far, and advance with another stream from now on."""
+        self.epoch, self.revision = self.position()
+        self.progress = progress
+
+    def request(self) -> dict[str, Any]:
+        """Return the target as it appears in a request that resumes it."""
+        body = self.selector.to_json()
+        epoch, revision = self.position()
+        if revision and not self.from_cache:
+            body.update(epoch=epoch, revision=str(revision))
+        return body
+
+    def apply(self, updates: list[Update], epoch: str) -> set[str]:
+        """Apply the updates of a message, and return the names that they may have changed."""
+        entries, touched = dict(self.entries), set[str]()
+        for update in updates:
+            if update.replace:
+                touched.update(entries)
+                entries = {}
+            for entry in update.entries:
+                touched.add(entry.name)
+                if entry.deleted:
+                    entries.pop(entry.name, None)
+                else:
+                    entries[entry.name] = entry
+        self.entries, self.epoch, self.revision = entries, epoch, updates[-1].revision
+        return touched

@@ -1,0 +1,190 @@
+"""Calls with failover between servers, over a pool of connections."""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import json
+import math
+import random
+import threading
+import time
+import weakref
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
+
+from ._connection import FAILURES, Connection, HandshakeError, Server
+from ._credentials import TLS
+from .errors import (
+    ClosedError,
+    InvalidError,
+    OutcomeUnknownError,
+    SuperClusterError,
+    UnavailableError,
+)
+
+T = TypeVar("T")
+
+_MAX_IDLE = 8
+_MIN_ATTEMPT = 0.5
+
+# These kinds prove that the region looked up the request ID, so an earlier attempt had no effect.
+_CONCLUSIVE = frozenset(
+    {"invalid", "not-found", "exists", "conflict", "too-large", "exhausted", "not-home"}
+)
+
+# The connections of a parent process. Finalizing one could wait for a lock of a lost thread.
+_inherited: list[Connection] = []
+
+canceled: contextvars.ContextVar[threading.Event | None] = contextvars.ContextVar(
+    "canceled", default=None
+)
+"""An event that stops the retries of the calls in this context."""
+
+
+def backoff(rounds: int) -> float:
+    """Return a random pause for the time after all servers have failed ``rounds`` times."""
+    return random.uniform(0, min(5.0, 0.1 * 2 ** min(rounds - 1, 6)))
+
+
+def check_timeout(timeout: float) -> float:
+    if not 0 < timeout < math.inf:
+        raise InvalidError("timeout must be a positive number of seconds")
+    return timeout
+
+
+def _close_all(connections: list[Connection]) -> None:
+    with contextlib.suppress(IndexError):
+        while True:
+            connections.pop().close()
+
+
+class Transport:
+    """Safe for concurrent use. It needs no lock, since each change to a collection is atomic."""
+
+    def __init__(
+        self, urls: str | Sequence[str], token: Callable[[], str] | None, tls: TLS, timeout: float
+    ) -> None:
+        self.servers = [
+            Server.parse(u) for u in (urls.split(",") if isinstance(urls, str) else urls)
+        ]
+        if not self.servers:
+            raise InvalidError("at least one server is required")
+        for server in self.servers:
+            if server.secure:
+                tls.context()
+            elif tls.configured:
+                raise InvalidError(f"TLS options require https://, but a server is {server.url}")
+            elif token and not server.loopback:
+                raise InvalidError(f"a token cannot be sent to {server.url} without TLS")
+        self.timeout = check_timeout(timeout)
+        self.current = 0
+        """The index of the server that is tried first."""
+        self._token = token
+        self._tls = tls
+        self._closed = threading.Event()
+        self._idle: list[Connection] = []
+        self._active: set[Connection] = set()
+        weakref.finalize(self, _close_all, self._idle).atexit = False
+
+    def token(self) -> str:
+        return self._token() if self._token else ""
+
+    def connect(self, server: Server) -> Connection:
+        """Return a new connection, which the caller must release."""
+        connection = Connection(server, self._tls)
+        self._active.add(connection)
+        if self._closed.is_set():
+            connection.interrupt()
+        return connection
+
+    def release(self, connection: Connection, reuse: bool = False) -> None:
+        if reuse and connection.reusable and len(self._idle) < _MAX_IDLE:
+            self._idle.append(connection)
+        else:
+            connection.close()
+        self._active.discard(connection)
+
+    def _pooled(self, server: Server) -> Connection:
+        with contextlib.suppress(IndexError):
+            while (connection := self._idle.pop()).server != server:
+                connection.close()
+            self._active.add(connection)
+            return connection
+        return self.connect(server)
+
+    def call(
+        self,
+        method: str,
+        path: str,
+        body: dict[str, Any] | None,
+        read: Callable[[Connection], T],
+        *,
+        timeout: float | None = None,
+        request_id: str = "",
+        one_round: bool = False,
+    ) -> T:
+        """Send a request that is safe to repeat until it succeeds or the timeout expires.
+
+        A write passes the ``request_id`` that is in its body or path.
+        """
+        timeout = self.timeout if timeout is None else check_timeout(timeout)
+        deadline, count = time.monotonic() + timeout, len(self.servers)
+        data = None if body is None else json.dumps(body).encode()
+        cancel = canceled.get()
+        unknown: SuperClusterError | None = None
+        index, failures, handshakes = self.current, 0, 0
+        connection = None
+        while not self._closed.is_set():
+            token = self.token()
+            server = self.servers[index]
+            connection = self.connect(server) if connection else self._pooled(server)
+            reused, answered = connection.used, False
+            # A server that hangs must leave time for the others.
+            limit = min(deadline - time.monotonic(), max(timeout / count, _MIN_ATTEMPT))
+            try:
+                connection.send(method, path, data, token, max(limit, 0.01))
+                result = read(connection)
+                answered, self.current = True, index
+                return result
+            except (SuperClusterError, *FAILURES) as cause:
+                error = connection.explain(cause)
+                lost = error is not cause and isinstance(error, UnavailableError)
+            finally:
+                self.release(connection, reuse=answered)
+            if request_id and ((lost and connection.used) or error.kind == "outcome-unknown"):
+                unknown = OutcomeUnknownError(f"the write may have been applied: {error.message}")
+            if lost and reused and not isinstance(error.__cause__, TimeoutError):
+                continue  # The server closed the connection while it was idle.
+            failures += 1
+            handshakes += isinstance(error, HandshakeError)
+            if not (error.retryable or (isinstance(error, HandshakeError) and handshakes < count)):
+                break
+            self.current = index = (index + 1) % count
+            if failures % count == 0:
+                if one_round:
+                    break
+                pause = max(min(backoff(failures // count), 1.0), error.retry_after)
+                self._closed.wait(min(pause, deadline - time.monotonic()))
+            if time.monotonic() >= deadline or (cancel and cancel.is_set()):
+                break
+        else:
+            error = ClosedError("the client is closed")
+        if unknown and error.kind not in _CONCLUSIVE:
+            error = unknown
+        error.request_id = request_id
+        raise error
+
+    def close(self) -> None:
+        self._closed.set()
+        for connection in self._active.copy():
+            connection.interrupt()
+        _close_all(self._idle)
+
+    def after_fork(self) -> None:
+        self._closed = threading.Event()
+        for connection in (*self._idle, *self._active):
+            connection.abandon()
+            _inherited.append(connection)
+        self._idle.clear()
+        self._active.clear()

@@ -1,0 +1,134 @@
+"""Reads and writes single config entries."""
+
+from __future__ import annotations
+
+import base64
+import json
+import uuid
+from dataclasses import dataclass
+from typing import Any, Literal, TypedDict
+from urllib.parse import quote, urlencode
+
+from ._connection import Connection
+from ._transport import Transport
+from .errors import InvalidError, TooLargeError
+from .layers import encodable
+
+Format = Literal["json", "yaml", "toml", "text"]
+
+_MAX_VALUE = 1 << 20
+
+
+class WriteOptions(TypedDict, total=False):
+    """The optional arguments of ``put`` and ``delete``."""
+
+    expect_revision: int
+    """Fails with ConflictError unless the entry has this ``revision``, as from ``get_entry``."""
+    message: str
+    """The reason for the change, which the history shows."""
+    request_id: str
+    """Repeats a write that failed with OutcomeUnknownError. Default: a random ID."""
+    timeout: float
+
+
+@dataclass(frozen=True, slots=True)
+class StoredEntry:
+    """A config entry as it is stored."""
+
+    name: str
+    text: str
+    format: str
+    revision: int
+    """The revision in the home region of the entry, for ``expect_revision``."""
+
+
+def _path(name: str) -> str:
+    if any(segment in ("", ".", "..") for segment in name.split("/")):
+        raise InvalidError(f"the name {name!r} has a segment that is empty, '.' or '..'")
+    return "/api/v1/config/" + quote(name)
+
+
+def _options(options: WriteOptions) -> dict[str, str]:
+    if unknown := options.keys() - WriteOptions.__annotations__.keys():
+        raise TypeError(f"got an unexpected keyword argument {min(unknown)!r}")
+    if options.get("expect_revision", 1) < 1:
+        raise InvalidError("expect_revision must be positive", hint="or pass create_only=True")
+    request_id = options.get("request_id") or uuid.uuid4().hex
+    return {"request_id": request_id, "message": options.get("message", "")}
+
+
+def _encode(value: Any, format: Format | None) -> tuple[bytes, Format]:
+    if format not in (None, "json", "yaml", "toml", "text"):
+        raise InvalidError("format must be json, yaml, toml or text")
+    if isinstance(value, (str, bytes)):
+        return value.encode() if isinstance(value, str) else value, format or "text"
+    if format not in (None, "json"):
+        raise InvalidError(f"a value in the format {format} must be a string")
+    try:
+        text = json.dumps(
+            value, default=encodable, allow_nan=False, ensure_ascii=False, separators=(",", ":")
+        )
+    except (TypeError, ValueError) as error:
+        raise InvalidError(f"the value cannot be stored as JSON: {error}") from None
+    return text.encode(), "json"
+
+
+class Entries:
+    """The unary calls for the config entries of one namespace."""
+
+    def __init__(self, transport: Transport, scope: dict[str, str]) -> None:
+        self._transport = transport
+        self._scope = scope
+
+    def get(self, name: str, timeout: float | None) -> StoredEntry:
+        def read(connection: Connection) -> StoredEntry:
+            config = connection.read()["config"]
+            return StoredEntry(
+                name,
+                base64.b64decode(config.get("value", "")).decode(),
+                config.get("format", "FORMAT_TEXT").removeprefix("FORMAT_").lower(),
+                int(config["source"]["revision"]),
+            )
+
+        path = f"{_path(name)}?{urlencode(self._scope)}"
+        return self._transport.call("GET", path, None, read, timeout=timeout)
+
+    def put(
+        self, name: str, value: Any, format: Format | None, create_only: bool, options: WriteOptions
+    ) -> int:
+        data, format = _encode(value, format)
+        if len(data) > _MAX_VALUE:
+            raise TooLargeError(f"the value of {name} has {len(data):,} bytes; the limit is 1 MiB")
+        write = _options(options)
+        config = {"value": base64.b64encode(data).decode(), "format": f"FORMAT_{format.upper()}"}
+        body = {
+            "config": {**self._scope, **config},
+            "create_only": create_only,
+            "expect_revision": str(options.get("expect_revision", 0)),
+            "options": write,
+        }
+        return self._write("PUT", _path(name), body, write["request_id"], options)
+
+    def delete(self, name: str, options: WriteOptions) -> int:
+        write = _options(options)
+        query = {**self._scope, "expect_revision": str(options.get("expect_revision", 0))}
+        query.update({f"options.{key}": value for key, value in write.items()})
+        path = f"{_path(name)}?{urlencode(query)}"
+        return self._write("DELETE", path, None, write["request_id"], options)
+
+    def _write(
+        self,
+        method: str,
+        path: str,
+        body: dict[str, Any] | None,
+        request_id: str,
+        options: WriteOptions,
+    ) -> int:
+        return self._transport.call(
+            method,
+            path,
+            body,
+            lambda connection: int(connection.read()["header"]["revision"]),
+            timeout=options.get("timeout"),
+            request_id=request_id,
+        )
