@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"supercluster/internal/fault"
-	"supercluster/registry/rbac"
+	"supercluster/internal/redact"
 )
 
 // Domain is the domain of every ErrorInfo that this API sends.
@@ -72,7 +72,7 @@ func ToGRPCWithID(err error, requestID string) error {
 func printable(e *fault.Error) *fault.Error {
 	clean := *e
 	for _, text := range []*string{&clean.Message, &clean.Field, &clean.Hint} {
-		*text = strings.ToValidUTF8(rbac.RedactAll(*text), "\ufffd")
+		*text = strings.ToValidUTF8(redact.All(*text), "\ufffd")
 	}
 	return &clean
 }

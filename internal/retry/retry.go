@@ -7,8 +7,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
-
-	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -30,5 +28,12 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= d {
 		return false
 	}
-	return lifecycle.Sleep(ctx, d)
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

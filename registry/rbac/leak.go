@@ -3,16 +3,12 @@ package rbac
 import (
 	"regexp"
 	"strings"
+
+	"supercluster/internal/redact"
 )
 
-// jwtPrefix starts every JWT: it is the base64 encoding of the first bytes of a JSON object.
-const jwtPrefix = "eyJ"
-
-var (
-	// Half of a secret is enough to tell a token from a name that happens to start like one.
-	tokenPattern = regexp.MustCompile(TokenPrefix + `[a-z2-7]{16}_[a-z2-7]{26}`)
-	jwtPattern   = regexp.MustCompile(jwtPrefix + `[\w-]{8,}\.[\w-]{3,}\.[\w-]*`)
-)
+// Half of a secret is enough to tell a token from a name that happens to start like one.
+var tokenPattern = regexp.MustCompile(TokenPrefix + `[a-z2-7]{16}_[a-z2-7]{26}`)
 
 // ContainsToken reports whether a text contains an API token, or at least half of the secret of one.
 func ContainsToken(text string) bool {
@@ -20,14 +16,7 @@ func ContainsToken(text string) bool {
 }
 
 // ContainsJWT reports whether a text contains a JWT.
-func ContainsJWT(text string) bool {
-	return strings.Contains(text, jwtPrefix) && jwtPattern.MatchString(text)
-}
+func ContainsJWT(text string) bool { return redact.ContainsJWT(text) }
 
 // RedactAll is Redact that also removes JWTs.
-func RedactAll(text string) string {
-	if strings.Contains(text, jwtPrefix) {
-		text = jwtPattern.ReplaceAllLiteralString(text, "[redacted]")
-	}
-	return Redact(text)
-}
+func RedactAll(text string) string { return redact.All(text) }

@@ -8,19 +8,20 @@ import (
 	"strings"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/redact"
 )
 
 // A token is TokenPrefix, the accessor, an underscore, the secret and a checksum. The prefix and the
 // checksum let secret scanners recognize a token without access to a server.
 const (
-	TokenPrefix = "sct_"
+	TokenPrefix = redact.TokenPrefix
 
-	accessorLength = 16
-	secretLength   = 52
-	checksumLength = 7
+	accessorLength = redact.AccessorLength
+	secretLength   = redact.SecretLength
+	checksumLength = redact.ChecksumLength
 	secretStart    = len(TokenPrefix) + accessorLength + 1
 	tokenLength    = secretStart + secretLength + checksumLength
-	alphabet       = "abcdefghijklmnopqrstuvwxyz234567"
+	alphabet       = redact.Alphabet
 )
 
 var encoding = base32.NewEncoding(alphabet).WithPadding(base32.NoPadding)
@@ -71,25 +72,4 @@ func Hash(token string) [sha256.Size]byte {
 
 // Redact removes the secret from every token in a text, including truncated ones. It keeps the
 // accessors.
-func Redact(text string) string {
-	if !strings.Contains(text, TokenPrefix) {
-		return text
-	}
-	var out strings.Builder
-	for {
-		i := strings.Index(text, TokenPrefix)
-		if i < 0 {
-			return out.String() + text
-		}
-		end := i + len(TokenPrefix)
-		if at := i + secretStart; at < len(text) && text[at-1] == '_' && strings.Trim(text[end:at-1], alphabet) == "" {
-			if rest := strings.TrimLeft(text[at:min(len(text), i+tokenLength)], alphabet); len(rest) < min(len(text), i+tokenLength)-at {
-				out.WriteString(text[:at] + "[redacted]")
-				text = text[min(len(text), i+tokenLength)-len(rest):]
-				continue
-			}
-		}
-		out.WriteString(text[:end])
-		text = text[end:]
-	}
-}
+func Redact(text string) string { return redact.Tokens(text) }
