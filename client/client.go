@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +27,11 @@ const (
 	maxResponse = 160 << 20
 
 	defaultConnectTimeout = 2 * time.Second
+	defaultTimeout        = 10 * time.Second
+
+	// window is the size of the HTTP/2 flow control windows. With a dynamic window, gRPC responds
+	// to each message of a quiet stream with a ping, which triples the packets per update.
+	window = 4 << 20
 
 	// Keepalive pings detect a server that stops responding during a stream. Servers allow one
 	// ping every 5 s.
@@ -41,6 +48,18 @@ type Config struct {
 	// Token, if set, provides the bearer token that every call sends. It requires TLS, unless all
 	// servers are loopback addresses. A server that receives a token ignores the client certificate.
 	Token TokenSource
+	// Tenant and Namespace are the scope of handles, lookups, registrations and the config methods.
+	// Both are "default" by default. They do not apply to calls through the generated clients.
+	Tenant, Namespace string
+	// CacheFile, if set, is the path of a file that stores the last values of all handles, so that
+	// the program can start while no server is reachable.
+	CacheFile string
+	// Timeout limits the first load of a handle and each call of a config or registration method,
+	// including retries. An earlier deadline of the context takes precedence. The default is 10 s.
+	Timeout time.Duration
+	// OnError, if set, receives background errors, such as a lost connection or a value that cannot
+	// be decoded. An error that repeats is reported once. Calls are made one at a time.
+	OnError func(err error)
 	// UserAgent identifies the program to the servers.
 	UserAgent string
 	// ConnectTimeout is how long a server has to accept a connection, including the TLS handshake,
@@ -84,6 +103,12 @@ type Client struct {
 	// accepted is set after the first successful response. From then on, a closed connection does
 	// not mean that the server requires a client certificate.
 	accepted atomic.Bool
+
+	hub           *hub
+	lookups       lookups
+	flagSets      sync.Map // of *FlagSet, by prefix
+	registrations sync.Map // with *Registration as the key
+	closing       sync.Once
 }
 
 var _ grpc.ClientConnInterface = (*Client)(nil)
@@ -93,8 +118,12 @@ func New(config Config) (*Client, error) {
 	if len(config.Servers) == 0 {
 		return nil, fault.Field("Servers", "must contain at least one address")
 	}
-	config.Servers = slices.Clone(config.Servers)
+	if config.Timeout < 0 {
+		return nil, fault.Field("Timeout", "must not be negative")
+	}
+	config.Servers, config.Timeout = slices.Clone(config.Servers), cmp.Or(config.Timeout, defaultTimeout)
 	c := &Client{config: config}
+	c.hub = newHub(c)
 	for _, server := range config.Servers {
 		conn, err := newConn(server, &config)
 		if err != nil {
@@ -107,7 +136,7 @@ func New(config Config) (*Client, error) {
 }
 
 func newConn(server string, config *Config) (*grpc.ClientConn, error) {
-	if _, _, err := net.SplitHostPort(server); err != nil {
+	if _, _, err := net.SplitHostPort(server); err != nil || strings.Contains(server, "://") {
 		return nil, fault.New(fault.Invalid, "server %q is not host:port", server)
 	}
 	creds := insecure.NewCredentials()
@@ -119,6 +148,8 @@ func newConn(server string, config *Config) (*grpc.ClientConn, error) {
 	conn, err := grpc.NewClient("passthrough:///"+server,
 		grpc.WithTransportCredentials(creds),
 		grpc.WithDisableServiceConfig(),
+		grpc.WithStaticStreamWindowSize(window),
+		grpc.WithStaticConnWindowSize(window),
 		grpc.WithUserAgent(config.UserAgent),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)),
 		grpc.WithConnectParams(grpc.ConnectParams{
@@ -132,12 +163,18 @@ func newConn(server string, config *Config) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-// Close closes all connections, which ends the calls and streams in flight.
+// Close deregisters the instances of the client, writes the cache file, stops all goroutines and
+// closes all connections, which ends the calls and streams in flight. Handles keep their last value.
+// Close does not wait for a callback that is running, so a callback can call it.
 func (c *Client) Close() error {
 	var errs []error
-	for _, conn := range c.conns {
-		errs = append(errs, conn.Close())
-	}
+	c.closing.Do(func() {
+		errs = append(errs, c.hub.close(), c.closeRegistrations())
+		c.lookups.clear()
+		for _, conn := range c.conns {
+			errs = append(errs, conn.Close())
+		}
+	})
 	return errors.Join(errs...)
 }
 

@@ -1,20 +1,39 @@
-// Package client connects to the servers of one region, with failover and retries.
+// Package client reads configuration, feature flags and service addresses from the memory of the
+// program, and keeps them current. It also connects to the API of a region, with failover and retries.
+//
+// # Handles
+//
+// [Watch], [WatchPrefix], [WatchLayers], [Client.Flags] and [Client.WatchService] load a value and
+// return a handle. Reading a handle takes no lock and does no I/O. One stream keeps all handles of a
+// client current. While no server is reachable, or if a new value cannot be decoded, a handle keeps
+// its last value and describes the problem in its [Status]. With Config.CacheFile, a program can also
+// start while no server is reachable.
+//
+// # Discovery
+//
+// [Client.Lookup] returns the endpoints of a service. [Client.Transport] and [Client.Resolver] send
+// HTTP requests and gRPC calls to them. [Client.Register] keeps an instance registered.
+//
+// # Other calls
 //
 // A [Client] is a grpc.ClientConnInterface. Pass it to the constructors of the generated package
 // supercluster/api/gen/supercluster/v1 to call any service of the API.
 //
 // A unary call that fails with a retryable error is sent again to the next server, with
 // exponential backoff, until its context ends. Give every call a deadline. If no server accepts a
-// connection, the call fails after three rounds. A stream is opened on the first server that
-// accepts it and is never reopened automatically.
+// connection, the call fails after three rounds. A stream that the caller opens goes to the first
+// server that accepts it and is never reopened automatically.
 //
 // A write is retried even if its outcome is unknown. Use [Client.PrepareWrite] to give it a request
-// ID, which the region applies at most once.
+// ID, which the region applies at most once. [Client.PutConfig] and [Client.DeleteConfig] do so.
 //
-// Set Config.Token to authenticate with an API token or a JWT instead of a client certificate.
+// # Errors
 //
-// An error that a server returned wraps its gRPC status, so status.Code and status.FromError work.
+// Test the kind of an error with errors.Is and a constant such as [ErrNotFound], or read its fields
+// with errors.As and [Error]. The error of a unary call wraps its gRPC status, so status.Code and
+// status.FromError work too.
 //
-// The package keeps no cache, reads no files or environment variables, prints nothing, and imports
-// no server package. A Client is safe for concurrent use.
+// The package reads no environment variables, prints nothing, and imports no server package. A client
+// without handles or registrations starts no goroutines other than those of gRPC. A Client and its
+// handles are safe for concurrent use.
 package client

@@ -78,6 +78,9 @@ func (k Kind) String() string {
 	if k < kindEnd {
 		return kindNames[k]
 	}
+	if k >= Decode && k <= Closed {
+		return localNames[k-Decode]
+	}
 	return fmt.Sprintf("kind-%d", uint8(k))
 }
 

@@ -1,0 +1,121 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+// A WriteOption changes a write of a config entry.
+type WriteOption func(*writeOptions)
+
+type writeOptions struct {
+	message  string
+	revision uint64
+	absent   bool
+}
+
+// IfRevision makes a write fail with [ErrConflict] unless the entry is at a revision. With 0, a put
+// fails with [ErrExists] if the entry exists.
+func IfRevision(revision uint64) WriteOption {
+	return func(o *writeOptions) { o.revision, o.absent = revision, revision == 0 }
+}
+
+// Message records the reason for a write in the history of the entry.
+func Message(text string) WriteOption { return func(o *writeOptions) { o.message = text } }
+
+func collect(opts []WriteOption) (o writeOptions) {
+	for _, opt := range opts {
+		opt(&o)
+	}
+	return o
+}
+
+// GetConfig reads an entry from a server, in its stored format.
+func (c *Client) GetConfig(ctx context.Context, name string) (entry *pb.Config, err error) {
+	if c.hub.ctx.Err() != nil {
+		return nil, errClosed
+	}
+	err = c.call(ctx, func(ctx context.Context) error {
+		r, err := pb.NewConfigServiceClient(c).GetConfig(ctx, &pb.GetConfigRequest{Tenant: c.config.Tenant, Namespace: c.config.Namespace, Name: name})
+		entry = r.GetConfig()
+		return err
+	})
+	return entry, err
+}
+
+// PutConfig writes the value and the format of an entry, and returns the revision of the write. An
+// empty tenant or namespace means that of the client. The write is applied at most once, even if it
+// is retried.
+func (c *Client) PutConfig(ctx context.Context, entry *pb.Config, opts ...WriteOption) (revision uint64, err error) {
+	if c.hub.ctx.Err() != nil {
+		return 0, errClosed
+	}
+	o := collect(opts)
+	entry = &pb.Config{
+		Tenant: cmp.Or(entry.GetTenant(), c.config.Tenant), Namespace: cmp.Or(entry.GetNamespace(), c.config.Namespace),
+		Name: entry.GetName(), Value: entry.GetValue(), Format: entry.GetFormat(),
+	}
+	err = c.write(ctx, o.message, func(ctx context.Context, options *pb.WriteOptions) error {
+		r, err := pb.NewConfigServiceClient(c).PutConfig(ctx, &pb.PutConfigRequest{
+			Config: entry, ExpectRevision: o.revision, CreateOnly: o.absent, Options: options,
+		})
+		revision = r.GetHeader().GetRevision()
+		return err
+	})
+	return revision, err
+}
+
+// PutJSON is [Client.PutConfig] for a value that it encodes with encoding/json.
+func (c *Client) PutJSON(ctx context.Context, name string, value any, opts ...WriteOption) (revision uint64, err error) {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return 0, fault.Wrap(fault.Invalid, err, "the value of %q has no JSON form", name)
+	}
+	return c.PutConfig(ctx, &pb.Config{Name: name, Value: text, Format: pb.Format_FORMAT_JSON}, opts...)
+}
+
+// DeleteConfig deletes an entry and returns the revision of the write.
+func (c *Client) DeleteConfig(ctx context.Context, name string, opts ...WriteOption) (revision uint64, err error) {
+	if c.hub.ctx.Err() != nil {
+		return 0, errClosed
+	}
+	o := collect(opts)
+	if o.absent {
+		return 0, fault.New(fault.Invalid, "IfRevision(0) does not apply to a delete")
+	}
+	err = c.write(ctx, o.message, func(ctx context.Context, options *pb.WriteOptions) error {
+		r, err := pb.NewConfigServiceClient(c).DeleteConfig(ctx, &pb.DeleteConfigRequest{
+			Tenant: c.config.Tenant, Namespace: c.config.Namespace, Name: name, ExpectRevision: o.revision, Options: options,
+		})
+		revision = r.GetHeader().GetRevision()
+		return err
+	})
+	return revision, err
+}
+
+// call runs unary calls within Config.Timeout. If they time out, the next call goes to another server.
+func (c *Client) call(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
+	defer cancel()
+	at := c.index()
+	err := f(ctx)
+	if fault.Is(err, fault.Deadline) || fault.Is(err, fault.OutcomeUnknown) {
+		c.advance(at)
+	}
+	return err
+}
+
+// write is call for a write, which gets a request ID.
+func (c *Client) write(ctx context.Context, message string, f func(context.Context, *pb.WriteOptions) error) error {
+	return c.call(ctx, func(ctx context.Context) error {
+		options := &pb.WriteOptions{Message: message}
+		if err := c.PrepareWrite(ctx, options); err != nil {
+			return err
+		}
+		return f(ctx, options)
+	})
+}

@@ -1,0 +1,129 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+const (
+	// cacheAfter is how long a first load waits for a response before it uses the cache file.
+	cacheAfter = 2 * time.Second
+	// firstPatience is how long a first load waits for a server while others have not been tried.
+	firstPatience = 3 * time.Second
+)
+
+// load fills a new target from a server, or else from the cache file.
+func (h *hub) load(ctx context.Context, t *target) error {
+	saved := h.cache.find(t.key)
+	if h.cache != nil {
+		t.decodable = saved.entries()
+	}
+	h.mu.Lock()
+	err := h.outage
+	h.mu.Unlock()
+	if saved == nil || !transient(err) { // during a known outage, not every handle has to wait
+		err = h.fetch(ctx, t, saved != nil)
+	}
+	if saved == nil || !transient(err) {
+		return err
+	}
+	t.contents = contents{entries: saved.entries(), revision: saved.Revision, fromCache: true}
+	t.stored, t.err = position{confirmed: time.UnixMilli(saved.Confirmed)}, err
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.session == nil || !h.session.established {
+		h.setOutage(err)
+	}
+	return nil
+}
+
+// fetch tries the servers in turn until one responds, an error is final or the time is up. If the
+// cache file has the target, it gives up after one round or after cacheAfter.
+func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
+	c := h.client
+	ctx, cancel := context.WithTimeout(parent, c.config.Timeout)
+	defer cancel()
+	defer context.AfterFunc(h.ctx, cancel)()
+	start, rounds := time.Now(), rounds{servers: len(c.conns)}
+	for at := c.index(); ; at = c.advance(at) {
+		patience := maxSilence
+		if cached {
+			patience = cacheAfter - time.Since(start)
+		} else if rounds.failures < len(c.conns)-1 {
+			patience = firstPatience
+		}
+		r := c.newReceiver(ctx, at, patience)
+		err := r.load(t)
+		r.close()
+		switch {
+		case err == nil:
+			return nil
+		case h.ctx.Err() != nil:
+			return errClosed
+		case errors.Is(parent.Err(), context.Canceled):
+			return fault.Wrap(fault.Canceled, parent.Err(), "cannot watch %s", &t.selector)
+		case ctx.Err() != nil || fault.Is(err, fault.Deadline):
+			if rounds.cause == nil {
+				c.advance(at)
+				return r.silent()
+			}
+			return rounds.cause
+		case !transient(err) && (rejectedByServer(err) || rounds.failures+1 >= len(c.conns)):
+			return err
+		}
+		pause, complete := rounds.fail(err)
+		if cached && (complete || time.Since(start) >= cacheAfter) {
+			c.advance(at)
+			return rounds.cause
+		}
+		sleep(ctx, pause, nil)
+	}
+}
+
+// load reads the current state of one target.
+func (r *receiver) load(t *target) error {
+	if err := r.open([]*pb.SubscribeTarget{t.selector.request(position{})}, true); err != nil {
+		return err
+	}
+	m, err := r.next()
+	if err != nil {
+		return err
+	}
+	if len(m.GetUpdates()) == 0 {
+		return fault.New(fault.Internal, "%s did not send the state of %s", r.server(), &t.selector)
+	}
+	t.contents = contents{entries: entries{}}
+	for _, u := range m.GetUpdates() {
+		if u.GetError() != nil {
+			return t.selector.rejection(u.GetError())
+		}
+		t.apply(u)
+	}
+	t.changed, t.connected = nil, true
+	t.stored = position{epoch: m.GetEpoch(), revision: max(t.contents.revision, m.GetRevision()), confirmed: r.confirmed()}
+	_, _ = r.next() // the end of the stream; canceling it instead would make the server log an error
+	return nil
+}
+
+// transient reports whether an error means that a server is down or not ready. It is false for a
+// TLS failure, which does not go away by waiting and must not be hidden by the cache file.
+func transient(err error) bool {
+	if e, ok := fault.As(err); ok && e.Kind == fault.Unauthenticated {
+		// A proxy without a backend closes the connection, which is reported with this kind.
+		return e.Err == nil && !strings.Contains(e.Message, "tls: ") && !strings.Contains(e.Message, "x509: ") &&
+			!strings.Contains(e.Message, "requires a client certificate")
+	}
+	return err != nil && Temporary(err)
+}
+
+// rejectedByServer reports whether every server would return the same error. A TLS failure or an
+// old release can be a problem of one server.
+func rejectedByServer(err error) bool {
+	e, ok := fault.As(err)
+	return !ok || e.Kind != fault.Unsupported && (e.Kind != fault.Unauthenticated || fromServer(e))
+}

@@ -1,0 +1,178 @@
+package client
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+// selector is a target of a subscription without its position, in the form of the cache file.
+type selector struct {
+	Kind         string   `json:"kind"`
+	Names        []string `json:"names,omitempty"`
+	Prefix       string   `json:"prefix,omitempty"`
+	Raw          bool     `json:"raw,omitempty"`
+	ExpandRegion bool     `json:"expand_region,omitempty"`
+	Port         string   `json:"port,omitempty"`
+	Tag          string   `json:"tag,omitempty"`
+	Zone         string   `json:"zone,omitempty"`
+}
+
+// key is equal for selectors that select the same records.
+func (s *selector) key() string {
+	text, _ := json.Marshal(s) // strings and booleans always have a JSON form
+	return string(text)
+}
+
+func (s *selector) String() string {
+	if len(s.Names) == 0 {
+		return fmt.Sprintf("%s prefix %q", s.Kind, s.Prefix)
+	}
+	return fmt.Sprintf("%s %q", s.Kind, strings.Join(s.Names, ", "))
+}
+
+func (s *selector) request(at position) *pb.SubscribeTarget {
+	return &pb.SubscribeTarget{
+		Kind: s.Kind, Names: s.Names, Prefix: s.Prefix, Raw: s.Raw, ExpandRegion: s.ExpandRegion,
+		Port: s.Port, Tag: s.Tag, Zone: s.Zone, Epoch: at.epoch, Revision: at.revision,
+	}
+}
+
+// rejection converts the reason why a server does not serve the target.
+func (s *selector) rejection(e *pb.TargetError) error {
+	kind, _ := fault.KindNamed(e.GetKind()) // an unknown kind is Internal
+	return &fault.Error{Kind: kind, Message: fmt.Sprintf("cannot watch %s: %s", s, e.GetMessage()), Hint: e.GetHint()}
+}
+
+// position is the point in the history of a region up to which a copy is complete.
+type position struct {
+	epoch    string
+	revision uint64
+	// confirmed is when the copy was last known to be current.
+	confirmed time.Time
+}
+
+// entries are the records of a target, by name. An entry is never modified.
+type entries map[string]*pb.TargetEntry
+
+// contents is the state of a target from which handles derive their values.
+type contents struct {
+	entries entries
+	// revision is that of the last update.
+	revision  uint64
+	fromCache bool
+}
+
+// target is the client's copy of the records that a selector selects.
+type target struct {
+	selector selector
+	key      string
+
+	// mu orders updates with the attachment of handles. It is held while values are decoded, and is
+	// acquired before hub.mu.
+	mu       sync.Mutex
+	contents contents
+	// changed lists the names that were updated since the last call of publish.
+	changed []string
+	// decodable holds the last entries that every handle accepted. It is nil without a cache file.
+	decodable entries
+	// handles is modified with both mu and hub.mu held, so either lock is enough to read it.
+	handles []*subscription
+
+	// The following fields are guarded by hub.mu.
+	users  int
+	stored position
+	// session, if set, is the stream that advances the target beyond stored.
+	session   *session
+	connected bool
+	err       error
+}
+
+// position requires hub.mu. Deriving it from the session keeps the cost of a message independent of
+// the number of targets.
+func (t *target) position() position {
+	at := t.stored
+	if s := t.session; s != nil {
+		at.confirmed = s.position.confirmed
+		if at.epoch == s.position.epoch {
+			at.revision = max(at.revision, s.position.revision)
+		}
+	}
+	return at
+}
+
+// detach stops the session from advancing the target. It requires hub.mu.
+func (t *target) detach() { t.stored, t.session = t.position(), nil }
+
+// setConnection records whether the target receives updates. It requires hub.mu.
+func (t *target) setConnection(err error) {
+	t.connected, t.err = err == nil, err
+	for _, s := range t.handles {
+		s.notify()
+	}
+}
+
+// apply changes the entries without publishing them. It requires t.mu.
+func (t *target) apply(u *pb.TargetUpdate) {
+	if u.GetReplace() {
+		t.changed = slices.AppendSeq(t.changed, maps.Keys(t.contents.entries))
+		t.contents.entries = make(entries, len(u.GetEntries()))
+	}
+	for _, e := range u.GetEntries() {
+		t.changed = append(t.changed, e.GetName())
+		if e.GetDeleted() {
+			delete(t.contents.entries, e.GetName())
+		} else {
+			t.contents.entries[e.GetName()] = e
+		}
+	}
+	t.contents.revision, t.contents.fromCache = cmp.Or(u.GetRevision(), t.contents.revision), false
+}
+
+// publish passes the applied changes to the handles. It requires t.mu.
+func (t *target) publish() {
+	for _, s := range t.handles {
+		_ = s.view.update(&t.contents, t.changed) // only the first value can fail
+	}
+	t.keepDecodable(t.changed)
+	if t.changed = t.changed[:0]; cap(t.changed) > 64 {
+		t.changed = nil
+	}
+}
+
+// keepDecodable copies the named entries to decodable, unless a handle rejects them. It requires
+// t.mu.
+func (t *target) keepDecodable(names []string) {
+	if t.decodable == nil || len(t.handles) == 0 {
+		return
+	}
+	if len(t.selector.Names) > 0 {
+		names = t.selector.Names // a change to one layer can make another acceptable
+	}
+	for _, name := range names {
+		if slices.ContainsFunc(t.handles, func(s *subscription) bool { return s.view.rejects(name) }) {
+			continue
+		}
+		if e := t.contents.entries[name]; e != nil {
+			t.decodable[name] = e
+		} else {
+			delete(t.decodable, name)
+		}
+	}
+}
+
+// sameValue reports whether two entries, either of which may be nil, decode to the same value.
+func sameValue(a, b *pb.TargetEntry) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.GetValue() == b.GetValue() && a.GetFormat() == b.GetFormat() && a.GetError() == b.GetError()
+}
