@@ -1,5 +1,5 @@
 // Package format parses the values of config entries, which are JSON, YAML, TOML or plain text. It
-// computes their digests and validates them against JSON Schemas.
+// computes their digests, converts them to JSON and validates them against JSON Schemas.
 //
 // Values come from clients, so nesting, alias expansion and the work of schema validation are all
 // bounded. Clients store digests, so the canonical form that [Digest] documents never changes.

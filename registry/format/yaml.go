@@ -18,8 +18,7 @@ func parseYAML(b []byte) (node, error) {
 	if err != nil {
 		return node{}, err
 	}
-	// Without aliases, a value takes at least one byte, and escaping turns a byte into at most six.
-	p := &yamlParser{nodes: len(b) + extraNodes, bytes: 8*len(b) + extraBytes}
+	p := newYAMLParser(b, yamlScalar)
 	documents := node{kind: listNode}
 	for _, doc := range read {
 		n, err := p.value(doc, 0)
@@ -32,7 +31,15 @@ func parseYAML(b []byte) (node, error) {
 }
 
 // yamlParser holds the remaining budget of nodes and bytes, including those that aliases expand to.
-type yamlParser struct{ nodes, bytes int }
+type yamlParser struct {
+	nodes, bytes int
+	scalar       func(*yaml.Node) (string, error)
+}
+
+func newYAMLParser(b []byte, scalar func(*yaml.Node) (string, error)) *yamlParser {
+	// Without aliases, a value takes at least one byte, and escaping turns a byte into at most six.
+	return &yamlParser{nodes: len(b) + extraNodes, bytes: 8*len(b) + extraBytes, scalar: scalar}
+}
 
 func yamlFail(y *yaml.Node, format string, args ...any) error {
 	return at(max(y.Line, 1), max(y.Column, 1), format, args...)
@@ -65,7 +72,7 @@ func (p *yamlParser) value(y *yaml.Node, depth int) (node, error) {
 	case yaml.MappingNode:
 		return p.mapping(y, depth+1)
 	case yaml.ScalarNode:
-		text, err := yamlScalar(y)
+		text, err := p.scalar(y)
 		if err != nil {
 			return node{}, err
 		}
