@@ -13,6 +13,11 @@ type Call struct {
 	Wish func(ctx context.Context) Wish
 	// Relayed is set if another node of the region passed the call to this node, the leader.
 	Relayed bool
+	// Abort is set for a stream. It ends the stream with an error, and unblocks a send. It must not be
+	// called after the handler has returned.
+	Abort func(cause error)
+	// AuditDenial is set for a stream. It records a denial that does not end the stream.
+	AuditDenial func(err error)
 }
 
 type callKey struct{}

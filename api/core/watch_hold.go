@@ -13,11 +13,28 @@ import (
 // Hold runs a stream that spans tenants and cannot be resumed. The stream counts as a watch of its
 // caller and of one of the caller's tenants. The context of run also ends when the node stops.
 func (w *Watches) Hold(client context.Context, c *Caller, run func(context.Context) error) error {
+	return w.hold(client, c, func() (func(), error) { return w.openInOwnTenant(c) }, func(ctx context.Context) error {
+		return cmp.Or(run(ctx), context.Canceled)
+	})
+}
+
+// HoldIn is like Hold for a stream that counts against a given tenant, and that can end without an
+// error. An empty tenant means one of the caller's own.
+func (w *Watches) HoldIn(client context.Context, c *Caller, tenant string, run func(context.Context) error) error {
+	return w.hold(client, c, func() (func(), error) {
+		if tenant == "" {
+			return w.openInOwnTenant(c)
+		}
+		return w.tenants.openWatch(c, tenant)
+	}, run)
+}
+
+func (w *Watches) hold(client context.Context, c *Caller, open func() (release func(), err error), run func(context.Context) error) error {
 	if err := w.counts.enter(c.Principal.Name); err != nil {
 		return err
 	}
 	defer w.counts.leave(c.Principal.Name)
-	release, err := w.openInOwnTenant(c)
+	release, err := open()
 	if err != nil {
 		return err
 	}
@@ -26,12 +43,12 @@ func (w *Watches) Hold(client context.Context, c *Caller, run func(context.Conte
 	ctx, cancel := UntilStop(client, w.cfg.Stopping, nil)
 	defer cancel()
 	switch err = run(ctx); {
-	case client.Err() != nil:
+	case fault.Is(err, fault.SlowConsumer): // aborting the stream also ends the client's context
+		w.slow.Add(context.WithoutCancel(client), 1)
+	case err != nil && client.Err() != nil:
 		return client.Err()
-	case err == nil || errors.Is(err, context.Canceled):
+	case errors.Is(err, context.Canceled):
 		return fault.New(fault.Unavailable, "this node is stopping").WithHint("open the stream on another node")
-	case fault.Is(err, fault.SlowConsumer):
-		w.slow.Add(client, 1)
 	}
 	return err
 }

@@ -22,6 +22,8 @@ type Config struct {
 	Core   *core.Core
 	Region Region
 	Views  Views
+	// Subscriptions serves SubscriptionService.
+	Subscriptions pb.SubscriptionServiceServer
 
 	Members    Members           // nil if the membership cannot change
 	Proxies    Proxies           // nil if this node serves no xDS clients

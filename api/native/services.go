@@ -190,6 +190,14 @@ var services = []struct {
 		},
 	},
 	{
+		desc: &pb.SubscriptionService_ServiceDesc,
+		impl: func(api *API) any { return api.cfg.Subscriptions },
+		http: rpc.Gateway(pb.RegisterSubscriptionServiceHandlerClient, pb.NewSubscriptionServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("Subscribe", access.VerbWatch, nil, core.ClassOpen, rpc.Batch, slog.LevelDebug).Or(access.VerbDiscover),
+		},
+	},
+	{
 		desc: &pb.BrowseService_ServiceDesc,
 		impl: func(api *API) any {
 			return &browse.Service{Core: api.core, Region: api.cfg.Region, Views: api.cfg.Views, SendTimeout: api.cfg.SendTimeout}

@@ -48,6 +48,20 @@ func (s *Server) auditFailure(c *call, e *audit.Entry, decided []core.Decided, e
 	s.recordCall(c, e)
 }
 
+// auditPartialDenial records the last denied request of a stream that continues without it.
+func (s *Server) auditPartialDenial(ctx context.Context, c *call, err error) {
+	if s.cfg.Audit.Log == nil {
+		return
+	}
+	decided, _ := c.Decided()
+	for len(decided) > 0 && decided[len(decided)-1].Allowed {
+		decided = decided[:len(decided)-1]
+	}
+	e := s.auditEntry(ctx, c)
+	e.Outcome, e.Denied = kindOf(err).String(), true
+	s.auditFailure(c, &e, decided, err)
+}
+
 // lastRequest returns the request that was denied, or else the last one that was allowed. It returns
 // false if that was only a pre-check.
 func lastRequest(decided []core.Decided) (core.Decided, bool) {

@@ -4,6 +4,9 @@ import (
 	"google.golang.org/grpc/encoding"
 	grpcproto "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/proto"
+
+	"supercluster/api/rpc"
 )
 
 // envelope takes a message off the wire. gRPC answers bytes that do not decode with a status of its own before any
@@ -23,6 +26,15 @@ func newCodec(inner encoding.CodecV2) codec {
 		inner = encoding.GetCodecV2(grpcproto.Name)
 	}
 	return codec{inner}
+}
+
+func (c codec) Marshal(v any) (mem.BufferSlice, error) {
+	shared, ok := v.(*rpc.Shared)
+	if !ok {
+		return c.CodecV2.Marshal(v)
+	}
+	data, err := shared.Encode(rpc.Binary, proto.Marshal)
+	return mem.BufferSlice{mem.SliceBuffer(data)}, err
 }
 
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {

@@ -108,6 +108,8 @@ func (h *httpHandler) route(ctx context.Context, w, plain http.ResponseWriter, r
 		h.guarded(w, r, id, access.KindCluster, h.s.cfg.Metrics)
 	case (path == "/api/v1/watch" || path == changesPath || strings.HasPrefix(path, watchKindPath)) && r.Method == http.MethodGet:
 		h.s.watchHTTP(plain, r)
+	case path == subscribePath && r.Method == http.MethodPost:
+		h.s.subscribeHTTP(plain, r, call)
 	case strings.HasPrefix(path, "/api/v1/"):
 		h.api(w, r)
 	default:

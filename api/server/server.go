@@ -22,6 +22,7 @@ import (
 	"supercluster/api/native"
 	"supercluster/api/sso"
 	"supercluster/api/streams"
+	"supercluster/api/subscribe"
 	"supercluster/federation"
 	"supercluster/federation/adoption"
 	"supercluster/internal/fault"
@@ -49,9 +50,11 @@ type Config struct {
 	Heartbeats core.Heartbeats // nil: heartbeats are unsupported
 	Sources    core.Sources    // nil: nothing is known of the age of other regions' copies
 	// Reach gives how this region reaches the others, for lookups; nil: they stand by name.
-	Reach      func() *plan.Reach
-	Homes      core.Homes        // nil: every record is this region's own
-	Federation native.Federation // nil: this region has no identity, and so no peers
+	Reach func() *plan.Reach
+	// ReachChanged returns a channel that is closed when Reach changes. It may be nil.
+	ReachChanged func() <-chan struct{}
+	Homes        core.Homes        // nil: every record is this region's own
+	Federation   native.Federation // nil: this region has no identity, and so no peers
 
 	// Principal identifies the caller; see authn.Identify and authn.Dev. An error rejects the call.
 	Principal func(ctx context.Context) (access.Principal, error)
@@ -201,12 +204,19 @@ func (s *Server) createAPIs() (err error) {
 	if cfg.Audit.Log != nil {
 		s.core.Audit = cfg.Audit.Log
 	}
+	subscriptions, err := subscribe.New(subscribe.Config{
+		Core: s.core, Region: cfg.Region, Views: cfg.Views, Homes: cfg.Homes, Reach: cfg.Reach, ReachChanged: cfg.ReachChanged,
+		RegionName: cfg.RegionName, Limits: cfg.Limits.Limits, Meter: cfg.Meter,
+	})
+	if err != nil {
+		return err
+	}
 	s.native, err = native.New(native.Config{
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
 		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Webhooks: cfg.Webhooks, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,
 		Certificates: cfg.Certificates, Secrets: cfg.Secrets, Stopping: s.stopping, Log: cfg.Log, Meter: cfg.Meter,
-		SendTimeout: cfg.Limits.SendTimeout, BackupTimeout: cfg.Limits.BackupTimeout, Metrics: cfg.Metrics,
+		SendTimeout: cfg.Limits.SendTimeout, BackupTimeout: cfg.Limits.BackupTimeout, Metrics: cfg.Metrics, Subscriptions: subscriptions,
 	})
 	return err
 }

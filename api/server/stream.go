@@ -31,9 +31,9 @@ func (s *Server) runStream(ctx context.Context, c *call, version streams.Version
 		return handler(&checkedStream{ServerStream: stream, ctx: ctx, s: s, row: c.row})
 	}
 	id := c.ID()
-	open := s.openStreams.Open(ctx, streams.Call{
-		Caller: &c.Caller, Rule: &c.row.Rule, Version: version, Abort: func(cause error) { abort(stream, status.ToGRPCWithID(cause, id)) },
-	})
+	c.shared.Abort = func(cause error) { abort(stream, status.ToGRPCWithID(cause, id)) }
+	c.shared.AuditDenial = func(err error) { s.auditPartialDenial(ctx, c, err) }
+	open := s.openStreams.Open(ctx, streams.Call{Caller: &c.Caller, Rule: &c.row.Rule, Version: version, Abort: c.shared.Abort})
 	defer func() {
 		if cause := open.Close(); cause != nil {
 			err = cause

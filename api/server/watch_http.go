@@ -14,6 +14,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
+	"supercluster/api/rpc"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
 	"supercluster/registry"
@@ -48,11 +49,20 @@ func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 		writeError(w, r, err, h.requestID)
 		return
 	}
+	s.serveLines(w, r, h, method, func(m proto.Message) error {
+		proto.Merge(m, req)
+		return nil
+	})
+}
+
+// serveLines serves a streaming method whose request is filled in by decode.
+func (s *Server) serveLines(w http.ResponseWriter, r *http.Request, h *httpCall, method string, decode func(proto.Message) error) {
+	ctx := r.Context()
 	out := &ndjson{
-		w: w, control: http.NewResponseController(w), ctx: ctx, req: req, timeout: s.cfg.Limits.SendTimeout,
+		w: w, control: http.NewResponseController(w), ctx: ctx, decode: decode, timeout: s.cfg.Limits.SendTimeout,
 		region: s.cfg.RegionName, node: s.cfg.Node,
 	}
-	err = s.serveStream(s.rows[method], out, h, s.streams[method])
+	err := s.serveStream(s.rows[method], out, h, s.streams[method])
 	// A send that the handler gave up on may still hold the writer; its own deadline ends it.
 	out.mu.Lock()
 	defer out.mu.Unlock()
@@ -71,7 +81,7 @@ type ndjson struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 	ctx     context.Context
-	req     proto.Message
+	decode  func(proto.Message) error
 	timeout time.Duration
 	region  string // that answers, with its node
 	node    string
@@ -85,8 +95,19 @@ type ndjson struct {
 
 var lineForm = protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true}
 
-func (n *ndjson) SendMsg(m any) error {
-	line, err := lineForm.Marshal(m.(proto.Message))
+// marshalLine encodes a message as one line.
+func marshalLine(m proto.Message) ([]byte, error) {
+	line, err := lineForm.Marshal(m)
+	return append(line, '\n'), err
+}
+
+func (n *ndjson) SendMsg(m any) (err error) {
+	var line []byte
+	if shared, ok := m.(*rpc.Shared); ok {
+		line, err = shared.Encode(rpc.JSONLine, marshalLine)
+	} else {
+		line, err = marshalLine(m.(proto.Message))
+	}
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "cannot encode an event as JSON")
 	}
@@ -103,7 +124,7 @@ func (n *ndjson) writeLine(line []byte) error {
 	n.start()
 	err := n.control.SetWriteDeadline(time.Now().Add(n.timeout))
 	if err == nil {
-		_, err = n.w.Write(append(line, '\n'))
+		_, err = n.w.Write(line)
 	}
 	if err == nil {
 		err = n.control.Flush()
@@ -134,14 +155,15 @@ func (n *ndjson) writeError(err error, id string) {
 		return
 	}
 	// The stream ends with this line or without it: nobody is left to tell.
-	_ = n.writeLine(body)
+	_ = n.writeLine(append(body, '\n'))
 }
 
 func (n *ndjson) RecvMsg(m any) error {
 	in := m.(*envelope)
-	in.size = proto.Size(n.req)
-	proto.Merge(in.msg.(proto.Message), n.req)
-	return nil
+	req := in.msg.(proto.Message)
+	err := n.decode(req)
+	in.size = proto.Size(req)
+	return err
 }
 
 func (n *ndjson) Context() context.Context { return n.ctx }
