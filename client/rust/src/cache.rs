@@ -1,0 +1,198 @@
+//! The cache file, which lets a program start while every server is down.
+
+use std::collections::HashMap;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime};
+
+use ring::digest::{SHA256, digest};
+use serde::{Deserialize, Serialize};
+
+use crate::callback::Reporter;
+use crate::subscriptions::Core;
+use crate::sync::{Monitor, lock};
+use crate::target::Target;
+use crate::wire::{Position, Record, Selector};
+use crate::{Error, ErrorKind, Result, random};
+
+const HEADER: &str = "supercluster-cache 1 ";
+const RETENTION: Duration = Duration::from_secs(30 * 24 * 3600);
+/// Twice the number of targets that a client can have at once. The oldest are dropped first.
+const MAX_STORED: usize = 20_000;
+
+#[derive(Serialize, Deserialize)]
+struct Document {
+    tenant: String,
+    namespace: String,
+    #[serde(default)]
+    targets: Vec<Stored>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Stored {
+    pub target: Selector,
+    #[serde(flatten)]
+    pub position: Position,
+    confirmed_unix_ms: u64,
+    #[serde(default)]
+    pub entries: Vec<Arc<Record>>,
+}
+
+fn since_1970() -> Duration {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
+}
+
+impl Stored {
+    pub fn new(target: Selector, position: Position, age: Duration, entries: Vec<Arc<Record>>) -> Self {
+        let confirmed_unix_ms = since_1970().saturating_sub(age).as_millis() as u64;
+        Self { target, position, confirmed_unix_ms, entries }
+    }
+
+    pub fn age(&self) -> Duration {
+        since_1970().saturating_sub(Duration::from_millis(self.confirmed_unix_ms))
+    }
+}
+
+#[derive(Default)]
+struct Signals {
+    changed: bool,
+    closed: bool,
+}
+
+pub(crate) struct Cache {
+    path: PathBuf,
+    tenant: String,
+    namespace: String,
+    stored: Mutex<HashMap<Selector, Stored>>,
+    signals: Monitor<Signals>,
+    /// Held while the file is written. True after the last write.
+    finished: Mutex<bool>,
+}
+
+impl Cache {
+    /// Reads the file. If it exists but is unusable, that is reported and the cache starts empty.
+    pub fn open(path: PathBuf, tenant: &str, namespace: &str, reporter: &Reporter) -> Self {
+        let targets = read(&path, tenant, namespace).unwrap_or_else(|reason| {
+            reporter.push(Error::new(ErrorKind::Cache, format!("ignoring the cache file {path:?}: {reason}")));
+            Vec::new()
+        });
+        Self {
+            path,
+            tenant: tenant.into(),
+            namespace: namespace.into(),
+            stored: Mutex::new(targets.into_iter().map(|s| (s.target.clone(), s)).collect()),
+            signals: Monitor::default(),
+            finished: Mutex::new(false),
+        }
+    }
+
+    pub fn get(&self, selector: &Selector) -> Option<Stored> {
+        lock(&self.stored).get(selector).cloned()
+    }
+
+    /// Schedules a write.
+    pub fn touch(&self) {
+        self.signals.update(|signals| signals.changed = true);
+    }
+
+    /// Records the state of a target for the next write.
+    pub fn keep(&self, target: &Target) {
+        let mut stored = lock(&self.stored);
+        stored.extend(target.snapshot().map(|snapshot| (target.selector.clone(), snapshot)));
+    }
+
+    pub fn close(&self, targets: &[Arc<Target>]) -> Result<()> {
+        self.signals.update(|signals| signals.closed = true);
+        self.save(targets, true)
+    }
+
+    /// Writes the file after changes, until the client is closed.
+    pub fn run(&self, core: &Core) {
+        let mut last = Ok(());
+        loop {
+            let mut signals = self.signals.wait(Duration::from_secs(59), |s| s.changed || s.closed);
+            if signals.closed {
+                return;
+            }
+            signals.changed = false;
+            drop(signals);
+            let targets = core.state.lock().targets();
+            let result = self.save(&targets, false);
+            if let Err(error) = &result
+                && result != last
+            {
+                core.reporter.push(error.clone());
+            }
+            last = result;
+            drop(self.signals.wait(Duration::from_secs(1), |signals| signals.closed));
+        }
+    }
+
+    fn save(&self, live: &[Arc<Target>], last: bool) -> Result<()> {
+        let mut finished = lock(&self.finished);
+        if std::mem::replace(&mut *finished, last) {
+            *finished = true;
+            return Ok(());
+        }
+        live.iter().for_each(|target| self.keep(target));
+        let targets = self.prune(live);
+        if targets.is_empty() {
+            return Ok(());
+        }
+        let document = Document { tenant: self.tenant.clone(), namespace: self.namespace.clone(), targets };
+        write(&self.path, &document)
+            .map_err(|e| Error::new(ErrorKind::Cache, format!("cannot write the cache file {:?}: {e}", self.path)))
+    }
+
+    /// Forgets old targets that are not in use, and returns the others.
+    fn prune(&self, live: &[Arc<Target>]) -> Vec<Stored> {
+        let mut stored = lock(&self.stored);
+        let mut kept: Vec<_> = live.iter().filter_map(|target| stored.remove(&target.selector)).collect();
+        let mut unused: Vec<_> = stored.drain().map(|(_, s)| s).filter(|s| s.age() < RETENTION).collect();
+        unused.sort_by_key(|s| std::cmp::Reverse(s.confirmed_unix_ms));
+        kept.append(&mut unused);
+        kept.truncate(MAX_STORED);
+        stored.extend(kept.iter().map(|s| (s.target.clone(), s.clone())));
+        kept
+    }
+}
+
+fn checksum(body: &[u8]) -> String {
+    random::hex(digest(&SHA256, body).as_ref())
+}
+
+fn read(path: &Path, tenant: &str, namespace: &str) -> Result<Vec<Stored>, String> {
+    let text = match fs::read_to_string(path) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        other => other.map_err(|e| e.to_string())?,
+    };
+    let parts = text.strip_prefix(HEADER).and_then(|rest| rest.split_once('\n'));
+    let (hash, body) = parts.ok_or("it is not a cache file of version 1")?;
+    if hash != checksum(body.as_bytes()) {
+        return Err("its checksum does not match".into());
+    }
+    let document: Document = crate::decode::guarded(|| serde_json::from_str(body))?;
+    if document.tenant != tenant || document.namespace != namespace {
+        return Err("it belongs to another tenant or namespace".into());
+    }
+    Ok(document.targets)
+}
+
+fn write(path: &Path, document: &Document) -> io::Result<()> {
+    let body = serde_json::to_vec(document)?;
+    if let Some(directory) = path.parent() {
+        fs::create_dir_all(directory)?;
+    }
+    let temporary = path.with_extension(format!("{}.tmp", random::id().map_err(io::Error::other)?));
+    let mut options = OpenOptions::new();
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    let written = options.write(true).create_new(true).open(&temporary).and_then(|mut file| {
+        writeln!(file, "{HEADER}{}", checksum(&body))?;
+        file.write_all(&body)?;
+        file.sync_all()
+    });
+    written.and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| drop(fs::remove_file(&temporary)))
+}

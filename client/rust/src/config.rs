@@ -1,0 +1,148 @@
+//! Reads, writes and deletes single config entries.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use ureq::http::Method;
+
+use crate::transport::{Call, escape};
+use crate::watch::not_found;
+use crate::wire::{Record, Selector, uint64};
+use crate::{Client, Error, ErrorKind, Result, decode, random};
+
+const MAX_VALUE: usize = 1 << 20;
+
+/// The format in which a value is stored.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Format {
+    /// A JSON document.
+    #[serde(rename = "FORMAT_JSON")]
+    Json,
+    /// A YAML document.
+    #[serde(rename = "FORMAT_YAML")]
+    Yaml,
+    /// A TOML document.
+    #[serde(rename = "FORMAT_TOML")]
+    Toml,
+    /// Unstructured text.
+    #[default]
+    #[serde(rename = "FORMAT_TEXT", other)]
+    Text,
+}
+
+/// A config entry as it is stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Entry {
+    /// The stored text.
+    pub text: String,
+    /// The format of the text.
+    pub format: Format,
+    /// The revision of the last change in the entry's home region, for [`Expect::Revision`].
+    pub revision: u64,
+}
+
+/// The condition of a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expect {
+    /// The write is unconditional.
+    Any,
+    /// The entry must not exist.
+    Missing,
+    /// The entry must be at this revision, which cannot be 0.
+    Revision(u64),
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Revision {
+    #[serde(with = "uint64")]
+    revision: u64,
+}
+
+#[derive(Deserialize)]
+struct Written {
+    header: Revision,
+}
+
+#[derive(Deserialize)]
+struct Read {
+    config: Config,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Config {
+    value: String,
+    format: Format,
+    source: Revision,
+}
+
+fn path(name: &str) -> Result<String> {
+    if name.split('/').any(|segment| matches!(segment, "" | "." | "..")) {
+        return Err(Error::invalid(format!("the name {name:?} has a segment that is empty, . or ..")));
+    }
+    Ok(format!("config/{}", name.split('/').map(escape).collect::<Vec<_>>().join("/")))
+}
+
+impl Client {
+    /// Reads an entry from a server and decodes it like [`watch`](Self::watch). YAML and TOML are
+    /// converted in a second request, which requires the permission `watch`.
+    pub fn get<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
+        let Entry { text, format, revision } = self.get_entry(name)?;
+        if matches!(format, Format::Yaml | Format::Toml) {
+            let message = self.core().fetch(&Selector::name("config", name), None)?;
+            let record = message.updates.iter().flat_map(|update| &update.entries).next();
+            return decode::record(record.ok_or_else(|| not_found(name))?);
+        }
+        let format = if format == Format::Json { "json" } else { "text" }.into();
+        decode::record(&Record { name: name.into(), revision, format, value: text, ..Record::default() })
+    }
+
+    /// Reads an entry from a server as it is stored. The read is linearizable.
+    pub fn get_entry(&self, name: &str) -> Result<Entry> {
+        let call = Call::new(Method::GET, format!("{}?{}", path(name)?, self.core().scope()), None);
+        let Read { config } = self.core().transport.call(&call)?;
+        let text = STANDARD.decode(config.value).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+        let text = text.ok_or_else(|| Error::new(ErrorKind::Decode, format!("{name} is not UTF-8 text")))?;
+        Ok(Entry { text, format: config.format, revision: config.source.revision })
+    }
+
+    /// Stores a value as JSON and returns the revision of the write. Retries apply it only once.
+    pub fn put<T: Serialize + ?Sized>(&self, name: &str, value: &T) -> Result<u64> {
+        let text = serde_json::to_string(value);
+        let text = text.map_err(|e| Error::invalid(format!("cannot serialize the value of {name}: {e}")))?;
+        self.put_entry(name, &text, Format::Json, Expect::Any)
+    }
+
+    /// Stores text of up to 1 MiB if the condition holds, and returns the revision of the write.
+    pub fn put_entry(&self, name: &str, text: &str, format: Format, expect: Expect) -> Result<u64> {
+        if text.len() > MAX_VALUE {
+            let message = format!("the value of {name} has {} bytes; the limit is 1 MiB", text.len());
+            return Err(Error::new(ErrorKind::TooLarge, message));
+        }
+        let core = self.core();
+        let mut body = json!({
+            "config": {"tenant": core.tenant, "namespace": core.namespace, "value": STANDARD.encode(text), "format": format},
+            "options": {"request_id": random::id()?},
+        });
+        match expect {
+            Expect::Any => {}
+            Expect::Missing => body["create_only"] = true.into(),
+            Expect::Revision(0) => return Err(Error::invalid("the expected revision cannot be 0")),
+            Expect::Revision(revision) => body["expect_revision"] = revision.to_string().into(),
+        }
+        let written: Written = core.transport.call(&Call::new(Method::PUT, path(name)?, Some(body)))?;
+        Ok(written.header.revision)
+    }
+
+    /// Deletes an entry and returns the revision of the write.
+    pub fn delete(&self, name: &str) -> Result<u64> {
+        let path = format!("{}?{}&options.request_id={}", path(name)?, self.core().scope(), random::id()?);
+        let written: Written = self.core().transport.call(&Call::new(Method::DELETE, path, None))?;
+        Ok(written.header.revision)
+    }
+}

@@ -1,0 +1,268 @@
+//! The client's copy of one target, and the views that decode it for handles.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use crate::cache::Stored;
+use crate::callback::{Reporter, Stop};
+use crate::handle::Slot;
+use crate::sync::lock;
+use crate::wire::{Message, Position, Record, Selector, Update};
+use crate::{Error, ErrorKind, Result, Status};
+
+pub(crate) type Records = BTreeMap<String, Arc<Record>>;
+
+/// A new state of a target.
+pub(crate) struct Change<'a> {
+    pub records: &'a Records,
+    /// The records that were written or deleted. For a new view, all records.
+    pub names: &'a BTreeSet<String>,
+    pub revision: u64,
+}
+
+/// Turns the records of a target into the value of a handle.
+pub(crate) trait View: Send + 'static {
+    type Value: Send + Sync + 'static;
+
+    /// Returns the new value, if there is one. Without a first value, it sets `state.error`.
+    fn update(&mut self, change: &Change<'_>, state: &mut ViewState) -> Option<Arc<Self::Value>>;
+}
+
+#[derive(Default)]
+pub(crate) struct ViewState {
+    pub revision: u64,
+    pub exists: bool,
+    pub error: Option<Error>,
+    /// The last records that could be decoded.
+    pub decoded: Records,
+    /// Errors for the error hook.
+    pub reports: Vec<Error>,
+}
+
+impl ViewState {
+    pub fn fail(&mut self, error: Error) {
+        if self.error.as_ref() != Some(&error) {
+            self.reports.push(error.clone());
+            self.error = Some(error);
+        }
+    }
+}
+
+type Publish = Box<dyn FnMut(&Change<'_>, &mut ViewState) + Send>;
+
+struct Attached {
+    publish: Publish,
+    slot: Arc<dyn Stop>,
+    state: ViewState,
+}
+
+/// The last complete message of a stream. Its targets share it, so a heartbeat touches none of them.
+#[derive(Clone)]
+pub(crate) struct Progress {
+    position: Position,
+    received: Instant,
+    age: Duration,
+}
+
+impl Progress {
+    pub fn new(position: Position, age: Duration) -> Self {
+        Self { position, received: Instant::now(), age }
+    }
+
+    pub fn of(message: &Message) -> Self {
+        let position = Position { epoch: message.epoch.clone(), revision: message.revision };
+        Self::new(position, Duration::from_millis(message.age_ms))
+    }
+
+    pub fn advance(&mut self, mut next: Self) {
+        if next.position.epoch == self.position.epoch {
+            next.position.revision = next.position.revision.max(self.position.revision);
+        }
+        *self = next;
+    }
+
+    fn age(&self) -> Duration {
+        self.age.saturating_add(self.received.elapsed())
+    }
+}
+
+pub(crate) struct Target {
+    pub selector: Selector,
+    reporter: Reporter,
+    state: Mutex<State>,
+}
+
+struct State {
+    records: Records,
+    /// The position of the last update, or of the last stream that the target has left.
+    position: Position,
+    progress: Arc<Mutex<Progress>>,
+    from_cache: bool,
+    /// Why the stream is down.
+    outage: Option<Error>,
+    /// Why the server does not serve this target.
+    rejected: Option<Error>,
+    views: BTreeMap<u64, Attached>,
+    next_view: u64,
+}
+
+impl State {
+    fn position(&self) -> Position {
+        let stream = &lock(&self.progress).position;
+        let ahead = stream.revision > self.position.revision;
+        if ahead { stream.clone() } else { self.position.clone() }
+    }
+
+    /// Applies an update to the records, and adds the names that it changes to `names`.
+    fn merge(&mut self, update: Update, names: &mut BTreeSet<String>) {
+        let mut discarded = if update.replace { mem::take(&mut self.records) } else { Records::new() };
+        for record in update.entries {
+            let name = record.name.clone();
+            let previous = self.records.remove(&name).or(discarded.remove(&name));
+            let current = Some(record).filter(|record| !record.deleted);
+            if previous != current {
+                names.insert(name.clone());
+            }
+            self.records.extend(current.map(|record| (name, record)));
+        }
+        names.extend(discarded.into_keys());
+    }
+}
+
+impl Target {
+    pub fn new(selector: Selector, reporter: Reporter, progress: Progress) -> Self {
+        let state = State {
+            records: Records::new(),
+            position: progress.position.clone(),
+            progress: Arc::new(Mutex::new(progress)),
+            from_cache: false,
+            outage: None,
+            rejected: None,
+            views: BTreeMap::new(),
+            next_view: 0,
+        };
+        Self { selector, reporter, state: Mutex::new(state) }
+    }
+
+    pub fn from_cache(stored: Stored, reporter: Reporter, outage: Error) -> Self {
+        let progress = Progress::new(stored.position.clone(), stored.age());
+        let target = Self::new(stored.target, reporter, progress);
+        let mut state = lock(&target.state);
+        state.records = stored.entries.into_iter().map(|r| (r.name.clone(), r)).collect();
+        (state.from_cache, state.outage) = (true, Some(outage));
+        drop(state);
+        target
+    }
+
+    /// Returns the position to resume from.
+    pub fn position(&self) -> Option<Position> {
+        let state = lock(&self.state);
+        Some(state.position()).filter(|position| !state.from_cache && position.revision > 0)
+    }
+
+    pub fn rejected(&self) -> Option<Error> {
+        lock(&self.state).rejected.clone()
+    }
+
+    pub fn disconnect(&self, error: &Error) {
+        lock(&self.state).outage = Some(error.clone());
+    }
+
+    /// Applies the updates of one complete message. With `stream`, it is the first of that stream.
+    pub fn apply(&self, updates: Vec<Update>, epoch: &str, stream: Option<&Arc<Mutex<Progress>>>) {
+        let state = &mut *lock(&self.state);
+        state.position = state.position();
+        let mut names = BTreeSet::new();
+        let mut rejected = None;
+        for mut update in updates {
+            if let Some(failure) = update.error.take() {
+                rejected = Some(Error::from(failure));
+                continue;
+            }
+            state.position = Position { epoch: epoch.into(), revision: update.revision };
+            state.from_cache &= !update.replace;
+            state.merge(update, &mut names);
+        }
+        state.outage = None;
+        if let Some(error) = &rejected {
+            // The target stays where it is while the stream advances.
+            let frozen = Progress { position: Position::default(), ..lock(&state.progress).clone() };
+            state.progress = Arc::new(Mutex::new(frozen));
+            if rejected != state.rejected {
+                self.reporter.push(error.clone());
+            }
+        } else if let Some(stream) = stream {
+            state.progress = stream.clone();
+        }
+        state.rejected = rejected;
+        if names.is_empty() {
+            return;
+        }
+        let change = Change { records: &state.records, names: &names, revision: state.position.revision };
+        for view in state.views.values_mut() {
+            (view.publish)(&change, &mut view.state);
+            view.state.reports.drain(..).for_each(|error| self.reporter.push(error));
+        }
+    }
+
+    /// Adds a view, and returns its ID and the slot that receives its values.
+    pub fn attach<V: View>(&self, mut view: V) -> Result<(u64, Arc<Slot<V::Value>>)> {
+        let target = &mut *lock(&self.state);
+        let names = target.records.keys().cloned().collect();
+        let change = Change { records: &target.records, names: &names, revision: target.position.revision };
+        let mut state = ViewState::default();
+        let Some(first) = view.update(&change, &mut state) else {
+            return Err(state.error.unwrap_or_else(|| Error::new(ErrorKind::Internal, "no first value")));
+        };
+        state.reports.drain(..).for_each(|error| self.reporter.push(error));
+        let slot = Arc::new(Slot::new(first, self.reporter.clone()));
+        let receiver = slot.clone();
+        let publish: Publish = Box::new(move |change, state| {
+            if let Some(value) = view.update(change, state) {
+                receiver.publish(value);
+            }
+        });
+        target.next_view += 1;
+        target.views.insert(target.next_view, Attached { publish, slot: slot.clone(), state });
+        Ok((target.next_view, slot))
+    }
+
+    pub fn detach(&self, view: u64) {
+        let removed = lock(&self.state).views.remove(&view);
+        if let Some(view) = removed {
+            view.slot.stop();
+        }
+    }
+
+    pub fn stop_callbacks(&self) {
+        let slots: Vec<_> = lock(&self.state).views.values().map(|view| view.slot.clone()).collect();
+        slots.iter().for_each(|slot| slot.stop());
+    }
+
+    pub fn status(&self, view: u64) -> Status {
+        let state = lock(&self.state);
+        let view = state.views.get(&view).map(|view| &view.state);
+        let cause = state.outage.as_ref().or(state.rejected.as_ref());
+        Status {
+            revision: view.map_or(0, |view| view.revision),
+            age: lock(&state.progress).age(),
+            connected: cause.is_none(),
+            exists: view.is_some_and(|view| view.exists),
+            from_cache: state.from_cache,
+            error: cause.or(view.and_then(|view| view.error.as_ref())).cloned(),
+        }
+    }
+
+    /// Returns what the cache file keeps of this target, or nothing if no view has accepted it.
+    pub fn snapshot(&self) -> Option<Stored> {
+        let state = lock(&self.state);
+        let views = || state.views.values().map(|view| &view.state);
+        let failed = |view: &&ViewState| view.error.as_ref().is_some_and(|e| e.kind == ErrorKind::Decode);
+        let view = views().find(failed).or(views().next())?;
+        let (position, entries) = (state.position(), view.decoded.values().cloned().collect());
+        let age = lock(&state.progress).age();
+        Some(Stored::new(self.selector.clone(), position, age, entries))
+    }
+}

@@ -1,0 +1,295 @@
+//! HTTP requests to the servers of a region, with failover and retries.
+
+use std::io::{self, BufReader, Read};
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use ureq::http::{Method, Request, Uri};
+use ureq::{Agent, BodyReader, Timeout};
+
+use crate::sync::Monitor;
+use crate::token::Token;
+use crate::wire::Failure;
+use crate::{Error, ErrorKind, Result, Tls, random};
+
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_RESPONSE: u64 = 8 << 20;
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+pub(crate) fn escape(text: &str) -> String {
+    utf8_percent_encode(text, RESERVED).to_string()
+}
+
+pub(crate) struct Call {
+    pub method: Method,
+    pub path: String,
+    pub body: Vec<u8>,
+    /// A lost response leaves the outcome unknown.
+    pub write: bool,
+}
+
+impl Call {
+    pub fn new(method: Method, path: impl Into<String>, body: Option<Value>) -> Self {
+        let body = body.map(|body| body.to_string().into_bytes()).unwrap_or_default();
+        Self { write: method != Method::GET, method, path: path.into(), body }
+    }
+}
+
+/// The time limits of a call.
+#[derive(Clone, Copy)]
+pub(crate) struct Limits {
+    pub total: Duration,
+    /// If set, each server is tried once, and all share this time to start their response.
+    pub probe: Option<Duration>,
+}
+
+/// A successful response whose body has not been read.
+pub(crate) struct Response {
+    pub body: BufReader<BodyReader<'static>>,
+    token: Option<String>,
+}
+
+impl Response {
+    /// Removes the token from an error, in case a proxy has echoed it.
+    pub fn redact(&self, mut error: Error) -> Error {
+        if let Some(token) = &self.token {
+            for text in [&mut error.message, &mut error.hint, &mut error.field] {
+                *text = text.replace(token, "[token]");
+            }
+        }
+        error
+    }
+}
+
+/// The failure of one attempt.
+pub(crate) struct Failed {
+    pub error: Error,
+    /// A TLS failure, which may be limited to one server.
+    tls: bool,
+    retry_after: Duration,
+}
+
+impl From<Error> for Failed {
+    fn from(error: Error) -> Self {
+        Self { error, tls: false, retry_after: Duration::ZERO }
+    }
+}
+
+pub(crate) struct Transport {
+    pub servers: Vec<String>,
+    pub timeout: Duration,
+    token: Option<Token>,
+    agent: Agent,
+    current: AtomicUsize,
+    closed: Monitor<bool>,
+}
+
+impl Transport {
+    pub fn new(urls: &[String], tls: Option<Tls>, token: Option<Token>, timeout: Duration) -> Result<Self> {
+        let check = |url: &String| server_url(url, tls.is_some(), token.is_some());
+        let servers = urls.iter().map(check).collect::<Result<Vec<_>>>()?;
+        if servers.is_empty() {
+            return Err(Error::invalid("a client requires at least one server"));
+        }
+        let mut config = Agent::config_builder()
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .proxy(None)
+            .user_agent(concat!("supercluster-rust/", env!("CARGO_PKG_VERSION")));
+        if servers.iter().any(|url| url.starts_with("https:")) {
+            config = config.tls_config(tls.unwrap_or_default().load()?);
+        }
+        let agent = config.build().new_agent();
+        Ok(Self { servers, timeout, token, agent, current: 0.into(), closed: Monitor::default() })
+    }
+
+    /// Returns an agent with its own connections, which can be shut down separately.
+    pub fn new_agent(&self) -> Agent {
+        self.agent.config().new_agent()
+    }
+
+    pub fn current(&self) -> usize {
+        self.current.load(Ordering::Relaxed)
+    }
+
+    /// Moves on from a server that failed, and returns the next one.
+    pub fn advance(&self, failed: usize) -> usize {
+        let next = (failed + 1) % self.servers.len();
+        let _ = self.current.compare_exchange(failed, next, Ordering::Relaxed, Ordering::Relaxed);
+        next
+    }
+
+    /// Interrupts all calls and fails later ones.
+    pub fn close(&self) {
+        self.closed.update(|closed| *closed = true);
+        self.agent.clone().shutdown();
+    }
+
+    /// Makes one attempt. `stall` limits each read and write, and `total` the whole exchange.
+    pub fn send(
+        &self,
+        agent: &Agent,
+        server: usize,
+        call: &Call,
+        stall: Duration,
+        total: Option<Duration>,
+    ) -> Result<Response, Failed> {
+        let server = &self.servers[server];
+        let token = self.token.as_ref().map(Token::read).transpose()?;
+        let mut request = Request::builder()
+            .method(call.method.clone())
+            .uri(format!("{server}/api/v1/{}", call.path))
+            .header("Content-Type", "application/json");
+        if let Some(token) = &token {
+            request = request.header("Authorization", format!("Bearer {token}"));
+        }
+        let request = request.body(&call.body[..]).map_err(|e| Error::invalid(e.to_string()))?;
+        let request = agent
+            .configure_request(request)
+            .timeout_global(total)
+            .timeout_resolve(Some(stall))
+            .timeout_connect(Some(stall.min(CONNECT_TIMEOUT)))
+            .timeout_per_read(Some(stall))
+            .timeout_per_write(Some(stall))
+            .build();
+        let reply = agent.run(request).map_err(|e| connection_error(server, e, call.write))?;
+        let status = reply.status().as_u16();
+        let mut response = Response { body: BufReader::new(reply.into_body().into_reader()), token };
+        if status == 200 {
+            return Ok(response);
+        }
+        let failed = match serde_json::from_reader::<_, Failure>((&mut response.body).take(64 << 10)) {
+            Ok(failure) if !failure.kind.is_empty() => Failed {
+                retry_after: Duration::try_from_secs_f64(failure.retry_after_seconds).unwrap_or_default(),
+                ..Error::from(failure).into()
+            },
+            _ => status_error(server, status, call.write).into(),
+        };
+        Err(Failed { error: response.redact(failed.error), ..failed })
+    }
+
+    /// Sends a call with the default timeout and decodes its response.
+    pub fn call<T: DeserializeOwned>(&self, call: &Call) -> Result<T> {
+        self.call_within(call, self.timeout)
+    }
+
+    pub fn call_within<T: DeserializeOwned>(&self, call: &Call, total: Duration) -> Result<T> {
+        self.retry(call, Limits { total, probe: None }, |response| {
+            serde_json::from_reader((&mut response.body).take(MAX_RESPONSE))
+                .map_err(|e| Error::new(lost(call.write), format!("cannot read the response: {e}")))
+        })
+    }
+
+    /// Sends a call to one server after another, until `read` accepts a response.
+    pub fn retry<T>(&self, call: &Call, limits: Limits, read: impl Fn(&mut Response) -> Result<T>) -> Result<T> {
+        let (start, count) = (Instant::now(), self.servers.len());
+        let left = || limits.total.saturating_sub(start.elapsed());
+        // A server that hangs must leave time for the others.
+        let window = limits.probe.unwrap_or(limits.total);
+        let stall = window / count.min(3) as u32;
+        let (mut server, mut attempts, mut last) = (self.current(), 0, None);
+        loop {
+            let attempt = self.send(&self.agent, server, call, stall, Some(left()));
+            let failed = match attempt.and_then(|mut r| Ok(read(&mut r).map_err(|e| r.redact(e))?)) {
+                Ok(value) => return Ok(value),
+                Err(failed) => failed,
+            };
+            attempts += 1;
+            let again = failed.error.kind.is_retryable() || failed.tls && attempts < count;
+            let error = last.insert(final_error(last.clone(), failed.error, left().is_zero()));
+            let round_over = attempts % count == 0;
+            let mut pause = Duration::ZERO;
+            if again {
+                server = self.advance(server);
+                if round_over && limits.probe.is_none() {
+                    pause = random::backoff((attempts / count - 1).min(3)).max(failed.retry_after);
+                }
+            }
+            let closed = *self.closed.wait(pause.min(left()), |closed| *closed);
+            if closed && error.kind != ErrorKind::OutcomeUnknown {
+                return Err(Error::closed());
+            }
+            let expired = start.elapsed() >= window.min(limits.total);
+            if closed || !again || expired || round_over && limits.probe.is_some() {
+                return Err(error.clone());
+            }
+        }
+    }
+}
+
+/// Chooses the error to return. An unknown outcome stays unknown until the region has looked up
+/// the request ID, and an attempt that the deadline cut short says less than the one before it.
+fn final_error(earlier: Option<Error>, error: Error, cut_short: bool) -> Error {
+    use ErrorKind::*;
+    let decided = matches!(
+        error.kind,
+        Invalid | NotFound | Exists | Conflict | TooLarge | Exhausted | IdempotencyExpired | NotHome
+    );
+    match earlier {
+        Some(earlier) if earlier.kind == OutcomeUnknown && !decided => earlier,
+        Some(earlier) if cut_short && error.kind == Unavailable => earlier,
+        _ => error,
+    }
+}
+
+fn lost(write: bool) -> ErrorKind {
+    if write { ErrorKind::OutcomeUnknown } else { ErrorKind::Unavailable }
+}
+
+fn connection_error(server: &str, error: ureq::Error, write: bool) -> Failed {
+    use io::ErrorKind::*;
+    let (tls, unsent) = match &error {
+        ureq::Error::Tls(_) | ureq::Error::Rustls(_) => (true, true),
+        ureq::Error::HostNotFound | ureq::Error::Timeout(Timeout::Resolve | Timeout::Connect) => (false, true),
+        ureq::Error::Io(e) => (
+            e.get_ref().is_some_and(|cause| cause.is::<rustls::Error>()),
+            matches!(e.kind(), ConnectionRefused | HostUnreachable | NetworkUnreachable | NotConnected),
+        ),
+        _ => (false, false),
+    };
+    let kind = if tls { ErrorKind::Unauthenticated } else { lost(write && !unsent) };
+    Failed { tls, ..Error::new(kind, format!("the request to {server} failed: {error}")).into() }
+}
+
+/// Converts a response that is not from the API, such as the error page of a load balancer.
+fn status_error(server: &str, status: u16, write: bool) -> Error {
+    let (kind, note) = match status {
+        300..=399 => (ErrorKind::Invalid, "; redirects are not followed"),
+        401 => (ErrorKind::Unauthenticated, ""),
+        403 => (ErrorKind::Denied, ""),
+        413 => (ErrorKind::TooLarge, ""),
+        429 => (ErrorKind::Busy, ""),
+        408 | 500.. => (lost(write), ""),
+        _ => (ErrorKind::Invalid, "; check that this is the URL of the HTTP API"),
+    };
+    Error::new(kind, format!("{server} responded with HTTP status {status}{note}"))
+}
+
+/// Checks the URL of a server. Errors omit a URL that could contain a password or a token.
+fn server_url(url: &str, tls: bool, token: bool) -> Result<String> {
+    if url.contains(['@', '?', '#']) {
+        return Err(Error::invalid("a server URL cannot contain a user name, a query or a fragment"));
+    }
+    let malformed = || Error::invalid(format!("{url:?} is not a URL such as http://127.0.0.1:8500"));
+    let uri: Uri = url.parse().map_err(|_| malformed())?;
+    let (Some(scheme @ ("http" | "https")), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
+        return Err(malformed());
+    };
+    let host = authority.host();
+    if host.is_empty() || authority.port_u16().is_none() && authority.as_str() != host {
+        return Err(malformed());
+    }
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    let loopback = host == "localhost" || address.is_ok_and(|address| address.is_loopback());
+    if scheme == "http" && tls {
+        return Err(Error::invalid(format!("TLS settings require an https URL, not {url}")));
+    }
+    if scheme == "http" && token && !loopback {
+        return Err(Error::invalid(format!("a token is not sent to {url} without TLS; use https")));
+    }
+    Ok(format!("{scheme}://{authority}{}", uri.path().trim_end_matches('/')))
+}
