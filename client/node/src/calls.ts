@@ -1,0 +1,160 @@
+// Calls that try one server after another until their timeout.
+import { randomUUID } from "node:crypto";
+import { abortError, backoffMs, onAbort, pause } from "./abort.js";
+import { checkDuration } from "./arguments.js";
+import { SuperClusterError, toError } from "./errors.js";
+import { parseQuietly, type PlainObject } from "./json.js";
+import { asObject } from "./protocol.js";
+import { SILENCE_MS, type Exchange, type Transport } from "./transport.js";
+
+const FIRST_RESPONSE_MS = 2000;
+const MAX_RESPONSE_MS = 30_000;
+const MAX_RESPONSE_BYTES = 16 << 20;
+
+/** After these errors, an earlier attempt with the same request ID is known not to have been applied. */
+const CONCLUSIVE = new Set(["invalid", "not-found", "exists", "conflict", "too-large", "exhausted", "not-home"]);
+
+export interface CallOptions {
+  /** Cancels the call. */
+  signal?: AbortSignal;
+  /** The time for all attempts. Default: that of the client. */
+  timeoutMs?: number;
+}
+
+export interface Call<T> extends CallOptions {
+  method: string;
+  path: string;
+  body?: string;
+  /** Marks the call as a write. */
+  requestId?: string;
+  /** Creates the reader of one response. */
+  read: (token: string | undefined) => { push(chunk: Buffer): void; end(): T };
+  /** Called whenever all servers have failed with a retryable error. */
+  onRound?: (error: SuperClusterError) => void;
+}
+
+export class Calls {
+  readonly transport: Transport;
+  readonly scope: { tenant: string; namespace: string };
+  readonly timeoutMs: number;
+  readonly #closed: AbortSignal;
+
+  constructor(transport: Transport, scope: Calls["scope"], timeoutMs: number, closed: AbortSignal) {
+    this.transport = transport;
+    this.scope = scope;
+    this.timeoutMs = timeoutMs;
+    this.#closed = closed;
+  }
+
+  /** Calls a method that has no effect or is idempotent. A GET request has its fields in the query. */
+  json(method: string, path: string, fields: PlainObject, options: CallOptions): Promise<PlainObject> {
+    return this.run({ ...encode(method, path, fields), ...limits(options), read: readJson });
+  }
+
+  /** Calls a method that writes, with the same request ID in every attempt. */
+  write(
+    method: string,
+    path: string,
+    fields: PlainObject,
+    options: CallOptions & { requestId?: string; message?: string },
+  ): Promise<PlainObject> {
+    const { requestId = randomUUID(), message } = options;
+    const ids =
+      method === "DELETE"
+        ? { "options.request_id": requestId, "options.message": message }
+        : { options: { request_id: requestId, message } };
+    return this.run({ ...encode(method, path, { ...fields, ...ids }), ...limits(options), requestId, read: readJson });
+  }
+
+  /** Runs a call. Its timer keeps the process alive until it has settled. */
+  async run<T>(call: Call<T>): Promise<T> {
+    const timeoutMs = checkDuration("timeoutMs", call.timeoutMs ?? this.timeoutMs);
+    const ended = new AbortController();
+    const stops = [call.signal, this.#closed].map((signal) =>
+      onAbort(signal, () => ended.abort(abortError(signal as AbortSignal))),
+    );
+    const late = () => ended.abort(new SuperClusterError("deadline", `no server responded within ${timeoutMs} ms`));
+    const timer = setTimeout(late, timeoutMs);
+    try {
+      return await this.#attempts(call, ended.signal, timeoutMs);
+    } finally {
+      clearTimeout(timer);
+      for (const stop of stops) stop();
+    }
+  }
+
+  async #attempts<T>(call: Call<T>, signal: AbortSignal, timeoutMs: number): Promise<T> {
+    const count = this.transport.servers.length;
+    let last: SuperClusterError | undefined;
+    let uncertain = false;
+    let handshakeFailures = 0;
+    for (let index = this.transport.preferred, failures = 0; !signal.aborted; index = this.transport.next(index)) {
+      const round = Math.floor(failures / count);
+      let sent = false;
+      try {
+        // A server that hangs must leave time for the others.
+        const patience = count === 1 ? SILENCE_MS : Math.min(FIRST_RESPONSE_MS, timeoutMs / count);
+        const responseMs = Math.min(patience * 2 ** round, MAX_RESPONSE_MS);
+        const result = await this.#attempt(call, index, { signal, responseMs, onSent: () => (sent = true) });
+        this.transport.preferred = index;
+        return result;
+      } catch (thrown) {
+        const error = toError(thrown, "unavailable", "the response is malformed");
+        uncertain ||= sent && (signal.aborted || (error.retryable && error.kind !== "busy" && !isRefusal(error)));
+        if (signal.aborted) break;
+        last = error;
+        // TLS can be misconfigured on only some of the servers.
+        const handshake = error.kind === "unauthenticated" && !isRefusal(error);
+        handshakeFailures = handshake ? handshakeFailures + 1 : 0;
+        if (!error.retryable && !(handshake && handshakeFailures < count)) break;
+      }
+      if (++failures % count > 0) continue;
+      call.onRound?.(last);
+      await pause(Math.max(backoffMs(round), Math.min(last.retryAfterMs ?? 0, timeoutMs)), signal);
+    }
+    const reason = signal.aborted ? abortError(signal) : undefined;
+    const error = (reason?.kind === "deadline" ? (last ?? reason) : (reason ?? last)) as SuperClusterError;
+    if (!call.requestId || !uncertain || CONCLUSIVE.has(error.kind)) throw error;
+    throw new SuperClusterError("outcome-unknown", `the write may have been applied: ${error.message}`, {
+      hint: "repeat the write with the same requestId, or read the record",
+      requestId: call.requestId,
+      cause: error,
+    });
+  }
+
+  async #attempt<T>(call: Call<T>, index: number, rest: Pick<Exchange, "signal" | "responseMs" | "onSent">) {
+    let reader: ReturnType<Call<T>["read"]> | undefined;
+    const onResponse = (token: string | undefined) => (reader = call.read(token)).push;
+    const { method, path, body } = call;
+    await this.transport.exchange(index, { method, path, body, silenceMs: SILENCE_MS, onResponse, ...rest });
+    return (reader as NonNullable<typeof reader>).end();
+  }
+}
+
+/** Whether a server has stated that it did not execute the call. */
+function isRefusal(error: SuperClusterError): boolean {
+  return error.fromServer === true && error.kind !== "outcome-unknown";
+}
+
+function limits({ signal, timeoutMs }: CallOptions): CallOptions {
+  return { signal, timeoutMs };
+}
+
+function encode(method: string, path: string, fields: PlainObject): Pick<Call<unknown>, "method" | "path" | "body"> {
+  if (method !== "GET" && method !== "DELETE") return { method, path, body: JSON.stringify(fields) };
+  const query = new URLSearchParams();
+  for (const [name, value] of Object.entries(fields)) if (value !== undefined) query.set(name, String(value));
+  return { method, path: `${path}?${query}` };
+}
+
+function readJson(): ReturnType<Call<PlainObject>["read"]> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  return {
+    push(chunk) {
+      if ((size += chunk.length) > MAX_RESPONSE_BYTES) throw new RangeError("it exceeds 16 MiB");
+      chunks.push(chunk);
+    },
+    end: () => asObject(parseQuietly(Buffer.concat(chunks).toString())),
+  };
+}

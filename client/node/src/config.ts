@@ -1,0 +1,122 @@
+// Reads and writes of config entries that go to a server.
+import { checkOptions, checkString } from "./arguments.js";
+import type { CallOptions, Calls } from "./calls.js";
+import { decodeError, entryDecoder, type EntryOptions } from "./decode.js";
+import { SuperClusterError, invalid, toError } from "./errors.js";
+import { encodeJson, type PlainObject } from "./json.js";
+import { readSnapshot } from "./loader.js";
+import { SUBSCRIBE_PATH, asInteger, asObject, asString, type Entry } from "./protocol.js";
+
+const FORMATS = ["json", "yaml", "toml", "text"] as const;
+const WRITE_OPTIONS = ["signal", "timeoutMs", "expectRevision", "message", "requestId"] as const;
+
+export type Format = (typeof FORMATS)[number];
+
+export interface ConfigEntry<T> {
+  readonly name: string;
+  readonly value: T;
+  /** The format in which the value is stored. */
+  readonly format: Format;
+  /** The revision to pass as `expectRevision`. */
+  readonly revision: number;
+}
+
+export interface GetOptions<T> extends CallOptions, EntryOptions<T> {}
+
+export interface WriteOptions extends CallOptions {
+  /** Fails with `conflict` unless the entry is at this revision. */
+  expectRevision?: number;
+  /** The reason for the change, for the history. */
+  message?: string;
+  /** Identifies the write, so that it is applied at most once. Default: a random ID. */
+  requestId?: string;
+}
+
+export interface PutOptions extends WriteOptions {
+  /** States that the value is a string in this format. Without it, the value is encoded as JSON. */
+  format?: Format;
+  /** Fails with `exists` if the entry exists. */
+  createOnly?: boolean;
+}
+
+export async function getEntry<T>(calls: Calls, name: string, options: GetOptions<T>): Promise<ConfigEntry<T>> {
+  checkOptions(options, ["signal", "timeoutMs", "decode", "raw", "largeIntegers"]);
+  const decode = entryDecoder(options);
+  const deadline = performance.now() + (options.timeoutMs ?? calls.timeoutMs);
+  const remaining = () => ({ signal: options.signal, timeoutMs: Math.max(1, deadline - performance.now()) });
+  for (let limits: CallOptions = options; ; limits = remaining()) {
+    const config = asObject((await calls.json("GET", entryPath(name), calls.scope, limits)).config);
+    const format = FORMATS.find((known) => config.format === `FORMAT_${known.toUpperCase()}`) ?? "text";
+    const local = asInteger(asObject(config.meta ?? {}).modify_revision);
+    const value = Buffer.from(asString(config.value), "base64").toString();
+    let entry: Entry | undefined = { name, revision: local, deleted: false, format, value, error: "" };
+    if (!options.raw && (format === "yaml" || format === "toml")) entry = await convert(calls, name, remaining());
+    if (entry?.revision === local) {
+      const revision = asInteger(asObject(config.source ?? {}).revision) || local;
+      try {
+        return Object.freeze({ name, value: decode(entry), format, revision });
+      } catch (cause) {
+        throw decodeError(`"${name}"`, cause);
+      }
+    }
+    if (performance.now() >= deadline) throw new SuperClusterError("deadline", `"${name}" changed during every read`);
+  }
+}
+
+/** Asks the server for the JSON form of an entry. */
+async function convert(calls: Calls, name: string, options: CallOptions): Promise<Entry | undefined> {
+  const body = JSON.stringify({ ...calls.scope, once: true, targets: [{ kind: "config", names: [name] }] });
+  const read = (token: string | undefined) => readSnapshot(1, token);
+  const updates = (await calls.run({ ...options, method: "POST", path: SUBSCRIBE_PATH, body, read })).updates.get(0);
+  const error = updates?.find((update) => update.error)?.error;
+  if (error) throw error;
+  return updates?.flatMap((update) => update.entries).at(-1);
+}
+
+export async function putEntry(calls: Calls, name: string, value: unknown, options: PutOptions): Promise<number> {
+  checkOptions(options, [...WRITE_OPTIONS, "format", "createOnly"]);
+  const config = {
+    ...calls.scope,
+    value: Buffer.from(encodeValue(value, options.format)).toString("base64"),
+    format: `FORMAT_${(options.format ?? "json").toUpperCase()}`,
+  };
+  const fields = { config, expect_revision: expected(options), create_only: options.createOnly };
+  return revisionOf(await calls.write("PUT", entryPath(name), fields, options));
+}
+
+export async function deleteEntry(calls: Calls, name: string, options: WriteOptions): Promise<number> {
+  checkOptions(options, WRITE_OPTIONS);
+  const fields = { ...calls.scope, expect_revision: expected(options) };
+  return revisionOf(await calls.write("DELETE", entryPath(name), fields, options));
+}
+
+function encodeValue(value: unknown, format: Format | undefined): string {
+  if (format !== undefined) {
+    if (!FORMATS.includes(format)) throw invalid(`format must be one of ${FORMATS.join(", ")}`);
+    return checkString("a value with a format", value, 0, Infinity);
+  }
+  try {
+    return encodeJson(value);
+  } catch (cause) {
+    throw toError(cause, "invalid", "cannot encode the value");
+  }
+}
+
+function expected({ expectRevision }: WriteOptions): string | undefined {
+  if (expectRevision === undefined) return undefined;
+  if (Number.isSafeInteger(expectRevision) && expectRevision > 0) return String(expectRevision);
+  throw invalid("expectRevision must be a positive integer", "to require that the entry is new, set createOnly");
+}
+
+function revisionOf(response: PlainObject): number {
+  return asInteger(asObject(response.header ?? {}).revision);
+}
+
+function entryPath(name: string): string {
+  const segments = checkString("the name of an entry", name, 1, 512).split("/");
+  // A server or a proxy would resolve such a path to that of another entry.
+  if (segments.some((segment) => segment === "" || segment === "." || segment === "..")) {
+    throw invalid('no segment of a name can be empty, "." or ".."');
+  }
+  return `/api/v1/config/${segments.map(encodeURIComponent).join("/")}`;
+}

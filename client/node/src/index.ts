@@ -1,0 +1,18 @@
+export type { Status } from "./binding.js";
+export type { ListenOptions } from "./callbacks.js";
+export type { CallOptions } from "./calls.js";
+export { Client, type ClientOptions, type HttpOptions, type WatchOptions } from "./client.js";
+export type { Context } from "./condition.js";
+export type { ConfigEntry, Format, GetOptions, PutOptions, WriteOptions } from "./config.js";
+export type { TlsOptions, TokenFunction } from "./credentials.js";
+export type { DecodeOptions, EntryOptions } from "./decode.js";
+export type { EntryHandle } from "./entry.js";
+export { SuperClusterError, type ErrorKind } from "./errors.js";
+export { Flag, type Evaluation, type Reason } from "./flag.js";
+export type { FlagType, FlagValue, Flags } from "./flags.js";
+export type { Handle } from "./handle.js";
+export type { Json, LargeIntegers } from "./json.js";
+export type { LayerName, LayeredHandle, Layers } from "./layers.js";
+export type { PrefixHandle } from "./prefix.js";
+export type { Instance, Registration } from "./registration.js";
+export type { Endpoint, Service, ServiceHandle, ServiceOptions } from "./service.js";

@@ -1,0 +1,140 @@
+// The first load of targets. Targets that are requested together share a request.
+import type { CacheFile } from "./cache.js";
+import type { Calls } from "./calls.js";
+import { SuperClusterError, toError } from "./errors.js";
+import { MAX_TARGETS, MAX_TARGET_BYTES, MessageReader, SUBSCRIBE_PATH, type Message } from "./protocol.js";
+import type { Target } from "./target.js";
+
+const CACHE_AFTER_MS = 2000;
+
+/** The callers limit the time of a load, so its request has no timeout of its own. */
+const UNLIMITED_MS = 2 ** 31 - 1;
+
+interface Load {
+  resolve(): void;
+  reject(error: SuperClusterError): void;
+  batch?: Batch;
+}
+
+interface Batch {
+  readonly waiting: Set<Target>;
+  readonly ended: AbortController;
+  /** Why the last round of attempts failed. */
+  error?: SuperClusterError;
+}
+
+export class Loader {
+  readonly #calls: Calls;
+  readonly #cache: CacheFile | undefined;
+  readonly #loads = new Map<Target, Load>();
+  readonly #queue = new Set<Target>();
+
+  constructor(calls: Calls, cache: CacheFile | undefined) {
+    this.#calls = calls;
+    this.#cache = cache;
+  }
+
+  /** Fills the target from a server or from the cache file. It tries until `cancel` is called. */
+  load(target: Target): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#loads.set(target, { resolve, reject });
+      if (this.#queue.size === 0) setImmediate(() => this.#flush());
+      this.#queue.add(target);
+    });
+  }
+
+  cancel(target: Target): void {
+    this.#finish(target, new SuperClusterError("canceled", "the call was canceled"));
+  }
+
+  /** Ends a load that a caller no longer waits for with the cache file, or returns why it has failed. */
+  expire(target: Target, timeoutMs: number): SuperClusterError | undefined {
+    const load = this.#loads.get(target);
+    if (!load) return undefined;
+    const error = load.batch?.error ?? new SuperClusterError("deadline", `no server responded within ${timeoutMs} ms`);
+    return this.#useCache(target, error) ? undefined : error;
+  }
+
+  #finish(target: Target, error?: SuperClusterError): void {
+    const load = this.#loads.get(target);
+    if (!load) return;
+    this.#loads.delete(target);
+    this.#queue.delete(target);
+    load.batch?.waiting.delete(target);
+    if (load.batch?.waiting.size === 0) load.batch.ended.abort();
+    if (error) load.reject(error);
+    else load.resolve();
+  }
+
+  #flush(): void {
+    let targets: Target[] = [];
+    let size = 0;
+    for (const target of this.#queue) {
+      if (targets.length === MAX_TARGETS || size + target.size > MAX_TARGET_BYTES) {
+        void this.#request(targets);
+        [targets, size] = [[], 0];
+      }
+      targets.push(target);
+      size += target.size;
+    }
+    this.#queue.clear();
+    if (targets.length > 0) void this.#request(targets);
+  }
+
+  async #request(targets: Target[]): Promise<void> {
+    const batch: Batch = { waiting: new Set(targets), ended: new AbortController() };
+    for (const target of targets) (this.#loads.get(target) as Load).batch = batch;
+    const useCache = (error: SuperClusterError) => batch.waiting.forEach((target) => this.#useCache(target, error));
+    const silent = () => useCache(batch.error ?? new SuperClusterError("unavailable", "no server responded in 2 s"));
+    const timer = this.#cache && setTimeout(silent, CACHE_AFTER_MS);
+    try {
+      const message = await this.#calls.run({
+        method: "POST",
+        path: SUBSCRIBE_PATH,
+        body: JSON.stringify({ ...this.#calls.scope, once: true, targets: targets.map((target) => target.selector) }),
+        signal: batch.ended.signal,
+        timeoutMs: UNLIMITED_MS,
+        read: (token) => readSnapshot(targets.length, token),
+        onRound: (error) => useCache((batch.error = error)),
+      });
+      targets.forEach((target, index) => batch.waiting.has(target) && this.#fill(target, index, message));
+    } catch (thrown) {
+      for (const target of batch.waiting) this.#finish(target, toError(thrown, "internal", "the load failed"));
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  #fill(target: Target, index: number, message: Message): void {
+    const updates = message.updates.get(index) ?? [];
+    const error = updates.find((update) => update.error)?.error;
+    if (error?.retryable && this.#useCache(target, error)) return;
+    if (!error) {
+      target.apply(updates, message);
+      target.confirm(message, performance.now());
+      target.setConnection(undefined);
+    }
+    this.#finish(target, error);
+  }
+
+  #useCache(target: Target, error: SuperClusterError): boolean {
+    if (!this.#cache?.restore(target)) return false;
+    target.setConnection(error);
+    this.#finish(target);
+    return true;
+  }
+}
+
+export function readSnapshot(targets: number, token: string | undefined) {
+  const reader = new MessageReader(targets, token);
+  let snapshot: Message | undefined;
+  return {
+    push(chunk: Buffer): void {
+      for (const message of reader.push(chunk)) snapshot ??= message;
+    },
+    end(): Message {
+      if (snapshot?.updates.size === targets) return snapshot;
+      throw new SuperClusterError("unavailable", "the response ended before the state of every target");
+    },
+  };
+}

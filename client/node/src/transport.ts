@@ -1,0 +1,222 @@
+// Single HTTP requests to the servers of a region.
+import http from "node:http";
+import https from "node:https";
+import type { Duplex } from "node:stream";
+import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
+import { abortError, abortable, onAbort } from "./abort.js";
+import { isLoopback, secureContext, type TlsOptions } from "./credentials.js";
+import { SuperClusterError, invalid, toError, wrap, type ErrorKind } from "./errors.js";
+import { parseError } from "./protocol.js";
+
+/** A server that sends nothing for this long has failed. Heartbeats arrive every 5 s. */
+export const SILENCE_MS = 12_000;
+const CONNECT_MS = 5000;
+const MAX_ERROR_BYTES = 64 << 10;
+
+/** The kinds of the responses that do not come from the API, but from a proxy or another program. */
+const FOREIGN_KINDS: Record<number, ErrorKind> = {
+  401: "unauthenticated",
+  403: "denied",
+  408: "unavailable",
+  413: "too-large",
+  429: "busy",
+};
+
+export interface Exchange {
+  method: string;
+  path: string;
+  body?: string;
+  signal: AbortSignal;
+  /** How long to wait for the response to start, and for each later chunk. */
+  responseMs: number;
+  silenceMs: number;
+  /** Uses a connection of its own, which does not keep the process alive. */
+  background?: boolean;
+  /** Called when the request may have reached the server. */
+  onSent?: () => void;
+  /** Called for a successful response. The function that it returns receives the body. */
+  onResponse: (token: string | undefined) => (chunk: Buffer) => void;
+}
+
+/** Loads the certificates for each connection, so that renewed files take effect. */
+class TlsAgent extends https.Agent {
+  readonly #tls: TlsOptions;
+
+  constructor(tls: TlsOptions, options: https.AgentOptions) {
+    super(options);
+    this.#tls = tls;
+  }
+
+  override createConnection(options: ConnectionOptions, done?: (error: Error | null, socket: Duplex) => void): Duplex {
+    try {
+      const servername = this.#tls.serverName ?? options.servername;
+      return connect({ ...options, servername, secureContext: secureContext(this.#tls), rejectUnauthorized: true });
+    } catch (error) {
+      done?.(error as Error, undefined as never);
+      return undefined as never;
+    }
+  }
+}
+
+export class Transport {
+  readonly servers: readonly URL[];
+  /** The index of the server to try first. Staying on one server lets a client read its own writes. */
+  preferred = 0;
+  readonly #token: (() => Promise<string>) | undefined;
+  readonly #pooled: http.Agent;
+  readonly #dedicated: http.Agent;
+
+  constructor(servers: unknown, tls: TlsOptions | undefined, token: (() => Promise<string>) | undefined) {
+    this.servers = parseServers(servers);
+    this.#token = token;
+    const secure = this.servers[0]?.protocol === "https:";
+    if (tls !== undefined) {
+      if (!secure) throw invalid("TLS settings require https:// servers");
+      secureContext(tls);
+    }
+    const exposed = this.servers.find((server) => !secure && !isLoopback(server));
+    if (token && exposed) throw invalid(`a token cannot be sent to ${exposed.origin} without TLS`, "use https://");
+    const agent = (options: http.AgentOptions) =>
+      secure ? new TlsAgent({ ...tls }, options) : new http.Agent(options);
+    this.#pooled = agent({ keepAlive: true, maxSockets: 64, timeout: 30_000 });
+    this.#dedicated = agent({});
+  }
+
+  /** Returns the server to try after the one that has failed. */
+  next(failed: number): number {
+    const next = (failed + 1) % this.servers.length;
+    if (this.preferred === failed) this.preferred = next;
+    return next;
+  }
+
+  /** Sends a request to one server, and resolves at the end of a successful response. */
+  async exchange(index: number, exchange: Exchange): Promise<void> {
+    const token = this.#token && (await readToken(this.#token, exchange.signal));
+    if (exchange.signal.aborted) throw abortError(exchange.signal);
+    const server = this.servers[index] as URL;
+    const headers: http.OutgoingHttpHeaders = { "user-agent": "supercluster-node" };
+    if (token) headers.authorization = `Bearer ${token}`;
+    if (exchange.body !== undefined) headers["content-type"] = "application/json";
+    const request = (server.protocol === "https:" ? https : http).request(server, {
+      method: exchange.method,
+      path: server.pathname.replace(/\/+$/, "") + exchange.path,
+      agent: exchange.background ? this.#dedicated : this.#pooled,
+      headers,
+    });
+    await complete(request, server, exchange, token);
+  }
+
+  close(): void {
+    this.#pooled.destroy();
+    this.#dedicated.destroy();
+  }
+}
+
+/** Reads the token. A token function that never returns must not stop the stream forever. */
+async function readToken(source: () => Promise<string>, signal: AbortSignal): Promise<string> {
+  let timer;
+  const late = new Promise<never>((_, reject) => {
+    const fail = () => reject(new SuperClusterError("unavailable", "the token function did not return in time"));
+    timer = setTimeout(fail, SILENCE_MS).unref();
+  });
+  try {
+    return await abortable(Promise.race([source(), late]), signal);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+function complete(request: http.ClientRequest, server: URL, exchange: Exchange, token?: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let timer: NodeJS.Timeout | undefined;
+    let stop = () => {};
+    let settled = false;
+    const settle = (error?: SuperClusterError) => {
+      if (settled) return;
+      settled = true;
+      clearTimeout(timer);
+      stop();
+      if (!error) return resolve();
+      request.destroy();
+      reject(error);
+    };
+    const expect = (ms: number) => {
+      clearTimeout(timer);
+      const silent = () => settle(new SuperClusterError("unavailable", `${server.origin} is not responding`));
+      if (!settled) timer = setTimeout(silent, ms).unref();
+    };
+    request.on("error", (cause) => settle(connectionError(server, cause, request.socket)));
+    request.on("socket", (socket) => {
+      if (exchange.background) socket.unref();
+      const sent = () => {
+        exchange.onSent?.();
+        expect(exchange.responseMs);
+      };
+      if (!socket.connecting) return sent();
+      expect(Math.min(CONNECT_MS, exchange.responseMs));
+      socket.once(server.protocol === "https:" ? "secureConnect" : "connect", sent);
+    });
+    request.on("response", (response) => {
+      expect(exchange.silenceMs);
+      const status = response.statusCode ?? 0;
+      let text = "";
+      const receive = status === 200 ? exchange.onResponse(token) : undefined;
+      if (!receive) response.setEncoding("utf8");
+      response.on("data", (chunk: Buffer) => {
+        if (settled) return;
+        timer?.refresh();
+        try {
+          if (receive) receive(chunk);
+          else if ((text += String(chunk)).length > MAX_ERROR_BYTES) settle(responseError(server, status, "", token));
+        } catch (cause) {
+          settle(toError(cause, "unavailable", `${server.origin} sent a malformed response`));
+        }
+      });
+      response.on("error", (cause) => settle(wrap(cause, "unavailable", `lost the connection to ${server.origin}`)));
+      response.on("end", () => settle(receive ? undefined : responseError(server, status, text, token)));
+    });
+    request.end(exchange.body);
+    stop = onAbort(exchange.signal, () => settle(abortError(exchange.signal)));
+  });
+}
+
+function connectionError(server: URL, cause: NodeJS.ErrnoException, socket: unknown): SuperClusterError {
+  if ((socket as TLSSocket | null)?.authorizationError || /^(ERR_SSL_|ERR_TLS_|EPROTO$)/.test(cause.code ?? "")) {
+    return wrap(cause, "unauthenticated", `TLS with ${server.origin} failed`);
+  }
+  // The error of the HTTP parser holds the raw response, which can repeat the token.
+  const safe = cause.code?.startsWith("HPE_") ? cause.message : cause;
+  return toError(safe, "unavailable", `cannot reach ${server.origin}`);
+}
+
+function responseError(server: URL, status: number, text: string, token?: string): SuperClusterError {
+  try {
+    const error = parseError(JSON.parse(text), token);
+    if (error) return error;
+  } catch {
+    // The response is not from the API.
+  }
+  const kind = FOREIGN_KINDS[status] ?? (status >= 500 ? "unavailable" : "unsupported");
+  const hint = status >= 300 && status < 400 ? "redirects are not followed; use the final URL" : undefined;
+  return new SuperClusterError(kind, `${server.origin} responded with HTTP status ${status}`, {
+    hint: hint ?? "check that the URL is that of the HTTP API (port 8500 by default), with the right scheme",
+  });
+}
+
+function parseServers(servers: unknown): URL[] {
+  const list: unknown[] = typeof servers === "string" ? servers.split(",") : [servers ?? []].flat();
+  if (list.length === 0) throw invalid("at least one server is required");
+  const urls = list.map((server) => {
+    // The text is not quoted, because it can contain a password.
+    const url = URL.canParse(String(server)) ? new URL(String(server)) : undefined;
+    if (url?.protocol !== "http:" && url?.protocol !== "https:") {
+      throw invalid("a server must be an http:// or https:// URL, such as http://127.0.0.1:8500");
+    }
+    if (url.username || url.password || url.search || url.hash) {
+      throw invalid("the URL of a server cannot have credentials, a query or a fragment");
+    }
+    return url;
+  });
+  if (new Set(urls.map((url) => url.protocol)).size > 1) throw invalid("all servers must use the same scheme");
+  return urls;
+}
