@@ -1,27 +1,40 @@
 // Builds dist. `npm install DIRECTORY` runs this script without installing the devDependencies, so
-// it installs them first if the compiler is missing.
-import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
+// it first installs those that the build requires, at the versions of the lock file.
+import { execFileSync } from "node:child_process";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const root = fileURLToPath(new URL("..", import.meta.url));
-const compiler = fileURLToPath(new URL("../node_modules/typescript/bin/tsc", import.meta.url));
+const BUILD_DEPENDENCIES = ["typescript", "@types/node", "@openfeature/core", "@openfeature/server-sdk"];
 
-function run(command, args, options) {
-  // Standard output belongs to the npm command that runs this script, such as `npm pack --json`.
-  const { status, error } = spawnSync(command, args, { cwd: root, stdio: ["ignore", 2, 2], ...options });
-  if (status !== 0) {
-    console.error(`cannot build supercluster: run "npm ci" in ${root}`, error?.message ?? "");
-    process.exit(1);
+/** These settings of the outer npm command describe the application, not the build. */
+const OUTER = /^npm_config_(global|location|(local_)?prefix|workspaces?|dry_run|package_lock.*|allow_scripts)$/i;
+
+const root = fileURLToPath(new URL("..", import.meta.url));
+const modules = join(root, "node_modules");
+
+// Standard output belongs to the outer command, such as `npm pack --json`.
+const stdio = ["ignore", 2, 2];
+
+function installBuildDependencies(directory) {
+  const { devDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const dependencies = Object.fromEntries(BUILD_DEPENDENCIES.map((name) => [name, devDependencies[name]]));
+  writeFileSync(join(directory, "package.json"), JSON.stringify({ private: true, dependencies }));
+  cpSync(join(root, "package-lock.json"), join(directory, "package-lock.json"));
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !OUTER.test(name)));
+  const args = ["install", "--ignore-scripts", "--no-bin-links", "--prefer-offline", "--no-audit", "--no-fund"];
+  execFileSync("npm", args, { cwd: directory, env, stdio, shell: process.platform === "win32" });
+  cpSync(join(directory, "node_modules"), modules, { recursive: true });
+}
+
+if (!BUILD_DEPENDENCIES.every((name) => existsSync(join(modules, name)))) {
+  const directory = mkdtempSync(join(tmpdir(), "supercluster-build-"));
+  try {
+    installBuildDependencies(directory);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
   }
 }
-
-if (!existsSync(compiler)) {
-  // These settings of the outer command describe the application, not this package.
-  const outer =
-    /^npm_config_(global|location|prefix|local_prefix|workspaces?|dry_run|package_lock.*|omit|allow_scripts)$/i;
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !outer.test(name)));
-  const args = ["ci", "--include=dev", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
-  run("npm", args, { env, shell: process.platform === "win32" });
-}
-run(process.execPath, [compiler]);
+// `npm run build` checks the types. Skipping that here shortens every installation.
+execFileSync(process.execPath, [join(modules, "typescript/bin/tsc"), "--noCheck"], { cwd: root, stdio });

@@ -80,7 +80,8 @@ export class Registration {
     try {
       await started;
     } catch (error) {
-      await this.close({ timeoutMs: options.timeoutMs }).catch(() => {}); // the first error is the cause
+      const undone = this.close({ timeoutMs: options.timeoutMs }).catch(() => {}); // the first error is the cause
+      if (!options.signal?.aborted) await undone;
       throw error;
     }
   }

@@ -6,7 +6,7 @@ import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { abortError, abortable, onAbort } from "./abort.js";
 import { isLoopback, secureContext, type TlsOptions } from "./credentials.js";
 import { SuperClusterError, invalid, toError, wrap, type ErrorKind } from "./errors.js";
-import { parseError } from "./protocol.js";
+import { SUBSCRIBE_PATH, parseError } from "./protocol.js";
 
 /** A server that sends nothing for this long has failed. Heartbeats arrive every 5 s. */
 export const SILENCE_MS = 12_000;
@@ -192,6 +192,10 @@ function connectionError(server: URL, cause: NodeJS.ErrnoException, socket: unkn
 function responseError(server: URL, status: number, text: string, token?: string): SuperClusterError {
   try {
     const error = parseError(JSON.parse(text), token);
+    if (error?.kind === "not-found" && error.message === `path ${SUBSCRIBE_PATH} not found`) {
+      const message = `${server.origin} runs an earlier version that does not support subscriptions`;
+      return new SuperClusterError("unsupported", message, { hint: "upgrade the server" });
+    }
     if (error) return error;
   } catch {
     // The response is not from the API.
