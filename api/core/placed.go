@@ -88,6 +88,10 @@ func placedRead(msg any) (placed, bool) {
 		}, true
 	case *pb.ListConfigHistoryRequest:
 		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindConfig, verb: access.VerbList, name: m.Name, exact: true, read: m.Read}, true
+	case *pb.EvaluateFlagRequest:
+		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: record.KindFlag, verb: access.VerbGet, name: m.Name, read: m.Read}, true
+	case *pb.EvaluateFlagsRequest: // the home cannot filter by the caller's permissions in this region
+		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: record.KindFlag, verb: access.VerbList, name: m.Prefix, prefix: true, read: m.Read}, true
 	case *pb.GetRouteRequest:
 		return placed{tenant: &m.Tenant, namespace: &m.Namespace, kind: access.KindRoute, verb: access.VerbGet, name: m.Name, read: m.Read}, true
 	case *pb.ListRoutesRequest:

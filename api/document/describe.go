@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"supercluster/internal/fault"
@@ -72,6 +73,8 @@ func describeValue(f protoreflect.FieldDescriptor, v protoreflect.Value) *yaml.N
 		switch m := v.Message().Interface().(type) {
 		case *durationpb.Duration:
 			return plainNode(m.AsDuration().String())
+		case *structpb.Value:
+			return jsonNode(m.AsInterface())
 		case *timestamppb.Timestamp:
 			return plainNode(m.AsTime().Format(time.RFC3339Nano))
 		}

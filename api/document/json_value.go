@@ -3,6 +3,7 @@ package document
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -29,7 +30,7 @@ func (d Document) jsonField(f protoreflect.FieldDescriptor, name string, n *yaml
 	}
 	switch v := v.(type) {
 	case string:
-		if !f.IsList() && n.Style == 0 && slices.Contains([]string{"yes", "no", "on", "off"}, strings.ToLower(v)) {
+		if !f.IsList() && n.Style == 0 && len(v) > 1 && slices.Contains(oldBooleans, strings.ToLower(v)) {
 			return nil, d.fail(n, "%s: %s is ambiguous: write true or false for a boolean, or %q for a string", name, v, v)
 		}
 	case float64:
@@ -97,4 +98,29 @@ func (d Document) number(name string, n *yaml.Node) (float64, error) {
 		return 0, d.fail(n, "%s: %s has too many digits for a 64-bit float: write %q, and pass it as a string", name, n.Value, n.Value)
 	}
 	return v, nil
+}
+
+// jsonNode is the inverse of jsonValue.
+func jsonNode(v any) *yaml.Node {
+	switch v := v.(type) {
+	case string:
+		if strings.Contains(v, "\n") { // block scalars cannot hold every text
+			return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: v, Style: yaml.DoubleQuotedStyle}
+		}
+		return textNode(v)
+	case []any:
+		n := &yaml.Node{Kind: yaml.SequenceNode}
+		for _, item := range v {
+			n.Content = append(n.Content, jsonNode(item))
+		}
+		return n
+	case map[string]any:
+		n := &yaml.Node{Kind: yaml.MappingNode}
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			n.Content = append(n.Content, jsonNode(key), jsonNode(v[key]))
+		}
+		return n
+	}
+	text, _ := json.Marshal(v) // null, a boolean or a finite number
+	return plainNode(string(text))
 }

@@ -15,7 +15,7 @@ import (
 
 // answerKinds are the kinds by a field that only they have, of answers in full.
 var answerKinds = []struct{ field, kind string }{
-	{"digest", "config"}, {"hosts", "route"}, {"address", "instance"}, {"fail_closed", "service"}, {"uid", "tenant"}, {"description", "namespace"},
+	{"digest", "config"}, {"default_variant", "flag"}, {"hosts", "route"}, {"address", "instance"}, {"fail_closed", "service"}, {"uid", "tenant"}, {"description", "namespace"},
 }
 
 // child gives the value of a key; nil when there is none.

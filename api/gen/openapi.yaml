@@ -6933,6 +6933,11 @@ components:
                     description: |-
                         With the reason `ERROR`: why this node cannot evaluate the flag. This happens if a region with
                          a later release wrote a rule that this node does not support.
+                type:
+                    type: string
+                    description: |-
+                        `boolean`, `string`, `integer`, `float` or `object`. A flag is of type `float` if any of its
+                         variants has a fraction.
             description: FlagEvaluation is the result of one flag for a context.
         FlagRule:
             type: object

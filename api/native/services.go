@@ -174,6 +174,15 @@ var services = []struct {
 		},
 	},
 	{
+		desc: &pb.FlagService_ServiceDesc,
+		impl: func(api *API) any { return flagService{api: api} },
+		http: rpc.Gateway(pb.RegisterFlagServiceHandlerClient, pb.NewFlagServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("EvaluateFlag", access.VerbGet, record.KindFlag, core.ClassRead, rpc.Medium, slog.LevelDebug),
+			rpc.Row("EvaluateFlags", access.VerbGet, record.KindFlag, core.ClassRead, rpc.Medium, slog.LevelDebug),
+		},
+	},
+	{
 		desc: &pb.WebhookService_ServiceDesc,
 		impl: func(api *API) any { return webhookService{api: api} },
 		http: rpc.Gateway(pb.RegisterWebhookServiceHandlerClient, pb.NewWebhookServiceClient),

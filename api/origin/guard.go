@@ -15,6 +15,8 @@ type Config struct {
 	Hosts []string
 	// Names are further names of this machine.
 	Names []string
+	// OFREP lists the further origins that CheckOFREP allows.
+	OFREP []string
 	// Members lists the members of the region. If it is nil, no other origin is allowed.
 	Members func() []Member
 }
@@ -25,6 +27,7 @@ type Guard struct {
 	// ports has the ports of each name in Config.Hosts. The empty string stands for no port.
 	ports   map[string][]string
 	members func() []Member
+	ofrep   []origin
 }
 
 // NewGuard returns a Guard.
@@ -37,6 +40,11 @@ func NewGuard(cfg Config) *Guard {
 	for _, address := range cfg.Hosts {
 		host, port := split(address)
 		g.ports[host] = append(g.ports[host], port)
+	}
+	for _, text := range cfg.OFREP {
+		if page := parse(text); page != (origin{}) {
+			g.ofrep = append(g.ofrep, page)
+		}
 	}
 	return g
 }
@@ -69,6 +77,21 @@ func (g *Guard) CheckPage(r *http.Request) (member string, err error) {
 		return "", g.checkHost(r)
 	}
 	return g.Check(r)
+}
+
+// CheckOFREP is Check for the evaluation of flags, which also allows the pages of the origins in
+// Config.OFREP.
+func (g *Guard) CheckOFREP(r *http.Request) (allowed string, err error) {
+	allowed, err = g.Check(r)
+	origins := r.Header.Values("Origin")
+	if err == nil || len(origins) != 1 || g.checkHost(r) != nil {
+		return allowed, err
+	}
+	if slices.Contains(g.ofrep, parse(origins[0])) {
+		return origins[0], nil
+	}
+	return "", fault.New(fault.Denied, "requests from the origin %q are not allowed", origins[0]).
+		WithHint("add the origin to ofrep.origins in the server's configuration")
 }
 
 func (g *Guard) checkHost(r *http.Request) error {

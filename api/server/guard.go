@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"net/http"
 
+	"supercluster/api/ofrep"
 	"supercluster/api/origin"
 	"supercluster/ui"
 )
@@ -22,7 +23,7 @@ func RefuseForeign(next http.Handler) http.Handler {
 }
 
 func (s *Server) newGuard() *origin.Guard {
-	return origin.NewGuard(origin.Config{Hosts: s.cfg.Hosts, Names: s.cfg.Names, Members: func() (members []origin.Member) {
+	return origin.NewGuard(origin.Config{Hosts: s.cfg.Hosts, Names: s.cfg.Names, OFREP: s.cfg.OFREPOrigins, Members: func() (members []origin.Member) {
 		for _, n := range s.cfg.Region.Nodes() {
 			members = append(members, origin.Member{Address: n.HTTPAddress(), Self: n.Self})
 		}
@@ -34,10 +35,13 @@ func (s *Server) newGuard() *origin.Guard {
 func (h *httpHandler) isPage(r *http.Request) bool { return h.pages != nil && ui.Serves(r.URL.Path) }
 
 // checkOrigin rejects a request for a foreign host or from a foreign page. For a page of another
-// member, it returns the origin.
+// member, or one that may use OFREP, it returns the origin.
 func (h *httpHandler) checkOrigin(r *http.Request) (member string, err error) {
 	if h.isPage(r) {
 		return h.guard.CheckPage(r)
+	}
+	if ofrep.Serves(r.URL.Path) {
+		return h.guard.CheckOFREP(r)
 	}
 	return h.guard.Check(r)
 }

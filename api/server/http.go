@@ -11,6 +11,7 @@ import (
 	"supercluster/api/compress"
 	"supercluster/api/core"
 	"supercluster/api/gen"
+	"supercluster/api/ofrep"
 	"supercluster/api/origin"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
@@ -32,6 +33,7 @@ type httpHandler struct {
 	guard   *origin.Guard
 	pages   http.Handler // nil if the web UI is disabled
 	gateway http.Handler
+	ofrep   http.Handler
 	routes  map[string]*row
 }
 
@@ -40,7 +42,7 @@ func (s *Server) newHTTP() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &httpHandler{s: s, guard: s.newGuard(), gateway: gateway, routes: s.rowsByRoute()}
+	h := &httpHandler{s: s, guard: s.newGuard(), gateway: gateway, ofrep: s.newOFREP(), routes: s.rowsByRoute()}
 	if s.cfg.UI {
 		h.pages = ui.New(ui.Config{Dir: s.cfg.UIDir, Region: s.cfg.RegionName, Node: s.cfg.Node, Servers: h.guard.Others})
 	}
@@ -62,6 +64,9 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	conn, plain := w, compress.NewWriter(w, r)
 	defer plain.Close()
 	w = newDeadlineWriter(plain, h.s.cfg.Limits.RequestTimeout)
+	if ofrep.Serves(r.URL.Path) {
+		r = ofrep.WithAPIKey(r)
+	}
 	member, foreign := h.checkOrigin(r)
 	if member != "" {
 		r = withoutCertificate(r)
@@ -110,6 +115,8 @@ func (h *httpHandler) route(ctx context.Context, w, plain http.ResponseWriter, r
 		h.s.watchHTTP(plain, r)
 	case path == subscribePath && r.Method == http.MethodPost:
 		h.s.subscribeHTTP(plain, r, call)
+	case ofrep.Serves(path):
+		h.ofrep.ServeHTTP(w, r)
 	case strings.HasPrefix(path, "/api/v1/"):
 		h.api(w, r)
 	default:

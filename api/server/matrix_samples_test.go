@@ -136,6 +136,8 @@ var samples = []sample{
 
 	{"ConsumerService/FollowConsumers", `{}`, ""},
 	{"BackupService/ListScheduleStatus", `{}`, "get cluster"},
+	{"FlagService/EvaluateFlag", `{` + inTenant + `,"name":"web"}`, "get flag web"},
+	{"FlagService/EvaluateFlags", `{` + inTenant + `}`, ""},
 	{"WebhookService/ListWebhookStatus", `{` + inTenant + `}`, "list webhook"},
 	{"WebhookService/TestWebhook", `{` + inTenant + `,"name":"deploys"}`, "put webhook deploys"},
 	{"MemberService/AddMember", `{"name":"n3"}`, "admin cluster"},

@@ -96,6 +96,8 @@ var tenantContents = []string{
 	`{"config":{"tenant":"$T","name":"web/limits","value":"MQ=="}}`,
 	`{"config":{"tenant":"$T","name":"web/MARKER","value":"MQ=="}}`,
 	`{"config":{"tenant":"$T","name":"db/password","value":"MQ=="}}`,
+	`{"flag":{"tenant":"$T","name":"web","variants":{"a":"MARKER"},"default_variant":"a"}}`,
+	`{"flag":{"tenant":"$T","name":"MARKER","variants":{"a":1},"default_variant":"a"}}`,
 	`{"consumer":{"tenant":"$T","name":"MARKER"}}`,
 	`{"resilience":{"tenant":"$T","name":"web","target":{"kind":"TARGET_KIND_SERVICE","name":"web"},"timeouts":{"total":"3s"},"rollout":{}}}`,
 	`{"resilience":{"tenant":"$T","name":"web-all","target":{"kind":"TARGET_KIND_TENANT"},"timeouts":{"total":"9s"}}}`,

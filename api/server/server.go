@@ -83,6 +83,8 @@ type Config struct {
 	// Hosts, from http.hosts, and Names, of this machine, are accepted as the host of an HTTP request,
 	// as are loopback names and the address of the listener.
 	Hosts, Names []string
+	// OFREPOrigins are the origins of web pages that may evaluate flags over OFREP.
+	OFREPOrigins []string
 	// UI enables the web UI. UIDir, if set, replaces its embedded files.
 	UI    bool
 	UIDir string

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/client/flags"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/format"
@@ -47,6 +48,10 @@ func flagJSON(rec *record.Record) (string, error) {
 		return "", err
 	}
 	f := event.GetFlag()
+	// JSON would drop an operator from a later release, and its rule would match too many contexts.
+	if _, err := flags.Compile(f); err != nil {
+		return "", err
+	}
 	text, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(&pb.Flag{
 		Name: rec.Key.Name, Variants: f.GetVariants(), DefaultVariant: f.GetDefaultVariant(), Rules: f.GetRules(), Disabled: f.GetDisabled(),
 	})

@@ -6,6 +6,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/auditing"
 	"supercluster/cmd/supercluster/cli/catalog"
+	"supercluster/cmd/supercluster/cli/featureflags"
 	"supercluster/cmd/supercluster/cli/federation"
 	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/cmd/supercluster/cli/resource"
@@ -30,7 +31,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		},
 		Resources: append(resource.KindCommands(a), resource.ApplyCommand(a)),
 		Config: []*cobra.Command{
-			resource.ConfigCommand(a), resource.SchemaCommand(a), resource.TxnCommand(a), webhooks.Command(a),
+			resource.ConfigCommand(a), featureflags.Command(a), resource.SchemaCommand(a), resource.TxnCommand(a), webhooks.Command(a),
 			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),
 		},
 		Access: []*cobra.Command{

@@ -23,7 +23,7 @@ import (
 // devKeys are the keys that dev has flags for; the rest has one sensible value on a desk.
 var devKeys = []string{
 	"data-dir", "listen.http", "listen.grpc", "listen.dns", "listen.raft", "listen.federation", "listen.probe", "listen.admin",
-	"dns.domain", "dns.aliases", "dns.rate", "dns.trusted", "http.hosts", "log.level", "log.format", "otlp.endpoint", "otlp.sample", "health.allow-link-local",
+	"dns.domain", "dns.aliases", "dns.rate", "dns.trusted", "http.hosts", "ofrep.origins", "log.level", "log.format", "otlp.endpoint", "otlp.sample", "health.allow-link-local",
 	"audit.enabled", "audit.reads", "audit.export-file", "audit.export-otlp", "ui.enabled", "ui.dir",
 }
 

@@ -272,7 +272,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),
 			Watches: c.Limits.Watches,
 		}},
-		Hosts: c.HTTP.Hosts, Names: ownNames(c), UI: c.UI.Enabled, UIDir: c.UI.Dir,
+		Hosts: c.HTTP.Hosts, Names: ownNames(c), OFREPOrigins: c.OFREP.Origins, UI: c.UI.Enabled, UIDir: c.UI.Dir,
 		Audit: p.apiAudit(),
 		Log:   t.Log().With("part", "api"), Meter: t.Meter("api"), Tracer: t.Tracer("api"),
 	})

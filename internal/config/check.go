@@ -16,6 +16,8 @@ import (
 	"supercluster/registry/access"
 )
 
+var webOrigin = regexp.MustCompile(`^https?://([A-Za-z0-9._-]+|\[[0-9A-Fa-f:]+\])(:[1-9][0-9]{0,4})?/?$`)
+
 // nodeName is a DNS label, so that names of regions and nodes can stand in DNS and certificates.
 var nodeName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
@@ -235,6 +237,11 @@ func (c *checker) rest() {
 	}
 	if share, err := strconv.ParseFloat(s.OTLP.Sample, 64); s.OTLP.Sample != "" && (err != nil || !(share >= 0 && share <= 1)) {
 		c.problem("otlp.sample", "%q is not a number from 0 to 1", s.OTLP.Sample)
+	}
+	for _, origin := range s.OFREP.Origins {
+		if !webOrigin.MatchString(origin) {
+			c.problem("ofrep.origins", "%q is not an origin such as https://shop.example.org or http://localhost:3000; paths and wildcards are not supported", origin)
+		}
 	}
 	for _, host := range s.HTTP.Hosts {
 		if host == "" || strings.ContainsAny(host, "/* ") {

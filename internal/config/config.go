@@ -26,6 +26,7 @@ type Server struct {
 	Webhooks  Webhooks
 	Audit     Audit
 	HTTP      HTTP
+	OFREP     OFREP
 	UI        UI
 	// Operators, Readers, Authenticators and Proxies are names in client certificates (SANs), by what their owners may do.
 	Operators      []string
@@ -80,6 +81,9 @@ type Webhooks struct{ Paused bool }
 
 // HTTP says how the HTTP API is called.
 type HTTP struct{ Hosts []string }
+
+// OFREP configures the evaluation of flags by OpenFeature SDKs.
+type OFREP struct{ Origins []string }
 
 // DNS says how names are answered.
 type DNS struct {

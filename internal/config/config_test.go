@@ -258,6 +258,8 @@ func TestCheck(t *testing.T) {
 			s.TLS, s.Listen.GRPC = TLS{"c", "k", "a"}, "0.0.0.0:8502"
 		}, "advertise.grpc: 0.0.0.0:8502 is not an address that clients can connect to"},
 		{"a host", func(s *Server) { s.HTTP.Hosts = []string{"registry.example.org", "10.0.0.9"} }, ""},
+		{"origins", func(s *Server) { s.OFREP.Origins = []string{"https://a.example", "http://[::1]:3000/"} }, ""},
+		{"a wildcard as an origin", func(s *Server) { s.OFREP.Origins = []string{"*"} }, "ofrep.origins: \"*\" is not an origin"},
 		{"a URL as a host", func(s *Server) { s.HTTP.Hosts = []string{"https://a.example"} }, "http.hosts: \"https://a.example\" is not a valid host name"},
 		{"log level", func(s *Server) { s.Log.Level = "loud" }, "log.level: \"loud\" is not one of"},
 		{"TTL", func(s *Server) { s.DNS.TTL = 2 * 3600e9 }, "dns.ttl: 2h0m0s is not between"},

@@ -112,6 +112,7 @@ func accessFields() []Field {
 		boolean("backup.paused", "backup-paused", "Do not run backup schedules, for example in a copy of a region that is restored for a drill.", func(s *Server) *bool { return &s.Backup.Paused }),
 		boolean("webhooks.paused", "webhooks-paused", "Do not deliver the events of webhooks, for example in a copy of a region that is restored for a drill.", func(s *Server) *bool { return &s.Webhooks.Paused }),
 		list("http.hosts", "http-host", "Additional host names accepted in HTTP requests, such as a load balancer's. IP addresses, localhost, this machine's name and the advertise.* hosts are always accepted.", func(s *Server) *[]string { return &s.HTTP.Hosts }),
+		list("ofrep.origins", "ofrep-origin", "Origins of web pages that may evaluate feature flags at /ofrep, such as https://shop.example.org. They cannot call the rest of the API.", func(s *Server) *[]string { return &s.OFREP.Origins }),
 		list("operators", "operator", "Certificate names (SANs) with full read and write access.", func(s *Server) *[]string { return &s.Operators }),
 		list("readers", "reader", "Certificate names with full read access.", func(s *Server) *[]string { return &s.Readers }),
 		list("proxies", "proxy", "Certificate names that receive configuration over xDS: NAME=TENANT or NAME=TENANT/NAMESPACE; NAME alone grants every tenant.", func(s *Server) *[]string { return &s.Proxies }),

@@ -12,6 +12,7 @@ advertise: {http: n2.example.org:8500, grpc: n2.example.org:8502}
 identity: {region: region.yaml, feed-key: feed.key, ca-key: ca.key, ca-cert: ca.crt}
 tls: {cert: n2.pem, key: n2.key, client-ca: ca.pem}
 http: {hosts: [registry.example.org]}
+ofrep: {origins: ["https://shop.example.org"]}
 operators: [ops.example.org, "spiffe://example.org/ops"]
 readers: [grafana.example.org]
 proxies: ["*.edge.example.org"]

@@ -10,7 +10,7 @@ var guides = map[string][]string{
 	"config":          {"[Store application configuration](../../guides/configuration-store.md)", "[Config schemas](../../guides/config-schemas.md)"},
 	"consumer":        {"[Require API keys or JWTs](../../guides/api-keys-and-jwt.md)", "[Authentication](../../traffic/authentication.md)"},
 	"fault":           {"[Fault injection](../../traffic/fault-injection.md)", precedence},
-	"flag":            {"[Flag evaluation](../flag-evaluation.md)"},
+	"flag":            {"[Use feature flags](../../guides/feature-flags.md)", "[Flag evaluation](../flag-evaluation.md)"},
 	"gateway":         {"[Serve HTTPS](../../guides/https-gateway.md)", "[Gateways](../../traffic/gateways.md)", "[TLS](../../traffic/tls.md)"},
 	"instance":        {"[Service discovery](../../guides/service-discovery.md)"},
 	"limit":           {"[Limit request rates](../../guides/rate-limiting.md)", "[Rate limits](../../traffic/rate-limits.md)", precedence},

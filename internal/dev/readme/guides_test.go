@@ -23,6 +23,7 @@ var guides = []struct {
 	}},
 	{"config-schemas", "dev", []string{"shop/old  at '/limit': minimum: got 0, want 1", "rejected with exit code 2"}},
 	{"configuration-store", "dev", []string{"\n{\"limit\": 10}", "then ran", "else ran"}},
+	{"feature-flags", "dev", []string{"TARGETING_MATCH  staff", `"value":true,"variant":"on"`, "payments fail"}},
 	{"firewall", "dev", []string{"detect: 200", "block: 403", "exception: 200"}},
 	{"https-gateway", "dev", []string{"\nhello from web\n", " https://shop.example:10443/\n"}},
 	{"rate-limiting", "dev", []string{"\n200 200 200 429", "x-ratelimit-limit: 3", "retry-after: "}},

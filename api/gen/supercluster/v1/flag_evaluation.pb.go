@@ -300,7 +300,10 @@ type FlagEvaluation struct {
 	Rule string `protobuf:"bytes,5,opt,name=rule,proto3" json:"rule,omitempty"`
 	// With the reason `ERROR`: why this node cannot evaluate the flag. This happens if a region with
 	// a later release wrote a rule that this node does not support.
-	Error         string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	// `boolean`, `string`, `integer`, `float` or `object`. A flag is of type `float` if any of its
+	// variants has a fraction.
+	Type          string `protobuf:"bytes,7,opt,name=type,proto3" json:"type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -377,6 +380,13 @@ func (x *FlagEvaluation) GetError() string {
 	return ""
 }
 
+func (x *FlagEvaluation) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
 var File_supercluster_v1_flag_evaluation_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_flag_evaluation_proto_rawDesc = "" +
@@ -402,14 +412,15 @@ const file_supercluster_v1_flag_evaluation_proto_rawDesc = "" +
 	"\x04read\x18\x05 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\"\x8f\x01\n" +
 	"\x15EvaluateFlagsResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12A\n" +
-	"\vevaluations\x18\x02 \x03(\v2\x1f.supercluster.v1.FlagEvaluationR\vevaluations\"\xae\x01\n" +
+	"\vevaluations\x18\x02 \x03(\v2\x1f.supercluster.v1.FlagEvaluationR\vevaluations\"\xc2\x01\n" +
 	"\x0eFlagEvaluation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
 	"\x05value\x18\x02 \x01(\v2\x16.google.protobuf.ValueR\x05value\x12\x18\n" +
 	"\avariant\x18\x03 \x01(\tR\avariant\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04rule\x18\x05 \x01(\tR\x04rule\x12\x14\n" +
-	"\x05error\x18\x06 \x01(\tR\x05error2\x9b\x02\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\x12\x12\n" +
+	"\x04type\x18\a \x01(\tR\x04type2\x9b\x02\n" +
 	"\vFlagService\x12\x86\x01\n" +
 	"\fEvaluateFlag\x12$.supercluster.v1.EvaluateFlagRequest\x1a%.supercluster.v1.EvaluateFlagResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/api/v1/flag-evaluation/{name}\x12\x82\x01\n" +
 	"\rEvaluateFlags\x12%.supercluster.v1.EvaluateFlagsRequest\x1a&.supercluster.v1.EvaluateFlagsResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/api/v1/flag-evaluationB\xbc\x01\n" +

@@ -1,0 +1,115 @@
+package featureflags
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/fault"
+	"supercluster/registry/flagspec"
+)
+
+// maxAttempts limits how often a change is applied again after someone else has written the flag.
+const maxAttempts = 10
+
+const setHelp = `Change a flag and keep the rest of its definition. VARIANT becomes the default variant, which is served when no rule
+matches. A flag that does not exist is created: with the variants of --variant, or as a boolean flag with the variants
+on and off.
+
+--split sets the last rule, which divides all remaining contexts by their targetingKey. Variants keep their order when
+you change the percentages, so raising the first share never takes its variant away from anyone. To write rules with
+conditions, use ` + "`apply`."
+
+func setCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "set NAME [VARIANT]", Short: "Set the default variant or the split of a flag, creating the flag if needed", Long: setHelp,
+		Example: "  supercluster flag set checkout on\n  supercluster flag set checkout off --split on=10,off=90\n" +
+			"  supercluster flag set checkout off --disable -m 'payments fail'\n" +
+			"  supercluster flag set page-size small --variant small=20 --variant large=100",
+		Args: cli.Args(1, 2),
+	}
+	e, f := &edit{}, cmd.Flags()
+	f.StringArrayVar(&e.variants, "variant", nil, "add or change a variant, as NAME=VALUE; VALUE is JSON or plain text (repeatable)")
+	f.StringSliceVar(&e.split, "split", nil, "divide contexts between variants, as VARIANT=PERCENT,...; the percentages must add up to 100")
+	f.BoolVar(&e.noSplit, "no-split", false, "remove the rule that --split has set")
+	f.BoolVar(&e.disable, "disable", false, "skip all rules, so that everyone receives the default variant")
+	f.BoolVar(&e.enable, "enable", false, "apply the rules again after --disable")
+	description := f.String("description", "", "purpose of the flag")
+	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 2 {
+			e.defaultVariant = &args[1]
+		}
+		if f.Changed("description") {
+			e.description = description
+		}
+		if err := flagspec.Name("NAME", args[0]); err != nil {
+			return err
+		}
+		if err := e.check(); err != nil {
+			return err
+		}
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			for attempt := 1; ; attempt++ {
+				err := set(ctx, a, c, args[0], e, *expect, *message)
+				raced := fault.Is(err, fault.Conflict) || fault.Is(err, fault.Exists)
+				if !raced || *expect != 0 || attempt == maxAttempts {
+					return err
+				}
+			}
+		})
+	}
+	return cmd
+}
+
+// set reads a flag from its home, and writes the edited flag unless it has changed since.
+func set(ctx context.Context, a *cli.App, c *cli.Client, name string, e *edit, expect uint64, message string) error {
+	got, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{
+		Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME, Forward: true},
+	})
+	old := got.GetResource().GetFlag()
+	def, revision := proto.CloneOf(old), old.GetSource().GetRevision()
+	switch {
+	case fault.Is(err, fault.NotFound) && expect == 0:
+		def, err = e.newFlag(&pb.Flag{Tenant: c.Tenant, Namespace: c.Namespace, Name: name})
+	case err == nil && expect != 0 && expect != revision:
+		err = fault.New(fault.Conflict, "flag %q is at revision %d, not %d", name, revision, expect).WithRevision(revision)
+	}
+	if err != nil {
+		return err
+	}
+	if err := e.apply(def); err != nil {
+		return err
+	}
+	if proto.Equal(def, old) {
+		return report(a, e, def, &pb.PutResourceResponse{Resource: got.GetResource()}, "unchanged")
+	}
+	def.Meta, def.Source = nil, nil
+	req := &pb.PutResourceRequest{Resource: &pb.Resource{Value: &pb.Resource_Flag{Flag: def}}, CreateOnly: old == nil, ExpectRevision: revision}
+	if req.Options, err = c.PartOptions(ctx, message, req); err != nil { // each attempt needs its own request ID
+		return err
+	}
+	resp, err := c.Resources.PutResource(ctx, req)
+	if err != nil {
+		return err
+	}
+	outcome := "revision " + cli.WrittenAt(resp.GetHeader())
+	if old == nil {
+		outcome = "created, " + outcome
+	}
+	return report(a, e, def, resp, outcome)
+}
+
+func report(a *cli.App, e *edit, def *pb.Flag, resp *pb.PutResourceResponse, outcome string) error {
+	resp.Warnings = append(resp.Warnings, e.warnings(def)...)
+	a.Warn(kind, def.GetName(), resp.GetWarnings())
+	state := "default " + def.GetDefaultVariant()
+	if len(def.GetRules()) > 0 || def.GetDisabled() {
+		state = fmt.Sprintf("%s, %s", state, rulesText(def))
+	}
+	return a.Print(resp, func(t *cli.Table) { t.Note("flag %s: %s (%s)", def.GetName(), outcome, state) })
+}
