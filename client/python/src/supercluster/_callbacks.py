@@ -7,15 +7,15 @@ import contextlib
 import inspect
 import logging
 import os
-import threading
+import weakref
 from collections import deque
 from collections.abc import Callable
 from typing import Any
 
+from ._workers import Workers
 from .errors import CallbackError, SuperClusterError
 
 QUEUE_LIMIT = 1024
-_IDLE_SECONDS = 2.0
 
 _log = logging.getLogger("supercluster")
 
@@ -24,46 +24,6 @@ def log_error(error: SuperClusterError) -> None:
     """The default error hook."""
     cause = error.__cause__ if isinstance(error, CallbackError) else None
     _log.warning("%s: %s", error.kind, error, exc_info=cause)
-
-
-class Workers:
-    """Daemon threads that are started on demand, so that a job never waits for another one."""
-
-    def __init__(self) -> None:
-        self.lock = threading.RLock()
-        """Guards the jobs and the queues of all listeners. Callbacks run without it."""
-        self._ready = threading.Condition(self.lock)
-        self._jobs: deque[Callable[[], None]] = deque()
-        self._free = 0
-
-    def submit(self, job: Callable[[], None]) -> None:
-        with self.lock:
-            self._jobs.append(job)
-            self._ready.notify()
-            self._keep_one_free()
-
-    def _keep_one_free(self) -> None:
-        if self._jobs and not self._free:
-            # If no thread can be started, the job waits for the next one that becomes free.
-            with contextlib.suppress(RuntimeError):
-                threading.Thread(
-                    target=self._work, name="supercluster-callback", daemon=True
-                ).start()
-                self._free += 1
-
-    def _work(self) -> None:
-        while True:
-            with self.lock:
-                self._ready.wait_for(lambda: self._jobs, _IDLE_SECONDS)
-                self._free -= 1
-                if not self._jobs:
-                    return
-                job = self._jobs.popleft()
-                self._keep_one_free()
-            job()
-            del job
-            with self.lock:
-                self._free += 1
 
 
 class Listener:
@@ -88,8 +48,8 @@ class Listener:
             self._stopped = True
             self._queue.clear()
 
-    def after_fork(self) -> None:
-        """Continue in a forked child, in which the consumer no longer runs."""
+    def resume(self) -> None:
+        """Start the consumer again, after its thread or its event loop was lost."""
         self._draining = bool(self._queue)
         if self._draining:
             self._start()
@@ -201,8 +161,8 @@ class Callbacks:
         self, on_error: Callable[[SuperClusterError], object] | None, in_loop: bool
     ) -> None:
         self.workers = Workers()
-        self.loop: asyncio.AbstractEventLoop | None = None
-        """The loop in which an AsyncClient was last used."""
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._loop_listeners: weakref.WeakSet[Listener] = weakref.WeakSet()
         self.owner: object = None
         """Kept alive for as long as anything can still report an error."""
         self._in_loop = in_loop
@@ -214,17 +174,29 @@ class Callbacks:
         if not callable(function):
             raise TypeError(f"{label} must be a function")
         if self._in_loop:
-            with contextlib.suppress(RuntimeError):
-                self.loop = asyncio.get_running_loop()
-            return _LoopListener(self, function, label)
+            listener = _LoopListener(self, function, label)
+            with self.workers.lock:
+                self._loop_listeners.add(listener)
+            with contextlib.suppress(RuntimeError):  # No loop is running yet.
+                self.use_running_loop()
+            return listener
         if inspect.iscoroutinefunction(function):
             raise TypeError(f"{label} is a coroutine function, which requires an AsyncClient")
         return _ThreadListener(self, function, label)
 
+    def use_running_loop(self) -> None:
+        """Move the callbacks to the running loop if theirs has ended, as after ``asyncio.run``."""
+        loop = asyncio.get_running_loop()
+        with self.workers.lock:
+            if not (self._loop and self._loop.is_running()):
+                self._loop = loop
+                for listener in self._loop_listeners:
+                    listener.resume()
+
     def call_in_loop(self, function: Callable[[], None]) -> bool:
-        if self.loop:
+        if self._loop:
             with contextlib.suppress(RuntimeError):  # The loop is closed.
-                self.loop.call_soon_threadsafe(function)
+                self._loop.call_soon_threadsafe(function)
                 return True
         return False
 
@@ -232,5 +204,5 @@ class Callbacks:
         self.hook.push(error)
 
     def after_fork(self) -> None:
-        self.workers, self.loop = Workers(), None
-        self.hook.after_fork()
+        self.workers, self._loop = Workers(), None
+        self.hook.resume()

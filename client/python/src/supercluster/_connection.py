@@ -146,6 +146,9 @@ class Connection:
     def _rejection(self, response: http.client.HTTPResponse) -> SuperClusterError:
         with contextlib.suppress(*FAILURES):
             body = self.read()
+            if body.get("kind") == "not-found" and body["message"].startswith("path "):
+                # This must not be mistaken for a missing entry.
+                body.update(kind="unsupported", hint="check the URL and the version of the server")
             if body.get("kind"):
                 return self._error(body)
         # The response is from a proxy or from another program.

@@ -35,8 +35,7 @@ def failure(name: str, cause: BaseException) -> DecodeError:
     elif type(cause) is not ValueError:
         reason = f"{type(cause).__name__}: {reason}"
     error = DecodeError(f"cannot decode {name}: {reason}")
-    # The frames of the traceback would keep the handle alive.
-    error.__cause__ = cause.with_traceback(None)
+    error.__cause__ = cause
     return error
 
 
@@ -67,5 +66,5 @@ class Decoder:
         is_text = self.raw or (entry.format == "text" and self._keeps_text)
         try:
             return self.convert(entry.value if is_text and not entry.error else parse(entry))
-        except Exception as cause:
+        except (Exception, SystemExit) as cause:
             raise failure(entry.name, cause) from cause

@@ -42,7 +42,7 @@ class Stream:
         self._outdated = False
         """Whether the targets have changed since the request was built."""
         self._established: Connection | None = None
-        self._reopen_at = 0.0
+        self._established_at = self._reopen_at = 0.0
         self._timer: threading.Timer | None = None
 
     def refresh(self, reachable: bool = False) -> None:
@@ -102,7 +102,7 @@ class Stream:
             except Exception as cause:
                 error = None if connection.interrupted else connection.explain(cause)
             with self._lock:
-                stable = self._established and time.monotonic() - self._reopen_at >= STABLE
+                stable = self._established and time.monotonic() - self._established_at >= STABLE
                 if self._timer:
                     self._timer.cancel()
                 self._established = self._timer = None
@@ -131,7 +131,7 @@ class Stream:
             if first:
                 first = False
                 with self._lock:
-                    self._established = connection
+                    self._established, self._established_at = connection, now
                     self._reopen_at = now + _reopen_interval(len(targets))
                     self._schedule_reopen()
             if rejected and now - opened >= RETRY_REJECTED:

@@ -22,6 +22,7 @@ H = TypeVar("H", bound=Handle[Any])
 
 MAX_TARGETS = 10_000
 CACHE_AFTER = 2.0
+CATCH_UP = 2.0
 
 
 def _read_once(connection: Connection) -> Message:
@@ -52,6 +53,7 @@ class Subscriptions:
         self.closed = False
         self.observed: set[Handle[Any]] = set()
         """The handles with callbacks, which stay open even if the program drops them."""
+        self._applied = threading.Condition(self.lock)
         self._transport = transport
         self._scope = scope
         self._targets: dict[Selector, Target] = {}
@@ -70,10 +72,8 @@ class Subscriptions:
         """Return the handle that ``build`` creates, once its target has been loaded."""
         timeout = self._transport.timeout if timeout is None else check_timeout(timeout)
         deadline = time.monotonic() + timeout
-        with self.lock:
-            target = self._targets.get(selector)
-            if target and not (target.from_cache and not target.handles):
-                return self.attach(target, build)
+        if target := self._targets.get(selector):
+            return self._share(target, build, min(timeout, CATCH_UP))
         cached = self._cache.restore(selector) if self._cache else None
         if cached:
             cached.error = self._offline
@@ -89,6 +89,30 @@ class Subscriptions:
                 return self.attach(cached, build)
         return self._load(selector, build, max(deadline - time.monotonic(), 0.01))
 
+    def _share(self, target: Target, build: Callable[[Target], H], timeout: float) -> H:
+        """Add a handle to a target that is already loaded.
+
+        The stream can be a moment behind. Wait for it if the handle would otherwise miss a write
+        of this client, or fail because of an entry that has just been created or repaired.
+        """
+        writes = self._transport.writes
+        if target.writes == writes:
+            with contextlib.suppress(DecodeError, NotFoundError):
+                return self.attach(target, build)
+        if not (self.error or target.error):
+            with contextlib.suppress(SuperClusterError):
+                latest = self.fetch(target.selector, timeout, one_round=True)
+                with self._applied:
+                    self._applied.wait_for(
+                        lambda: (
+                            target.entries == latest.entries
+                            or target.position()[1] >= latest.revision
+                        ),
+                        timeout,
+                    )
+                target.writes = writes
+        return self.attach(target, build)
+
     def _load(
         self,
         selector: Selector,
@@ -101,11 +125,12 @@ class Subscriptions:
     def fetch(self, selector: Selector, timeout: float | None, one_round: bool = False) -> Target:
         """Return the current state of a target, without subscribing to it."""
         body = {**self.request([selector.to_json()]), "once": True}
+        target = Target(selector)
+        target.writes = self._transport.writes
         message = self._transport.call(
             "POST", PATH, body, _read_once, timeout=timeout, one_round=one_round
         )
         self._offline = None
-        target = Target(selector)
         target.apply(message.updates[0], message.epoch)
         target.progress.advance(message)
         return target
@@ -175,6 +200,7 @@ class Subscriptions:
                     self._update(targets[index], targets[index].apply(updates, message.epoch))
             if self._cache:
                 self._cache.confirmed()
+            self._applied.notify_all()
             return bool(rejected)
 
     def _update(self, target: Target, touched: set[str]) -> None:

@@ -132,6 +132,8 @@ class Target:
         self.progress = Progress(confirmed=time.monotonic())
         self.error: SuperClusterError | None = None
         self.from_cache = False
+        self.writes = 0
+        """How many of the client's own writes the copy is known to include."""
         self.handles: weakref.WeakSet[Handle[Any]] = weakref.WeakSet()
 
     def position(self) -> tuple[str, int]:

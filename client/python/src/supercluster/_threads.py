@@ -1,51 +1,70 @@
-"""Runs blocking calls for coroutines."""
+"""Runs blocking calls for coroutines.
+
+The default executor of the loop is not used. During an outage, the calls would occupy the threads
+that resolve host names for the program, and would delay its exit.
+"""
 
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
 import contextlib
 import contextvars
+import os
 import threading
 from collections.abc import Callable
+from concurrent.futures import Future
 from typing import TypeVar
 
 from ._transport import canceled
+from ._workers import Workers
 from .errors import SuperClusterError
 
 T = TypeVar("T")
+
+_THREADS = 32
+_workers = Workers(_THREADS)
+
+
+def _after_fork() -> None:
+    global _workers
+    _workers = Workers(_THREADS)
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)
 
 
 async def in_thread(
     call: Callable[[], T], *, undo: Callable[[T], object] | None = None, finish: bool = False
 ) -> T:
-    """Run ``call`` in the executor of the loop.
+    """Run ``call`` on another thread.
 
     If the task is canceled, the call makes no further attempt, and a result that arrives anyway
     is passed to ``undo``. With ``finish``, the call runs to its end regardless.
     """
     abandoned = threading.Event()
-    result: concurrent.futures.Future[T] = concurrent.futures.Future()
-    loop = asyncio.get_running_loop()
+    result: Future[T] = Future()
+    context = contextvars.copy_context()
+    context.run(canceled.set, None if finish else abandoned)
 
-    def run() -> T:
-        if not finish:
-            canceled.set(abandoned)
-        result.set_result(call())
-        return result.result()
+    def run() -> None:
+        if result.set_running_or_notify_cancel():
+            try:
+                result.set_result(context.run(call))
+            except BaseException as error:
+                result.set_exception(error)
 
-    def discard(done: concurrent.futures.Future[T]) -> None:
-        if undo:
+    def discard() -> None:
+        if undo and not result.cancelled() and not result.exception():
             with contextlib.suppress(SuperClusterError):
-                undo(done.result())
+                undo(result.result())
 
-    running = loop.run_in_executor(None, contextvars.copy_context().run, run)
+    waiter = asyncio.wrap_future(result)
+    _workers.submit(run)
     try:
-        return await (asyncio.shield(running) if finish else running)
+        return await (asyncio.shield(waiter) if finish else waiter)
     except asyncio.CancelledError:
         abandoned.set()
         if undo:
-            result.add_done_callback(
-                lambda done: threading.Thread(target=discard, args=(done,)).start()
-            )
+            result.add_done_callback(lambda _: _workers.submit(discard))
         raise

@@ -80,6 +80,8 @@ class Transport:
         self.timeout = check_timeout(timeout)
         self.current = 0
         """The index of the server that is tried first."""
+        self.writes = 0
+        """The number of successful writes."""
         self._token = token
         self._tls = tls
         self._closed = threading.Event()
@@ -146,6 +148,7 @@ class Transport:
                 connection.send(method, path, data, token, max(limit, 0.01))
                 result = read(connection)
                 answered, self.current = True, index
+                self.writes += bool(request_id)
                 return result
             except (SuperClusterError, *FAILURES) as cause:
                 error = connection.explain(cause)

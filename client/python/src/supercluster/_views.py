@@ -36,6 +36,7 @@ class View:
         """Compute the first value, or raise the reason why there is none."""
         _, problems = self.update(target, set(target.entries))
         if self.value is MISSING:
+            self.error = None  # The view can be started again.
             raise problems[0]
         return problems
 

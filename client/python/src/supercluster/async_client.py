@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
@@ -34,7 +33,7 @@ class AsyncClient(BaseClient):
     _in_loop = True
 
     async def _run(self, call: Callable[[], T], undo: Callable[[T], object] | None = None) -> T:
-        self._session.callbacks.loop = asyncio.get_running_loop()
+        self._session.callbacks.use_running_loop()
         return await in_thread(call, undo=undo)
 
     @overload

@@ -196,4 +196,4 @@ class Handle(Generic[T_co]):
 
     def _resume_callbacks(self) -> None:
         for listener in self._listeners + self._connection_listeners:
-            listener.after_fork()
+            listener.resume()

@@ -88,7 +88,7 @@ class LayersView(View):
             changed = canonical != self._canonical
             if changed:
                 self.value = self._decoder.convert(json.loads(json.dumps(merged)))
-        except Exception as cause:
+        except (Exception, SystemExit) as cause:
             return self._fail(failure(culprit, cause))
         self._canonical, self.sources = canonical, (merged, layers)
         self.accepted, self.revision, self.error = target.entries, target.revision, None
