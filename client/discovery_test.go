@@ -156,6 +156,7 @@ func TestTransport_FailsOverByPriority(t *testing.T) {
 		equal(t, must(post(c, "http://web/cart?id=1", body))(t), "near web /cart?id=1 hello")
 		awaitValue(t, body.closes.Load, 1)
 	}
+	f.awaitStream(t, 1)
 	equal(t, f.LastRequest().GetTargets()[0].GetPort(), "admin")
 	for url, kind := range map[string]error{
 		"http://broken/": client.ErrUnavailable, "http://unknown/": client.ErrUnavailable, "http://web:8080/": client.ErrInvalid,
@@ -227,6 +228,7 @@ func TestResolver_FollowsSharesAndPriorities(t *testing.T) {
 	awaitValue(t, call, a)
 	awaitValue(t, call, b)
 	wantShare(t, 0.8, func() bool { return call() == a })
+	f.awaitStream(t, 1)
 	equal(t, f.LastRequest().GetTargets()[0].GetPort(), "grpc")
 
 	putService(f, "web", endpoint(far, 0, 1), endpoint(a, 1, 0.5), endpoint(b, 1, 0.5)) // the same addresses

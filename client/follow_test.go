@@ -112,6 +112,7 @@ func TestStream_RejectedTargetIsTriedAgain(t *testing.T) {
 	client.SetRetryRejected(t, 20*time.Millisecond)
 	f := setup(t)
 	a, b := watch[int](t, f, "a", client.Default(0)), watch[int](t, f, "b", client.Default(0))
+	f.awaitStream(t, 2)
 	f.Deny("a", true)
 	f.Break()
 	awaitError(t, a.Status, client.ErrDenied)

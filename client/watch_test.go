@@ -227,9 +227,9 @@ func TestClose_StopsEverything(t *testing.T) {
 	must(f.client.Lookup(t.Context(), "web"))(t)
 	must(f.client.Register(t.Context(), &pb.Instance{Service: "web", Id: "one"}))(t)
 	f.Put("n", "1")
+	awaitValue(t, seen.last, 1)
 	f.Put("n", "bad")
 	f.awaitReport(t, client.ErrDecode)
-	awaitValue(t, seen.last, 1)
 	equal(t, f.client.Close(), nil)
 	eventually(t, "the goroutines to end", func() bool { return goleak.Find(running) == nil })
 
