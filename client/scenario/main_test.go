@@ -1,0 +1,105 @@
+package scenario
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+)
+
+// goDriverVariable makes the test binary run as the driver of the Go library.
+const goDriverVariable = "SCENARIO_GO_DRIVER"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(goDriverVariable) == "" {
+		goleak.VerifyTestMain(m)
+	} else if err := runGoDriver(os.Stdin, os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+// suite is the state that the scenarios share. Each scenario uses its own names, and can run alone.
+type suite struct {
+	*region
+	sdks []sdk
+	// clients run from the first scenario to the last, like an application that is never restarted.
+	clients fleet
+}
+
+func TestScenarios(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: takes about a minute")
+	}
+	binary := os.Getenv("SUPERCLUSTER_BINARY")
+	if binary == "" {
+		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" || os.Getenv(sdksVariable) != "" {
+			t.Fatal("SUPERCLUSTER_BINARY is not set: run `make test-all`")
+		}
+		t.Skip("SKIP: SUPERCLUSTER_BINARY is not set: run `make test-all`")
+	}
+	s := &suite{sdks: buildSDKs(t)}
+	s.region = startRegion(t, binary)
+	s.clients = s.connect(t, nil)
+
+	// One handle stays open throughout, so that no scenario can damage an unrelated handle unnoticed.
+	s.put(t, "app/scenario", "none")
+	progress := s.clients.watch(t, "app/scenario", "none")
+	for _, scenario := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"formats", s.formats},
+		{"writes", s.writes},
+		{"missing_and_denied", s.missingAndDenied},
+		{"deleted", s.deleted},
+		{"wrong_type", s.wrongType},
+		{"large_value", s.largeValue},
+		{"layers", s.layers},
+		{"flags", s.flags},
+		{"lookup", s.lookup},
+		{"register", s.register},
+		{"corrupt_cache", s.corruptCache},
+		{"revoked_token", s.revokedToken},
+		{"killed_servers", s.killedServers},
+		{"frozen_server", s.frozenServer},
+		{"all_servers_down", s.allServersDown},
+		{"compaction", s.compaction},
+		{"restore", s.restore},
+		{"many_entries", s.manyEntries},
+	} {
+		t.Run(scenario.name, func(t *testing.T) {
+			defer s.recoverNodes(t)
+			scenario.run(t)
+			s.put(t, "app/scenario", scenario.name)
+			progress.reaches(t, scenario.name)
+		})
+	}
+}
+
+// patience limits every wait. It is far longer than any step takes, even on a busy machine.
+const patience = 90 * time.Second
+
+// poll calls check until it succeeds. After patience, it returns the last error.
+func poll(check func() error) error {
+	deadline := time.Now().Add(patience)
+	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
+		err := check()
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("after %v: %w", patience, err)
+		}
+		time.Sleep(pause)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
