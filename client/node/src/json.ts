@@ -92,13 +92,3 @@ export function deepCopy<T>(value: T): T {
   if (!isPlainObject(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, deepCopy(item)])) as T;
 }
-
-const refuse = {
-  value() {
-    throw new TypeError("the map is read-only");
-  },
-};
-
-export function freezeMap<K, V>(map: Map<K, V>): ReadonlyMap<K, V> {
-  return Object.freeze(Object.defineProperties(map, { set: refuse, delete: refuse, clear: refuse }));
-}

@@ -3,8 +3,8 @@ import type { Binding, Projection } from "./binding.js";
 import { decodeError, type Decoder } from "./decode.js";
 import type { Report, SuperClusterError } from "./errors.js";
 import { Handle } from "./handle.js";
-import { freezeMap } from "./json.js";
 import type { Entry } from "./protocol.js";
+import { REMOVED, Snapshot } from "./snapshot.js";
 import { sameContent, type Target } from "./target.js";
 
 /** The values under a prefix, by full entry name. The map is replaced once per revision. */
@@ -23,7 +23,7 @@ export class PrefixHandle<T> extends Handle<ReadonlyMap<string, T>> {
 }
 
 export class PrefixProjection<T> implements Projection<ReadonlyMap<string, T>> {
-  value: ReadonlyMap<string, T> = freezeMap(new Map());
+  value: ReadonlyMap<string, T> = new Snapshot();
   revision = 0;
   exists = false;
   readonly #decode: Decoder<T>;
@@ -46,17 +46,16 @@ export class PrefixProjection<T> implements Projection<ReadonlyMap<string, T>> {
   }
 
   update(target: Target, names: Iterable<string>): boolean {
-    let next: Map<string, T> | undefined;
+    const changes = new Map<string, T | typeof REMOVED>();
     for (const name of names) {
       const entry = target.entries.get(name);
       const source = this.#sources.get(name);
       try {
         if (entry && !(source && sameContent(source, entry))) {
-          const value = this.#decode(entry);
-          (next ??= new Map(this.value)).set(name, value);
+          changes.set(name, this.#decode(entry));
           this.#sources.set(name, entry);
         } else if (!entry && this.#sources.delete(name)) {
-          (next ??= new Map(this.value)).delete(name);
+          changes.set(name, REMOVED);
         }
         this.#errors.delete(name);
       } catch (cause) {
@@ -67,8 +66,8 @@ export class PrefixProjection<T> implements Projection<ReadonlyMap<string, T>> {
     }
     this.revision = target.revision;
     this.exists = target.entries.size > 0;
-    if (next) this.value = freezeMap(next);
-    return next !== undefined;
+    if (changes.size > 0) this.value = Snapshot.change(this.value as Snapshot<T>, changes);
+    return changes.size > 0;
   }
 
   rejects(name: string): boolean {

@@ -12,6 +12,7 @@ import { SUBSCRIBE_PATH, parseError } from "./protocol.js";
 export const SILENCE_MS = 12_000;
 const CONNECT_MS = 5000;
 const MAX_ERROR_BYTES = 64 << 10;
+const URL_HINT = "check that the URL is that of the HTTP API (port 8500 by default), with the right scheme";
 
 /** The kinds of the responses that do not come from the API, but from a proxy or another program. */
 const FOREIGN_KINDS: Record<number, ErrorKind> = {
@@ -184,9 +185,11 @@ function connectionError(server: URL, cause: NodeJS.ErrnoException, socket: unkn
   if ((socket as TLSSocket | null)?.authorizationError || /^(ERR_SSL_|ERR_TLS_|EPROTO$)/.test(cause.code ?? "")) {
     return wrap(cause, "unauthenticated", `TLS with ${server.origin} failed`);
   }
-  // The error of the HTTP parser holds the raw response, which can repeat the token.
-  const safe = cause.code?.startsWith("HPE_") ? cause.message : cause;
-  return toError(safe, "unavailable", `cannot reach ${server.origin}`);
+  if (cause.code?.startsWith("HPE_")) {
+    // The cause is left out. It holds the raw response, which can repeat the token.
+    return new SuperClusterError("unavailable", `${server.origin} did not respond with HTTP/1.1`, { hint: URL_HINT });
+  }
+  return toError(cause, "unavailable", `cannot reach ${server.origin}`);
 }
 
 function responseError(server: URL, status: number, text: string, token?: string): SuperClusterError {
@@ -203,7 +206,7 @@ function responseError(server: URL, status: number, text: string, token?: string
   const kind = FOREIGN_KINDS[status] ?? (status >= 500 ? "unavailable" : "unsupported");
   const hint = status >= 300 && status < 400 ? "redirects are not followed; use the final URL" : undefined;
   return new SuperClusterError(kind, `${server.origin} responded with HTTP status ${status}`, {
-    hint: hint ?? "check that the URL is that of the HTTP API (port 8500 by default), with the right scheme",
+    hint: hint ?? URL_HINT,
   });
 }
 

@@ -1,9 +1,10 @@
-// Seeded property tests of the parsers.
+// Seeded property tests of the parsers and data structures.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deepFreeze, encodeJson, parseJson } from "../dist/json.js";
 import { LineSplitter } from "../dist/lines.js";
 import { MessageReader } from "../dist/protocol.js";
+import { REMOVED, Snapshot } from "../dist/snapshot.js";
 import { seeded } from "./support/random.mjs";
 
 const PIECES = ["a", "é", "€", "😀", "\n", '"', "\\", "\u2028", "12345678901234567890", "1e999"];
@@ -64,4 +65,28 @@ test("freezing handles any depth", () => {
   let item = deepFreeze(parseJson("[".repeat(50_000) + "]".repeat(50_000), "reject"));
   while (item.length > 0) item = item[0];
   assert.ok(Object.isFrozen(item));
+});
+
+test("every snapshot keeps behaving like the Map of its revision", () => {
+  for (let seed = 0; seed < 10; seed++) {
+    const random = seeded(seed);
+    const history = [[new Snapshot(), new Map()]];
+    for (let step = 0; step < 100; step++) {
+      const change = () => [String(random(60)), [REMOVED, undefined, step, step][random(4)]];
+      const changes = new Map(Array.from({ length: 1 + random(3) }, change));
+      const [snapshot, model] = history.at(-1);
+      history.push([
+        Snapshot.change(snapshot, changes),
+        new Map([...new Map([...model, ...changes])].filter(([, v]) => v !== REMOVED)),
+      ]);
+    }
+    const names = Array.from({ length: 60 }, (_, i) => String(i));
+    const observe = (map) => [
+      map.size,
+      [...map.keys()].sort(),
+      [...map.values()].sort(),
+      names.map((n) => [map.has(n), map.get(n)].join()),
+    ];
+    for (const [snapshot, model] of history) assert.deepEqual(observe(snapshot), observe(model), `seed ${seed}`);
+  }
 });
