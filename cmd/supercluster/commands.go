@@ -11,6 +11,7 @@ import (
 	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/cmd/supercluster/cli/security"
+	"supercluster/cmd/supercluster/cli/sidecar"
 	"supercluster/cmd/supercluster/cli/signon"
 	"supercluster/cmd/supercluster/cli/traffic"
 	"supercluster/cmd/supercluster/cli/webhooks"
@@ -33,6 +34,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		Config: []*cobra.Command{
 			resource.ConfigCommand(a), featureflags.Command(a), resource.SchemaCommand(a), resource.TxnCommand(a), webhooks.Command(a),
 			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),
+			sidecar.RunCommand(a), sidecar.AgentCommand(a),
 		},
 		Access: []*cobra.Command{
 			signon.LoginCommand(a), signon.LogoutCommand(a), signon.IssuerCommand(a),

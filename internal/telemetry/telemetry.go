@@ -111,6 +111,10 @@ func (t *Telemetry) makeMeters() error {
 	return nil
 }
 
+// NewLog returns only the log, for a command that has no metrics or traces. It uses Level, Format and
+// Output.
+func NewLog(cfg Config) (*slog.Logger, error) { return newLog(cfg, new(slog.LevelVar)) }
+
 func newLog(cfg Config, level *slog.LevelVar) (*slog.Logger, error) {
 	if err := setLevel(level, cfg.Level); err != nil {
 		return nil, err

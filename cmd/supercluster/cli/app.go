@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/client"
 	"supercluster/cmd/supercluster/doctor"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
@@ -37,6 +38,8 @@ type App struct {
 	token *tokenState
 	// members, if set, replaces the configured servers. See AtServers.
 	members []string
+	// adjust, if set, completes the configuration of a client. See Subscribing.
+	adjust func(*client.Config)
 }
 
 // Flags holds the values of the global flags.

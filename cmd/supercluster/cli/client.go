@@ -102,6 +102,10 @@ func (a *App) dial() (*Client, error) {
 	if config.Token, err = a.tokenFor(s, s.Servers...); err != nil {
 		return nil, err
 	}
+	if a.adjust != nil {
+		config.Tenant, config.Namespace, config.Timeout, config.OnRetry = s.tenant, s.namespace, a.Flags.Timeout, nil
+		a.adjust(&config)
+	}
 	if c.Conn, err = client.New(config); err != nil {
 		return nil, err
 	}
@@ -179,6 +183,14 @@ func (a *App) ReadOptions() (*pb.ReadOptions, error) {
 		o.Consistency = pb.Consistency(v)
 	}
 	return o, nil
+}
+
+// Subscribing returns a copy of the App whose clients can hold subscriptions in the tenant and
+// namespace of the command. cacheFile may be empty.
+func (a *App) Subscribing(cacheFile string, onError func(error)) *App {
+	other := *a
+	other.adjust = func(config *client.Config) { config.CacheFile, config.OnError = cacheFile, onError }
+	return &other
 }
 
 // AtServers returns a copy of the App that connects to other members of the same region, with the

@@ -23,11 +23,23 @@ type Exit fault.Kind
 
 func (e Exit) Error() string { return fault.Kind(e).String() }
 
+// ExitCode ends a command with the exit code of another program. Report prints Err, unless it is nil.
+type ExitCode struct {
+	Code int
+	Err  error
+}
+
+func (e ExitCode) Error() string { return fmt.Sprintf("exit code %d", e.Code) }
+
 // Report prints an error as one line (a list of problems as one line each) and gives the exit code.
 // It redacts tokens, because an error may quote an argument.
 func Report(w io.Writer, err error) int {
 	if err == nil {
 		return 0
+	}
+	if exit := (ExitCode{}); errors.As(err, &exit) {
+		Report(w, exit.Err)
+		return exit.Code
 	}
 	if exit := Exit(0); errors.As(err, &exit) {
 		return status.ExitCode(fault.Kind(exit))

@@ -1,0 +1,131 @@
+package sidecar
+
+import (
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"supercluster/agent"
+	"supercluster/agent/data"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/config"
+	"supercluster/internal/fault"
+)
+
+// renderer holds the flags of agent.
+type renderer struct {
+	*session
+	templates            []string
+	configFile, debounce string
+	once, dryRun         bool
+}
+
+// AgentCommand returns the command that keeps files current.
+func AgentCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "agent", Short: "Render files from templates over configuration, flags and services, and keep them current",
+		Long: `Render files from Go templates over configuration, flags and services, and keep them current.
+
+A file is replaced atomically, and only if its content has changed. Its reload command then runs with /bin/sh. If a
+template fails or no server is reachable, the file stays as it is. SIGHUP rereads the templates and the configuration
+file. SIGTERM and SIGINT stop the agent with exit code 0.
+
+The configuration file can also set a mode, a check command and timeouts:
+
+  templates:
+    - source: haproxy.cfg.tmpl
+      destination: /etc/haproxy/haproxy.cfg
+      check: haproxy -c -f "$CANDIDATE"
+      reload: systemctl reload haproxy
+
+A template for it:
+
+  {{ range service "web" }}
+    server {{ .Name }} {{ .HostPort }} weight {{ .ProxyWeight }}{{ if .Backup }} backup{{ end }}
+  {{ end }}
+    timeout server {{ keyOrDefault "web/timeout" "30s" }}
+
+See docs/guides/agent.md, and docs/reference/templates.md for all functions.`,
+		Example: `  supercluster agent --template 'upstream.tmpl:/etc/nginx/conf.d/upstream.conf:nginx -s reload'
+  supercluster agent --config agent.yaml --cache-file /var/cache/supercluster-agent.json
+  supercluster agent --template app.tmpl:app.conf --dry-run`,
+		Args: cli.Args(0, 0),
+	}
+	r, f := &renderer{session: newSession(a, cmd)}, cmd.Flags()
+	f.StringArrayVar(&r.templates, "template", nil, "SOURCE:DESTINATION[:COMMAND] renders a template to a file, and runs the command after each change; repeatable")
+	f.StringVar(&r.configFile, "config", "", "YAML or JSON file that lists templates")
+	f.StringVar(&r.debounce, "debounce", "", "MIN[:MAX] renders once nothing has changed for MIN, but at most MAX after a change (default 100ms:1s)")
+	f.BoolVar(&r.once, "once", false, "update the files, run their commands and exit; the exit code is not 0 if any of that fails")
+	f.BoolVar(&r.dryRun, "dry-run", false, "print the output of the templates and exit, without replacing files or running commands")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return r.run(cmd) }
+	return cmd
+}
+
+func (r *renderer) run(cmd *cobra.Command) error {
+	reread := make(chan os.Signal, 1)
+	if r.once || r.dryRun {
+		if err := cli.RejectFlags(cmd, "does not apply to --once or --dry-run", "debounce"); err != nil {
+			return err
+		}
+	} else {
+		signal.Notify(reread, syscall.SIGHUP)
+		defer signal.Stop(reread)
+	}
+	if err := r.prepare(cmd); err != nil {
+		return err
+	}
+	a, err := agent.New(agent.Options{Load: r.load, Log: r.log, Environ: r.environ(), Stdout: os.Stdout, Stderr: os.Stderr})
+	if err != nil {
+		return err
+	}
+	ctx := cmd.Context()
+	return r.withStore(func(store *data.Store) error {
+		switch {
+		case r.dryRun:
+			return a.DryRun(ctx, store, r.app.Out)
+		case r.once:
+			return a.Once(ctx, store)
+		}
+		r.log.Info("started")
+		a.Run(ctx, store, reread)
+		r.log.Info("stopped")
+		return nil
+	})
+}
+
+// load combines the configuration file and the flags.
+func (r *renderer) load() (c agent.Config, err error) {
+	c.Debounce = agent.DefaultDebounce
+	if r.configFile != "" {
+		if c, err = readConfig(r.configFile); err != nil {
+			return c, err
+		}
+	}
+	for _, text := range r.templates {
+		t, err := agent.ParseTemplate(text)
+		if err != nil {
+			return c, err
+		}
+		c.Templates = append(c.Templates, t)
+	}
+	if r.debounce != "" {
+		c.Debounce, err = agent.ParseDebounce(r.debounce)
+	}
+	return c, err
+}
+
+func readConfig(path string) (c agent.Config, err error) {
+	if err := cli.CheckLocalPath("--config", path); err != nil {
+		return c, err
+	}
+	if strings.HasSuffix(path, ".hcl") {
+		return c, fault.Field("--config", "must be YAML or JSON, not HCL").WithHint("see docs/guides/agent.md")
+	}
+	if path, err = config.Path(path); err != nil {
+		return c, err
+	}
+	return agent.ReadConfig(path)
+}
