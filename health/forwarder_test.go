@@ -171,3 +171,29 @@ func TestForwarder_Failures(t *testing.T) {
 		}
 	})
 }
+
+// TestForwarder_OwnerIsBehind: a heartbeat right after a registration is not lost if the owner of the check has not
+// applied the registration yet.
+func TestForwarder_OwnerIsBehind(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		caughtUp, delivered := time.Now().Add(adoptTimeout+time.Second), false
+		n := remoteOwner(t, &nodeChannel{answer: func(req *pb.HeartbeatRequest) (unknown []uint32, err error) {
+			for i, target := range req.GetTargets() {
+				if target.GetInstance() == "none" || time.Now().Before(caughtUp) {
+					unknown = append(unknown, uint32(i))
+				} else {
+					delivered = true
+				}
+			}
+			return unknown, nil
+		}})
+		n.cfg.Views.(*region).register(ttlInstance("web", "new", 10))
+		targets := []*pb.HeartbeatTarget{{Service: "web", Instance: "new"}, {Service: "web", Instance: "none"}}
+		if _, err := n.Heartbeat(t.Context(), targets); !fault.Is(err, fault.Unavailable) {
+			t.Errorf("while the owner stays behind: %v", err)
+		}
+		if unknown, err := n.Heartbeat(t.Context(), targets); err != nil || fmt.Sprint(unknown) != "[1]" || !delivered {
+			t.Errorf("unknown %v, error %v, delivered %t", unknown, err, delivered)
+		}
+	})
+}

@@ -183,31 +183,62 @@ func (s *signal) broadcast() {
 	}
 }
 
-// forward queues batches for their nodes and waits for the answers. A target counts as unknown only if this node's
-// view does not have it either: the owner's view may be behind the registration.
+// resendPause is the time between attempts to deliver a heartbeat to an owner that lacks its check.
+const resendPause = 10 * time.Millisecond
+
+// forward delivers batches to their nodes. The owner's view may be behind a registration, so a target counts as
+// unknown only if this node's view does not have it either. Otherwise, it is sent again until the views agree.
 func (r *Runner) forward(ctx context.Context, remote map[string]*batch) (unknown []uint32, err error) {
-	for node, p := range remote {
-		if err := r.forwarder(node).add(r, p); err != nil {
+	for deadline := time.Now().Add(adoptTimeout); ; {
+		if err := r.send(ctx, remote); err != nil {
 			return nil, err
 		}
+		view := r.cfg.Views.View()
+		for node, p := range remote {
+			again := &batch{hops: p.hops, done: make(chan struct{})}
+			for _, u := range p.unknown {
+				if t := p.targets[u]; registered(view, instanceOf(t), t.GetCheck()) {
+					again.targets, again.index = append(again.targets, t), append(again.index, p.index[u])
+				} else {
+					unknown = append(unknown, p.index[u])
+				}
+			}
+			if remote[node] = again; len(again.targets) == 0 {
+				delete(remote, node)
+			}
+		}
+		if len(remote) == 0 {
+			return unknown, nil
+		}
+		if time.Now().After(deadline) {
+			return nil, fault.New(fault.Unavailable, "another node has not loaded the new checks yet").WithHint("retry")
+		}
+		select {
+		case <-time.After(resendPause):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
-	view := r.cfg.Views.View()
+}
+
+// send queues batches for their nodes and waits for the answers.
+func (r *Runner) send(ctx context.Context, remote map[string]*batch) error {
+	for node, p := range remote {
+		if err := r.forwarder(node).add(r, p); err != nil {
+			return err
+		}
+	}
 	for node, p := range remote {
 		select {
 		case <-p.done:
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return ctx.Err()
 		}
 		if p.err != nil {
-			return nil, fault.Wrap(fault.Unavailable, p.err, "heartbeats for node %s were not delivered", node).WithHint("retry")
-		}
-		for _, u := range p.unknown {
-			if t := p.targets[u]; !registered(view, instanceOf(t), t.GetCheck()) {
-				unknown = append(unknown, p.index[u])
-			}
+			return fault.Wrap(fault.Unavailable, p.err, "heartbeats for node %s were not delivered", node).WithHint("retry")
 		}
 	}
-	return unknown, nil
+	return nil
 }
 
 func instanceOf(t *pb.HeartbeatTarget) registry.InstanceKey {
