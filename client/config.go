@@ -106,7 +106,7 @@ func (c *Client) call(ctx context.Context, f func(context.Context) error) error 
 	if fault.Is(err, fault.Deadline) || fault.Is(err, fault.OutcomeUnknown) {
 		c.advance(at)
 	}
-	return err
+	return concise(err)
 }
 
 // write is call for a write, which gets a request ID.

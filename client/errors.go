@@ -14,6 +14,9 @@ import (
 // the same kind, such as that of a failed login, are passed on.
 const noCredentials = "the caller is not authenticated"
 
+// noPlaintext ends the message for a port that expects TLS or another protocol.
+const noPlaintext = "does not accept plaintext gRPC"
+
 // Temporary reports whether an error of a [Client] may be caused by a server restart or a leader
 // election. A long-running program should try again after such an error.
 func Temporary(err error) bool {
@@ -72,7 +75,7 @@ func (c *Client) convert(at int, err error, write bool) error {
 	case unsent && timedOut(text):
 		return fault.New(fault.Unavailable, "%s is not responding; nothing was changed", server).WithHint("%s", hints.Unresponsive)
 	case strings.Contains(text, "server preface") && !secure:
-		return fault.New(fault.Unauthenticated, "%s does not accept plaintext gRPC", server).WithHint("%s", hints.Plaintext)
+		return fault.New(fault.Unauthenticated, "%s %s", server, noPlaintext).WithHint("%s", hints.Plaintext)
 	case anonymous && !c.accepted.Load():
 		// The server rejects the client after the handshake, so its alert may be lost in the close.
 		return fault.New(fault.Unauthenticated, "TLS with %s failed: the server closed the connection", server).WithHint("%s", hints.TLS)
@@ -91,3 +94,23 @@ func fromServer(e *fault.Error) bool {
 	st, ok := status.FromError(e.Err)
 	return e.Err != nil && ok && len(st.Details()) > 0
 }
+
+// concise prepares an error for a program that prints it. The text of a server's status repeats the
+// message, so only its code is shown.
+func concise(err error) error {
+	e, ok := fault.As(err)
+	if !ok || !fromServer(e) {
+		return err
+	}
+	short := *e
+	short.Err = statusCode{status.Convert(e.Err)}
+	return &short
+}
+
+// statusCode is a gRPC status error whose text is its code.
+type statusCode struct{ status *status.Status }
+
+func (s statusCode) Error() string { return "gRPC code " + s.status.Code().String() }
+
+// GRPCStatus is the method that status.FromError looks for.
+func (s statusCode) GRPCStatus() *status.Status { return s.status }

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/testutil/testregion"
@@ -141,7 +144,10 @@ func TestStream_RevokedTokenIsReplaced(t *testing.T) {
 	f.Break()
 	f.awaitReport(t, client.ErrUnauthenticated) // rather than the error of the other server
 	awaitError(t, h.Status, client.ErrUnauthenticated)
-	wantKind(t, errorOf(client.Watch[int](t.Context(), f.client, "new")), client.ErrUnauthenticated)
+	_, err := client.Watch[int](t.Context(), f.client, "new")
+	wantKind(t, err, client.ErrUnauthenticated)
+	equal(t, err.Error(), "the token was revoked: gRPC code Unauthenticated")
+	equal(t, status.Code(err), codes.Unauthenticated)
 	f.Put("n", "1")
 	writeFile(t, path, "second-secret")
 	awaitValue(t, h.Get, 1)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -128,7 +129,10 @@ func (r *receiver) explain(err error) error {
 		return context.Cause(r.ctx)
 	case errors.Is(err, io.EOF):
 		return fault.New(fault.Unavailable, "%s closed the stream", r.server())
-	default:
-		return r.client.convert(r.at, err, false)
 	}
+	err = concise(r.client.convert(r.at, err, false))
+	if e, ok := fault.As(err); ok && e.Hint == "" && strings.HasSuffix(e.Message, noPlaintext) {
+		return e.WithHint("use the gRPC port, which is 8502 by default, and set Config.TLS if the server requires TLS")
+	}
+	return err
 }
