@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -54,7 +55,7 @@ func (c *Client) lookup(ctx context.Context, key, name string, options *ServiceO
 	case <-l.done:
 	case <-ctx.Done():
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return Service{}, fault.Wrap(fault.Deadline, ctx.Err(), "no server has returned service %q", name)
+			return Service{}, fault.Wrap(fault.Deadline, ctx.Err(), "%s has not returned service %q", strings.Join(c.config.Servers, ", "), name)
 		}
 		return Service{}, fault.Wrap(fault.Canceled, ctx.Err(), "cannot look up service %q", name)
 	}
