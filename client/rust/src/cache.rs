@@ -38,6 +38,8 @@ pub(crate) struct Stored {
     confirmed_unix_ms: u64,
     #[serde(default)]
     pub entries: Vec<Arc<Record>>,
+    #[serde(skip)]
+    requested: bool,
 }
 
 fn since_1970() -> Duration {
@@ -47,7 +49,7 @@ fn since_1970() -> Duration {
 impl Stored {
     pub fn new(target: Selector, position: Position, age: Duration, entries: Vec<Arc<Record>>) -> Self {
         let confirmed_unix_ms = since_1970().saturating_sub(age).as_millis() as u64;
-        Self { target, position, confirmed_unix_ms, entries }
+        Self { target, position, confirmed_unix_ms, entries, requested: true }
     }
 
     pub fn age(&self) -> Duration {
@@ -137,7 +139,7 @@ impl Cache {
             return Ok(());
         }
         live.iter().for_each(|target| self.keep(target));
-        let targets = self.prune(live);
+        let targets = self.prune();
         if targets.is_empty() {
             return Ok(());
         }
@@ -146,15 +148,15 @@ impl Cache {
             .map_err(|e| Error::new(ErrorKind::Cache, format!("cannot write the cache file {:?}: {e}", self.path)))
     }
 
-    /// Forgets old targets that are not in use, and returns the others.
-    fn prune(&self, live: &[Arc<Target>]) -> Vec<Stored> {
+    /// Forgets old targets that this process has not requested, and returns the others.
+    fn prune(&self) -> Vec<Stored> {
         let mut stored = lock(&self.stored);
-        let mut kept: Vec<_> = live.iter().filter_map(|target| stored.remove(&target.selector)).collect();
-        let mut unused: Vec<_> = stored.drain().map(|(_, s)| s).filter(|s| s.age() < RETENTION).collect();
-        unused.sort_by_key(|s| std::cmp::Reverse(s.confirmed_unix_ms));
-        kept.append(&mut unused);
+        let mut kept: Vec<_> = stored.values().filter(|s| s.requested || s.age() < RETENTION).cloned().collect();
+        kept.sort_by_key(|s| std::cmp::Reverse((s.requested, s.confirmed_unix_ms)));
         kept.truncate(MAX_STORED);
-        stored.extend(kept.iter().map(|s| (s.target.clone(), s.clone())));
+        if kept.len() < stored.len() {
+            *stored = kept.iter().map(|s| (s.target.clone(), s.clone())).collect();
+        }
         kept
     }
 }

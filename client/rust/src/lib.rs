@@ -7,6 +7,7 @@ mod cache;
 mod callback;
 mod client;
 mod config;
+mod connections;
 mod decode;
 mod discovery;
 mod error;

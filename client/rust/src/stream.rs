@@ -82,7 +82,7 @@ fn next_targets(core: &Core) -> Option<Vec<Arc<Target>>> {
 /// Runs one connection. It returns `Ok` if the client ended it.
 fn connect(core: &Arc<Core>, server: usize, targets: Vec<Arc<Target>>) -> Result<()> {
     let pace = Duration::from_micros(100 * targets.len() as u64).max(Duration::from_millis(10));
-    let agent = core.transport.new_agent();
+    let agent = core.transport.connections.separate();
     let reader = spawn("reader", {
         let (core, agent) = (core.clone(), agent.clone());
         move || {

@@ -42,6 +42,10 @@ pub(crate) struct ViewState {
 }
 
 impl ViewState {
+    fn cannot_decode(&self) -> bool {
+        self.error.as_ref().is_some_and(|error| error.kind == ErrorKind::Decode)
+    }
+
     pub fn fail(&mut self, error: Error) {
         if self.error.as_ref() != Some(&error) {
             self.reports.push(error.clone());
@@ -105,6 +109,8 @@ struct State {
     /// Why the server does not serve this target.
     rejected: Option<Error>,
     views: BTreeMap<u64, Attached>,
+    /// The decoded records of a view that rejected the current ones and has since been closed.
+    usable: Option<Records>,
     next_view: u64,
 }
 
@@ -141,6 +147,7 @@ impl Target {
             outage: None,
             rejected: None,
             views: BTreeMap::new(),
+            usable: None,
             next_view: 0,
         };
         Self { selector, reporter, state: Mutex::new(state) }
@@ -200,6 +207,7 @@ impl Target {
         if names.is_empty() {
             return;
         }
+        state.usable = None;
         let change = Change { records: &state.records, names: &names, revision: state.position.revision };
         for view in state.views.values_mut() {
             (view.publish)(&change, &mut view.state);
@@ -230,10 +238,13 @@ impl Target {
     }
 
     pub fn detach(&self, view: u64) {
-        let removed = lock(&self.state).views.remove(&view);
-        if let Some(view) = removed {
-            view.slot.stop();
+        let mut state = lock(&self.state);
+        let Some(mut view) = state.views.remove(&view) else { return };
+        if view.state.cannot_decode() {
+            state.usable = Some(mem::take(&mut view.state.decoded));
         }
+        drop(state);
+        view.slot.stop();
     }
 
     pub fn stop_callbacks(&self) {
@@ -259,9 +270,9 @@ impl Target {
     pub fn snapshot(&self) -> Option<Stored> {
         let state = lock(&self.state);
         let views = || state.views.values().map(|view| &view.state);
-        let failed = |view: &&ViewState| view.error.as_ref().is_some_and(|e| e.kind == ErrorKind::Decode);
-        let view = views().find(failed).or(views().next())?;
-        let (position, entries) = (state.position(), view.decoded.values().cloned().collect());
+        let strictest = views().find(|view| view.cannot_decode()).or(views().next())?;
+        let records = state.usable.as_ref().unwrap_or(&strictest.decoded);
+        let (position, entries) = (state.position(), records.values().cloned().collect());
         let age = lock(&state.progress).age();
         Some(Stored::new(self.selector.clone(), position, age, entries))
     }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use rustls::RootCertStore;
 use rustls::crypto::CryptoProvider;
@@ -15,7 +16,7 @@ use crate::{Error, Result};
 
 /// TLS settings. The default trusts the CAs of the system and has no client certificate.
 ///
-/// The files are read once, when the client or the HTTP agent is built. Connections use the default
+/// A client reads the files again when they change, and an HTTP agent reads them once. Both use the default
 /// `CryptoProvider` of rustls if the program has installed one, and otherwise ring.
 #[derive(Clone, Debug, Default)]
 #[must_use]
@@ -40,6 +41,11 @@ impl Tls {
     pub fn client_certificate(mut self, chain: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
         self.identity = Some((chain.into(), key.into()));
         self
+    }
+
+    pub(crate) fn modified(&self) -> Vec<Option<SystemTime>> {
+        let files = self.ca.iter().chain(self.identity.iter().flat_map(|(chain, key)| [chain, key]));
+        files.map(|path| fs::metadata(path).and_then(|file| file.modified()).ok()).collect()
     }
 
     pub(crate) fn load(&self) -> Result<TlsConfig> {

@@ -11,6 +11,7 @@ use serde_json::Value;
 use ureq::http::{Method, Request, Uri};
 use ureq::{Agent, BodyReader, Timeout};
 
+use crate::connections::Connections;
 use crate::sync::Monitor;
 use crate::token::Token;
 use crate::wire::Failure;
@@ -83,7 +84,7 @@ pub(crate) struct Transport {
     pub servers: Vec<String>,
     pub timeout: Duration,
     token: Option<Token>,
-    agent: Agent,
+    pub connections: Connections,
     current: AtomicUsize,
     closed: Monitor<bool>,
 }
@@ -95,21 +96,9 @@ impl Transport {
         if servers.is_empty() {
             return Err(Error::invalid("a client requires at least one server"));
         }
-        let mut config = Agent::config_builder()
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .proxy(None)
-            .user_agent(concat!("supercluster-rust/", env!("CARGO_PKG_VERSION")));
-        if servers.iter().any(|url| url.starts_with("https:")) {
-            config = config.tls_config(tls.unwrap_or_default().load()?);
-        }
-        let agent = config.build().new_agent();
-        Ok(Self { servers, timeout, token, agent, current: 0.into(), closed: Monitor::default() })
-    }
-
-    /// Returns an agent with its own connections, which can be shut down separately.
-    pub fn new_agent(&self) -> Agent {
-        self.agent.config().new_agent()
+        let secure = servers.iter().any(|url| url.starts_with("https:"));
+        let connections = Connections::new(secure.then(|| tls.unwrap_or_default()))?;
+        Ok(Self { servers, timeout, token, connections, current: 0.into(), closed: Monitor::default() })
     }
 
     pub fn current(&self) -> usize {
@@ -126,7 +115,7 @@ impl Transport {
     /// Interrupts all calls and fails later ones.
     pub fn close(&self) {
         self.closed.update(|closed| *closed = true);
-        self.agent.clone().shutdown();
+        self.connections.close();
     }
 
     /// Makes one attempt. `stall` limits each read and write, and `total` the whole exchange.
@@ -163,6 +152,11 @@ impl Transport {
             return Ok(response);
         }
         let failed = match serde_json::from_reader::<_, Failure>((&mut response.body).take(64 << 10)) {
+            // An older server reports a method that it lacks as a path that does not exist.
+            Ok(failure) if status == 404 && failure.message.starts_with("path /") => {
+                let message = format!("{server} does not support this request: {}", failure.message);
+                Error::new(ErrorKind::Unsupported, message).into()
+            }
             Ok(failure) if !failure.kind.is_empty() => Failed {
                 retry_after: Duration::try_from_secs_f64(failure.retry_after_seconds).unwrap_or_default(),
                 ..Error::from(failure).into()
@@ -193,7 +187,7 @@ impl Transport {
         let stall = window / count.min(3) as u32;
         let (mut server, mut attempts, mut last) = (self.current(), 0, None);
         loop {
-            let attempt = self.send(&self.agent, server, call, stall, Some(left()));
+            let attempt = self.send(&self.connections.shared(), server, call, stall, Some(left()));
             let failed = match attempt.and_then(|mut r| Ok(read(&mut r).map_err(|e| r.redact(e))?)) {
                 Ok(value) => return Ok(value),
                 Err(failed) => failed,

@@ -112,7 +112,7 @@ impl Record {
 #[serde(default)]
 pub(crate) struct Failure {
     pub kind: String,
-    message: String,
+    pub message: String,
     hint: String,
     field: String,
     pub retry_after_seconds: f64,

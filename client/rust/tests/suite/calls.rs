@@ -1,0 +1,88 @@
+//! Unary calls: failover, retries and errors.
+
+use serde_json::json;
+use supercluster::{Expect, Format};
+
+use crate::fake::{Exchange, down, serve};
+use crate::server::PLAIN;
+use crate::*;
+
+#[test]
+fn conditions_names_and_errors() {
+    let client = PLAIN.client();
+    let name = "calls/a b?c#d%2Fé+:x";
+    let revision = client.put_entry(name, "a: 1", Format::Yaml, Expect::Missing).unwrap();
+    let entry = client.get_entry(name).unwrap();
+    assert_eq!((&*entry.text, entry.format, entry.revision), ("a: 1", Format::Yaml, revision));
+    assert_eq!(client.watch_prefix::<serde_json::Value>("calls/").unwrap().get().get(name), Some(&json!({"a": 1})));
+    assert_eq!(kind(client.put_entry(name, "", Format::Text, Expect::Missing)), ErrorKind::Exists);
+    assert_eq!(kind(client.put_entry(name, "", Format::Text, Expect::Revision(revision - 1))), ErrorKind::Conflict);
+    client.put_entry(name, "", Format::Text, Expect::Revision(revision)).unwrap();
+    assert_eq!(client.get(name), Ok(String::new()));
+    let invalid = client.put_entry(name, "{", Format::Json, Expect::Any).unwrap_err();
+    assert!(invalid.kind() == ErrorKind::Invalid && invalid.field().is_some(), "{invalid:?}");
+    assert!(client.delete(name).unwrap() > revision);
+    assert_eq!(kind(client.get_entry(name)), ErrorKind::NotFound);
+    for name in ["", "a//b", "../whoami"] {
+        assert_eq!([kind(client.get_entry(name)), kind(client.watch::<u8>(name))], [ErrorKind::Invalid; 2], "{name}");
+    }
+}
+
+#[test]
+fn a_write_keeps_its_request_id_across_servers() {
+    let (sender, ids) = channel();
+    let server = |respond: fn(Exchange)| {
+        let sender = sender.clone();
+        serve(move |exchange| {
+            sender.send(exchange.body["options"]["request_id"].as_str().unwrap().to_owned()).unwrap();
+            respond(exchange);
+        })
+    };
+    let servers = [
+        down(),
+        server(drop),
+        server(|e| e.respond(502, json!("a proxy's page"))),
+        server(|e| e.respond(429, json!({"kind": "busy", "message": "later"}))),
+        server(|e| e.respond(200, json!({"header": {"revision": "9"}}))),
+    ];
+    let client = Client::builder(servers).timeout(PATIENCE).build().unwrap();
+    assert_eq!((client.put("a", &1), client.put("a", &2)), (Ok(9), Ok(9)));
+    let ids: Vec<_> = ids.try_iter().collect();
+    assert_eq!(ids.len(), 5, "the second write starts at the server that worked");
+    assert!(ids[..4].iter().all(|id| *id == ids[0]) && ids[4] != ids[0], "{ids:?}");
+}
+
+#[test]
+fn a_hanging_server_leaves_time_for_the_next() {
+    let working = serve(|e| e.respond(200, json!({"header": {"revision": "9"}})));
+    let client = Client::builder([serve(Exchange::wait_closed), working]).timeout(Duration::from_secs(6));
+    assert_eq!(client.build().unwrap().delete("a"), Ok(9));
+}
+
+#[test]
+fn a_failed_write_says_whether_it_may_have_been_applied() {
+    let put = |servers: &[String]| {
+        kind(Client::builder(servers).timeout(Duration::from_secs(2)).build().unwrap().put("a", &1))
+    };
+    let denying = serve(|e| e.respond(403, json!({"kind": "denied", "message": "no"})));
+    assert_eq!(put(&[down()]), ErrorKind::Unavailable);
+    assert_eq!(put(&[serve(drop), denying.clone()]), ErrorKind::OutcomeUnknown);
+    assert_eq!(put(&[denying, serve(drop)]), ErrorKind::Denied);
+}
+
+#[test]
+fn closing_interrupts_a_call() {
+    let (sender, requests) = channel();
+    let client = Client::builder([serve(move |e| drop(sender.send(e)))]).timeout(PATIENCE * 2).build().unwrap();
+    let (caller, (sender, results)) = (client.clone(), channel());
+    std::thread::spawn(move || sender.send(kind(caller.watch::<u8>("a"))));
+    let _request = next(&requests);
+    client.close().unwrap();
+    assert_eq!(next(&results), ErrorKind::Closed);
+}
+
+#[test]
+fn a_server_without_subscriptions_is_not_a_missing_entry() {
+    let old = serve(|e| e.respond(404, json!({"kind": "not-found", "message": "path /api/v1/subscribe not found"})));
+    assert_eq!(kind(Client::new(old).unwrap().watch_or("a", 1)), ErrorKind::Unsupported);
+}
