@@ -110,6 +110,7 @@ func TestDemo_RestartKeepsChanges(t *testing.T) {
 	d.expect(d.out.String(), `envoy is not on the PATH`)
 	d.expect(d.cli(1, "service get payments -o json"), `cannot reach the card processor`)
 	d.expect(d.cli(1, "config history shop/checkout"), `(?s)Offer free shipping.*Accept invoices.*Open the shop`)
+	d.expect(d.cli(1, "flag eval new-checkout --context email=ann@example.com"), `true +on +TARGETING_MATCH +staff`)
 	d.cli(1, "config put shop/web/banner mine")
 	if err := d.end(syscall.SIGINT); err != nil {
 		t.Fatalf("%v\n%s", err, d.out.String())
