@@ -42,6 +42,8 @@ webhooks:
   paused: false
 http:
   hosts: [registry.example.org]
+ofrep:
+  origins: ['https://shop.example.org']
 operators: [ops.example.org, 'spiffe://example.org/ops']
 readers: [grafana.example.org]
 proxies: ['*.edge.example.org']
