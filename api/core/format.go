@@ -3,9 +3,14 @@ package core
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation"
+	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/format"
 )
 
 // Format returns the format of a config entry as this node has it; unspecified if it has none.
@@ -19,4 +24,26 @@ func (e *Records) Format(ctx context.Context, ref registry.Ref) pb.Format {
 		return pb.Format_FORMAT_UNSPECIFIED
 	}
 	return pb.Format(rec.Attributes.Format)
+}
+
+// AddJSON adds the JSON form of an entry to a response, if the request asks for it.
+func AddJSON(req *pb.GetConfigRequest, resp *pb.GetConfigResponse) (err error) {
+	if !req.GetAsJson() {
+		return nil
+	}
+	if resp.Json, err = format.ToJSON(resp.GetConfig().GetFormat(), resp.GetConfig().GetValue()); err != nil {
+		return fault.Field("as_json", "cannot be used for %q: %v", req.GetName(), err).WithHint("read the value as it is stored")
+	}
+	return nil
+}
+
+// forwardAsJSON converts the entry in this region, because its home may run a version that cannot.
+func (f *Forwards) forwardAsJSON(ctx context.Context, c *Call, p *placed, home federation.Home, req *pb.GetConfigRequest) (any, error) {
+	plain := proto.CloneOf(req)
+	plain.AsJson = false
+	resp, err := f.hand(ctx, c, p, home, c.Method, plain)
+	if err != nil {
+		return nil, err
+	}
+	return resp, AddJSON(req, resp.(*pb.GetConfigResponse))
 }

@@ -200,6 +200,10 @@ func (f *Forwards) forward(ctx context.Context, c *Call, p *placed, home federat
 		return f.rollback(ctx, c, p, home, r)
 	case *pb.RollbackResourceRequest:
 		return f.rollbackResource(ctx, c, p, home, r)
+	case *pb.GetConfigRequest:
+		if r.GetAsJson() {
+			return f.forwardAsJSON(ctx, c, p, home, r)
+		}
 	}
 	return f.hand(ctx, c, p, home, c.Method, c.Request.(proto.Message))
 }

@@ -529,6 +529,11 @@ paths:
                      SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
+                - name: as_json
+                  in: query
+                  description: Also returns the value as JSON, in `json`. The call fails if the value has no JSON form.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -7175,6 +7180,9 @@ components:
                     $ref: '#/components/schemas/ReadHeader'
                 config:
                     $ref: '#/components/schemas/Config'
+                json:
+                    type: string
+                    description: With `as_json`, the value as a JSON document. A text entry is a JSON string.
         GetFederationResponse:
             type: object
             properties:

@@ -89,7 +89,8 @@ func (s configService) GetConfig(ctx context.Context, req *pb.GetConfigRequest) 
 	if err != nil {
 		return nil, err
 	}
-	return &pb.GetConfigResponse{Header: header, Config: v.Config(key, &rec)}, nil
+	resp := &pb.GetConfigResponse{Header: header, Config: v.Config(key, &rec)}
+	return resp, core.AddJSON(req, resp)
 }
 
 func (s configService) ListConfigs(ctx context.Context, req *pb.ListConfigsRequest) (*pb.ListConfigsResponse, error) {

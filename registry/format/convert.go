@@ -18,6 +18,9 @@ import (
 	"supercluster/registry/valid"
 )
 
+// maxJSON limits the result of a conversion, so that it fits in a gRPC message of the default size.
+const maxJSON = 3 << 20
+
 // ToJSON converts a value to compact JSON, or explains why it has no JSON form. The rules are in
 // docs/reference/subscriptions.md. Plain text becomes a JSON string.
 func ToJSON(format pb.Format, value []byte) (text string, err error) {
@@ -53,6 +56,9 @@ func ToJSON(format pb.Format, value []byte) (text string, err error) {
 		return "", err
 	}
 	out, err := tree.appendJSON(make([]byte, 0, len(value)+16))
+	if len(out) > maxJSON {
+		return "", fmt.Errorf("the value takes more than %d MiB as JSON", maxJSON>>20)
+	}
 	return string(out), err
 }
 

@@ -464,8 +464,10 @@ type GetConfigRequest struct {
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// Reads the state as of this revision.
 	// Default: the latest revision.
-	Revision      uint64       `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
-	Read          *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
+	Revision uint64       `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	Read     *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
+	// Also returns the value as JSON, in `json`. The call fails if the value has no JSON form.
+	AsJson        bool `protobuf:"varint,6,opt,name=as_json,json=asJson,proto3" json:"as_json,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -535,10 +537,19 @@ func (x *GetConfigRequest) GetRead() *ReadOptions {
 	return nil
 }
 
+func (x *GetConfigRequest) GetAsJson() bool {
+	if x != nil {
+		return x.AsJson
+	}
+	return false
+}
+
 type GetConfigResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Config        *Config                `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Config *Config                `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`
+	// With `as_json`, the value as a JSON document. A text entry is a JSON string.
+	Json          string `protobuf:"bytes,3,opt,name=json,proto3" json:"json,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -585,6 +596,13 @@ func (x *GetConfigResponse) GetConfig() *Config {
 		return x.Config
 	}
 	return nil
+}
+
+func (x *GetConfigResponse) GetJson() string {
+	if x != nil {
+		return x.Json
+	}
+	return ""
 }
 
 type ListConfigsRequest struct {
@@ -2573,17 +2591,19 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x11PutConfigResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12/\n" +
 	"\x06config\x18\x02 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xc8\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xe1\x01\n" +
 	"\x10GetConfigRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
 	"\x04name\x18\x03 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x04R\x04name\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x120\n" +
-	"\x04read\x18\x05 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\"y\n" +
+	"\x04read\x18\x05 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12\x17\n" +
+	"\aas_json\x18\x06 \x01(\bR\x06asJson\"\x8d\x01\n" +
 	"\x11GetConfigResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12/\n" +
-	"\x06config\x18\x02 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\"\xd8\x02\n" +
+	"\x06config\x18\x02 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\x12\x12\n" +
+	"\x04json\x18\x03 \x01(\tR\x04json\"\xd8\x02\n" +
 	"\x12ListConfigsRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
