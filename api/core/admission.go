@@ -12,6 +12,8 @@ type Rule struct {
 	Verb access.Verb
 	// OrVerb, if set, admits a caller who lacks Verb.
 	OrVerb access.Verb
+	// OrKind, if set, is the kind that OrVerb is required on instead of Kind.
+	OrKind access.Thing
 	// Kind is nil if it depends on the request.
 	Kind  access.Thing
 	Class Class
@@ -20,6 +22,16 @@ type Rule struct {
 	AnyRole bool
 	// Public methods skip authentication and authorization. Only health checks are public.
 	Public bool
+}
+
+// Request returns the pre-check that decides whether the rule admits a principal.
+func (r *Rule) Request(p *access.Principal) access.Request {
+	if r.OrVerb != "" {
+		if other := (access.Request{Verb: r.OrVerb, Kind: cmp.Or(r.OrKind, r.Kind), Match: access.MatchAny}); p.Allows(other) {
+			return other
+		}
+	}
+	return access.Request{Verb: r.Verb, Kind: r.Kind, Match: access.MatchAny}
 }
 
 // Admit authorizes a call and charges it to the caller's quota. An API calls it before decoding the
@@ -50,11 +62,7 @@ func (c *Core) authorize(caller *Caller, r *Rule) error {
 	if (r.AnyRole || r.Kind == nil && r.Verb != "") && len(caller.Principal.Rights.Sources()) > 0 {
 		return nil
 	}
-	request := access.Request{Verb: r.Verb, Kind: r.Kind, Match: access.MatchAny}
-	if r.OrVerb != "" && caller.Principal.Allows(access.Request{Verb: r.OrVerb, Kind: r.Kind, Match: access.MatchAny}) {
-		request.Verb = r.OrVerb
-	}
-	err := caller.Decide(request)
+	err := caller.Decide(r.Request(&caller.Principal))
 	if err == nil {
 		return nil
 	}

@@ -72,6 +72,12 @@ func (m Method) Or(verb access.Verb) Method {
 	return m
 }
 
+// OrOn returns the row with OrVerb and OrKind set.
+func (m Method) OrOn(verb access.Verb, kind access.Thing) Method {
+	m.OrVerb, m.OrKind = verb, kind
+	return m
+}
+
 // OrAnyRole returns the row with AnyRole set.
 func (m Method) OrAnyRole() Method {
 	m.AnyRole = true

@@ -18,7 +18,7 @@ import (
 )
 
 // realNode is a server over a real region of one node: log, disk and view as in `dev`.
-func realNode(t testing.TB) *harness {
+func realNode(t testing.TB, change ...func(*Config)) *harness {
 	t.Helper()
 	raft, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -33,7 +33,11 @@ func realNode(t testing.TB) *harness {
 	}
 	views := live.New(live.Config{Source: r, Region: "dc1"})
 	h := &harness{}
-	h.Server, err = New(Config{Region: r, Views: views, Principal: Dev(), RegionName: "dc1", Node: "n1", Dev: true})
+	cfg := Config{Region: r, Views: views, Principal: Dev(), RegionName: "dc1", Node: "n1", Dev: true}
+	for _, fn := range change {
+		fn(&cfg)
+	}
+	h.Server, err = New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -103,6 +103,10 @@ var samples = []sample{
 	{"WatchService/Watch", `{` + inTenant + `,"kind":"KIND_CONFIG","prefix":"web/","from_revision":1}`, "watch config web/*"},
 	{"WatchService/Watch all kinds", `{` + inTenant + `,"prefix":"web/","from_revision":1}`, ""},
 	{"WatchService/Watch all namespaces", `{` + inTenant + `,"kind":"KIND_CONFIG","prefix":"web/","from_revision":1,"all_namespaces":true}`, ""},
+	{"SubscriptionService/Subscribe", `{` + inTenant + `,"once":true,"targets":[{"kind":"config","prefix":"web/"}]}`, "watch config web/*"},
+	{"SubscriptionService/Subscribe names", `{` + inTenant + `,"once":true,"targets":[{"kind":"config","names":["web/limits"]}]}`, ""},
+	{"SubscriptionService/Subscribe flags", `{` + inTenant + `,"once":true,"targets":[{"kind":"flag"}]}`, "watch flag"},
+	{"SubscriptionService/Subscribe service", `{` + inTenant + `,"once":true,"targets":[{"kind":"service","names":["web"]}]}`, "discover service web"},
 	{"BrowseService/WatchChanges", `{}`, ""},
 	{"BrowseService/Search", `{"query":"a","limit":50}`, ""},
 

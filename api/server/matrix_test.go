@@ -253,6 +253,11 @@ func (w *world) overGRPC(ctx context.Context, t *testing.T, method, request stri
 	if err != nil {
 		t.Fatal(err)
 	}
+	if first := new(pb.SubscribeResponse); method == pb.SubscriptionService_Subscribe_FullMethodName && proto.Unmarshal(wire, first) == nil {
+		if e := first.GetUpdates()[0].GetError(); e != nil {
+			return outcome{e.GetKind(), e.GetMessage() + " " + e.GetHint()}
+		}
+	}
 	return outcome{text: string(wire)}
 }
 
@@ -307,6 +312,11 @@ func (w *world) overHTTP(ctx context.Context, t *testing.T, caller, route, reque
 	}
 	if resp.StatusCode != http.StatusOK && json.NewDecoder(bytes.NewReader(text)).Decode(&failure) != nil {
 		t.Fatalf("%s: %d %s", route, resp.StatusCode, text)
+	}
+	if path == subscribePath && resp.StatusCode == http.StatusOK {
+		if e := parsed(t, &pb.SubscribeResponse{}, string(text)).GetUpdates()[0].GetError(); e != nil {
+			return outcome{e.GetKind(), e.GetMessage() + " " + e.GetHint()}
+		}
 	}
 	if path == "/openapi.yaml" && resp.StatusCode == http.StatusOK {
 		return outcome{} // it is static, and its prose may contain any word

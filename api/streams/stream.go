@@ -178,10 +178,7 @@ func (s *Stream) checkPermissions(deadline time.Time) (reason, error) {
 	// A separate caller, so that these decisions are neither recorded nor charged.
 	again := &core.Caller{Principal: p}
 	decided, omitted := s.call.Caller.Decided()
-	rule := access.Request{Verb: s.call.Rule.Verb, Kind: s.call.Rule.Kind, Match: access.MatchAny}
-	if s.call.Rule.OrVerb != "" && !p.Allows(rule) {
-		rule.Verb = s.call.Rule.OrVerb
-	}
+	rule := s.call.Rule.Request(&p)
 	for _, d := range append(slices.Clip(decided), core.Decided{Request: rule, Allowed: true}) {
 		if d.Allowed && !p.Allows(d.Request) {
 			return denied, again.Decide(d.Request)

@@ -20,7 +20,6 @@ type batch struct {
 	emit    func(*pb.SubscribeResponse) error
 	updates []*pb.TargetUpdate
 	bytes   int
-	filled  bool // the message has an entry
 	err     error
 }
 
@@ -41,13 +40,13 @@ func (b *batch) begin(u *pb.TargetUpdate) {
 func (b *batch) add(e *pb.TargetEntry) {
 	size := entryOverhead + len(e.GetName()) + len(e.GetValue()) + len(e.GetError())
 	u := b.updates[len(b.updates)-1]
-	if b.filled && b.bytes+size > messageBytes {
+	if b.bytes+size > messageBytes && (len(b.updates) > 1 || len(u.GetEntries()) > 0) {
 		u = &pb.TargetUpdate{Target: u.GetTarget(), Revision: u.GetRevision()}
 		b.flush(true, 0)
 		b.begin(u)
 	}
 	u.Entries = append(u.Entries, e)
-	b.bytes, b.filled = b.bytes+size, true
+	b.bytes += size
 }
 
 // finish writes the last message, after which all targets are complete up to a revision.
@@ -63,5 +62,5 @@ func (b *batch) flush(more bool, revision uint64) {
 			AgeMs: uint64(max(time.Duration(cfg.Region.Freshness().AgeNanos).Milliseconds(), 0)),
 		})
 	}
-	b.updates, b.bytes, b.filled = nil, 0, false
+	b.updates, b.bytes = nil, 0
 }
