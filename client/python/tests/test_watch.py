@@ -4,6 +4,7 @@ import base64
 import gc
 import json
 import threading
+import time
 import weakref
 from dataclasses import dataclass
 
@@ -19,8 +20,11 @@ from supercluster import (
     InvalidError,
     NotFoundError,
     TooLargeError,
+    UnavailableError,
+    _cache,
     _subscriptions,
 )
+from supercluster._target import Selector
 
 
 @dataclass
@@ -179,14 +183,34 @@ def test_prefix_changes_once_per_revision(client, server, namespace, errors):
     assert seen == [{"p/a": value, "p/b": -value} for value in range(5)] + [{"p/a": 4}]
 
 
-def test_ten_thousand_entries_and_handles(client, server, namespace):
+def test_ten_thousand_entries_and_handles(client, connect, server, namespace, tmp_path):
     values = {f"p/{number}": number for number in range(10_000)}
     put_all(server, namespace, values)
     prefix = client.watch_prefix("p/")
     assert prefix.get() == values
-    handles = [client.watch(f"p/{number % 100}") for number in range(10_000)]
-    client.put("p/99", -1)
-    until(lambda: prefix.get()["p/99"] == -1 and all(h.get() == -1 for h in handles[99::100]))
+    client.put("p/9999", -1)
+    until(lambda: prefix.get() == {**values, "p/9999": -1})
+
+    # Starting from a cache file during an outage saves 10,000 round trips.
+    def token():
+        if outage:
+            raise UnavailableError("down")
+        return ""
+
+    scope, path, outage = {"tenant": "default", "namespace": namespace}, tmp_path / "cache", True
+    record = _cache.Record({}, "", 0, time.time())
+    path.write_bytes(_cache.encode(scope, {Selector("config", (name,)): record for name in values}))
+    many = connect(server.url, namespace=namespace, cache_file=path)
+    many._session._transport.token = token
+    many._session.subscriptions._offline = UnavailableError("down")
+    handles = {name: many.watch(name, default=None) for name in values}
+    outage = False
+    client.put("p/0", -2)
+    until(lambda: handles["p/0"].get() == -2)
+    client.put("p/1", -3)
+    until(lambda: handles["p/1"].get() == -3)
+    expected = {**values, "p/0": -2, "p/1": -3, "p/9999": -1}
+    assert {name: handle.get() for name, handle in handles.items()} == expected
 
 
 def test_layers(client, errors):

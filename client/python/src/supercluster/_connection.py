@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _socket
 import contextlib
 import encodings.idna  # noqa: F401 - a fork during its lazy import would block the child
 import http.client
@@ -185,9 +186,12 @@ class Connection:
         """Make the thread that uses the connection return."""
         self.interrupted = True
         if self._socket:
+            # SSLSocket.shutdown would also discard the TLS state while the other thread uses it.
+            # gevent replaces socket.socket with a class that is not derived from the native one.
+            native = isinstance(self._socket, _socket.socket)
+            shutdown = _socket.socket.shutdown if native else type(self._socket).shutdown
             with contextlib.suppress(OSError):
-                # SSLSocket.shutdown would also discard the TLS state under the reader.
-                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+                shutdown(self._socket, socket.SHUT_RDWR)
 
     def close(self) -> None:
         with contextlib.suppress(OSError):
