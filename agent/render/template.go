@@ -39,7 +39,7 @@ type Inputs struct {
 
 // Parse parses a template. The name appears in errors. Empty delimiters mean {{ and }}.
 func Parse(name, text, left, right string) (*Template, error) {
-	parsed, err := template.New(name).Delims(left, right).Funcs(helpers).Funcs(new(execution).funcs()).Parse(text)
+	parsed, err := template.New(name).Delims(left, right).Funcs(transforms).Funcs(new(execution).funcs()).Parse(text)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%s", strings.TrimPrefix(err.Error(), "template: ")).
 			WithHint("see docs/reference/templates.md")

@@ -54,7 +54,10 @@ func TestAgent_EntryWithoutJSONForm(t *testing.T) {
 	u.await("out", `{"a":1}`)
 }
 
-func TestServersDown(t *testing.T) {
+func TestAgent_ServersDown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it takes several seconds: run it without -short")
+	}
 	t.Parallel()
 	group, err := procs.NewGroup()
 	if err != nil {

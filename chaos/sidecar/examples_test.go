@@ -23,7 +23,7 @@ import (
 )
 
 // The examples in deploy/agent, unmodified, route requests while instances come and go.
-func TestExamples(t *testing.T) {
+func TestAgent_ProxyExamples(t *testing.T) {
 	t.Parallel()
 	for _, proxy := range []string{"haproxy", "nginx"} {
 		t.Run(proxy, func(t *testing.T) {
@@ -52,7 +52,10 @@ func TestExamples(t *testing.T) {
 }
 
 // A second tier needs a second region, so this test gives the agent its endpoints directly.
-func TestExamples_BackupTier(t *testing.T) {
+func TestAgent_ProxyBackupTier(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it takes several seconds: run it without -short")
+	}
 	t.Parallel()
 	for _, proxy := range []string{"haproxy", "nginx"} {
 		t.Run(proxy, func(t *testing.T) {
@@ -62,6 +65,7 @@ func TestExamples_BackupTier(t *testing.T) {
 			source.Set(data.Key{Kind: data.Service, Name: "web"}, data.Arrange([]data.Endpoint{
 				{Instance: "a", Region: "dc1", Address: "127.0.0.1", Port: port(near), Share: 1},
 				{Instance: "a", Region: "dc2", Address: "127.0.0.1", Port: port(far), Share: 1, Priority: 1},
+				{Instance: "ipv6", Region: "dc2", Address: "::ffff:127.0.0.1", Port: port(far), Share: 1, Priority: 1},
 			}))
 			out, err := os.Create(filepath.Join(u.dir, "output"))
 			u.must(err)

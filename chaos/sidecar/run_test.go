@@ -82,8 +82,8 @@ func TestTokenIsNotInherited(t *testing.T) {
 	u := newUser(t)
 	u.put("v", "1")
 	u.write("in", "x")
-	u.write("binding.yaml", "{kind: binding, name: reader, roles: [reader], subjects: [{token: reader}]}")
-	u.must(u.command("sh", "-c", `"$SC" token create reader > token && "$SC" apply -f binding.yaml`).Run())
+	u.write("binding.yaml", fmt.Sprintf("{kind: binding, name: %s, roles: [reader], subjects: [{token: %[1]s}]}", u.namespace))
+	u.must(u.command("sh", "-c", `"$SC" token create "$SUPERCLUSTER_NAMESPACE" > token && "$SC" apply -f binding.yaml`).Run())
 	u.env = append(u.env, "SUPERCLUSTER_TOKEN="+strings.TrimSpace(u.read("token")), "SUPERCLUSTER_TOKEN_FILE=token")
 	const count = "echo variables: $(env | grep -c ^SUPERCLUSTER_TOKEN)"
 	u.expect(0, "variables: 0", "run", "--env", "V=v", "sh", "-c", count)
@@ -96,10 +96,10 @@ func TestRun_RestartsOnChange(t *testing.T) {
 	u.put("v", "1")
 	// The first command exits on the stop signal, but its child ignores it. The second ignores it too.
 	p := u.start("run", "--watch", "--stop-signal", "usr1", "--kill-timeout", "200ms", "--env", "V=v", "sh", "-c",
-		`trap '' USR1; sleep 600 & test $V = 1 && trap 'echo stopped; exit 3' USR1; echo $! > child$V; echo $$ > shell$V; wait`)
+		`trap '' USR1; sleep 600 & test $V = 1 && trap 'exit 3' USR1; echo $! > child$V; echo $$ > shell$V; wait`)
 	u.pid("shell1")
 	u.put("v", "2")
-	if u.pid("shell2"); running(u.pid("child1")) || !strings.Contains(u.read("output"), "stopped") {
+	if u.pid("shell2"); running(u.pid("child1")) {
 		t.Errorf("the first command was not stopped completely; output:\n%s", u.read("output"))
 	}
 	_, err := u.client.DeleteConfig(t.Context(), "v")
@@ -115,6 +115,18 @@ func TestRun_RestartsOnChange(t *testing.T) {
 	if p.exits(128 + 15); running(u.pid("child3")) {
 		t.Error("the supervisor left an orphan")
 	}
+}
+
+func TestRun_StopSignal(t *testing.T) {
+	u := newUser(t)
+	u.put("v", "1")
+	p := u.start("run", "--watch", "--stop-signal", "SIGUSR2", "--kill-timeout", "1h", "--env", "V=v", "sh", "-c",
+		`sleep 100 & trap 'echo stop $V >> events; exit 1' USR2; echo start $V >> events; wait`)
+	u.await("events", "start 1\n")
+	u.put("v", "2")
+	u.await("events", "start 1\nstop 1\nstart 2\n")
+	p.signal(syscall.SIGTERM)
+	p.exits(128 + 15)
 }
 
 func TestRun_CommandDiesWithItsSupervisor(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 	"supercluster/internal/fault"
 )
 
-// helpers are the functions that depend only on their arguments. The subject is the last argument,
+// transforms are the functions that depend only on their arguments. The subject is the last argument,
 // so that they work in pipelines.
-var helpers = template.FuncMap{
+var transforms = template.FuncMap{
 	printFunc: data.Text,
 
 	"toLower":      onText(strings.ToLower),
