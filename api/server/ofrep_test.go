@@ -191,6 +191,16 @@ func TestOFREP_Credentials(t *testing.T) {
 	w.do(t, "POST", "/api/v1/flag-evaluation/web", `{"tenant": "shop"}`, key).want(t, 401, "")
 }
 
+func TestOFREP_APIKeyOverTLS(t *testing.T) {
+	region := newFakeRegion(t)
+	n := newTLSNode(t, region, &fakeViews{r: region})
+	transport := &http.Transport{TLSClientConfig: n.clientTLS("")}
+	defer transport.CloseIdleConnections()
+	h := &harness{url: "https://" + n.http, client: &http.Client{Transport: transport}}
+	h.do(t, "POST", ofrepFlags, "{}", "X-API-Key: "+n.token).want(t, 200, `{"flags":[]}`)
+	h.do(t, "POST", ofrepFlags, "{}").want(t, 401, "")
+}
+
 func TestOFREP_Quota(t *testing.T) {
 	h := newFlagHarness(t, func(c *Config) { c.Limits.ReadRate = 0.001 })
 	h.do(t, "POST", ofrepFlags, "").want(t, 200, "checkout")
@@ -239,4 +249,5 @@ func TestOFREP_FlagFromALaterRelease(t *testing.T) {
 	}
 	h.do(t, "POST", ofrepFlags+"/later", "").want(t, 400, "PARSE_ERROR")
 	h.do(t, "POST", ofrepFlags, "").want(t, 200, `"reason":"DEFAULT"},{"key":"later","errorCode":"PARSE_ERROR"`)
+	h.do(t, "POST", "/api/v1/subscribe", `{"once": true, "targets": [{"kind": "flag", "names": ["later"]}]}`).want(t, 200, "this version does not support")
 }
