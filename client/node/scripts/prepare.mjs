@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const BUILD_DEPENDENCIES = ["typescript", "@types/node", "@openfeature/core", "@openfeature/server-sdk"];
@@ -23,9 +23,11 @@ function installBuildDependencies(directory) {
   writeFileSync(join(directory, "package.json"), JSON.stringify({ private: true, dependencies }));
   cpSync(join(root, "package-lock.json"), join(directory, "package-lock.json"));
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !OUTER.test(name)));
-  const args = ["install", "--ignore-scripts", "--no-bin-links", "--prefer-offline", "--no-audit", "--no-fund"];
+  const args = ["install", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
   execFileSync("npm", args, { cwd: directory, env, stdio, shell: process.platform === "win32" });
-  cpSync(join(directory, "node_modules"), modules, { recursive: true });
+  // Leaves out .bin, and the hidden lock file that would mark this partial installation as complete.
+  const filter = (path) => !basename(path).startsWith(".");
+  cpSync(join(directory, "node_modules"), modules, { recursive: true, filter });
 }
 
 if (!BUILD_DEPENDENCIES.every((name) => existsSync(join(modules, name)))) {
