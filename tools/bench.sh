@@ -3,7 +3,7 @@
 # a wrong count or a lost order. Its figures go beside the others, never over them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-name=${1:?"which benchmark: write, read, xds, envoy, traffic, guard, waf, start, federation, ui or gate"}
+name=${1:?"which benchmark: write, read, xds, envoy, traffic, guard, waf, client, start, federation, ui or gate"}
 shift
 if [ "$name" = ui ]; then exec tools/ui.sh bench; fi
 mkdir -p .tools/bench

@@ -1,4 +1,4 @@
-// Command run measures SuperCluster against its peers: `run write read xds envoy traffic guard waf start federation`, or some of them. It
+// Command run measures SuperCluster against its peers: `run write read xds envoy traffic guard waf client start federation`, or some of them. It
 // prints a table and writes <out>/<name>.json. Every server, ours and the peers', is a process of its own on loopback; ours
 // and the peer are measured in alternating order in one run; floors are measured beside them.
 //
@@ -53,6 +53,7 @@ func benchmarks() []benchmark {
 		{"guard", "requests with limits and authentication, against none, HAProxy and NGINX", benchGuard, guardRules},
 		{"waf", "the firewall: requests against none, and what it refuses", benchWAF, wafRules},
 		{"federation", "a change until other regions show it, over shaped lines, against etcdctl make-mirror", benchFederation, federationRules},
+		{"client", "the client libraries; cached reads, which use no network, are compared with network reads from etcd and Redis", benchClient, clientRules},
 		{"start", "start of a process to its first write and answer, memory", benchStart, startRules},
 	}
 }
@@ -91,12 +92,12 @@ func runAll(ctx context.Context, opt options, names []string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(benchmarks(), func(b benchmark) bool { return b.name == name })
 		if i < 0 {
-			return fmt.Errorf("no benchmark %q; there are write, read, xds, envoy, traffic, guard, waf, start and federation", name)
+			return fmt.Errorf("no benchmark %q; there are write, read, xds, envoy, traffic, guard, waf, client, start and federation", name)
 		}
 		chosen = append(chosen, benchmarks()[i])
 	}
 	if len(chosen) == 0 {
-		return errors.New("name a benchmark: write, read, xds, envoy, traffic, guard, waf, start or federation")
+		return errors.New("name a benchmark: write, read, xds, envoy, traffic, guard, waf, client, start or federation")
 	}
 	var failed error
 	for _, b := range chosen {
