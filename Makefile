@@ -9,7 +9,7 @@ FROM  ?= 1
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo build quick test test-all test-full test-ui ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
+.PHONY: help run demo build quick test test-all test-full test-ui test-clients clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -30,7 +30,7 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 # The tests share one set of compiled packages, and compile them as cheaply as possible: without a
 # profile, with fewer garbage collections, without debug information, and without cgo, like the releases.
 # LEAN=0 restores the last two, to reuse the packages that `make lint` or a plain `go test` has compiled.
-TESTS := test test-all test-ui
+TESTS := test test-all test-ui test-clients
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
@@ -47,7 +47,13 @@ test-all: test ## make test, then the slow tests, upgrades from each release, an
 test-ui: tools build ## test the web UI in Chromium
 	tools/ui.sh test
 
-test-full: test-all test-ui ## make test-all and test-ui, then every test under the race detector, all seeds, third-party servers, the packages and image (as root), the benchmark gate and chaos; run it before a release
+test-clients: tools build ## test the Python, Node.js and Rust libraries and their packages, then run the scenarios against all four clients
+	tools/clients.sh test
+
+clients-check: ## lint and type-check the Python, Node.js and Rust libraries
+	tools/clients.sh lint
+
+test-full: test-all test-ui test-clients ## make test-all, test-ui and test-clients, then every test under the race detector, all seeds, third-party servers, the packages and image (as root), the benchmark gate and chaos; run it before a release
 	tools/test.sh long
 	tools/third-party.sh
 	$(MAKE) test-deploy
@@ -83,7 +89,7 @@ generate: ## generate api/gen, the kind reference and the JSON Schema from api/p
 generate-check: ## fail when the committed generated code is stale
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && tools/generate.sh "$$tmp/gen" && diff -r "$$tmp/gen" api/gen && echo "generated code is fresh"
 
-bench: build ## run a benchmark against its baseline: make bench BENCH=write|read|xds|envoy|traffic|guard|start|federation|ui|gate
+bench: build ## run a benchmark against its baseline: make bench BENCH=write|read|xds|envoy|traffic|guard|client|start|federation|ui|gate
 	tools/bench.sh $(BENCH)
 
 chaos: build tools ## run 20 fault plans in one process, then leader failures, upgrades, node replacement and a global rate limit (8 minutes)
