@@ -45,9 +45,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let [get, clone, guard, reader, deref] = best.map(|ns| (ns * 100.0).round() / 100.0);
     let notes = "Handle::get against Arc::clone, each followed by a field read and a drop. guard is Handle::load, \
         reader is Reader::get, and deref reads through an Arc without cloning it";
-    println!(
-        "{}",
-        json!({"handle_ns": get, "native_ns": clone, "guard_ns": guard, "reader_ns": reader, "deref_ns": deref, "notes": notes})
-    );
+    let result = json!({
+        "handle_ns": get, "native_ns": clone, "guard_ns": guard, "reader_ns": reader, "deref_ns": deref, "notes": notes,
+    });
+    println!("{result}");
     Ok(())
 }

@@ -125,8 +125,9 @@ impl Client {
             return Err(Error::new(ErrorKind::TooLarge, message));
         }
         let core = self.core();
+        let value = STANDARD.encode(text);
         let mut body = json!({
-            "config": {"tenant": core.tenant, "namespace": core.namespace, "value": STANDARD.encode(text), "format": format},
+            "config": {"tenant": core.tenant, "namespace": core.namespace, "value": value, "format": format},
             "options": {"request_id": random::id()?},
         });
         match expect {

@@ -127,7 +127,7 @@ impl Rule {
     fn check(&self) -> Result<(), &'static str> {
         self.when.iter().try_for_each(Condition::check)?;
         let valid = |share: &Share| {
-            (0.0..=100.0).contains(&share.percent) && (share.percent * 100.0 - share.buckets() as f64).abs() < 1e-6
+            (0.0..=100.0).contains(&share.percent) && (share.percent * 100.0 - share.buckets() as f64).abs() <= 1e-6
         };
         if self.variant.is_empty() == self.split.is_empty() {
             Err("a rule must have either a variant or a split")

@@ -26,8 +26,10 @@ fn backend(name: &'static str) -> SocketAddr {
 }
 
 fn plan(endpoints: &[(SocketAddr, u32, f64)]) -> Value {
-    let endpoint = |(at, priority, share): &(SocketAddr, u32, f64)| json!({"address": at.ip(), "port": at.port(), "priority": priority, "share": share});
-    json!({"endpoints": Vec::from_iter(endpoints.iter().map(endpoint))})
+    let endpoints = endpoints.iter().map(
+        |(at, priority, share)| json!({"address": at.ip(), "port": at.port(), "priority": priority, "share": share}),
+    );
+    json!({"endpoints": Vec::from_iter(endpoints)})
 }
 
 /// Returns a client for which every service has these endpoints, and its streams.
