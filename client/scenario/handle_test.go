@@ -43,7 +43,8 @@ func (f fleet) open(t *testing.T, command object, first any) *handle {
 		return nil
 	})
 	t.Cleanup(func() {
-		if err := h.close(); err != nil {
+		// A scenario that failed has not recorded all of its writes.
+		if err := h.close(); err != nil && !t.Failed() {
 			t.Errorf("%s:\n%v", encode(command), err)
 		}
 	})
@@ -75,15 +76,14 @@ func (h *handle) catchesUp(t *testing.T) {
 	t.Helper()
 	want := h.written[len(h.written)-1]
 	h.fleet.eventually(t, func(d *driver) error {
+		if seen := h.seen(d); seen[len(seen)-1] != want {
+			return fmt.Errorf("the last callback had %.200s, want %.200s", seen[len(seen)-1], want)
+		}
 		got, err := h.get(d)
-		if err != nil {
-			return err
+		if err == nil && encode(got.Value) != want {
+			return fmt.Errorf("the handle has %.200s, want %.200s", encode(got.Value), want)
 		}
-		seen := h.seen(d)
-		if encode(got.Value) != want || seen[len(seen)-1] != want {
-			return fmt.Errorf("want %.200s, but the last callback had %.200s and the status is %.400s", want, seen[len(seen)-1], encode(got))
-		}
-		return nil
+		return err
 	})
 }
 
