@@ -65,6 +65,7 @@ func TestScenarios(t *testing.T) {
 		{"revoked_token", s.revokedToken},
 		{"killed_servers", s.killedServers},
 		{"frozen_server", s.frozenServer},
+		{"lost_majority", s.lostMajority},
 		{"all_servers_down", s.allServersDown},
 		{"compaction", s.compaction},
 		{"restore", s.restore},

@@ -79,16 +79,48 @@ func (s *suite) killedServers(t *testing.T) {
 	t.Logf("%d transactions", written.Load())
 }
 
+// startingWith makes clients try the node with the given index first.
+func (s *suite) startingWith(first int) func(int, object) {
+	return func(i int, command object) {
+		servers := s.addresses(s.sdks[i].grpc)
+		command["servers"] = slices.Concat(servers[first:], servers[:first])
+	}
+}
+
+// lostMajority leaves the clients with one server, which has no leader and was frozen during the last
+// writes. They must neither go back to its state nor report their values as fresh.
+func (s *suite) lostMajority(t *testing.T) {
+	const name = "app/majority"
+	s.put(t, name, 0)
+	leader := s.leader(t)
+	survivor, third := s.nodes[(leader+1)%3], s.nodes[(leader+2)%3]
+	h := s.connect(t, s.startingWith(leader)).watch(t, name, 0)
+
+	must(t, poll(survivor.process.Pause))
+	healthy := &region{admin: s.nodes[leader].admin}
+	for n := 1; n <= 20; n++ {
+		_, err := healthy.commit(t.Context(), object{name: n})
+		must(t, err)
+		h.expect(n)
+	}
+	h.catchesUp(t)
+	must(t, s.nodes[leader].process.Kill())
+	must(t, third.process.Kill())
+	must(t, survivor.process.Resume())
+	h.is(t, "an age above the heartbeat interval", func(s status) bool { return s.AgeMS > 6500 })
+
+	s.recoverNodes(t)
+	revision := s.put(t, name, 21)
+	h.reaches(t, 21)
+	h.isCurrent(t, revision)
+}
+
 // frozenServer stops the process of a server, which leaves its connections open but silent.
 func (s *suite) frozenServer(t *testing.T) {
 	const name = "app/out/frozen"
 	victim := (s.leader(t) + 1) % len(s.nodes)
-	victimFirst := func(i int, command object) {
-		servers := s.addresses(s.sdks[i].grpc)
-		command["servers"] = slices.Concat(servers[victim:], servers[:victim])
-	}
 	revision := s.put(t, name, 0)
-	running, starting := s.connect(t, victimFirst), s.connect(t, victimFirst)
+	running, starting := s.connect(t, s.startingWith(victim)), s.connect(t, s.startingWith(victim))
 	h := running.watch(t, name, 0)
 	h.isCurrent(t, revision)
 	lastMessage := time.Now()

@@ -31,9 +31,9 @@ func (s *suite) compaction(t *testing.T) {
 	var revision uint64
 	s.whileAway(t, func() {
 		s.put(t, changed, 2)
-		s.remove(t, deleted)
 		revision = s.put(t, changed, 3)
 		s.put(t, added, 1)
+		s.remove(t, deleted) // at the very revision of the compaction
 		s.compact(t)
 	})
 	hChanged.reaches(t, 3)
