@@ -2,10 +2,9 @@
 import { checkOptions, checkString } from "./arguments.js";
 import type { CallOptions, Calls } from "./calls.js";
 import { decodeError, entryDecoder, type EntryOptions } from "./decode.js";
-import { SuperClusterError, invalid, toError } from "./errors.js";
-import { encodeJson, type PlainObject } from "./json.js";
-import { readSnapshot } from "./loader.js";
-import { SUBSCRIBE_PATH, asInteger, asObject, asString, type Entry } from "./protocol.js";
+import { invalid, toError } from "./errors.js";
+import { encodeJson, parseQuietly, type PlainObject } from "./json.js";
+import { asInteger, asObject, asString } from "./protocol.js";
 
 const FORMATS = ["json", "yaml", "toml", "text"] as const;
 const WRITE_OPTIONS = ["signal", "timeoutMs", "expectRevision", "message", "requestId"] as const;
@@ -42,35 +41,24 @@ export interface PutOptions extends WriteOptions {
 export async function getEntry<T>(calls: Calls, name: string, options: GetOptions<T>): Promise<ConfigEntry<T>> {
   checkOptions(options, ["signal", "timeoutMs", "decode", "raw", "largeIntegers"]);
   const decode = entryDecoder(options);
-  const deadline = performance.now() + (options.timeoutMs ?? calls.timeoutMs);
-  const remaining = () => ({ signal: options.signal, timeoutMs: Math.max(1, deadline - performance.now()) });
-  for (let limits: CallOptions = options; ; limits = remaining()) {
-    const config = asObject((await calls.json("GET", entryPath(name), calls.scope, limits)).config);
-    const format = FORMATS.find((known) => config.format === `FORMAT_${known.toUpperCase()}`) ?? "text";
-    const local = asInteger(asObject(config.meta ?? {}).modify_revision);
-    const value = Buffer.from(asString(config.value), "base64").toString();
-    let entry: Entry | undefined = { name, revision: local, deleted: false, format, value, error: "" };
-    if (!options.raw && (format === "yaml" || format === "toml")) entry = await convert(calls, name, remaining());
-    if (entry?.revision === local) {
-      const revision = asInteger(asObject(config.source ?? {}).revision) || local;
-      try {
-        return Object.freeze({ name, value: decode(entry), format, revision });
-      } catch (cause) {
-        throw decodeError(`"${name}"`, cause);
-      }
-    }
-    if (performance.now() >= deadline) throw new SuperClusterError("deadline", `"${name}" changed during every read`);
+  const response = await calls.json(
+    "GET",
+    entryPath(name),
+    { ...calls.scope, as_json: !options.raw || undefined },
+    options,
+  );
+  const config = asObject(response.config);
+  const format = FORMATS.find((known) => config.format === `FORMAT_${known.toUpperCase()}`) ?? "text";
+  const revision = asInteger(asObject(config.source ?? {}).revision ?? asObject(config.meta ?? {}).modify_revision);
+  try {
+    let value = asString(response.json);
+    if (options.raw) value = Buffer.from(asString(config.value), "base64").toString();
+    else if (format === "text") value = asString(parseQuietly(value));
+    const entry = { name, revision, deleted: false, format, value, error: "" };
+    return Object.freeze({ name, value: decode(entry), format, revision });
+  } catch (cause) {
+    throw decodeError(`"${name}"`, cause);
   }
-}
-
-/** Asks the server for the JSON form of an entry. */
-async function convert(calls: Calls, name: string, options: CallOptions): Promise<Entry | undefined> {
-  const body = JSON.stringify({ ...calls.scope, once: true, targets: [{ kind: "config", names: [name] }] });
-  const read = (token: string | undefined) => readSnapshot(1, token);
-  const updates = (await calls.run({ ...options, method: "POST", path: SUBSCRIBE_PATH, body, read })).updates.get(0);
-  const error = updates?.find((update) => update.error)?.error;
-  if (error) throw error;
-  return updates?.flatMap((update) => update.entries).at(-1);
 }
 
 export async function putEntry(calls: Calls, name: string, value: unknown, options: PutOptions): Promise<number> {

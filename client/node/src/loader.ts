@@ -125,7 +125,7 @@ export class Loader {
   }
 }
 
-export function readSnapshot(targets: number, token: string | undefined) {
+function readSnapshot(targets: number, token: string | undefined) {
   const reader = new MessageReader(targets, token);
   let snapshot: Message | undefined;
   return {

@@ -39,7 +39,7 @@ export interface ServiceOptions {
   port?: string;
   /** Selects only the instances with this tag. */
   tag?: string;
-  /** The zone of this process. */
+  /** The zone whose endpoints are listed first. It does not change their shares. */
   zone?: string;
 }
 

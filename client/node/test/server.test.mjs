@@ -35,6 +35,7 @@ test("JSON, YAML and TOML decode to the same value", async (t) => {
     assert.deepEqual((await client.watch(`formats/${format}`)).get(), { max: 5 });
     assert.deepEqual((await client.get(`formats/${format}`)).value, { max: 5 });
     assert.equal((await client.watch(`formats/${format}`, { raw: true })).get(), text);
+    assert.equal((await client.get(`formats/${format}`, { raw: true })).value, text);
   }
   await client.put("formats/nan", "x: .nan", { format: "yaml" });
   await assert.rejects(client.watch("formats/nan"), { kind: "decode" });
