@@ -1,0 +1,12 @@
+import { may } from "../../api/access.svelte";
+import type { PageInfo } from "../../shell/pages";
+import Flags from "./Flags.svelte";
+
+export default {
+  path: "flags",
+  title: "Feature flags",
+  order: 45,
+  icon: "M5 21V4M5 4h13l-3 4.5 3 4.5H5",
+  component: Flags,
+  visible: () => may("list", "flag"),
+} satisfies PageInfo;
