@@ -117,7 +117,7 @@ impl Client {
     /// of the client, and later calls read memory.
     pub fn lookup(&self, name: &str) -> Result<Arc<Service>> {
         let subscribe = || self.core().subscribe(Selector::name("service", name), EntryView::new(name, None));
-        self.shared.services.read(name, subscribe, |subscription| subscription.slot.value.load_full())
+        self.shared.services.read(name, subscribe, |subscription| subscription.slot.value.get())
     }
 
     /// Loads the endpoints of a service and keeps them current.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use arc_swap::{ArcSwap, Cache};
 
 use crate::callback::{Function, Queue, Reporter, Stop};
+use crate::current::Current;
 use crate::subscriptions::Lease;
 use crate::sync::lock;
 use crate::{Callback, Client, Error};
@@ -34,7 +35,7 @@ type Callbacks<T> = Vec<Arc<Queue<Arc<T>>>>;
 
 /// The current value and its callbacks.
 pub(crate) struct Slot<T> {
-    pub value: ArcSwap<T>,
+    pub value: Current<T>,
     /// Absent once the handle is closed.
     callbacks: Mutex<Option<Callbacks<T>>>,
     reporter: Reporter,
@@ -42,12 +43,12 @@ pub(crate) struct Slot<T> {
 
 impl<T: Send + Sync + 'static> Slot<T> {
     pub fn new(value: Arc<T>, reporter: Reporter) -> Self {
-        Self { value: ArcSwap::new(value), callbacks: Mutex::new(Some(Vec::new())), reporter }
+        Self { value: Current::new(value), callbacks: Mutex::new(Some(Vec::new())), reporter }
     }
 
     pub fn publish(&self, value: Arc<T>) {
         let callbacks = lock(&self.callbacks);
-        self.value.store(value.clone());
+        self.value.set(value.clone());
         callbacks.iter().flatten().for_each(|queue| queue.push(value.clone()));
     }
 
@@ -57,7 +58,7 @@ impl<T: Send + Sync + 'static> Slot<T> {
             callbacks.retain(|queue| !queue.is_stopped());
             callbacks.push(queue.clone());
             if with_current {
-                queue.push(self.value.load_full());
+                queue.push(self.value.get());
             }
         }
         let queue: Arc<dyn Stop> = queue;
@@ -101,14 +102,14 @@ impl<T: Send + Sync + 'static> Handle<T> {
     /// Returns the current value. Later changes do not affect the result.
     #[inline]
     pub fn get(&self) -> Arc<T> {
-        self.subscription.slot.value.load_full()
+        self.subscription.slot.value.get()
     }
 
     /// Borrows the current value without changing its reference count, so that threads do not
     /// contend. Use [`get`](Self::get) for a value that you store or hold across an `await`.
     #[inline]
     pub fn load(&self) -> Guard<T> {
-        Guard(self.subscription.slot.value.load())
+        Guard(self.subscription.slot.value.cell().load())
     }
 
     /// Returns a reader for one thread or task, which is the fastest way to read.
@@ -176,7 +177,7 @@ impl<T> Deref for Source<T> {
 
     #[inline]
     fn deref(&self) -> &ArcSwap<T> {
-        &self.0.subscription.slot.value
+        self.0.subscription.slot.value.cell()
     }
 }
 

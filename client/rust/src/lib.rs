@@ -8,6 +8,7 @@ mod callback;
 mod client;
 mod config;
 mod connections;
+mod current;
 mod decode;
 mod discovery;
 mod error;
