@@ -11132,6 +11132,11 @@ components:
                 region:
                     type: string
                     description: The name of the server's region.
+                behind:
+                    type: boolean
+                    description: |-
+                        True while the server replays the changes that resumed targets missed before the stream
+                         started. The first complete message without it marks the end of that replay.
         SubscribeTarget:
             type: object
             properties:

@@ -56,10 +56,13 @@ func (b *batch) finish(revision uint64) error {
 }
 
 func (b *batch) flush(more bool, revision uint64) {
+	if revision >= b.sub.behindUntil {
+		b.sub.behindUntil = 0
+	}
 	if cfg := &b.sub.cfg; b.err == nil {
 		b.err = b.emit(&pb.SubscribeResponse{
 			Updates: b.updates, More: more, Revision: revision, Epoch: b.sub.epoch, Region: cfg.RegionName,
-			AgeMs: uint64(max(time.Duration(cfg.Region.Freshness().AgeNanos).Milliseconds(), 0)),
+			AgeMs: uint64(max(time.Duration(cfg.Region.Freshness().AgeNanos).Milliseconds(), 0)), Behind: b.sub.behindUntil > 0,
 		})
 	}
 	b.updates, b.bytes = nil, 0

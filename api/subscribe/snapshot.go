@@ -20,6 +20,9 @@ func (s *subscription) sendFirst(ctx context.Context, st *start) error {
 		if causes[i], err = st.judge(t, floor); err != nil {
 			return err
 		}
+		if causes[i] == "" && !t.isService() && t.GetRevision() < st.at.Data {
+			s.behindUntil = st.at.Data
+		}
 	}
 	b := s.newBatch(s.out.send)
 	for _, u := range s.rejected {

@@ -27,6 +27,9 @@ type subscription struct {
 	epoch string
 	// at is the revision up to which every change has been sent.
 	at uint64
+	// behindUntil is the revision at which the stream started, until a message has reached it. It is 0
+	// after that, and if there is nothing to replay.
+	behindUntil uint64
 
 	// These buffers are reused for each change.
 	matches   []slot
@@ -56,8 +59,16 @@ func (s *subscription) run(ctx context.Context) error {
 	s.feed.join(ctx, m)
 	defer s.feed.leave(m)
 	for {
-		if err := s.catchUp(ctx, s.feed.resume(m)); err != nil {
+		// The feed can be behind the start, and only the replay notices the records of a deleted namespace.
+		until := s.feed.resume(m)
+		until.Data = max(until.Data, st.at.Data)
+		if err := s.catchUp(ctx, until); err != nil {
 			return err
+		}
+		if s.behindUntil > 0 {
+			if err := s.newBatch(s.out.send).finish(s.at); err != nil {
+				return err
+			}
 		}
 		if err := s.follow(ctx, m, st.epochEnded); err != nil {
 			return err

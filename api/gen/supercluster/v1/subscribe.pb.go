@@ -252,7 +252,10 @@ type SubscribeResponse struct {
 	// The time since the server last confirmed that it is up to date.
 	AgeMs uint64 `protobuf:"varint,5,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	// The name of the server's region.
-	Region        string `protobuf:"bytes,6,opt,name=region,proto3" json:"region,omitempty"`
+	Region string `protobuf:"bytes,6,opt,name=region,proto3" json:"region,omitempty"`
+	// True while the server replays the changes that resumed targets missed before the stream
+	// started. The first complete message without it marks the end of that replay.
+	Behind        bool `protobuf:"varint,7,opt,name=behind,proto3" json:"behind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -327,6 +330,13 @@ func (x *SubscribeResponse) GetRegion() string {
 		return x.Region
 	}
 	return ""
+}
+
+func (x *SubscribeResponse) GetBehind() bool {
+	if x != nil {
+		return x.Behind
+	}
+	return false
 }
 
 // TargetUpdate changes the client's copy of one target.
@@ -586,14 +596,15 @@ const file_supercluster_v1_subscribe_proto_rawDesc = "" +
 	"\x04zone\x18\b \x01(\tB\a\xbaH\x04r\x02\x18?R\x04zone\x12\x1e\n" +
 	"\x05epoch\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x05epoch\x12\x1a\n" +
 	"\brevision\x18\n" +
-	" \x01(\x04R\brevision\"\xc1\x01\n" +
+	" \x01(\x04R\brevision\"\xd9\x01\n" +
 	"\x11SubscribeResponse\x127\n" +
 	"\aupdates\x18\x01 \x03(\v2\x1d.supercluster.v1.TargetUpdateR\aupdates\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\tR\x05epoch\x12\x15\n" +
 	"\x06age_ms\x18\x05 \x01(\x04R\x05ageMs\x12\x16\n" +
-	"\x06region\x18\x06 \x01(\tR\x06region\"\xc8\x01\n" +
+	"\x06region\x18\x06 \x01(\tR\x06region\x12\x16\n" +
+	"\x06behind\x18\a \x01(\bR\x06behind\"\xc8\x01\n" +
 	"\fTargetUpdate\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\rR\x06target\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x126\n" +
