@@ -189,11 +189,32 @@ func TestForwarder_OwnerIsBehind(t *testing.T) {
 		}})
 		n.cfg.Views.(*region).register(ttlInstance("web", "new", 10))
 		targets := []*pb.HeartbeatTarget{{Service: "web", Instance: "new"}, {Service: "web", Instance: "none"}}
-		if _, err := n.Heartbeat(t.Context(), targets); !fault.Is(err, fault.Unavailable) {
-			t.Errorf("while the owner stays behind: %v", err)
+		short, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		for _, ctx := range []context.Context{short, t.Context()} {
+			if unknown, err := n.Heartbeat(ctx, targets); err != nil || ctx.Err() != nil || fmt.Sprint(unknown) != "[1]" || delivered {
+				t.Errorf("while the owner stays behind: unknown %v, error %v, context %v, delivered %t", unknown, err, ctx.Err(), delivered)
+			}
 		}
 		if unknown, err := n.Heartbeat(t.Context(), targets); err != nil || fmt.Sprint(unknown) != "[1]" || !delivered {
 			t.Errorf("unknown %v, error %v, delivered %t", unknown, err, delivered)
+		}
+	})
+}
+
+func TestForwarder_AFailedResendKeepsTheAnswer(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		calls := 0
+		n := remoteOwner(t, &nodeChannel{answer: func(*pb.HeartbeatRequest) ([]uint32, error) {
+			if calls++; calls > 1 {
+				return nil, fault.New(fault.Unavailable, "the node is gone")
+			}
+			return []uint32{0, 1}, nil
+		}})
+		n.cfg.Views.(*region).register(ttlInstance("web", "new", 10))
+		targets := []*pb.HeartbeatTarget{{Service: "web", Instance: "new"}, {Service: "web", Instance: "none"}}
+		if unknown, err := n.Heartbeat(t.Context(), targets); err != nil || fmt.Sprint(unknown) != "[1]" || calls < 2 {
+			t.Errorf("unknown %v, error %v after %d calls", unknown, err, calls)
 		}
 	})
 }

@@ -22,7 +22,7 @@ const maxTargets = 10000
 const maxHops = 2
 
 // Heartbeat handles heartbeats from clients and returns the indexes of targets that have no TTL check. If it returns
-// no error, the owner of each check received its heartbeat.
+// no error, the owner of each check received its heartbeat, but an owner that stays behind the registration drops it.
 func (r *Runner) Heartbeat(ctx context.Context, targets []*pb.HeartbeatTarget) (unknown []uint32, err error) {
 	if err := valid(targets); err != nil {
 		return nil, err
@@ -187,38 +187,55 @@ func (s *signal) broadcast() {
 const resendPause = 10 * time.Millisecond
 
 // forward delivers batches to their nodes. The owner's view may be behind a registration, so a target counts as
-// unknown only if this node's view does not have it either. Otherwise, it is sent again until the views agree.
+// unknown only if this node's view does not have it either. Otherwise, it is sent again for a limited time. That
+// never fails the call, which would hide the unknown targets from the client.
 func (r *Runner) forward(ctx context.Context, remote map[string]*batch) (unknown []uint32, err error) {
-	for deadline := time.Now().Add(adoptTimeout); ; {
-		if err := r.send(ctx, remote); err != nil {
-			return nil, err
-		}
-		view := r.cfg.Views.View()
-		for node, p := range remote {
-			again := &batch{hops: p.hops, done: make(chan struct{})}
-			for _, u := range p.unknown {
-				if t := p.targets[u]; registered(view, instanceOf(t), t.GetCheck()) {
-					again.targets, again.index = append(again.targets, t), append(again.index, p.index[u])
-				} else {
-					unknown = append(unknown, p.index[u])
-				}
+	if err := r.send(ctx, remote); err != nil {
+		return nil, err
+	}
+	if unknown = r.keepUndelivered(remote); len(remote) == 0 {
+		return unknown, nil
+	}
+	patience := adoptTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = min(patience, time.Until(deadline)/2) // leaves time to respond
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for len(remote) > 0 && r.resend(ctx, remote) {
+		unknown = append(unknown, r.keepUndelivered(remote)...)
+	}
+	return unknown, nil
+}
+
+// resend sends batches after a pause, and reports whether all were answered.
+func (r *Runner) resend(ctx context.Context, remote map[string]*batch) bool {
+	select {
+	case <-time.After(resendPause):
+		return r.send(ctx, remote) == nil
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// keepUndelivered reduces answered batches to the targets that their owner lacks and this node has. It returns the
+// indexes of the targets that both lack.
+func (r *Runner) keepUndelivered(remote map[string]*batch) (unknown []uint32) {
+	view := r.cfg.Views.View()
+	for node, p := range remote {
+		again := &batch{hops: p.hops, done: make(chan struct{})}
+		for _, u := range p.unknown {
+			if t := p.targets[u]; registered(view, instanceOf(t), t.GetCheck()) {
+				again.targets, again.index = append(again.targets, t), append(again.index, p.index[u])
+			} else {
+				unknown = append(unknown, p.index[u])
 			}
-			if remote[node] = again; len(again.targets) == 0 {
-				delete(remote, node)
-			}
 		}
-		if len(remote) == 0 {
-			return unknown, nil
-		}
-		if time.Now().After(deadline) {
-			return nil, fault.New(fault.Unavailable, "another node has not loaded the new checks yet").WithHint("retry")
-		}
-		select {
-		case <-time.After(resendPause):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if remote[node] = again; len(again.targets) == 0 {
+			delete(remote, node)
 		}
 	}
+	return unknown
 }
 
 // send queues batches for their nodes and waits for the answers.
