@@ -28,6 +28,10 @@ func (s flagService) EvaluateFlag(ctx context.Context, req *pb.EvaluateFlagReque
 	if err := core.CallFrom(ctx).Decide(core.About(access.VerbGet, ref)); err != nil {
 		return nil, err
 	}
+	attributes, err := flagContext(req.GetContext())
+	if err != nil {
+		return nil, err
+	}
 	v, header, err := s.read(ctx, ref.NamespaceKey, req.GetRead(), func(t core.Touched) { t.Name(ref.Tenant, ref.Namespace, ref.Name) })
 	if err != nil {
 		return nil, err
@@ -36,7 +40,7 @@ func (s flagService) EvaluateFlag(ctx context.Context, req *pb.EvaluateFlagReque
 	if !ok {
 		return nil, ref.Missing(0)
 	}
-	return &pb.EvaluateFlagResponse{Header: header, Evaluation: evaluate(f, req.GetContext().AsMap())}, nil
+	return &pb.EvaluateFlagResponse{Header: header, Evaluation: evaluate(f, attributes)}, nil
 }
 
 func (s flagService) EvaluateFlags(ctx context.Context, req *pb.EvaluateFlagsRequest) (*pb.EvaluateFlagsResponse, error) {
@@ -45,11 +49,15 @@ func (s flagService) EvaluateFlags(ctx context.Context, req *pb.EvaluateFlagsReq
 	if err != nil {
 		return nil, err
 	}
+	attributes, err := flagContext(req.GetContext())
+	if err != nil {
+		return nil, err
+	}
 	v, header, err := s.read(ctx, in, req.GetRead(), func(t core.Touched) { t.Prefix(in.Tenant, in.Namespace, req.GetPrefix()) })
 	if err != nil {
 		return nil, err
 	}
-	resp, attributes, size := &pb.EvaluateFlagsResponse{Header: header}, req.GetContext().AsMap(), 0
+	resp, size := &pb.EvaluateFlagsResponse{Header: header}, 0
 	for f := range v.Flags(in, req.GetPrefix()) {
 		if err := ctx.Err(); err != nil {
 			return nil, err

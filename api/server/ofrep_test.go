@@ -152,6 +152,32 @@ func TestOFREP_Requests(t *testing.T) {
 	h.do(t, "GET", one, "").want(t, 405, "must be POST")
 }
 
+func TestFlagEvaluation_LimitsTheContext(t *testing.T) {
+	h := newFlagHarness(t)
+	text := func(n int) string { return `"` + strings.Repeat("x", n) + `"` }
+	list := func(n int, item string) string { return "[" + strings.Repeat(item+",", n-1) + item + "]" }
+	for _, tt := range []struct{ value, problem string }{
+		{text(4096), ""},
+		{list(256, text(64)), ""},
+		{text(4097), "a string of 4097 bytes, the limit is 4096"},
+		{list(1, text(4097)), "a string of 4097 bytes"},
+		{list(257, "1"), "a list of 257 items, the limit is 256"},
+		{`{"a": {"b": ` + list(16_000, text(0)) + `}}`, "a list of 16000 items"},
+		{list(256, text(65)), "a list with 16640 bytes of strings, the limit is 16384"},
+	} {
+		for _, path := range []string{ofrepFlags, ofrepFlags + "/checkout", "/api/v1/flag-evaluation", "/api/v1/flag-evaluation/checkout"} {
+			a := h.do(t, "POST", path, `{"context": {"plan": `+tt.value+`}}`)
+			if tt.problem == "" {
+				a.want(t, 200, "DEFAULT")
+				continue
+			}
+			if a.want(t, 400, tt.problem); strings.HasPrefix(path, ofrepFlags) {
+				a.want(t, 400, "INVALID_CONTEXT")
+			}
+		}
+	}
+}
+
 // An ETag that covered only the definitions would leave a browser with the results of its previous
 // context: https://github.com/open-feature/flagd/pull/2012.
 func TestOFREP_ETagCoversTheResults(t *testing.T) {
