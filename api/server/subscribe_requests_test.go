@@ -104,6 +104,10 @@ func TestSubscribe_LimitsOverlappingTargets(t *testing.T) {
 	for i := range 20 {
 		nested, apart = append(nested, configPrefix(strings.Repeat("a", 20-i))), append(apart, configPrefix(fmt.Sprint(i, "/")))
 	}
+	var zoned []*pb.SubscribeTarget
+	for i := range 80 {
+		zoned = append(zoned, &pb.SubscribeTarget{Kind: "service", Names: []string{"a"}, Zone: strings.Repeat("z", i%40)})
+	}
 	for _, tt := range []struct {
 		targets []*pb.SubscribeTarget
 		served  int
@@ -111,6 +115,7 @@ func TestSubscribe_LimitsOverlappingTargets(t *testing.T) {
 		{slices.Repeat([]*pb.SubscribeTarget{configPrefix("")}, 10_000), 16},
 		{slices.Repeat([]*pb.SubscribeTarget{configNames("a")}, 300), 256},
 		{slices.Repeat([]*pb.SubscribeTarget{serviceTarget("a")}, 300), 256},
+		{zoned, 64},
 		{nested, 16},
 		{apart, 20},
 	} {

@@ -2,72 +2,57 @@ package subscribe
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
-	"supercluster/registry/plan"
 )
 
 // plans keeps the endpoints of the subscribed services current, once for all subscriptions.
 type plans struct {
 	cfg Config
 
+	// mu guards the fields below and the members of each service. It is never held while planning.
 	mu       sync.Mutex
-	services map[registry.ServiceKey]map[variant]*planned
+	services map[registry.ServiceKey]*planned
 	// stop ends the goroutines, which run while there are services.
 	stop context.CancelFunc
 }
 
-// variant holds the options of a service target.
-type variant struct{ port, tag, zone string }
-
-// planned is the result for one variant of a service, and what it was computed from.
-type planned struct {
-	key     registry.ServiceKey
-	variant variant
-	service *registry.ServiceView
-	reach   *plan.Reach
-	result  *result
-	members map[*target]*inbox
-}
-
-// result is the entry of a service in the view with a revision. It is immutable.
-type result struct {
-	entry    *pb.TargetEntry
-	revision uint64
-}
-
 func newPlans(cfg Config) *plans {
-	return &plans{cfg: cfg, services: map[registry.ServiceKey]map[variant]*planned{}}
+	return &plans{cfg: cfg, services: map[registry.ServiceKey]*planned{}}
 }
 
 // join returns the result for a target in the current view. Later results go to the inbox.
 func (p *plans) join(ctx context.Context, s *subscription, t *target) *result {
 	key := registry.ServiceOf(s.namespace.Tenant, s.namespace.Namespace, t.names[0].stored)
-	options := variant{t.GetPort(), t.GetTag(), t.GetZone()}
+	m := &planMember{target: t, inbox: s.inbox}
 	p.mu.Lock()
-	defer p.mu.Unlock()
 	if len(p.services) == 0 {
 		ctx, p.stop = context.WithCancel(context.WithoutCancel(ctx))
 		go p.followView(ctx)
 		go p.followReach(ctx)
 	}
-	if p.services[key] == nil {
-		p.services[key] = map[variant]*planned{}
-	}
-	x := p.services[key][options]
+	x := p.services[key]
 	if x == nil {
-		x = &planned{key: key, variant: options, members: map[*target]*inbox{}}
-		p.services[key][options] = x
+		x = &planned{key: key, region: p.cfg.RegionName, members: map[*target]*planMember{}}
+		p.services[key] = x
 	}
-	p.refresh(x, false)
-	x.members[t] = s.inbox
+	x.members[t] = m
+	members := len(x.members)
+	p.mu.Unlock()
 	if s.planned == nil {
 		s.planned = map[*target]*planned{}
 	}
 	s.planned[t] = x
-	return x.result
+
+	x.planning.Lock()
+	defer x.planning.Unlock()
+	// Planning again discards the results of members that have left.
+	v := p.update(x, len(x.results) > 2*members)
+	m.last = x.resultFor(v, t.variant(), nil)
+	return m.last
 }
 
 // leave removes all targets of a subscription.
@@ -79,9 +64,6 @@ func (p *plans) leave(s *subscription) {
 	defer p.mu.Unlock()
 	for t, x := range s.planned {
 		if delete(x.members, t); len(x.members) == 0 {
-			delete(p.services[x.key], x.variant)
-		}
-		if len(p.services[x.key]) == 0 {
 			delete(p.services, x.key)
 		}
 	}
@@ -96,10 +78,11 @@ func (p *plans) followView(ctx context.Context) {
 			p.refreshAll(c.All || c.Regions)
 			return nil
 		}
-		p.mu.Lock()
-		defer p.mu.Unlock()
 		for key := range c.Services {
-			for _, x := range p.services[key] {
+			p.mu.Lock()
+			x := p.services[key]
+			p.mu.Unlock()
+			if x != nil {
 				p.refresh(x, false)
 			}
 		}
@@ -121,34 +104,42 @@ func (p *plans) followReach(ctx context.Context) {
 
 func (p *plans) refreshAll(force bool) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, variants := range p.services {
-		for _, x := range variants {
-			p.refresh(x, force)
-		}
+	services := slices.Collect(maps.Values(p.services))
+	p.mu.Unlock()
+	for _, x := range services {
+		p.refresh(x, force)
 	}
 }
 
-// refresh plans a service again if its inputs have changed, and publishes a result that differs. The
-// caller holds the mutex, so results follow the order of the views.
 func (p *plans) refresh(x *planned, force bool) {
+	x.planning.Lock()
+	defer x.planning.Unlock()
+	p.update(x, force)
+}
+
+// update plans a service again if its inputs have changed, publishes the results that differ, and
+// returns the view that it used. The caller holds x.planning, so results follow the order of the views.
+func (p *plans) update(x *planned, force bool) *registry.View {
 	v, reach := p.cfg.Views.View(), p.cfg.Reach()
 	service, _ := v.Service(x.key)
 	// The state of other regions matters only to a service that has instances there.
 	remote := service != nil && len(service.Instances) > len(service.Local())
-	if x.result != nil && !force && service == x.service && (reach == x.reach || !remote) {
-		return
+	if x.results != nil && !force && service == x.service && (reach == x.reach || !remote) {
+		return v
 	}
-	x.service, x.reach = service, reach
-	// A service or a port that does not exist has an empty plan.
-	computed, _ := plan.For(v, reach, plan.Client{Region: p.cfg.RegionName, Zone: x.variant.zone},
-		plan.Query{Service: x.key, Port: x.variant.port, Tag: x.variant.tag})
-	entry := serviceEntry(x.key.Name, &computed)
-	if x.result != nil && entry.GetValue() == x.result.entry.GetValue() {
-		return
+	previous := x.reset(service, reach)
+	p.mu.Lock()
+	members := slices.Collect(maps.Values(x.members))
+	p.mu.Unlock()
+	for _, m := range members {
+		if m.last == nil { // it is joining
+			continue
+		}
+		r := x.resultFor(v, m.target.variant(), previous)
+		if r != m.last && r.entry.GetValue() != m.last.entry.GetValue() {
+			m.inbox.setService(m.target, r)
+		}
+		m.last = r
 	}
-	x.result = &result{entry: entry, revision: v.At().Data}
-	for t, to := range x.members {
-		to.setService(t, x.result)
-	}
+	return v
 }

@@ -21,6 +21,8 @@ const (
 	maxNames = 50_000
 	// maxSameName is the number of targets that may name the same record or service.
 	maxSameName = 256
+	// maxVariants is the number of combinations of port, tag and zone for one service.
+	maxVariants = 32
 	// maxOverlap is the number of prefix targets that may select the same record.
 	maxOverlap = 16
 )
@@ -49,7 +51,7 @@ func (t *target) isService() bool { return t.kind == 0 }
 func (s *subscription) admit(call *core.Call, requested []*pb.SubscribeTarget) error {
 	var (
 		denial   error
-		overlaps = overlaps{names: map[record.Key]int{}}
+		overlaps = overlaps{names: map[record.Key]int{}, variants: map[string][]variant{}}
 	)
 	all := make([]*target, len(requested))
 	for i, in := range requested {
@@ -169,6 +171,7 @@ func (s *subscription) authorize(c *core.Caller, t *target) error {
 type overlaps struct {
 	names    map[record.Key]int
 	prefixes index[*target]
+	variants map[string][]variant
 }
 
 // add counts a target, or rejects it if that would exceed a limit. Shorter prefixes must come first.
@@ -185,6 +188,12 @@ func (o *overlaps) add(t *target) error {
 		if o.names[record.Key{Kind: t.kind, Name: n.stored}] >= maxSameName {
 			return fault.Field("names", "%s is in more than %d targets", valid.Quote(n.stored), maxSameName)
 		}
+	}
+	if service := t.names[0].stored; t.isService() && !slices.Contains(o.variants[service], t.variant()) {
+		if len(o.variants[service]) >= maxVariants {
+			return fault.Field("names", "%s is requested with more than %d combinations of port, tag and zone", valid.Quote(service), maxVariants)
+		}
+		o.variants[service] = append(o.variants[service], t.variant())
 	}
 	for _, n := range t.names {
 		o.names[record.Key{Kind: t.kind, Name: n.stored}]++
