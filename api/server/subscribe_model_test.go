@@ -27,6 +27,8 @@ type subscriber struct {
 	close  context.CancelFunc
 	// sizes has the size of each part of the last complete message.
 	sizes []int
+	// behind is that field of the last message.
+	behind bool
 }
 
 func newSubscriber(t testing.TB, targets ...*pb.SubscribeTarget) *subscriber {
@@ -71,6 +73,7 @@ func (s *subscriber) apply() (updates []*pb.TargetUpdate, err error) {
 		}
 		updates, s.sizes = append(updates, last.GetUpdates()...), append(s.sizes, proto.Size(last))
 	}
+	s.behind = last.GetBehind()
 	for _, u := range updates {
 		target, entries := s.req.GetTargets()[u.GetTarget()], s.copies[u.GetTarget()]
 		if u.GetError() != nil {

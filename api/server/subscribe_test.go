@@ -25,6 +25,15 @@ type unsteadyRegion struct {
 	Region
 	history    atomic.Int64
 	leaderless atomic.Bool
+	// freshness, if set, is the position at which a new feed begins.
+	freshness atomic.Pointer[record.Freshness]
+}
+
+func (r *unsteadyRegion) Freshness() record.Freshness {
+	if f := r.freshness.Load(); f != nil {
+		return *f
+	}
+	return r.Region.Freshness()
 }
 
 func (r *unsteadyRegion) HistoryID() string { return fmt.Sprint("h", r.history.Load()) }
@@ -63,6 +72,8 @@ func TestSubscribe(t *testing.T) {
 	t.Run("restore", h.restore)
 	t.Run("no leader", h.noLeader)
 	t.Run("namespace", h.recreatedNamespace)
+	t.Run("deleted sibling", h.deletedSibling)
+	t.Run("behind", h.behind)
 	t.Run("heartbeat", h.heartbeat)
 	t.Run("large states", h.largeStates)
 	t.Run("slow reader", h.slowReader)
@@ -208,8 +219,69 @@ func (h subscribeNode) recreatedNamespace(t *testing.T) {
 	create()
 	h.change(t, "test", "new=1")
 	online.ends(fault.Unavailable)
-	online.open(t.Context(), h.conn).next("0 new=1")
-	offline.open(t.Context(), h.conn).next("0 replace new=1")
+	online.open(t.Context(), h.conn).first("0 replace new=1")
+	offline.open(t.Context(), h.conn).first("0 replace new=1")
+}
+
+// The history of another namespace has no effect on a target, even after that namespace is deleted.
+func (h subscribeNode) deletedSibling(t *testing.T) {
+	s := newSubscriber(t, configNames("shop/limits")).open(t.Context(), h.conn)
+	s.first("0 replace")
+	s.close()
+	if _, err := h.tenants.CreateNamespace(t.Context(), &pb.CreateNamespaceRequest{Namespace: &pb.Namespace{Name: "preview"}}); err != nil {
+		t.Fatal(err)
+	}
+	h.change(t, "preview", "shop/limits=0")
+	h.change(t, "", "shop/limits=1")
+	h.change(t, "preview", "-shop/limits")
+	if _, err := h.tenants.DeleteNamespace(t.Context(), &pb.DeleteNamespaceRequest{Name: "preview"}); err != nil {
+		t.Fatal(err)
+	}
+	h.change(t, "", "shop/limits=2")
+	s.open(t.Context(), h.conn).next("0 shop/limits=1")
+	s.next("0 shop/limits=2")
+}
+
+func (h subscribeNode) behind(t *testing.T) {
+	h.change(t, "", "b=0")
+	s := newSubscriber(t, configNames("b"))
+	s.req.Heartbeat = durationpb.New(time.Minute)
+	expect := func(updates string, behind bool) {
+		t.Helper()
+		if s.first(updates); s.behind != behind {
+			t.Fatalf("%q: behind is %v", updates, s.behind)
+		}
+	}
+	s.open(t.Context(), h.conn)
+	expect("0 replace b=0", false)
+	s.open(t.Context(), h.conn)
+	expect("", false)
+	h.change(t, "", "b=1")
+	expect("0 b=1", false)
+
+	s.close()
+	h.change(t, "", "b=2")
+	h.change(t, "", "b=3")
+	s.open(t.Context(), h.conn)
+	expect("", true)
+	expect("0 b=2", true)
+	expect("0 b=3", false)
+
+	// The replay ends at the start of the stream, even if the feed has not reached it.
+	s.close()
+	eventually(t, func() bool { return h.core.Watches.Open() == 0 })
+	old := h.unsteady.Freshness()
+	h.unsteady.freshness.Store(&old)
+	defer h.unsteady.freshness.Store(nil)
+	h.change(t, "", "b=4")
+	revision := h.change(t, "", "unrelated=3")
+	s.open(t.Context(), h.conn)
+	expect("", true)
+	expect("0 b=4", true)
+	expect("", false)
+	if got := s.req.GetTargets()[0].GetRevision(); got != revision {
+		t.Errorf("the replay ended at revision %d, want %d", got, revision)
+	}
 }
 
 // A target without changes still advances, so that a compaction does not force a replace.

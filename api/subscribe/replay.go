@@ -28,7 +28,7 @@ func (s *subscription) catchUp(ctx context.Context, until record.Positions) erro
 			if p := commits[i].Position; p.Shard != record.ShardData || p.Revision > until.Data {
 				continue
 			}
-			if err := s.replay(ctx, &commits[i], until.Data); err != nil {
+			if err := s.replay(&commits[i]); err != nil {
 				return err
 			}
 		}
@@ -57,52 +57,10 @@ func (s *subscription) checkNamespace(ctx context.Context, at record.Positions) 
 	return nil
 }
 
-// replay sends one commit of the history, which ends at the revision until.
-func (s *subscription) replay(ctx context.Context, commit *record.Commit, until uint64) error {
-	if err := s.replaceOrphans(ctx, commit, until); err != nil {
-		return err
-	}
+// replay sends one commit of the history.
+func (s *subscription) replay(commit *record.Commit) error {
 	if s.selectEvents(commit); len(s.hits) == 0 {
 		return nil
 	}
 	return s.writeHits(commit, s.out.send)
-}
-
-// replaceOrphans sends the whole state of the targets that select a record of a deleted namespace.
-// The name of that namespace is unknown, so it may be the one that the client has its copy from.
-func (s *subscription) replaceOrphans(ctx context.Context, commit *record.Commit, until uint64) error {
-	for i := range commit.Events {
-		key := commit.Events[i].Record.Key
-		if !s.mayBePredecessor(key.Tenant, key.Namespace) {
-			continue
-		}
-		key.Tenant, key.Namespace = s.tenantID, s.namespaceID
-		for _, m := range s.slots.appendMatches(nil, key) {
-			if m.target.from >= commit.Position.Revision {
-				continue
-			}
-			s.metrics.replaced(ctx, causeNamespace, 1)
-			b := s.newBatch(s.out.send)
-			if err := s.writeState(ctx, b, m.target, until); err != nil {
-				return err
-			}
-			if err := b.finish(commit.Position.Revision - 1); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// mayBePredecessor reports whether a namespace is deleted, and not known to be of another tenant.
-func (s *subscription) mayBePredecessor(tenant, namespace uint32) bool {
-	if tenant == s.tenantID && namespace == s.namespaceID {
-		return false
-	}
-	v := s.cfg.Views.View()
-	if _, exists := v.TenantName(tenant); exists && tenant != s.tenantID {
-		return false
-	}
-	_, exists := v.NamespaceNamed(tenant, namespace)
-	return !exists
 }

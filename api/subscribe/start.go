@@ -2,7 +2,8 @@ package subscribe
 
 import (
 	"context"
-	"strconv"
+	"fmt"
+	"strings"
 	"time"
 
 	"supercluster/internal/fault"
@@ -17,7 +18,9 @@ type start struct {
 	at record.Positions
 	// linearized is false if the node has no leader, and may be behind.
 	linearized bool
-	epoch      string
+	// history is the part of the epoch that all namespaces share. It ends with a dot.
+	history string
+	epoch   string
 	// identified is false if the node does not know its history ID. Its epoch then proves nothing.
 	identified bool
 	// epochEnded is closed when the next incarnation begins.
@@ -41,7 +44,7 @@ func (s *Service) findStart(ctx context.Context) (st start, err error) {
 	if r, ok := s.cfg.Region.(interface{ HistoryID() string }); ok {
 		history = r.HistoryID()
 	}
-	st.epoch, st.identified = history+"."+strconv.FormatUint(incarnation, 10), history != ""
+	st.history, st.identified = fmt.Sprintf("%s.%d.", history, incarnation), history != ""
 	if !st.linearized && !st.identified {
 		return st, noLeader("has not loaded the state of the region")
 	}
@@ -76,6 +79,8 @@ func (st *start) judge(t *target, floor uint64) (cause, error) {
 		return "", noLeader("cannot tell whether its state is newer than that of the client")
 	case !st.linearized && t.GetRevision() > st.at.Data:
 		return "", noLeader("is behind the client")
+	case !sameEpoch && st.identified && strings.HasPrefix(t.GetEpoch(), st.history):
+		return causeNamespace, nil
 	case !sameEpoch || t.GetRevision() > st.at.Data:
 		return causeRestored, nil
 	case t.GetRevision() == 0:

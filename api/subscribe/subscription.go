@@ -2,6 +2,7 @@ package subscribe
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -43,7 +44,6 @@ func (s *subscription) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.epoch = st.epoch
 	if len(s.targets) > 0 { // a caller without access must not learn whether the namespace exists
 		v := s.cfg.Views.View()
 		if _, err := v.Resolve("", s.namespace.Tenant, s.namespace.Namespace); err != nil {
@@ -51,6 +51,9 @@ func (s *subscription) run(ctx context.Context) error {
 		}
 		s.tenantID, s.namespaceID, _ = v.NamespaceIDs(s.namespace.Tenant, s.namespace.Namespace)
 	}
+	// IDs are never reused, so a position in a deleted namespace is not valid in its successor.
+	st.epoch = fmt.Sprintf("%s%d.%d", st.history, s.tenantID, s.namespaceID)
+	s.epoch = st.epoch
 	defer s.plans.leave(s)
 	if err := s.sendFirst(ctx, &st); err != nil || s.once {
 		return err
@@ -59,7 +62,7 @@ func (s *subscription) run(ctx context.Context) error {
 	s.feed.join(ctx, m)
 	defer s.feed.leave(m)
 	for {
-		// The feed can be behind the start, and only the replay notices the records of a deleted namespace.
+		// The feed can be behind the start, which the first replay must reach.
 		until := s.feed.resume(m)
 		until.Data = max(until.Data, st.at.Data)
 		if err := s.catchUp(ctx, until); err != nil {
