@@ -138,12 +138,15 @@ func (c *cache) addUnused(targets map[string]*savedTarget) {
 
 // save requires t.mu.
 func save(t *target, at position) *savedTarget {
+	if t.contents.fromCache {
+		at.epoch = t.saved.epoch
+	}
 	s := &savedTarget{
 		Target: t.selector, Epoch: at.epoch, Revision: t.contents.revision, Confirmed: at.confirmed.UnixMilli(),
 		Entries: make([]savedEntry, 0, len(t.decodable)),
 	}
 	for _, e := range t.decodable {
-		s.Entries = append(s.Entries, savedEntry{Name: e.GetName(), Revision: e.GetRevision(), Format: e.GetFormat(), Value: e.GetValue()})
+		s.Entries = append(s.Entries, savedEntry{Name: e.GetName(), Revision: e.GetRevision(), Format: e.GetFormat(), Value: e.GetValue(), Error: e.GetError()})
 	}
 	return s
 }
@@ -153,7 +156,7 @@ func (s *savedTarget) entries() entries {
 	all := entries{}
 	if s != nil {
 		for _, e := range s.Entries {
-			all[e.Name] = &pb.TargetEntry{Name: e.Name, Revision: e.Revision, Format: e.Format, Value: e.Value}
+			all[e.Name] = &pb.TargetEntry{Name: e.Name, Revision: e.Revision, Format: e.Format, Value: e.Value, Error: e.Error}
 		}
 	}
 	return all

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/testutil/testregion"
 )
@@ -151,4 +152,15 @@ func TestCache_PathIsNotAFile(t *testing.T) {
 	equal(t, watch[int](t, f, "n", client.Default(1)).Get(), 1)
 	f.awaitReport(t, client.ErrCache)
 	wantKind(t, f.client.Close(), client.ErrCache)
+}
+
+func TestCache_EntryWithoutAJSONFormStaysAnError(t *testing.T) {
+	dir := t.TempDir()
+	f := setup(t, cacheIn(dir))
+	h := watch[int](t, f, "n", client.Default(1))
+	f.Commit("config", &pb.TargetEntry{Name: "n", Format: "json", Error: "it contains NaN"})
+	awaitError(t, h.Status, client.ErrDecode)
+	equal(t, f.client.Close(), nil)
+	f = f.another(t, cacheIn(dir), servers(down))
+	wantKind(t, errorOf(client.Watch[int](t.Context(), f.client, "n", client.Default(1))), client.ErrDecode)
 }

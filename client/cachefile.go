@@ -40,6 +40,7 @@ type savedEntry struct {
 	Revision uint64 `json:"revision,string"`
 	Format   string `json:"format"`
 	Value    string `json:"value"`
+	Error    string `json:"error,omitempty"`
 }
 
 var errNotRegular = errors.New("it is not a regular file")

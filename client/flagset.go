@@ -84,6 +84,10 @@ func (s *FlagSet) Object(name string, fallback any) *Flag[any] {
 // Names returns the names of all flags in ascending order.
 func (s *FlagSet) Names() []string { return slices.Sorted(maps.Keys(s.definitions.All())) }
 
+// Rejected returns the errors of the flags whose current definition cannot be used, by name. Such a
+// flag keeps its previous definition, or is missing from the set.
+func (s *FlagSet) Rejected() map[string]error { return s.definitions.Rejected() }
+
 // OnChange calls f with the sorted names of the flags that were created, changed or deleted since
 // its previous call. See [Handle.OnChange].
 func (s *FlagSet) OnChange(f func(names []string)) (stop func()) {

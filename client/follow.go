@@ -10,14 +10,13 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
 )
 
 const (
 	firstBackoff, maxBackoff = 100 * time.Millisecond, 5 * time.Second
 	// stableAfter is how long a stream must stay open to reset the backoff.
 	stableAfter = time.Second
-	// maxAge is the age at which the client leaves a server, if there are others.
+	// maxAge is the age above which a server is stale.
 	maxAge = 5 * time.Second
 	// A stream is reopened for new targets after minReopen, or reopenPerTarget for each target.
 	minReopen, reopenPerTarget = 10 * time.Millisecond, 100 * time.Microsecond
@@ -72,8 +71,8 @@ type session struct {
 
 	// The following fields are guarded by hub.mu.
 	position position
-	// established is set by the first complete message, and outdated by a change to the targets of
-	// the hub.
+	// established is set once the server has replayed what the targets had missed, and outdated by a
+	// change to the targets of the hub.
 	established, outdated bool
 	reopen, retry         *time.Timer
 }
@@ -159,7 +158,7 @@ func (h *hub) disconnect(err error, all bool) {
 	}
 }
 
-// scheduleReopen requires hub.mu. A stream stays open until its first message, so that a steady
+// scheduleReopen requires hub.mu. A stream stays open until it has caught up, so that a steady
 // flow of new targets cannot hold up the updates of the others.
 func (s *session) scheduleReopen() {
 	if s.outdated && s.established && s.reopen == nil {
@@ -172,21 +171,35 @@ func (s *session) run(request []*pb.SubscribeTarget) error {
 	if err := s.open(request, false); err != nil {
 		return err
 	}
-	for first := true; ; first = false {
+	for first, established := true, false; ; first = false {
 		m, err := s.next()
 		if err != nil {
 			return err
 		}
-		stale := len(s.client.conns) > 1 && m.GetAgeMs() > uint64(maxAge.Milliseconds())
+		if first && s.precedesCache(m) {
+			return s.behindCache()
+		}
 		s.advance(m, first)
 		s.deliver(m.GetUpdates())
-		if stale {
-			return fault.New(fault.Unavailable, "%s has no contact with a leader", s.server())
+		if stale(m) && len(s.client.conns) > 1 {
+			return s.noLeader()
 		}
-		if first {
+		if !established && !m.GetBehind() {
+			established = true
 			s.establish()
 		}
 	}
+}
+
+// precedesCache reports whether a message would undo changes that a target has from the cache file.
+// Such a target has no position in the request, so the server cannot check this.
+func (s *session) precedesCache(m *pb.SubscribeResponse) bool {
+	return slices.ContainsFunc(m.GetUpdates(), func(u *pb.TargetUpdate) bool {
+		t := s.members[u.GetTarget()]
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return t.contents.fromCache && t.saved.undoneBy(m, u)
+	})
 }
 
 // advance records the positions and the errors of a complete message.
@@ -221,7 +234,9 @@ func (s *session) advance(m *pb.SubscribeResponse, first bool) {
 	if m.GetRevision() > 0 {
 		s.position.epoch, s.position.revision = m.GetEpoch(), m.GetRevision()
 	}
-	s.position.confirmed = s.confirmed()
+	if !m.GetBehind() {
+		s.position.confirmed = s.confirmed()
+	}
 }
 
 // deliver applies the updates of a complete message, and publishes each target once.

@@ -9,9 +9,6 @@ import (
 	"supercluster/internal/fault"
 )
 
-// maxTargets is the number of targets that a server accepts on one stream.
-const maxTargets = 10_000
-
 // hub holds the targets of a client and the stream that keeps them current. Its goroutines start
 // with the first target.
 type hub struct {
@@ -29,6 +26,7 @@ type hub struct {
 	// mu is never held while code of the program runs.
 	mu      sync.Mutex
 	targets map[string]*target
+	budget  budget
 	session *session
 	// outage is the reason why no server can be used, until one responds.
 	outage          error
@@ -36,7 +34,7 @@ type hub struct {
 }
 
 func newHub(c *Client) *hub {
-	h := &hub{client: c, wake: make(chan struct{}, 1), targets: map[string]*target{}}
+	h := &hub{client: c, wake: make(chan struct{}, 1), targets: map[string]*target{}, budget: newBudget()}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	if c.config.OnError != nil {
 		h.errors = newQueue(c.config.OnError, nil)
@@ -92,11 +90,11 @@ func (h *hub) share(key string, loaded *target) (*target, error) {
 	case t != nil:
 		t.users++
 		return t, nil
-	case len(h.targets) >= maxTargets:
-		return nil, fault.New(fault.Exhausted, "a client can watch at most %d targets", maxTargets).
-			WithHint("watch a prefix, or close the handles that are no longer used")
 	case loaded == nil:
 		return nil, nil
+	}
+	if err := h.budget.add(loaded); err != nil {
+		return nil, err
 	}
 	loaded.users, h.targets[key] = 1, loaded
 	if loaded.connected || len(h.targets) == 1 {
@@ -160,6 +158,7 @@ func (h *hub) release(t *target) {
 	defer h.mu.Unlock()
 	if t.users--; t.users == 0 {
 		delete(h.targets, t.key)
+		h.budget.remove(t)
 		h.targetsChanged()
 	}
 }

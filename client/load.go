@@ -23,11 +23,17 @@ func (h *hub) load(ctx context.Context, t *target) error {
 	if h.cache != nil {
 		t.decodable = saved.entries()
 	}
+	if saved != nil {
+		t.saved = position{epoch: saved.Epoch, revision: saved.Revision}
+	}
 	h.mu.Lock()
 	err := h.outage
 	h.mu.Unlock()
 	if saved == nil || !transient(err) { // during a known outage, not every handle has to wait
 		err = h.fetch(ctx, t, saved != nil)
+	}
+	if t.connected && (transient(err) || !rejectedByServer(err)) {
+		return nil // the state of a stale server is the last resort
 	}
 	if saved == nil || !transient(err) {
 		return err
@@ -43,7 +49,8 @@ func (h *hub) load(ctx context.Context, t *target) error {
 }
 
 // fetch tries the servers in turn until one responds, an error is final or the time is up. If the
-// cache file has the target, it gives up after one round or after cacheAfter.
+// cache file has the target, it gives up after one round or after cacheAfter. It also gives up after
+// one round if a stale server has filled the target.
 func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
 	c := h.client
 	ctx, cancel := context.WithTimeout(parent, c.config.Timeout)
@@ -54,7 +61,7 @@ func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
 		patience := maxSilence
 		if cached {
 			patience = cacheAfter - time.Since(start)
-		} else if rounds.failures < len(c.conns)-1 {
+		} else if t.connected || rounds.failures < len(c.conns)-1 {
 			patience = firstPatience
 		}
 		r := c.newReceiver(ctx, at, patience)
@@ -77,7 +84,7 @@ func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
 			return err
 		}
 		pause, complete := rounds.fail(err)
-		if cached && (complete || time.Since(start) >= cacheAfter) {
+		if complete && t.connected || cached && (complete || time.Since(start) >= cacheAfter) {
 			c.advance(at)
 			return rounds.cause
 		}
@@ -85,7 +92,8 @@ func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
 	}
 }
 
-// load reads the current state of one target.
+// load reads the current state of one target. If the server is stale and there are others, it fails,
+// but leaves the most recent of the states that it has seen in the target.
 func (r *receiver) load(t *target) error {
 	if err := r.open([]*pb.SubscribeTarget{t.selector.request(position{})}, true); err != nil {
 		return err
@@ -97,17 +105,26 @@ func (r *receiver) load(t *target) error {
 	if len(m.GetUpdates()) == 0 {
 		return fault.New(fault.Internal, "%s did not send the state of %s", r.server(), &t.selector)
 	}
-	t.contents = contents{entries: entries{}}
 	for _, u := range m.GetUpdates() {
 		if u.GetError() != nil {
 			return t.selector.rejection(u.GetError())
 		}
-		t.apply(u)
 	}
-	t.changed, t.connected = nil, true
-	t.stored = position{epoch: m.GetEpoch(), revision: max(t.contents.revision, m.GetRevision()), confirmed: r.confirmed()}
+	if t.saved.undoneBy(m, m.GetUpdates()[len(m.GetUpdates())-1]) {
+		err = r.behindCache()
+	} else if !stale(m) || r.confirmed().After(t.stored.confirmed) {
+		t.contents = contents{entries: entries{}}
+		for _, u := range m.GetUpdates() {
+			t.apply(u)
+		}
+		t.changed, t.connected = nil, true
+		t.stored = position{epoch: m.GetEpoch(), revision: max(t.contents.revision, m.GetRevision()), confirmed: r.confirmed()}
+	}
+	if err == nil && stale(m) && len(r.client.conns) > 1 {
+		err = r.noLeader()
+	}
 	_, _ = r.next() // the end of the stream; canceling it instead would make the server log an error
-	return nil
+	return err
 }
 
 // transient reports whether an error means that a server is down or not ready. It is false for a

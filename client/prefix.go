@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"maps"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
@@ -9,7 +10,11 @@ import (
 
 // A PrefixHandle holds the current values of the config entries under a prefix. It is safe for
 // concurrent use. The caller must not modify the values or the maps that it returns.
-type PrefixHandle[T any] struct{ handle Handle[table[T]] }
+type PrefixHandle[T any] struct {
+	handle Handle[table[T]]
+	// rejected is shared with the view, and is guarded by the lock of the target.
+	rejected map[string]error
+}
 
 // WatchPrefix returns a handle for all entries whose names start with prefix. All changes of one
 // revision become visible together. An entry that cannot be decoded is reported, and keeps its
@@ -30,7 +35,8 @@ func WatchPrefix[T any](ctx context.Context, c *Client, prefix string, opts ...O
 }
 
 func (p *PrefixHandle[T]) subscribe(ctx context.Context, c *Client, sel selector, decode func(*pb.TargetEntry) (*T, error)) error {
-	v := &prefixView[T]{handle: &p.handle, decode: decode, rejected: map[string]error{}}
+	p.rejected = map[string]error{}
+	v := &prefixView[T]{handle: &p.handle, decode: decode, rejected: p.rejected}
 	return c.hub.subscribe(ctx, sel, &p.handle.subscription, v)
 }
 
@@ -48,6 +54,15 @@ func (p *PrefixHandle[T]) All() map[string]T { return p.handle.value.Load().asMa
 
 // Len returns the number of values.
 func (p *PrefixHandle[T]) Len() int { return p.handle.value.Load().size }
+
+// Rejected returns the errors of the entries that cannot be decoded, by full name. Unlike Get, it
+// waits for an update that is in progress, so a validator must not call it.
+func (p *PrefixHandle[T]) Rejected() map[string]error {
+	t := p.handle.target
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(p.rejected)
+}
 
 // OnChange calls f with all values after each revision that changes one. See [Handle.OnChange].
 func (p *PrefixHandle[T]) OnChange(f func(map[string]T)) (stop func()) {

@@ -61,6 +61,17 @@ func (r *receiver) silent() error {
 	return &fault.Error{Kind: fault.Unavailable, Message: r.server() + " is not responding", Hint: r.client.config.Hints.Unresponsive}
 }
 
+// stale reports whether the server that sent a message may have missed changes.
+func stale(m *pb.SubscribeResponse) bool { return m.GetAgeMs() > uint64(maxAge.Milliseconds()) }
+
+func (r *receiver) noLeader() error {
+	return fault.New(fault.Unavailable, "%s has no contact with a leader", r.server())
+}
+
+func (r *receiver) behindCache() error {
+	return fault.New(fault.Unavailable, "%s has no contact with a leader and is behind the cache file", r.server())
+}
+
 func (r *receiver) close() {
 	r.cancel(nil)
 	r.watchdog.Stop()

@@ -60,6 +60,12 @@ type position struct {
 	confirmed time.Time
 }
 
+// undoneBy reports whether an update comes from a stale server that has not reached the position. A
+// server that is up to date is always right, even at a lower revision.
+func (p position) undoneBy(m *pb.SubscribeResponse, u *pb.TargetUpdate) bool {
+	return stale(m) && u.GetError() == nil && m.GetEpoch() == p.epoch && max(m.GetRevision(), u.GetRevision()) < p.revision
+}
+
 // entries are the records of a target, by name. An entry is never modified.
 type entries map[string]*pb.TargetEntry
 
@@ -75,6 +81,8 @@ type contents struct {
 type target struct {
 	selector selector
 	key      string
+	// saved is the position that the cache file had when the target was loaded.
+	saved position
 
 	// mu orders updates with the attachment of handles. It is held while values are decoded, and is
 	// acquired before hub.mu.
@@ -101,7 +109,9 @@ type target struct {
 func (t *target) position() position {
 	at := t.stored
 	if s := t.session; s != nil {
-		at.confirmed = s.position.confirmed
+		if !s.position.confirmed.IsZero() {
+			at.confirmed = s.position.confirmed
+		}
 		if at.epoch == s.position.epoch {
 			at.revision = max(at.revision, s.position.revision)
 		}
@@ -158,15 +168,25 @@ func (t *target) keepDecodable(names []string) {
 		names = t.selector.Names // a change to one layer can make another acceptable
 	}
 	for _, name := range names {
-		if slices.ContainsFunc(t.handles, func(s *subscription) bool { return s.view.rejects(name) }) {
+		e := t.contents.entries[name]
+		if slices.ContainsFunc(t.handles, func(s *subscription) bool { return s.view.rejects(name) }) && !t.savesRejected(e, t.decodable[name]) {
 			continue
 		}
-		if e := t.contents.entries[name]; e != nil {
+		if e != nil {
 			t.decodable[name] = e
 		} else {
 			delete(t.decodable, name)
 		}
 	}
+}
+
+// savesRejected reports whether a rejected entry takes the place of old in the cache file. Without an
+// earlier value, an entry that no handle could decode is saved, because it would otherwise look missing.
+func (t *target) savesRejected(e, old *pb.TargetEntry) bool {
+	if old != nil {
+		return old.GetError() != ""
+	}
+	return e.GetError() != "" || t.selector.Kind == "flag"
 }
 
 // sameValue reports whether two entries, either of which may be nil, decode to the same value.

@@ -2,6 +2,8 @@ package data
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -40,19 +42,19 @@ type reporter interface {
 	OnStatus(func(client.Status)) (stop func())
 }
 
-// monitor follows the status of a handle. usable fails while the handle has left out an entry that
-// it cannot decode, which would otherwise look like a missing or unchanged one.
-func (o opener) monitor(h reporter) (usable func() error, stop func()) {
+// monitor follows the status of a handle. usable fails while problem reports a record that cannot
+// be decoded, which would otherwise look like a missing or unchanged one.
+func (o opener) monitor(h reporter, problem func() error) (usable func() error, stop func()) {
 	var mu sync.Mutex
 	var undecodable error
 	usable = func() error {
 		mu.Lock()
 		defer mu.Unlock()
-		was, status := undecodable, h.Status()
-		if e, ok := fault.As(status.Err); ok && e.Kind == fault.Decode {
+		was, err := undecodable, problem()
+		if e, ok := fault.As(err); ok && e.Kind == fault.Decode {
 			// The cause may quote the value.
 			undecodable = fault.New(fault.Invalid, "%s: it cannot be decoded", strings.TrimSuffix(e.Message, " as interface {}"))
-		} else if status.Err == nil { // a connection error hides whether the entry was fixed
+		} else if err == nil { // a connection error hides whether the entry was fixed
 			undecodable = nil
 		}
 		if (was == nil) != (undecodable == nil) {
@@ -80,7 +82,12 @@ func openEntries[T any](ctx context.Context, o opener, opts ...client.Option) (H
 		return Handle{}, err
 	}
 	h.OnChange(func(map[string]T) { o.changed() })
-	usable, _ := o.monitor(h)
+	usable, _ := o.monitor(h, func() error {
+		if rejected := h.Rejected(); len(rejected) > 0 {
+			return rejected[slices.Min(slices.Collect(maps.Keys(rejected)))]
+		}
+		return nil
+	})
 	return Handle{Close: h.Close, Get: func() (any, error) {
 		entries := map[string]any{}
 		for name, value := range h.All() {
@@ -96,7 +103,7 @@ func (o opener) service(ctx context.Context) (Handle, error) {
 		return Handle{}, err
 	}
 	h.OnChange(func(client.Service) { o.changed() })
-	usable, _ := o.monitor(h)
+	usable, _ := o.monitor(h, func() error { return h.Status().Err })
 	return Handle{Close: h.Close, Get: func() (any, error) {
 		endpoints := []Endpoint{}
 		for _, e := range h.Get().Endpoints {
@@ -117,7 +124,7 @@ func (o opener) flag(ctx context.Context) (Handle, error) {
 	}
 	name := o.key.Name
 	stopChanges := set.OnChange(func([]string) { o.changed() })
-	usable, stopStatus := o.monitor(set)
+	usable, stopStatus := o.monitor(set, func() error { return set.Rejected()[name] })
 	boolean, text, number, object := set.Bool(name, false), set.String(name, ""), set.Float(name, 0), set.Object(name, nil)
 	evaluate := Evaluator(func(attributes map[string]any) (any, bool) {
 		if d := boolean.Details(attributes); d.ErrorCode == "" {

@@ -151,7 +151,10 @@ type Server struct {
 	// Token, if set, is the only token that new calls can use.
 	Token atomic.Pointer[string]
 	// AgeMS is the age that messages report.
-	AgeMS  atomic.Uint64
+	AgeMS atomic.Uint64
+	// Replay, if positive, is the duration for which a new stream is behind. It starts with a message
+	// without updates.
+	Replay atomic.Int64
 	region *Region
 }
 
@@ -171,6 +174,9 @@ func (r *Region) Serve(t testing.TB, options ...grpc.ServerOption) *Server {
 	t.Cleanup(func() { g.Stop(); serving.Wait() })
 	return s
 }
+
+// Region returns the region of the server.
+func (s *Server) Region() *Region { return s.region }
 
 // Stop sets Down and ends the streams of the region.
 func (s *Server) Stop() {

@@ -3,6 +3,7 @@ package testregion
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 
@@ -44,6 +45,18 @@ func (s *Server) Subscribe(request *pb.SubscribeRequest, stream pb.SubscriptionS
 		return nil
 	case token != nil && !slices.Contains(metadata.ValueFromIncomingContext(ctx, "authorization"), "Bearer "+*token):
 		return status.ToGRPC(fault.New(fault.Unauthenticated, "the token was revoked"))
+	}
+	if replay := time.Duration(s.Replay.Load()); replay > 0 && !request.GetOnce() {
+		if err := s.send(stream, []*pb.SubscribeResponse{{Epoch: f.epoch, Behind: true}}, broken); err != nil {
+			return err
+		}
+		select {
+		case <-time.After(replay):
+		case <-broken:
+			return errStopped
+		case <-ctx.Done():
+			return nil
+		}
 	}
 	for {
 		if err := s.send(stream, messages, broken); err != nil || request.GetOnce() {

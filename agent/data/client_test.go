@@ -1,0 +1,47 @@
+package data_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"supercluster/agent/data"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/client"
+	"supercluster/internal/testutil/testregion"
+)
+
+func TestFromClient_UndecodableRecords(t *testing.T) {
+	region := testregion.New()
+	region.Commit("flag", testregion.JSON("bad", `{"name":"bad"}`),
+		testregion.JSON("good", `{"name":"good","variants":{"on":true},"default_variant":"on"}`))
+	region.Commit("config", &pb.TargetEntry{Name: "p/nan", Format: "json", Error: "it contains NaN"})
+	server, cache := region.Serve(t), filepath.Join(t.TempDir(), "cache")
+	for _, from := range []string{"the server", "the cache file"} {
+		c, err := client.New(client.Config{Servers: []string{server.Address}, CacheFile: cache})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, tc := range []struct {
+			key   data.Key
+			fails bool
+		}{
+			{data.Key{Kind: data.Flag, Name: "good"}, false},
+			{data.Key{Kind: data.Flag, Name: "missing"}, false},
+			{data.Key{Kind: data.Flag, Name: "bad"}, true},
+			{data.Key{Kind: data.Prefix, Name: "p/"}, true},
+		} {
+			h, err := data.FromClient(c, func(client.Status) {})(t.Context(), tc.key, func() {})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := h.Get(); (err != nil) != tc.fails || tc.fails && !strings.Contains(err.Error(), tc.key.Name) {
+				t.Errorf("%s from %s: error %v", tc.key.Name, from, err)
+			}
+		}
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		server.Stop()
+	}
+}
