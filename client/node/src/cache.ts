@@ -58,6 +58,11 @@ export class CacheFile {
     }
   }
 
+  /** Returns the position that the file has for a target. */
+  position(target: Target): { epoch: string; revision: number } | undefined {
+    return this.#saved.get(target.key);
+  }
+
   /** Fills a target from the file, if the file has it. */
   restore(target: Target): boolean {
     const saved = this.#saved.get(target.key);
@@ -81,8 +86,9 @@ export class CacheFile {
       for (const name of names) pending.add(name);
       const observers = [...target.observers];
       for (const name of pending) {
-        if (observers.some((observer) => observer.rejects(name))) continue;
-        const entry = target.entries.get(name);
+        const [entry, old] = [target.entries.get(name), saved.entries.get(name)];
+        // Without an earlier value, an entry that has no JSON form is saved, or it would look missing.
+        if (!(old ?? entry)?.error && observers.some((observer) => observer.rejects(name))) continue;
         if (entry) saved.entries.set(name, entry);
         else saved.entries.delete(name);
         pending.delete(name);
@@ -184,8 +190,8 @@ export class CacheFile {
         epoch: saved.epoch,
         revision: String(saved.revision),
         confirmed_unix_ms: saved.confirmedUnixMs,
-        entries: Array.from(saved.entries.values(), ({ name, revision, format, value }) => {
-          return { name, revision: String(revision), format, value };
+        entries: Array.from(saved.entries.values(), ({ name, revision, format, value, error }) => {
+          return { name, revision: String(revision), format, value, error: error || undefined };
         }),
       });
     }

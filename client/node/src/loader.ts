@@ -1,8 +1,9 @@
 // The first load of targets. Targets that are requested together share a request.
+import { Budget } from "./budget.js";
 import type { CacheFile } from "./cache.js";
 import type { Calls } from "./calls.js";
 import { SuperClusterError, toError } from "./errors.js";
-import { MAX_TARGETS, MAX_TARGET_BYTES, MessageReader, SUBSCRIBE_PATH, type Message } from "./protocol.js";
+import { isStale, MessageReader, SUBSCRIBE_PATH, undoes, type Message } from "./protocol.js";
 import type { Target } from "./target.js";
 
 const CACHE_AFTER_MS = 2000;
@@ -17,10 +18,13 @@ interface Load {
 }
 
 interface Batch {
+  readonly targets: readonly Target[];
   readonly waiting: Set<Target>;
   readonly ended: AbortController;
   /** Why the last round of attempts failed. */
   error?: SuperClusterError;
+  /** The most recent response of a stale server, which is the last resort. */
+  stale?: Message;
 }
 
 export class Loader {
@@ -50,7 +54,8 @@ export class Loader {
   /** Ends a load that a caller no longer waits for with the cache file, or returns why it has failed. */
   expire(target: Target, timeoutMs: number): SuperClusterError | undefined {
     const load = this.#loads.get(target);
-    if (!load) return undefined;
+    if (load?.batch?.stale) this.#fillAll(load.batch, load.batch.stale);
+    if (!load || !this.#loads.has(target)) return undefined;
     const error = load.batch?.error ?? new SuperClusterError("deadline", `no server responded within ${timeoutMs} ms`);
     return this.#useCache(target, error) ? undefined : error;
   }
@@ -68,24 +73,32 @@ export class Loader {
 
   #flush(): void {
     let targets: Target[] = [];
-    let size = 0;
+    let budget = new Budget();
     for (const target of this.#queue) {
-      if (targets.length === MAX_TARGETS || size + target.size > MAX_TARGET_BYTES) {
+      if (!budget.add(target)) {
         void this.#request(targets);
-        [targets, size] = [[], 0];
+        [targets, budget] = [[], new Budget()];
+        budget.add(target);
       }
       targets.push(target);
-      size += target.size;
     }
     this.#queue.clear();
     if (targets.length > 0) void this.#request(targets);
   }
 
   async #request(targets: Target[]): Promise<void> {
-    const batch: Batch = { waiting: new Set(targets), ended: new AbortController() };
+    const batch: Batch = { targets, waiting: new Set(targets), ended: new AbortController() };
     for (const target of targets) (this.#loads.get(target) as Load).batch = batch;
-    const useCache = (error: SuperClusterError) => batch.waiting.forEach((target) => this.#useCache(target, error));
-    const silent = () => useCache(batch.error ?? new SuperClusterError("unavailable", "no server responded in 2 s"));
+    const fallBack = (error: SuperClusterError) => {
+      if (batch.stale) this.#fillAll(batch, batch.stale);
+      for (const target of batch.waiting) this.#useCache(target, error);
+    };
+    const accept = (message: Message) => {
+      if (!isStale(message) || this.#calls.transport.servers.length === 1) return message;
+      if (message.ageMs < (batch.stale?.ageMs ?? Infinity)) batch.stale = message;
+      throw new SuperClusterError("unavailable", "a server has not been up to date for more than 5 s");
+    };
+    const silent = () => fallBack(batch.error ?? new SuperClusterError("unavailable", "no server responded in 2 s"));
     const timer = this.#cache && setTimeout(silent, CACHE_AFTER_MS);
     try {
       const message = await this.#calls.run({
@@ -94,18 +107,30 @@ export class Loader {
         body: JSON.stringify({ ...this.#calls.scope, once: true, targets: targets.map((target) => target.selector) }),
         signal: batch.ended.signal,
         timeoutMs: UNLIMITED_MS,
-        read: (token) => readSnapshot(targets.length, token),
-        onRound: (error) => useCache((batch.error = error)),
+        read: (token) => readSnapshot(targets.length, token, accept),
+        onRound: (error) => fallBack((batch.error = error)),
       });
-      targets.forEach((target, index) => batch.waiting.has(target) && this.#fill(target, index, message));
+      this.#fillAll(batch, message);
     } catch (thrown) {
-      for (const target of batch.waiting) this.#finish(target, toError(thrown, "internal", "the load failed"));
+      const error = toError(thrown, "internal", "the load failed");
+      // TLS can be misconfigured on only some of the servers.
+      if (batch.stale && error.kind === "unauthenticated" && !error.fromServer) this.#fillAll(batch, batch.stale);
+      for (const target of batch.waiting) this.#finish(target, error);
     } finally {
       clearTimeout(timer);
     }
   }
 
+  #fillAll({ targets, waiting }: Batch, message: Message): void {
+    targets.forEach((target, index) => waiting.has(target) && this.#fill(target, index, message));
+  }
+
   #fill(target: Target, index: number, message: Message): void {
+    const saved = this.#cache?.position(target);
+    if (saved && undoes(message, index, saved)) {
+      this.#useCache(target, new SuperClusterError("unavailable", "the server is behind the cache file"));
+      return;
+    }
     const updates = message.updates.get(index) ?? [];
     const error = updates.find((update) => update.error)?.error;
     if (error?.retryable && this.#useCache(target, error)) return;
@@ -125,7 +150,7 @@ export class Loader {
   }
 }
 
-function readSnapshot(targets: number, token: string | undefined) {
+function readSnapshot(targets: number, token: string | undefined, accept: (message: Message) => Message) {
   const reader = new MessageReader(targets, token);
   let snapshot: Message | undefined;
   return {
@@ -133,7 +158,7 @@ function readSnapshot(targets: number, token: string | undefined) {
       for (const message of reader.push(chunk)) snapshot ??= message;
     },
     end(): Message {
-      if (snapshot?.updates.size === targets) return snapshot;
+      if (snapshot?.updates.size === targets) return accept(snapshot);
       throw new SuperClusterError("unavailable", "the response ended before the state of every target");
     },
   };

@@ -5,10 +5,7 @@ import { LineSplitter } from "./lines.js";
 
 export const SUBSCRIBE_PATH = "/api/v1/subscribe";
 
-/** The limits of one request. The server accepts 4 MiB. */
-export const MAX_TARGETS = 10_000;
-export const MAX_TARGET_BYTES = 3 << 20;
-
+const MAX_AGE_MS = 5000;
 const MAX_LINE_BYTES = 64 << 20;
 const MAX_MESSAGE_BYTES = 1 << 30;
 
@@ -46,6 +43,20 @@ export interface Message {
   revision: number;
   epoch: string;
   ageMs: number;
+  /** The server is still replaying changes that the targets have missed. */
+  behind: boolean;
+}
+
+/** Whether the server that sent the message may have missed changes. */
+export function isStale(message: Message): boolean {
+  return message.ageMs > MAX_AGE_MS;
+}
+
+/** Whether a stale server would replace the state of a target at a position with an older one. */
+export function undoes(message: Message, target: number, position: { epoch: string; revision: number }): boolean {
+  const update = message.updates.get(target)?.at(-1);
+  if (!update || update.error || !isStale(message) || message.epoch !== position.epoch) return false;
+  return Math.max(update.revision, message.revision) < position.revision;
 }
 
 /** Returns a string that is the same for equal selectors. */
@@ -104,7 +115,13 @@ export class MessageReader {
       const updates = this.#updates;
       this.#updates = new Map();
       this.#size = 0;
-      yield { updates, revision: asInteger(part.revision), epoch: asString(part.epoch), ageMs: asInteger(part.age_ms) };
+      yield {
+        updates,
+        revision: asInteger(part.revision),
+        epoch: asString(part.epoch),
+        ageMs: asInteger(part.age_ms),
+        behind: part.behind === true,
+      };
     }
   }
 

@@ -1,13 +1,13 @@
 // The long-lived request that keeps loaded targets current.
 import { backoffMs, pause } from "./abort.js";
+import { Budget } from "./budget.js";
 import type { Calls } from "./calls.js";
 import { SuperClusterError, toError, type Report } from "./errors.js";
-import { MAX_TARGETS, MAX_TARGET_BYTES, MessageReader, SUBSCRIBE_PATH, type Message } from "./protocol.js";
+import { isStale, MessageReader, SUBSCRIBE_PATH, undoes, type Message } from "./protocol.js";
 import type { Target } from "./target.js";
 import { SILENCE_MS } from "./transport.js";
 
 const STABLE_MS = 1000;
-const MAX_AGE_MS = 5000;
 const RETRY_TARGET_MS = 10_000;
 
 /** One request of a stream. */
@@ -16,7 +16,7 @@ interface Connection {
   readonly rejected: Set<Target>;
   readonly ended: AbortController;
   readonly openedAt: number;
-  /** When the first complete message arrived. */
+  /** When the server finished replaying what the targets had missed. */
   establishedAt?: number;
   timer?: NodeJS.Timeout;
 }
@@ -29,7 +29,7 @@ export class Stream {
   readonly #reported = new Set<string>();
   /** The last rejection that was reported for each target. */
   readonly #rejections = new WeakMap<Target, string>();
-  #size = 0;
+  readonly #budget = new Budget();
   #running = false;
   /** Whether the targets differ from those of the current connection. */
   #outdated = false;
@@ -43,9 +43,8 @@ export class Stream {
 
   /** Adds a target, unless the request would exceed the limits of the server. */
   add(target: Target): boolean {
-    if (this.#targets.size >= MAX_TARGETS || this.#size + target.size > MAX_TARGET_BYTES) return false;
+    if (!this.#budget.add(target)) return false;
     this.#targets.add(target);
-    this.#size += target.size;
     if (!target.fromCache) this.#backoff?.abort(); // a server has just responded
     this.#reopen();
     if (!this.#running) void this.#run();
@@ -54,7 +53,7 @@ export class Stream {
 
   remove(target: Target): void {
     if (!this.#targets.delete(target)) return;
-    this.#size -= target.size;
+    this.#budget.remove(target);
     if (this.#targets.size > 0) return this.#reopen();
     this.#connection?.ended.abort();
     this.#backoff?.abort();
@@ -64,7 +63,7 @@ export class Stream {
     return Math.max(10, this.#targets.size / 10);
   }
 
-  /** Schedules a new request. The current one first delivers a message, so that changes keep arriving. */
+  /** Schedules a new request. The current one first catches up, so that changes keep arriving. */
   #reopen(): void {
     if (this.#outdated) return;
     this.#outdated = true;
@@ -138,8 +137,8 @@ export class Stream {
 
   #receive(connection: Connection, message: Message, server: string): void {
     const { targets, rejected } = connection;
-    const first = connection.establishedAt === undefined;
-    if (first && targets.some((target, index) => precedesCache(target, index, message))) {
+    const first = connection.establishedAt === undefined && !message.behind;
+    if (isStale(message) && targets.some((target, index) => target.fromCache && undoes(message, index, target))) {
       throw new SuperClusterError("unavailable", `${server} is behind the cache file`);
     }
     for (const [index, updates] of message.updates) {
@@ -149,7 +148,7 @@ export class Stream {
       else target.apply(updates, message);
     }
     const now = performance.now();
-    const stale = message.ageMs > MAX_AGE_MS && this.#calls.transport.servers.length > 1;
+    const stale = isStale(message) && this.#calls.transport.servers.length > 1;
     for (const target of targets) {
       if (rejected.size > 0 && rejected.has(target)) continue;
       target.confirm(message, now);
@@ -172,11 +171,4 @@ export class Stream {
     if (this.#rejections.get(target) !== error.message) this.#report(error);
     this.#rejections.set(target, error.message);
   }
-}
-
-/** Whether the message would replace values from the cache file with older ones of the same history. */
-function precedesCache(target: Target, index: number, message: Message): boolean {
-  if (!target.fromCache || target.epoch !== message.epoch) return false;
-  const update = message.updates.get(index)?.at(-1);
-  return update !== undefined && !update.error && Math.max(update.revision, message.revision) < target.revision;
 }

@@ -67,7 +67,7 @@ export class Target {
       this.revision = message.revision;
       this.epoch = message.epoch;
     }
-    this.confirmedAt = now - message.ageMs;
+    if (!message.behind) this.confirmedAt = now - message.ageMs;
   }
 
   /** Marks the target as connected, or as disconnected because of the error. */

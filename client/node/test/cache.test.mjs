@@ -69,12 +69,25 @@ test("the file is used if the server hangs, but not if it rejects the client", a
 
 test("a server that is behind the file does not bring back an older value", async (t) => {
   const server = await fake(t, { a: "old" });
-  server.intercept = (call, response) => call.body.once && unavailable(call, response);
-  const handle = await connect(t, server.url, { cacheFile: file(t, encode([saved("a", "new")])) }).watch("a");
-  await until(() => /behind/.test(handle.status().error.message));
-  assert.equal(handle.get(), "new");
-  server.epoch = "e.2";
-  await until(() => handle.get() === "old");
+  for (const recovery of [{ epoch: "e.2" }, { ageMs: 0 }]) {
+    Object.assign(server, { epoch: "e.1", ageMs: 6000 });
+    const handle = await connect(t, server.url, { cacheFile: file(t, encode([saved("a", "new")])) }).watch("a");
+    await until(() => /^http.* behind/.test(handle.status().error.message));
+    assert.equal(handle.get(), "new");
+    Object.assign(server, recovery);
+    await until(() => handle.get() === "old");
+  }
+});
+
+test("an entry without a JSON form does not look missing", async (t) => {
+  const [server, cacheFile] = [await fake(t), join(directory(t), "cache")];
+  const first = connect(t, server.url, { cacheFile });
+  const handle = await first.watch("a", { default: 1 });
+  server.write({ a: { $entry: { error: "it contains NaN" } } });
+  await until(() => handle.status().error);
+  await first.close();
+  server.intercept = unavailable;
+  await assert.rejects(connect(t, server.url, { cacheFile }).watch("a", { default: 1 }), { kind: "decode" });
 });
 
 test("a corrupt or foreign file is reported, ignored and replaced", async (t) => {

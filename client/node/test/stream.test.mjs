@@ -131,3 +131,56 @@ test("changes keep arriving while handles are added without a pause", async (t) 
   await until(() => server.streams.size === 1);
   assert.deepEqual([handle.status().connected, client.errors], [true, []]);
 });
+
+test("a replay is not interrupted by new targets, and does not refresh the age", async (t) => {
+  const server = await fake(t, { k: 1 });
+  server.ageMs = 600_000;
+  const streams = [];
+  server.intercept = ({ body }, response) => !body.once && streams.push(response);
+  const client = connect(t, server.url);
+  const handle = await client.watch("k");
+  await until(() => streams.length === 1);
+  const send = (line) => streams[0].write(`${JSON.stringify({ epoch: "e.1", ...line })}\n`);
+  for (let n = 2; n < 20; n++) {
+    send({ updates: [update("k", String(n), String(n))], revision: String(n), behind: true });
+    await until(() => handle.get() === n);
+    await client.watch(`other/${n}`, { default: 0 });
+    assert.ok(handle.status().ageMs >= 600_000);
+  }
+  assert.equal(streams.length, 1);
+  send({ revision: "20" });
+  await until(() => streams.length === 2);
+  assert.ok(handle.status().ageMs < 600_000);
+});
+
+test("the first load prefers a server that is up to date", async (t) => {
+  const serve = async (k, ageMs) => {
+    const intercept = ({ body }) => !body.once; // streams deliver nothing
+    return Object.assign(await fake(t, { k }), { ageMs, intercept });
+  };
+  const [fresh, old, older, other] = [await serve(3, 0), await serve(2, 6000), await serve(1, 9000), await fake(t)];
+  const load = async (...servers) => {
+    const urls = servers.map(({ url }) => url);
+    return (await connect(t, urls).watch("k")).get();
+  };
+  other.intercept = (_, response) => refuse(response, 503, "unavailable");
+  assert.equal(await load(old, other, fresh), 3);
+  assert.equal(await load(old, older, other), 2);
+  assert.equal(await load(older, old), 2);
+  other.intercept = (_, response) => refuse(response, 403, "denied");
+  await assert.rejects(load(old, other), { kind: "denied" });
+});
+
+test("targets that overlap too much are spread over several requests", async (t) => {
+  const server = await fake(t);
+  const client = connect(t, server.url);
+  await Promise.all([
+    ...Array.from({ length: 17 }, (_, i) => client.watchPrefix("p".repeat(20 - i))),
+    ...Array.from({ length: 257 }, (_, i) => client.watchLayers({ shared: "shared", service: `s${i}` })),
+  ]);
+  await until(() => [...server.streams].flatMap(({ targets }) => targets).length === 17 + 257);
+  for (const { body } of server.requests) {
+    const prefixes = body.targets.filter(({ prefix }) => prefix).length;
+    assert.ok(prefixes <= 16 && body.targets.length - prefixes <= 256);
+  }
+});
