@@ -10,7 +10,7 @@ import pytest
 from fake import entry, message
 from servers import PATIENCE, until
 
-from supercluster import Client, TooLargeError, _stream, _subscriptions
+from supercluster import Client, DecodeError, SuperClusterError, _budget, _stream
 from supercluster._transport import backoff
 
 
@@ -156,13 +156,43 @@ def test_blocked_callback_receives_the_last_1024_values(connect, fake):
 
 
 def test_limit_counts_only_targets_with_open_handles(connect, fake, monkeypatch):
-    monkeypatch.setattr(_subscriptions, "MAX_TARGETS", 2)
+    monkeypatch.setattr(_budget, "MAX_TARGETS", 2)
     client = connect(fake.url)
     handles = [client.watch(name, default=0) for name in "aab"]
-    with pytest.raises(TooLargeError, match="watch a prefix"):
+    with pytest.raises(SuperClusterError, match="watch a prefix"):
         client.watch("c", default=0)
     handles.pop()
     assert client.watch("c", default=0).get() == 0
+
+
+@pytest.mark.parametrize(
+    ("limit", "value", "watch"),
+    [
+        ("MAX_SIZE", 700, lambda client, i: client.watch(str(i), default=0)),
+        ("MAX_SAME_NAME", 3, lambda client, i: client.watch_layers(shared="s", service=str(i))),
+        ("MAX_OVERLAP", 3, lambda client, i: client.watch_prefix("p" * (9 - i))),
+    ],
+)
+def test_limits_reject_only_the_new_handle(connect, fake, monkeypatch, limit, value, watch):
+    monkeypatch.setattr(_budget, limit, value)
+    fake.values = {}
+    client = connect(fake.url)
+    handles = [watch(client, i) for i in range(3)]
+    with pytest.raises(SuperClusterError) as caught:
+        watch(client, 3)
+    assert caught.value.kind == "exhausted"
+    handles.pop().close()
+    watch(client, 3)
+
+
+def test_get_converts_without_a_subscription(connect, fake):
+    client = connect(fake.url)
+    fake.respond = lambda e: e.reply({"config": {"format": "FORMAT_YAML"}, "json": '{"max":5}'})
+    assert client.get("a") == {"max": 5}
+    assert [path.endswith("&as_json=true") for path, _, _ in fake.requests] == [True]
+    fake.respond = lambda e: e.reply({"kind": "invalid", "message": "NaN", "field": "as_json"}, 400)
+    with pytest.raises(DecodeError, match="NaN"):
+        client.get("a", default=0)
 
 
 def test_unused_client_is_collected(fake, monkeypatch):

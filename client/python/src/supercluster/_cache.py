@@ -36,7 +36,7 @@ class Record(NamedTuple):
 
     @classmethod
     def of(cls, target: Target) -> Record:
-        age = time.monotonic() - target.progress.confirmed
+        age = time.monotonic() - target.confirmed()
         return cls(target.decodable, *target.position(), time.time() - age)
 
 
@@ -118,7 +118,7 @@ class CacheFile:
         target = Target(selector)
         target.entries = target.decodable = record.entries
         target.epoch, target.revision, target.from_cache = record.epoch, record.revision, True
-        target.progress.confirmed -= max(0.0, time.time() - record.confirmed)
+        target.confirmed_before -= max(0.0, time.time() - record.confirmed)
         return target
 
     def changed(self, target: Target) -> None:
@@ -182,8 +182,10 @@ class CacheFile:
             records = {key: r for key, r in self._stored.items() if r.confirmed > oldest}
             for key, record in ours.items():
                 other = records.get(key)
-                # Another process can be ahead of this one.
-                if not (other and other.epoch == record.epoch and other.revision > record.revision):
+                # Another process can be ahead of this one. If its record is much older than this
+                # one, the region itself is at the lower revision.
+                ahead = other and other.epoch == record.epoch and other.revision > record.revision
+                if not (other and ahead and other.confirmed > record.confirmed - WHILE_IDLE):
                     records[key] = record
             try:
                 self._replace(encode(self._scope, records))

@@ -12,7 +12,7 @@ from ._callbacks import Callbacks, log_error
 from ._credentials import TLS, FilePath, token_source
 from ._decode import Decoder
 from ._subscriptions import Subscriptions
-from ._target import Entry, Selector, Target
+from ._target import Selector, Target
 from ._transport import Transport
 from ._views import MISSING, EntryView, PrefixView, View
 from .discovery import Service, service_decoder
@@ -84,17 +84,12 @@ class Session:
 
     def get(self, name: str, decoder: Decoder, default: Any, timeout: float | None) -> Any:
         try:
-            stored = self.entries.get(name, timeout)
+            entry = self.entries.get_value(name, decoder.raw, timeout)
         except NotFoundError:
             if default is MISSING:
                 raise
             return default
-        if decoder.raw or stored.format in ("json", "text"):
-            return decoder(Entry(name, stored.revision, stored.format, stored.text))
-        # The server that has just responded converts YAML and TOML, so the value is no older.
-        view = EntryView(name, decoder, default)
-        view.start(self.subscriptions.fetch(Selector("config", (name,)), timeout))
-        return view.value
+        return decoder(entry)
 
     def register(
         self, service: str, address: str, port: int, options: InstanceOptions

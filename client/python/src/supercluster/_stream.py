@@ -18,8 +18,9 @@ if TYPE_CHECKING:
 
 PATH = "/api/v1/subscribe"
 SILENCE = 12.0
-MAX_AGE = 5.0
 STABLE = 1.0
+NO_LEADER = "has lost contact with the leader"
+BEHIND_CACHE = f"{NO_LEADER} and is behind the cache file"
 # Both are checked when a message arrives, so they are just below a multiple of the heartbeat.
 RETRY_REJECTED = 9.5
 SWEEP = 4.5
@@ -67,8 +68,8 @@ class Stream:
             self._wake.set()
 
     def _schedule_reopen(self) -> None:
-        # Waiting for the first message ensures that a series of new handles cannot starve the
-        # existing ones.
+        # Waiting for the end of the replay ensures that a series of new handles cannot starve
+        # the existing ones.
         if self._outdated and self._established and not self._timer:
             delay = self._reopen_at - time.monotonic()
             timer = threading.Timer(delay, self._established.interrupt)
@@ -121,15 +122,20 @@ class Stream:
         body = json.dumps(self._owner.request([target.request() for target in targets]))
         connection.send("POST", PATH, body.encode(), self._transport.token(), SILENCE)
         opened = swept = time.monotonic()
-        first, rejected = True, False
+        first, established, rejected = True, False, False
         for message in messages(connection.lines(SILENCE), len(targets)):
+            if any(targets[i].undone_by(message, u) for i, u in message.updates.items()):
+                raise self._left(connection, BEHIND_CACHE)
             rejected |= self._owner.apply(targets, message, progress, first)
-            if message.age > MAX_AGE and len(self._transport.servers) > 1:
-                raise self._left(connection, "has lost contact with the leader")
+            first = False
+            if message.stale and len(self._transport.servers) > 1:
+                raise self._left(connection, NO_LEADER)
+            if message.behind:
+                continue
             self._owner.connected()
             now = time.monotonic()
-            if first:
-                first = False
+            if not established:
+                established = True
                 with self._lock:
                     self._established, self._established_at = connection, now
                     self._reopen_at = now + _reopen_interval(len(targets))

@@ -8,19 +8,26 @@ import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from ._budget import Budget
 from ._cache import CacheFile
 from ._callbacks import Callbacks
-from ._connection import Connection
+from ._connection import Connection, HandshakeError
 from ._credentials import FilePath
-from ._stream import PATH, SILENCE, Stream
+from ._stream import BEHIND_CACHE, NO_LEADER, PATH, SILENCE, Stream
 from ._target import Message, Progress, Selector, Target, messages
 from ._transport import Transport, check_timeout
-from .errors import ClosedError, DecodeError, NotFoundError, SuperClusterError, TooLargeError
+from .errors import (
+    ClosedError,
+    DecodeError,
+    NotFoundError,
+    SuperClusterError,
+    UnavailableError,
+    from_json,
+)
 from .handle import Handle
 
 H = TypeVar("H", bound=Handle[Any])
 
-MAX_TARGETS = 10_000
 CACHE_AFTER = 2.0
 CATCH_UP = 2.0
 
@@ -57,6 +64,7 @@ class Subscriptions:
         self._transport = transport
         self._scope = scope
         self._targets: dict[Selector, Target] = {}
+        self._budget = Budget()
         self._reported: set[str] = set()
         self._offline: SuperClusterError | None = None
         """Set while no server responds, so that further handles use the cache file at once."""
@@ -79,7 +87,8 @@ class Subscriptions:
             cached.error = self._offline
             if not cached.error:
                 try:
-                    return self._load(selector, build, min(timeout, CACHE_AFTER), one_round=True)
+                    loaded = self.fetch(selector, min(timeout, CACHE_AFTER), cached, one_round=True)
+                    return self.attach(loaded, build)
                 except SuperClusterError as error:
                     if not error.retryable:
                         raise
@@ -87,7 +96,8 @@ class Subscriptions:
             # If the file has no usable value, only a server can provide one.
             with contextlib.suppress(DecodeError, NotFoundError):
                 return self.attach(cached, build)
-        return self._load(selector, build, max(deadline - time.monotonic(), 0.01))
+        loaded = self.fetch(selector, max(deadline - time.monotonic(), 0.01), cached)
+        return self.attach(loaded, build)
 
     def _share(self, target: Target, build: Callable[[Target], H], timeout: float) -> H:
         """Add a handle to a target that is already loaded.
@@ -113,23 +123,41 @@ class Subscriptions:
                 target.writes = writes
         return self.attach(target, build)
 
-    def _load(
+    def fetch(
         self,
         selector: Selector,
-        build: Callable[[Target], H],
         timeout: float,
+        cached: Target | None = None,
         one_round: bool = False,
-    ) -> H:
-        return self.attach(self.fetch(selector, timeout, one_round), build)
+    ) -> Target:
+        """Return the current state of a target. That of a stale server is the last resort."""
+        stale: list[Message] = []
 
-    def fetch(self, selector: Selector, timeout: float | None, one_round: bool = False) -> Target:
-        """Return the current state of a target, without subscribing to it."""
+        def read(connection: Connection) -> Message:
+            message = _read_once(connection)
+            if cached and cached.undone_by(message, message.updates[0]):
+                raise UnavailableError(f"{connection.server.url} {BEHIND_CACHE}")
+            if message.stale and len(self._transport.servers) > 1:
+                stale.append(message)
+                raise UnavailableError(f"{connection.server.url} {NO_LEADER}")
+            return message
+
         body = {**self.request([selector.to_json()]), "once": True}
         target = Target(selector)
         target.writes = self._transport.writes
-        message = self._transport.call(
-            "POST", PATH, body, _read_once, timeout=timeout, one_round=one_round
-        )
+        try:
+            message = self._transport.call(
+                "POST",
+                PATH,
+                body,
+                read,
+                timeout=timeout,
+                last_round=lambda: one_round or bool(stale),
+            )
+        except SuperClusterError as error:
+            if not (stale and (error.retryable or isinstance(error, HandshakeError))):
+                raise
+            message = min(stale, key=lambda candidate: candidate.age)
         self._offline = None
         target.apply(message.updates[0], message.epoch)
         target.progress.advance(message)
@@ -141,12 +169,15 @@ class Subscriptions:
                 raise ClosedError("the client is closed")
             target = self._targets.get(loaded.selector, loaded)
             is_new = loaded.selector not in self._targets
-            if is_new and len(self._targets) >= MAX_TARGETS and len(self.sweep()) >= MAX_TARGETS:
-                raise TooLargeError(
-                    f"a client can watch at most {MAX_TARGETS:,} different targets",
-                    hint="watch a prefix, or close the handles that are no longer needed",
-                )
+            if is_new and self._budget.exceeded_by(target.selector):
+                self.sweep()
+                if limit := self._budget.exceeded_by(target.selector):
+                    hint = "watch a prefix, or close the handles that are no longer needed"
+                    message = f"a client can watch at most {limit}"
+                    raise from_json({"kind": "exhausted", "message": message, "hint": hint})
             handle = build(target)
+            if is_new:
+                self._budget.add(target.selector)
             target.handles.add(handle)
             self._targets[target.selector] = target
             if is_new or handle._view.error:
@@ -160,6 +191,10 @@ class Subscriptions:
         if self._cache and handles:
             failed = (h._view.accepted for h in handles if isinstance(h._view.error, DecodeError))
             target.decodable = next(failed, target.entries)
+            if target.decodable is not target.entries:
+                # Without an earlier value, an entry that has no JSON form must not look missing.
+                broken = {name: entry for name, entry in target.entries.items() if entry.error}
+                target.decodable = broken | target.decodable
             self._cache.changed(target)
 
     def release(self, handle: Handle[Any]) -> None:
@@ -173,7 +208,8 @@ class Subscriptions:
             for selector, target in list(self._targets.items()):
                 if all(handle._closed for handle in target.handles):
                     del self._targets[selector]
-                    target.follow(Progress(confirmed=target.progress.confirmed))
+                    self._budget.remove(selector)
+                    target.follow(Progress())
                     if self._cache:
                         self._cache.release(target)
             return list(self._targets.values())
@@ -213,7 +249,7 @@ class Subscriptions:
         self._remember(target, handles)
 
     def _reject(self, target: Target, error: SuperClusterError) -> None:
-        target.follow(Progress(confirmed=target.progress.confirmed))
+        target.follow(Progress())
         if str(error) != str(target.error):
             self.callbacks.report(error)
         self._set_error(target, error)

@@ -13,6 +13,8 @@ from .errors import SuperClusterError, from_json
 if TYPE_CHECKING:
     from .handle import Handle
 
+MAX_AGE = 5.0
+
 
 class Selector(NamedTuple):
     """The records that a target selects. Handles with equal selectors share a target."""
@@ -49,8 +51,8 @@ class Entry(NamedTuple):
         return other is not None and self[2:] == other[2:]
 
     def to_json(self) -> dict[str, Any]:
-        revision = str(self.revision)
-        return {"name": self.name, "revision": revision, "format": self.format, "value": self.value}
+        body = {"name": self.name, "revision": str(self.revision), "format": self.format}
+        return {**body, "value": self.value, **({"error": self.error} if self.error else {})}
 
     @classmethod
     def from_json(cls, body: dict[str, Any]) -> Entry:
@@ -80,6 +82,13 @@ class Message(NamedTuple):
     revision: int
     epoch: str
     age: float
+    behind: bool
+    """Whether the server is still replaying changes that the targets have missed."""
+
+    @property
+    def stale(self) -> bool:
+        """Whether the server may have missed changes."""
+        return self.age > MAX_AGE
 
 
 def messages(lines: Iterable[dict[str, Any]], targets: int) -> Iterator[Message]:
@@ -99,7 +108,8 @@ def messages(lines: Iterable[dict[str, Any]], targets: int) -> Iterator[Message]
             updates.setdefault(index, []).append(update)
         if not line.get("more"):
             age = int(line.get("age_ms", 0)) / 1000
-            yield Message(updates, int(line.get("revision", 0)), str(line.get("epoch", "")), age)
+            revision, epoch = int(line.get("revision", 0)), str(line.get("epoch", ""))
+            yield Message(updates, revision, epoch, age, bool(line.get("behind")))
             updates = {}
 
 
@@ -109,11 +119,12 @@ class Progress:
 
     epoch: str = ""
     revision: int = 0
-    confirmed: float = 0.0
-    """The monotonic time at which the data was last known to be current."""
+    confirmed: float | None = None
+    """The monotonic time at which the data was last known to be current, if it has caught up."""
 
     def advance(self, message: Message) -> None:
-        self.confirmed = time.monotonic() - message.age
+        if not message.behind:
+            self.confirmed = time.monotonic() - message.age
         if message.revision:
             self.epoch, self.revision = message.epoch, message.revision
 
@@ -129,7 +140,9 @@ class Target:
         """The last entries that the handles could decode, for the cache file."""
         self.epoch = ""
         self.revision = 0
-        self.progress = Progress(confirmed=time.monotonic())
+        self.progress = Progress()
+        self.confirmed_before = time.monotonic()
+        """The confirmation that applies until ``progress`` has one."""
         self.error: SuperClusterError | None = None
         self.from_cache = False
         self.writes = 0
@@ -142,9 +155,25 @@ class Target:
             return self.progress.epoch, self.progress.revision
         return self.epoch, self.revision
 
+    def confirmed(self) -> float:
+        """Return the monotonic time at which the copy was last known to be current."""
+        confirmed = self.progress.confirmed
+        return self.confirmed_before if confirmed is None else confirmed
+
+    def undone_by(self, message: Message, updates: list[Update]) -> bool:
+        """Whether a stale server would replace the state from the cache file with an older one."""
+        return (
+            self.from_cache
+            and message.stale
+            and not updates[-1].error
+            and message.epoch == self.epoch
+            and max(message.revision, updates[-1].revision) < self.revision
+        )
+
     def follow(self, progress: Progress) -> None:
         """Keep the position reached so far, and advance with another stream from now on."""
         self.epoch, self.revision = self.position()
+        self.confirmed_before = self.confirmed()
         self.progress = progress
 
     def request(self) -> dict[str, Any]:

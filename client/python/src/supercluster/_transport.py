@@ -124,11 +124,12 @@ class Transport:
         *,
         timeout: float | None = None,
         request_id: str = "",
-        one_round: bool = False,
+        last_round: Callable[[], bool] = lambda: False,
     ) -> T:
         """Send a request that is safe to repeat until it succeeds or the timeout expires.
 
-        A write passes the ``request_id`` that is in its body or path.
+        A write passes the ``request_id`` that is in its body or path. After all servers have
+        failed, ``last_round`` decides whether to give up.
         """
         timeout = self.timeout if timeout is None else check_timeout(timeout)
         deadline, count = time.monotonic() + timeout, len(self.servers)
@@ -165,7 +166,7 @@ class Transport:
                 break
             self.current = index = (index + 1) % count
             if failures % count == 0:
-                if one_round:
+                if last_round():
                     break
                 pause = max(min(backoff(failures // count), 1.0), error.retry_after)
                 self._closed.wait(min(pause, deadline - time.monotonic()))

@@ -10,6 +10,7 @@ from typing import Any, Literal, TypedDict
 from urllib.parse import quote, urlencode
 
 from ._connection import Connection
+from ._target import Entry
 from ._transport import Transport
 from .errors import InvalidError, TooLargeError
 from .layers import encodable
@@ -92,6 +93,26 @@ class Entries:
 
         path = f"{_path(name)}?{urlencode(self._scope)}"
         return self._transport.call("GET", path, None, read, timeout=timeout)
+
+    def get_value(self, name: str, raw: bool, timeout: float | None) -> Entry:
+        """Read an entry in the form that a subscription has."""
+        if raw:
+            stored = self.get(name, timeout)
+            return Entry(name, stored.revision, stored.format, stored.text)
+
+        def read(connection: Connection) -> Entry:
+            body = connection.read()
+            if body["config"].get("format", "FORMAT_TEXT") == "FORMAT_TEXT":
+                return Entry(name, 0, "text", json.loads(body["json"]))
+            return Entry(name, 0, "json", body["json"])
+
+        path = f"{_path(name)}?{urlencode(self._scope)}&as_json=true"
+        try:
+            return self._transport.call("GET", path, None, read, timeout=timeout)
+        except InvalidError as error:
+            if error.field != "as_json":
+                raise
+            return Entry(name, 0, "json", "", error.message)
 
     def put(
         self, name: str, value: Any, format: Format | None, create_only: bool, options: WriteOptions

@@ -88,7 +88,7 @@ class Handle(Generic[T_co]):
         cause = self._disconnection()
         return Status(
             revision=revision,
-            age=max(0.0, time.monotonic() - target.progress.confirmed),
+            age=max(0.0, time.monotonic() - target.confirmed()),
             connected=cause is None,
             exists=exists,
             from_cache=target.from_cache,
