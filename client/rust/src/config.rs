@@ -8,8 +8,7 @@ use serde_json::json;
 use ureq::http::Method;
 
 use crate::transport::{Call, escape};
-use crate::watch::not_found;
-use crate::wire::{Record, Selector, uint64};
+use crate::wire::{Record, uint64};
 use crate::{Client, Error, ErrorKind, Result, decode, random};
 
 const MAX_VALUE: usize = 1 << 20;
@@ -71,6 +70,8 @@ struct Written {
 #[derive(Deserialize)]
 struct Read {
     config: Config,
+    #[serde(default)]
+    json: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -89,23 +90,25 @@ fn path(name: &str) -> Result<String> {
 }
 
 impl Client {
-    /// Reads an entry from a server and decodes it like [`watch`](Self::watch). YAML and TOML are
-    /// converted in a second request, which requires the permission `watch`.
+    /// Reads an entry from a server and decodes it like [`watch`](Self::watch).
     pub fn get<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
-        let Entry { text, format, revision } = self.get_entry(name)?;
-        if matches!(format, Format::Yaml | Format::Toml) {
-            let message = self.core().fetch(&Selector::name("config", name), None)?;
-            let record = message.updates.iter().flat_map(|update| &update.entries).next();
-            return decode::record(record.ok_or_else(|| not_found(name))?);
-        }
-        let format = if format == Format::Json { "json" } else { "text" }.into();
-        decode::record(&Record { name: name.into(), revision, format, value: text, ..Record::default() })
+        let call = Call::new(Method::GET, format!("{}?{}&as_json=true", path(name)?, self.core().scope()), None);
+        let Read { config, json } = self.core().transport.call(&call).map_err(|error| match &*error.field {
+            "as_json" => Error::new(ErrorKind::Decode, error.message),
+            _ => error,
+        })?;
+        let (format, value) = match config.format {
+            Format::Text => ("text", serde_json::from_str(&json).unwrap_or(json)),
+            _ => ("json", json),
+        };
+        let revision = config.source.revision;
+        decode::record(&Record { name: name.into(), revision, format: format.into(), value, ..Record::default() })
     }
 
     /// Reads an entry from a server as it is stored. The read is linearizable.
     pub fn get_entry(&self, name: &str) -> Result<Entry> {
         let call = Call::new(Method::GET, format!("{}?{}", path(name)?, self.core().scope()), None);
-        let Read { config } = self.core().transport.call(&call)?;
+        let Read { config, .. } = self.core().transport.call(&call)?;
         let text = STANDARD.decode(config.value).ok().and_then(|bytes| String::from_utf8(bytes).ok());
         let text = text.ok_or_else(|| Error::new(ErrorKind::Decode, format!("{name} is not UTF-8 text")))?;
         Ok(Entry { text, format: config.format, revision: config.source.revision })

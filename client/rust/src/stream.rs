@@ -18,7 +18,6 @@ use crate::{Error, ErrorKind, Result, random};
 
 /// A server that sends nothing for this long has missed two heartbeats.
 const STALL: Duration = Duration::from_secs(12);
-const MAX_AGE_MS: u64 = 5000;
 /// A stream that stays open for this long resets the backoff.
 const STABLE: Duration = Duration::from_secs(1);
 const RETRY_REJECTED: Duration = Duration::from_secs(10);
@@ -26,7 +25,7 @@ const RETRY_REJECTED: Duration = Duration::from_secs(10);
 /// What the reader of the current connection has seen.
 #[derive(Default)]
 pub(crate) struct Events {
-    /// The arrival of the first complete message from a server that is up to date.
+    /// The arrival of the first message after the replay, from a server that is up to date.
     established: Option<Instant>,
     /// The server does not serve one of the targets.
     rejected: bool,
@@ -91,7 +90,7 @@ fn connect(core: &Arc<Core>, server: usize, targets: Vec<Arc<Target>>) -> Result
         }
     })?;
     let over = |state: &State| state.closed || state.stream.ended;
-    // A connection delivers at least one message, so that frequent changes cannot starve handles.
+    // A connection catches up first, so that frequent changes cannot starve handles.
     drop(core.state.wait(Duration::MAX, |state| over(state) || state.stream.established.is_some()));
     drop(core.state.wait(pace, over));
     let due = |state: &State| over(state) || state.changed;
@@ -121,14 +120,18 @@ fn read(core: &Core, agent: &Agent, server: usize, targets: &[Arc<Target>]) -> R
     let call = core.subscribe_call(requested.collect(), false)?;
     let mut response = core.transport.send(agent, server, &call, STALL, None).map_err(|f| f.error)?;
     let url = &core.transport.servers[server];
-    let mut progress = None;
+    let (mut progress, mut established) = (None, false);
     loop {
         let message = wire::read_message(&mut response.body, targets.len()).map_err(|mut error| {
             error.message = format!("{url}: {}", error.message);
             response.redact(error)
         })?;
-        let first = progress.is_none();
-        let stale = message.age_ms > MAX_AGE_MS && core.transport.servers.len() > 1;
+        if message.is_stale() && message.updates.iter().any(|u| targets[u.target].undone_by(&message, u)) {
+            return Err(Error::new(ErrorKind::Unavailable, format!("{url} is out of date and behind the cache file")));
+        }
+        let first = !established && !message.behind;
+        established |= first;
+        let stale = message.is_stale() && core.transport.servers.len() > 1;
         let rejected = message.updates.iter().any(|update| update.error.is_some());
         let changed = !message.updates.is_empty();
         apply(message, targets, &mut progress);
@@ -140,7 +143,9 @@ fn read(core: &Core, agent: &Agent, server: usize, targets: &[Arc<Target>]) -> R
         }
         if first || rejected {
             core.state.update(|state| {
-                state.stream.established.get_or_insert_with(Instant::now);
+                if first {
+                    state.stream.established = Some(Instant::now());
+                }
                 state.stream.rejected |= rejected;
             });
         }

@@ -1,5 +1,6 @@
 //! The targets of a client: their first load, sharing between handles, and release.
 
+use std::cell::RefCell;
 use std::collections::HashMap;
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -7,16 +8,16 @@ use std::time::{Duration, Instant};
 
 use ureq::http::Method;
 
+use crate::budget::Budget;
 use crate::cache::Cache;
 use crate::callback::Reporter;
 use crate::handle::Subscription;
 use crate::sync::{Monitor, lock, spawn};
 use crate::target::{Progress, Target, View};
-use crate::transport::{Call, Limits, Transport, escape};
+use crate::transport::{Call, Limits, Response, Transport, escape};
 use crate::wire::{self, Message, Position, RequestTarget, Selector};
 use crate::{Error, ErrorKind, Result, Status, stream};
 
-const MAX_TARGETS: usize = 10_000;
 /// How long a new handle waits for a server if the cache file has its target.
 const CACHE_WAIT: Duration = Duration::from_secs(2);
 
@@ -34,6 +35,7 @@ pub(crate) struct Core {
 pub(crate) struct State {
     /// The targets, with their numbers of leases.
     targets: HashMap<Selector, (Arc<Target>, usize)>,
+    budget: Budget,
     /// The targets differ from those of the stream.
     pub changed: bool,
     /// A server has served a new target since the stream was opened.
@@ -73,23 +75,32 @@ impl Core {
         Ok(Call { method: Method::POST, path: "subscribe".into(), body, write: false })
     }
 
-    /// Reads the current state of a target from a server.
-    pub fn fetch(&self, selector: &Selector, probe: Option<Duration>) -> Result<Message> {
+    /// Reads the current state of a target from a server. That of a stale server is the last resort,
+    /// unless it is older than the position in the cache file.
+    fn fetch(&self, selector: &Selector, saved: Option<&Position>) -> Result<Message> {
         let call = self.subscribe_call(vec![RequestTarget { selector, position: None }], true)?;
-        let limits = Limits { total: self.transport.timeout, probe };
-        let result = self.transport.retry(&call, limits, |response| {
+        let limits = Limits { total: self.transport.timeout, probe: saved.map(|_| CACHE_WAIT) };
+        let stale = RefCell::new(None::<Message>);
+        let read = |response: &mut Response| {
             let mut message = wire::read_message(&mut response.body, 1)?;
             // A connection is reused only if the response was read to its end.
             let _ = io::copy(&mut response.body, &mut io::sink());
             if message.updates.is_empty() {
                 return Err(Error::new(ErrorKind::Unavailable, "the response omits the target"));
             }
-            match message.updates.iter_mut().find_map(|update| update.error.take()) {
-                Some(failure) => Err(failure.into()),
-                None => Ok(message),
+            if let Some(failure) = message.updates.iter_mut().find_map(|update| update.error.take()) {
+                return Err(failure.into());
             }
-        });
-        result.map_err(|mut error| {
+            if saved.is_some_and(|saved| message.updates.iter().any(|update| message.undoes(update, saved))) {
+                return Err(Error::new(ErrorKind::Unavailable, "the server is out of date and behind the cache file"));
+            }
+            if !message.is_stale() || self.transport.servers.len() == 1 {
+                return Ok(message);
+            }
+            stale.replace(stale.take().into_iter().chain([message]).min_by_key(|message| message.age_ms));
+            Err(Error::new(ErrorKind::Unavailable, "the server is more than 5s out of date"))
+        };
+        self.transport.retry_or(&call, limits, read, || stale.take()).map_err(|mut error| {
             error.message = match selector.names.first() {
                 Some(name) => format!("cannot load {name}: {}", error.message),
                 None => format!("cannot load the prefix {:?}: {}", selector.prefix, error.message),
@@ -105,7 +116,7 @@ impl Core {
         let start = Instant::now();
         let fetched = match silent {
             Some((_, error)) if stored.is_some() => Err(error),
-            _ => self.fetch(selector, stored.as_ref().map(|_| CACHE_WAIT)),
+            _ => self.fetch(selector, stored.as_ref().map(|stored| &stored.position)),
         };
         match (fetched, stored) {
             (Ok(message), _) => {
@@ -134,15 +145,12 @@ impl Core {
             if let Some(target) = state.share(selector)? {
                 return Ok(target);
             }
-            if state.targets.len() == MAX_TARGETS {
-                let message = "a client can watch at most 10,000 targets; watch a prefix instead";
-                return Err(Error::new(ErrorKind::Exhausted, message));
-            }
             if !state.started {
                 let core = self.clone();
                 spawn("stream", move || stream::run(&core))?;
                 state.started = true;
             }
+            state.budget.add(selector)?;
             state.targets.insert(selector.clone(), (target.clone(), 1));
             state.changed = true;
             Ok(target)
@@ -152,7 +160,12 @@ impl Core {
     fn release(&self, selector: &Selector) {
         self.state.update(|state| match state.targets.get_mut(selector) {
             Some((_, leases)) if *leases > 1 => *leases -= 1,
-            _ => state.changed |= state.targets.remove(selector).is_some(),
+            Some(_) => {
+                state.targets.remove(selector);
+                state.budget.remove(selector);
+                state.changed = true;
+            }
+            None => {}
         });
     }
 

@@ -68,16 +68,18 @@ pub(crate) struct Progress {
     position: Position,
     received: Instant,
     age: Duration,
+    /// The stream has not caught up yet, so it says nothing about the age of a target.
+    behind: bool,
 }
 
 impl Progress {
     pub fn new(position: Position, age: Duration) -> Self {
-        Self { position, received: Instant::now(), age }
+        Self { position, received: Instant::now(), age, behind: false }
     }
 
     pub fn of(message: &Message) -> Self {
         let position = Position { epoch: message.epoch.clone(), revision: message.revision };
-        Self::new(position, Duration::from_millis(message.age_ms))
+        Self { behind: message.behind, ..Self::new(position, Duration::from_millis(message.age_ms)) }
     }
 
     pub fn advance(&mut self, mut next: Self) {
@@ -103,6 +105,8 @@ struct State {
     /// The position of the last update, or of the last stream that the target has left.
     position: Position,
     progress: Arc<Mutex<Progress>>,
+    /// Gives the age until `progress` has caught up.
+    earlier: Progress,
     from_cache: bool,
     /// Why the stream is down.
     outage: Option<Error>,
@@ -119,6 +123,12 @@ impl State {
         let stream = &lock(&self.progress).position;
         let ahead = stream.revision > self.position.revision;
         if ahead { stream.clone() } else { self.position.clone() }
+    }
+
+    /// Returns the last progress that confirmed the records.
+    fn confirmed(&self) -> Progress {
+        let progress = lock(&self.progress);
+        if progress.behind { self.earlier.clone() } else { progress.clone() }
     }
 
     /// Applies an update to the records, and adds the names that it changes to `names`.
@@ -142,6 +152,7 @@ impl Target {
         let state = State {
             records: Records::new(),
             position: progress.position.clone(),
+            earlier: progress.clone(),
             progress: Arc::new(Mutex::new(progress)),
             from_cache: false,
             outage: None,
@@ -167,6 +178,12 @@ impl Target {
     pub fn position(&self) -> Option<Position> {
         let state = lock(&self.state);
         Some(state.position()).filter(|position| !state.from_cache && position.revision > 0)
+    }
+
+    /// Reports whether an update would replace the records from the cache file with older ones.
+    pub fn undone_by(&self, message: &Message, update: &Update) -> bool {
+        let state = lock(&self.state);
+        state.from_cache && message.undoes(update, &state.position)
     }
 
     pub fn rejected(&self) -> Option<Error> {
@@ -195,12 +212,13 @@ impl Target {
         state.outage = None;
         if let Some(error) = &rejected {
             // The target stays where it is while the stream advances.
-            let frozen = Progress { position: Position::default(), ..lock(&state.progress).clone() };
+            let frozen = Progress { position: Position::default(), ..state.confirmed() };
             state.progress = Arc::new(Mutex::new(frozen));
             if rejected != state.rejected {
                 self.reporter.push(error.clone());
             }
         } else if let Some(stream) = stream {
+            state.earlier = state.confirmed();
             state.progress = stream.clone();
         }
         state.rejected = rejected;
@@ -258,7 +276,7 @@ impl Target {
         let cause = state.outage.as_ref().or(state.rejected.as_ref());
         Status {
             revision: view.map_or(0, |view| view.revision),
-            age: lock(&state.progress).age(),
+            age: state.confirmed().age(),
             connected: cause.is_none(),
             exists: view.is_some_and(|view| view.exists),
             from_cache: state.from_cache,
@@ -272,8 +290,10 @@ impl Target {
         let views = || state.views.values().map(|view| &view.state);
         let strictest = views().find(|view| view.cannot_decode()).or(views().next())?;
         let records = state.usable.as_ref().unwrap_or(&strictest.decoded);
-        let (position, entries) = (state.position(), records.values().cloned().collect());
-        let age = lock(&state.progress).age();
+        // Without an earlier value, a record that has no JSON form must not look missing.
+        let broken = state.records.values().filter(|r| !r.error.is_empty() && !records.contains_key(&r.name));
+        let (position, entries) = (state.position(), records.values().chain(broken).cloned().collect());
+        let age = state.confirmed().age();
         Some(Stored::new(self.selector.clone(), position, age, entries))
     }
 }

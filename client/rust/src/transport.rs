@@ -180,6 +180,18 @@ impl Transport {
 
     /// Sends a call to one server after another, until `read` accepts a response.
     pub fn retry<T>(&self, call: &Call, limits: Limits, read: impl Fn(&mut Response) -> Result<T>) -> Result<T> {
+        self.retry_or(call, limits, read, || None)
+    }
+
+    /// Like `retry`, but returns the value of `last_resort`, if it has one, once all servers have
+    /// been tried or the time is up.
+    pub fn retry_or<T>(
+        &self,
+        call: &Call,
+        limits: Limits,
+        read: impl Fn(&mut Response) -> Result<T>,
+        last_resort: impl Fn() -> Option<T>,
+    ) -> Result<T> {
         let (start, count) = (Instant::now(), self.servers.len());
         let left = || limits.total.saturating_sub(start.elapsed());
         // A server that hangs must leave time for the others.
@@ -196,6 +208,12 @@ impl Transport {
             let again = failed.error.kind.is_retryable() || failed.tls && attempts < count;
             let error = last.insert(final_error(last.clone(), failed.error, left().is_zero()));
             let round_over = attempts % count == 0;
+            if (again || failed.tls)
+                && (round_over || start.elapsed() >= window.min(limits.total))
+                && let Some(value) = last_resort()
+            {
+                return Ok(value);
+            }
             let mut pause = Duration::ZERO;
             if again {
                 server = self.advance(server);

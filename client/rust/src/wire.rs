@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Error, ErrorKind, Result};
 
+const MAX_AGE_MS: u64 = 5000;
 const MAX_LINE: u64 = 64 << 20;
 const MAX_BATCH: usize = 1 << 30;
 
@@ -145,7 +146,22 @@ pub(crate) struct Message {
     pub epoch: String,
     #[serde(with = "uint64")]
     pub age_ms: u64,
+    /// The server is still replaying changes that the targets have missed.
+    pub behind: bool,
     error: Option<Failure>,
+}
+
+impl Message {
+    /// Reports whether the server may have missed changes.
+    pub fn is_stale(&self) -> bool {
+        self.age_ms > MAX_AGE_MS
+    }
+
+    /// Reports whether one of the updates comes from a stale server that has not reached a position.
+    pub fn undoes(&self, update: &Update, position: &Position) -> bool {
+        let lower = self.epoch == position.epoch && self.revision.max(update.revision) < position.revision;
+        lower && self.is_stale() && update.error.is_none()
+    }
 }
 
 /// Reads up to the next line without `more`, and returns it with the updates of all the lines.

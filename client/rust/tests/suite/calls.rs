@@ -86,3 +86,15 @@ fn a_server_without_subscriptions_is_not_a_missing_entry() {
     let old = serve(|e| e.respond(404, json!({"kind": "not-found", "message": "path /api/v1/subscribe not found"})));
     assert_eq!(kind(Client::new(old).unwrap().watch_or("a", 1)), ErrorKind::Unsupported);
 }
+
+#[test]
+fn get_converts_without_a_subscription() {
+    let url = crate::fake::serve(|exchange| match exchange.head.lines().next().unwrap() {
+        line if !line.contains("&as_json=true") => exchange.respond(403, json!({"kind": "denied"})),
+        line if line.contains("/nan?") => exchange.respond(400, json!({"kind": "invalid", "field": "as_json"})),
+        _ => exchange.respond(200, json!({"config": {"format": "FORMAT_YAML"}, "json": "[5]"})),
+    });
+    let client = Client::builder([url]).build().unwrap();
+    assert_eq!(client.get::<Vec<u8>>("a").unwrap(), [5]);
+    assert_eq!(kind(client.get::<f64>("nan")), ErrorKind::Decode);
+}

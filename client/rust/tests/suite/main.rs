@@ -9,6 +9,7 @@ mod flags;
 mod layers;
 mod security;
 mod server;
+mod stale;
 mod stream;
 mod watch;
 
