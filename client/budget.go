@@ -12,6 +12,7 @@ const (
 	maxRequestNames = 50_000
 	maxRequestSize  = 3 << 20
 	maxSameName     = 256
+	maxSameService  = 32
 	maxOverlap      = 16
 	// positionSize is an upper bound of what a position adds to the size of a target.
 	positionSize = 180
@@ -70,9 +71,13 @@ func (b *budget) exceeded(s *selector) *fault.Error {
 	case b.size > maxRequestSize:
 		return fault.New(fault.Exhausted, "the targets of a client must fit in a request of %s", fault.Size(maxRequestSize))
 	}
+	limit := maxSameName
+	if s.Kind == "service" {
+		limit = maxSameService
+	}
 	for _, name := range s.Names {
-		if b.byName[recordName{s.Kind, name}] > maxSameName {
-			return fault.New(fault.Exhausted, "a client can watch %q in at most %d targets", name, maxSameName)
+		if b.byName[recordName{s.Kind, name}] > limit {
+			return fault.New(fault.Exhausted, "a client can watch %q in at most %d targets", name, limit)
 		}
 	}
 	if len(s.Names) > 0 {

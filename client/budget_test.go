@@ -51,3 +51,11 @@ func TestLimits_RejectOnlyTheNewHandle(t *testing.T) {
 		})
 	}
 }
+
+func TestLimits_VariantsOfAService(t *testing.T) {
+	f := setup(t)
+	for i := range 32 {
+		must(f.client.WatchService(t.Context(), "web", client.ServiceOptions{Tag: fmt.Sprint(i)}))(t)
+	}
+	wantKind(t, errorOf(f.client.WatchService(t.Context(), "web", client.ServiceOptions{})), client.ErrExhausted)
+}

@@ -5,6 +5,7 @@ import type { Target } from "./target.js";
 const MAX_TARGETS = 10_000;
 const MAX_BYTES = 3 << 20;
 const MAX_SAME_NAME = 256;
+const MAX_SAME_SERVICE = 32;
 const MAX_OVERLAP = 16;
 
 /** Beyond the limits, a server rejects the request, or a target that it has served so far. */
@@ -40,7 +41,8 @@ export class Budget {
 
   #fits(target: Target): boolean {
     if (this.#targets > MAX_TARGETS || this.#bytes > MAX_BYTES) return false;
-    if (target.selector.names?.length) return keys(target).every((key) => (this.#names.get(key) ?? 0) <= MAX_SAME_NAME);
+    const limit = target.selector.kind === "service" ? MAX_SAME_SERVICE : MAX_SAME_NAME;
+    if (target.selector.names?.length) return keys(target).every((key) => (this.#names.get(key) ?? 0) <= limit);
     const [added] = keys(target) as [string];
     for (const prefix of this.#prefixes.keys()) {
       if (!prefix.startsWith(added)) continue;

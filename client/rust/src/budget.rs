@@ -10,6 +10,7 @@ use crate::{Error, ErrorKind, Result};
 const MAX_TARGETS: isize = 10_000;
 const MAX_SIZE: isize = 3 << 20;
 const MAX_SAME_NAME: isize = 256;
+const MAX_SAME_SERVICE: isize = 32;
 const MAX_OVERLAP: isize = 16;
 /// An upper bound of what a position adds to the size of a target.
 const POSITION_SIZE: isize = 180;
@@ -63,8 +64,9 @@ impl Budget {
             return Some("as many targets as fit in a request of 3 MiB".into());
         }
         if !selector.names.is_empty() {
-            let name = selector.names.iter().find(|name| self.names[&key(selector, name)] > MAX_SAME_NAME)?;
-            return Some(format!("{MAX_SAME_NAME} targets with the name {name}"));
+            let limit = if selector.kind == "service" { MAX_SAME_SERVICE } else { MAX_SAME_NAME };
+            let name = selector.names.iter().find(|name| self.names[&key(selector, name)] > limit)?;
+            return Some(format!("{limit} targets with the name {name}"));
         }
         let covering = |prefix: &String| -> isize {
             (0..=prefix.len()).filter_map(|end| self.prefixes.get(prefix.get(..end)?)).sum()
@@ -90,6 +92,7 @@ mod tests {
         };
         check(10_000, |i| Selector::name("config", &i.to_string()));
         check(4430, |i| Selector::name("config", &format!("{i:0500}")));
-        check(256, |i| Selector { tag: i.to_string(), ..Selector::name("service", "web") });
+        check(256, |i| Selector { names: vec!["shared".into(), i.to_string()], ..Selector::default() });
+        check(32, |i| Selector { tag: i.to_string(), ..Selector::name("service", "web") });
     }
 }

@@ -11,6 +11,7 @@ from ._target import Selector
 MAX_TARGETS = 10_000
 MAX_SIZE = 3 << 20
 MAX_SAME_NAME = 256
+MAX_SAME_SERVICE = 32
 MAX_OVERLAP = 16
 _POSITION_SIZE = 180
 
@@ -50,9 +51,10 @@ class Budget:
             return f"{MAX_TARGETS:,} different targets"
         if self._size > MAX_SIZE:
             return "as many targets as fit in a request of 3 MiB"
+        limit = MAX_SAME_SERVICE if selector.kind == "service" else MAX_SAME_NAME
         for name in selector.names:
-            if self._names[selector.kind, name] > MAX_SAME_NAME:
-                return f"{MAX_SAME_NAME} targets with the name {name}"
+            if self._names[selector.kind, name] > limit:
+                return f"{limit} targets with the name {name}"
         for kind, prefix in () if selector.names else self._prefixes:
             if kind == selector.kind and prefix.startswith(selector.prefix):
                 shorter = (self._prefixes[kind, prefix[:end]] for end in range(len(prefix) + 1))
