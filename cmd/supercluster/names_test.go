@@ -16,13 +16,16 @@ import (
 // said is a command line in a text: between backquotes, or on a line of an example that begins with it.
 var said = regexp.MustCompile("`supercluster ([^`\n]+)`|(?m:^(?:\\$ )?supercluster ([^\n|>&;#]+))")
 
+// shellWord matches one argument. What is in single quotes is not a flag of the command.
+var shellWord = regexp.MustCompile(`'[^']*'|\S+`)
+
 // TestNames: every command line in the documents and in the hints of errors names commands and flags that exist.
 func TestNames(t *testing.T) {
 	found := 0
 	for path, text := range texts(t) {
 		for _, m := range said.FindAllStringSubmatch(text, -1) {
 			found++
-			if problem := unknownName(strings.Fields(m[1] + m[2])); problem != "" {
+			if problem := unknownName(shellWord.FindAllString(m[1]+m[2], -1)); problem != "" {
 				t.Errorf("%s: %q: %s", path, m[0], problem)
 			}
 		}
