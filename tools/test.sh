@@ -22,7 +22,7 @@ run() { go test -json -p "${at_once:-4}" "${flags[@]}" "$@" | .tools/testlines; 
 race() { at_once=2 CGO_ENABLED=1 GOFLAGS='' run -race "$@"; }
 
 # These packages start no goroutines, or only read the source, so the race detector finds nothing in them.
-pure='^supercluster/(federation/(feed|liveness)|health/check|internal/(chunks|dev/(kindref|lint|testlines)|fault|pemtext|syntax)|region/(record|state)|limits/rule|waf/engine|region/roster|registry(/access|/rbac|/valid|/format|/policy|/plan)?|xds/(ir|resources))$'
+pure='^supercluster/(client/flags|federation/(feed|liveness)|health/check|internal/(chunks|dev/(kindref|lint|testlines)|fault|pemtext|syntax)|region/(record|state)|limits/rule|waf/engine|region/roster|registry(/access|/rbac|/valid|/format|/policy|/plan)?|xds/(ir|resources))$'
 
 fast_tier() {
 	# `go test` starts packages in the order given, so the slowest go first.
@@ -49,7 +49,8 @@ with_slow_tests() {
 
 slow_tier() {
 	other_versions
-	at_once=2 run -run "$slow|^TestScripts$/^(next|released|released_[a-z0-9_]+)$" -skip '^TestDemo$' ./cmd/supercluster $(with_slow_tests)
+	# `make test-clients` runs TestScenarios, with every library.
+	at_once=2 run -run "$slow|^TestScripts$/^(next|released|released_[a-z0-9_]+)$" -skip '^TestDemo$|^TestScenarios$' ./cmd/supercluster $(with_slow_tests)
 	race -skip "$slow|^TestEnvoy_" ./federation ./cmd/supercluster $(go list ./... | grep -vE "$pure|^supercluster/(chaos|internal/dev)")
 	race -run '^TestEnvoy_(FailsClosed|SharesRequests)$' ./xds
 	# The demo counts the requests that fail before a failover, so it must not compete with other tests for the CPU.
@@ -60,6 +61,7 @@ long_tier() {
 	other_versions
 	race -skip '^TestDemo$' ./cmd/supercluster $(go list ./... | grep -vE "$pure")
 	(cd bench && CGO_ENABLED=1 GOFLAGS='' go test -race "${flags[@]}" ./unary ./gate)
+	SUPERCLUSTER_SDKS=all SUPERCLUSTER_SCENARIO_ENTRIES=10000 run ./client/scenario
 	FEED_SEEDS=3000 run -run Property ./federation/feed
 	MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region
 }
