@@ -209,13 +209,15 @@ func (s *session) advance(m *pb.SubscribeResponse, first bool) {
 	defer h.mu.Unlock()
 	if first {
 		for _, t := range s.members {
-			t.session = s
+			t.detach() // keeps the source age until the stream has caught up
+			t.session, t.source = s, time.Time{}
 		}
 	}
 	for _, u := range m.GetUpdates() {
 		t := s.members[u.GetTarget()]
 		if u.GetError() == nil {
 			t.stored.epoch, t.stored.revision = m.GetEpoch(), u.GetRevision()
+			t.noteSource(u)
 			continue
 		}
 		if first {
@@ -247,8 +249,8 @@ func (s *session) deliver(updates []*pb.TargetUpdate) {
 		t := s.members[index]
 		t.mu.Lock()
 		for ; len(updates) > 0 && updates[0].GetTarget() == index; updates = updates[1:] {
-			if updates[0].GetError() == nil {
-				t.apply(updates[0])
+			if u := updates[0]; u.GetError() == nil && (u.GetReplace() || len(u.GetEntries()) > 0) {
+				t.apply(u)
 				applied = true
 			}
 		}

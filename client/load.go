@@ -113,9 +113,10 @@ func (r *receiver) load(t *target) error {
 	if t.saved.undoneBy(m, m.GetUpdates()[len(m.GetUpdates())-1]) {
 		err = r.behindCache()
 	} else if !stale(m) || r.confirmed().After(t.stored.confirmed) {
-		t.contents = contents{entries: entries{}}
+		t.contents, t.source = contents{entries: entries{}}, time.Time{}
 		for _, u := range m.GetUpdates() {
 			t.apply(u)
+			t.noteSource(u)
 		}
 		t.changed, t.connected = nil, true
 		t.stored = position{epoch: m.GetEpoch(), revision: max(t.contents.revision, m.GetRevision()), confirmed: r.confirmed()}

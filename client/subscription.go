@@ -11,7 +11,7 @@ type Status struct {
 	// Revision is the revision of the value.
 	Revision uint64
 	// Age is the time since the value was last known to be current. In normal operation, it is below
-	// the heartbeat interval of 5 s.
+	// the heartbeat interval of 5 s. It also grows while the value's home region is unreachable.
 	Age time.Duration
 	// Connected reports whether a server keeps the value current.
 	Connected bool

@@ -98,6 +98,8 @@ type target struct {
 	// The following fields are guarded by hub.mu.
 	users  int
 	stored position
+	// source, if set, is when the region last confirmed its copy of the records of another region.
+	source time.Time
 	// session, if set, is the stream that advances the target beyond stored.
 	session   *session
 	connected bool
@@ -116,7 +118,19 @@ func (t *target) position() position {
 			at.revision = max(at.revision, s.position.revision)
 		}
 	}
+	if !t.source.IsZero() && t.source.Before(at.confirmed) {
+		at.confirmed = t.source
+	}
 	return at
+}
+
+// noteSource records the source age of an update, if it has one. It requires hub.mu.
+func (t *target) noteSource(u *pb.TargetUpdate) {
+	if ms := u.GetSourceAgeMs(); ms > 0 {
+		t.source = time.Now().Add(-time.Duration(ms) * time.Millisecond)
+	} else if u.SourceAgeMs != nil {
+		t.source = time.Time{}
+	}
 }
 
 // detach stops the session from advancing the target. It requires hub.mu.

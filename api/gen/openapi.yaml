@@ -11340,6 +11340,12 @@ components:
                     description: |-
                         Set if the server does not serve the target, for example because the caller lacks a
                          permission. The stream continues for the other targets and never mentions this one again.
+                source_age_ms:
+                    type: string
+                    description: |-
+                        For a `config` or `flag` target that selects records of other regions: the age of this region's
+                         oldest copy of them. It is set while that age is above 5s, and is 0 once when it no longer is.
+                         The last value applies until another one is sent, or the stream ends.
             description: TargetUpdate changes the client's copy of one target.
         Telemetry:
             type: object

@@ -208,7 +208,7 @@ func (s *Server) createAPIs() (err error) {
 	}
 	subscriptions, err := subscribe.New(subscribe.Config{
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Homes: cfg.Homes, Reach: cfg.Reach, ReachChanged: cfg.ReachChanged,
-		RegionName: cfg.RegionName, Limits: cfg.Limits.Limits, Meter: cfg.Meter,
+		Sources: cfg.Sources, RegionName: cfg.RegionName, Limits: cfg.Limits.Limits, Meter: cfg.Meter,
 	})
 	if err != nil {
 		return err

@@ -57,13 +57,14 @@ type subscribeNode struct {
 	*harness
 	unsteady *unsteadyRegion
 	homes    *exchange
+	source   *cutSource
 }
 
 func TestSubscribe(t *testing.T) {
-	h := subscribeNode{unsteady: &unsteadyRegion{}, homes: &exchange{self: "dc1", ids: map[string][16]byte{"dc1": {1}}}}
+	h := subscribeNode{unsteady: &unsteadyRegion{}, homes: &exchange{self: "dc1", ids: map[string][16]byte{"dc1": {1}, "dc2": {2}}}, source: &cutSource{}}
 	h.harness = realNode(t, func(c *Config) {
 		h.unsteady.Region = c.Region
-		c.Region, c.Homes = h.unsteady, h.homes
+		c.Region, c.Homes, c.Sources = h.unsteady, h.homes, h.source
 	})
 	t.Run("empty region", h.emptyRegion)
 	t.Run("values", h.values)
@@ -75,6 +76,7 @@ func TestSubscribe(t *testing.T) {
 	t.Run("deleted sibling", h.deletedSibling)
 	t.Run("behind", h.behind)
 	t.Run("heartbeat", h.heartbeat)
+	t.Run("source ages", h.sourceAges)
 	t.Run("large states", h.largeStates)
 	t.Run("slow reader", h.slowReader)
 	t.Run("services", h.services)

@@ -41,6 +41,8 @@ type Config struct {
 	Views  Views
 	// Homes is nil if the region has no incarnations.
 	Homes core.Homes
+	// Sources is nil if the ages of the copies of other regions are not tracked.
+	Sources core.Sources
 	// Reach returns the state of the other regions, and ReachChanged a channel that is closed when it
 	// changes. Both may be nil.
 	Reach        func() *plan.Reach

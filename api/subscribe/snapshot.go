@@ -12,7 +12,7 @@ const pageRecords = 2048
 
 // sendFirst sends the first message: the errors, the services, and the state of every target that
 // cannot resume.
-func (s *subscription) sendFirst(ctx context.Context, st *start) error {
+func (s *subscription) sendFirst(ctx context.Context, st *start, ages sourceAges) error {
 	floor := s.cfg.Region.Status().Compacted.Of(record.ShardData)
 	causes, counts := make([]cause, len(s.targets)), map[cause]int64{}
 	for i, t := range s.targets {
@@ -45,6 +45,9 @@ func (s *subscription) sendFirst(ctx context.Context, st *start) error {
 				return err
 			}
 		}
+	}
+	for _, u := range s.sourceUpdates(ages) {
+		b.begin(u)
 	}
 	for why, n := range counts {
 		s.metrics.replaced(ctx, why, n)

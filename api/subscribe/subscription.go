@@ -31,6 +31,8 @@ type subscription struct {
 	// behindUntil is the revision at which the stream started, until a message has reached it. It is 0
 	// after that, and if there is nothing to replay.
 	behindUntil uint64
+	// oldSources is set while a source age applies to one of the targets.
+	oldSources bool
 
 	// These buffers are reused for each change.
 	matches   []slot
@@ -40,6 +42,7 @@ type subscription struct {
 
 // run serves the subscription. It returns nil only for a request with once.
 func (s *subscription) run(ctx context.Context) error {
+	ages := s.sourceAges()
 	st, err := s.findStart(ctx)
 	if err != nil {
 		return err
@@ -55,7 +58,7 @@ func (s *subscription) run(ctx context.Context) error {
 	st.epoch = fmt.Sprintf("%s%d.%d", st.history, s.tenantID, s.namespaceID)
 	s.epoch = st.epoch
 	defer s.plans.leave(s)
-	if err := s.sendFirst(ctx, &st); err != nil || s.once {
+	if err := s.sendFirst(ctx, &st, ages); err != nil || s.once {
 		return err
 	}
 	m := &member{inbox: s.inbox, tenant: s.tenantID, selectors: s.indexTargets()}
@@ -72,6 +75,9 @@ func (s *subscription) run(ctx context.Context) error {
 			if err := s.newBatch(s.out.send).finish(s.at); err != nil {
 				return err
 			}
+		}
+		if err := s.sendSourceAges(ctx); err != nil {
+			return err
 		}
 		if err := s.follow(ctx, m, st.epochEnded); err != nil {
 			return err
@@ -112,7 +118,10 @@ func (s *subscription) follow(ctx context.Context, m *member, epochEnded <-chan 
 			return err
 		}
 		spare, s.at = mail.changes, max(s.at, revision)
-		if due {
+		if due { // at least once per heartbeat interval, even if the stream is busy
+			if err := s.sendSourceAges(ctx); err != nil {
+				return err
+			}
 			if err := s.beat(); err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -40,6 +41,8 @@ type target struct {
 	names []name
 	// from is the revision up to which the client had the target, or was sent its whole state.
 	from uint64
+	// sourceConfirmed is the time that the last source age referred to, or zero if none applies.
+	sourceConfirmed time.Time
 }
 
 // name is the name of a record in the store, and its spelling in the request.

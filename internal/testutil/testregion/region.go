@@ -150,6 +150,8 @@ type Server struct {
 	Down, Silent atomic.Bool
 	// Token, if set, is the only token that new calls can use.
 	Token atomic.Pointer[string]
+	// SourceAgeMS, if set, is the source age that each message reports for the first target.
+	SourceAgeMS atomic.Pointer[uint64]
 	// AgeMS is the age that messages report.
 	AgeMS atomic.Uint64
 	// Replay, if positive, is the duration for which a new stream is behind. It starts with a message

@@ -78,6 +78,9 @@ func (s *Server) Subscribe(request *pb.SubscribeRequest, stream pb.SubscriptionS
 func (s *Server) send(stream pb.SubscriptionService_SubscribeServer, messages []*pb.SubscribeResponse, broken <-chan struct{}) error {
 	for _, whole := range messages {
 		whole.AgeMs, whole.Region = s.AgeMS.Load(), Name
+		if age := s.SourceAgeMS.Load(); age != nil {
+			whole.Updates = append(whole.Updates, &pb.TargetUpdate{Revision: whole.GetRevision(), SourceAgeMs: age})
+		}
 		for _, m := range split(whole, int(s.region.Chunk.Load())) {
 			select {
 			case <-broken:
@@ -101,6 +104,7 @@ func split(m *pb.SubscribeResponse, size int) (parts []*pb.SubscribeResponse) {
 			n := min(size, len(entries))
 			parts = append(parts, &pb.SubscribeResponse{More: true, Updates: []*pb.TargetUpdate{{
 				Target: u.GetTarget(), Replace: first && u.GetReplace(), Entries: entries[:n], Revision: u.GetRevision(), Error: u.GetError(),
+				SourceAgeMs: u.SourceAgeMs,
 			}}})
 			entries = entries[n:]
 		}

@@ -351,7 +351,11 @@ type TargetUpdate struct {
 	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Set if the server does not serve the target, for example because the caller lacks a
 	// permission. The stream continues for the other targets and never mentions this one again.
-	Error         *TargetError `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	Error *TargetError `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// For a `config` or `flag` target that selects records of other regions: the age of this region's
+	// oldest copy of them. It is set while that age is above 5s, and is 0 once when it no longer is.
+	// The last value applies until another one is sent, or the stream ends.
+	SourceAgeMs   *uint64 `protobuf:"varint,6,opt,name=source_age_ms,json=sourceAgeMs,proto3,oneof" json:"source_age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -419,6 +423,13 @@ func (x *TargetUpdate) GetError() *TargetError {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *TargetUpdate) GetSourceAgeMs() uint64 {
+	if x != nil && x.SourceAgeMs != nil {
+		return *x.SourceAgeMs
+	}
+	return 0
 }
 
 // TargetEntry is the state of one record.
@@ -604,13 +615,15 @@ const file_supercluster_v1_subscribe_proto_rawDesc = "" +
 	"\x05epoch\x18\x04 \x01(\tR\x05epoch\x12\x15\n" +
 	"\x06age_ms\x18\x05 \x01(\x04R\x05ageMs\x12\x16\n" +
 	"\x06region\x18\x06 \x01(\tR\x06region\x12\x16\n" +
-	"\x06behind\x18\a \x01(\bR\x06behind\"\xc8\x01\n" +
+	"\x06behind\x18\a \x01(\bR\x06behind\"\x83\x02\n" +
 	"\fTargetUpdate\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\rR\x06target\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x126\n" +
 	"\aentries\x18\x03 \x03(\v2\x1c.supercluster.v1.TargetEntryR\aentries\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x122\n" +
-	"\x05error\x18\x05 \x01(\v2\x1c.supercluster.v1.TargetErrorR\x05error\"\x9b\x01\n" +
+	"\x05error\x18\x05 \x01(\v2\x1c.supercluster.v1.TargetErrorR\x05error\x12'\n" +
+	"\rsource_age_ms\x18\x06 \x01(\x04H\x00R\vsourceAgeMs\x88\x01\x01B\x10\n" +
+	"\x0e_source_age_ms\"\x9b\x01\n" +
 	"\vTargetEntry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
@@ -668,6 +681,7 @@ func file_supercluster_v1_subscribe_proto_init() {
 	if File_supercluster_v1_subscribe_proto != nil {
 		return
 	}
+	file_supercluster_v1_subscribe_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
