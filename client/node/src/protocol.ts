@@ -35,6 +35,7 @@ export interface Update {
   entries: Entry[];
   revision: number;
   error: SuperClusterError | undefined;
+  sourceAgeMs: number | undefined;
 }
 
 /** A complete message, with its updates by the index of their target. */
@@ -135,6 +136,7 @@ export class MessageReader {
       entries: asList(update.entries).map(parseEntry),
       revision: asInteger(update.revision),
       error: parseError(update.error, this.#token),
+      sourceAgeMs: (update.source_age_ms ?? null) === null ? undefined : asInteger(update.source_age_ms),
     });
   }
 }

@@ -18,6 +18,8 @@ interface Connection {
   readonly openedAt: number;
   /** When the server finished replaying what the targets had missed. */
   establishedAt?: number;
+  /** Whether a complete message has arrived. */
+  started?: boolean;
   timer?: NodeJS.Timeout;
 }
 
@@ -141,6 +143,8 @@ export class Stream {
     if (isStale(message) && targets.some((target, index) => target.fromCache && undoes(message, index, target))) {
       throw new SuperClusterError("unavailable", `${server} is behind the cache file`);
     }
+    if (!connection.started) for (const target of targets) target.sourceAt = Infinity;
+    connection.started = true;
     for (const [index, updates] of message.updates) {
       const target = targets[index] as Target;
       const error = updates.find((update) => update.error)?.error;

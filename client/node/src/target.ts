@@ -22,6 +22,8 @@ export class Target {
   revision = 0;
   /** When a server last confirmed the entries, on the clock of `performance.now`. */
   confirmedAt = 0;
+  /** When the region last confirmed its copy from another region, if that copy is old. */
+  sourceAt = Infinity;
   fromCache = false;
   connected = false;
   /** Why the target is not connected. */
@@ -52,6 +54,8 @@ export class Target {
       if (update.replace) this.#retain(update.entries, changed);
       for (const entry of update.entries) if (this.#store(entry)) changed.add(entry.name);
       this.revision = update.revision;
+      const age = update.sourceAgeMs;
+      if (age !== undefined) this.sourceAt = age > 0 ? performance.now() - age : Infinity;
     }
     this.epoch = message.epoch;
     this.fromCache = false;
@@ -67,7 +71,7 @@ export class Target {
       this.revision = message.revision;
       this.epoch = message.epoch;
     }
-    if (!message.behind) this.confirmedAt = now - message.ageMs;
+    if (!message.behind) this.confirmedAt = Math.min(now - message.ageMs, this.sourceAt);
   }
 
   /** Marks the target as connected, or as disconnected because of the error. */

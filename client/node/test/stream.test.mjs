@@ -184,3 +184,19 @@ test("targets that overlap too much are spread over several requests", async (t)
     assert.ok(prefixes <= 16 && body.targets.length - prefixes <= 256);
   }
 });
+
+test("the age includes that of the source", async (t) => {
+  const { a, handle } = await pair(t);
+  const seen = [];
+  handle.onChange((value) => seen.push(value));
+  const old = () => handle.status().ageMs >= 3_600_000;
+  for (const age of [3_600_000, 0, 3_600_000]) {
+    a.send({ updates: [{ revision: "2", source_age_ms: String(age) }], revision: "2", epoch: "e.1" });
+    await until(() => old() === age > 0);
+  }
+  a.write({ k: "later" });
+  await until(() => seen.length > 0);
+  assert.deepEqual([seen, old(), handle.status().connected, a.streams.size], [["later"], true, true, 1]);
+  a.disconnect();
+  await until(() => !old());
+});

@@ -209,3 +209,19 @@ def test_backoff_is_random_and_limited():
     for rounds, limit in [(1, 0.1), (2, 0.2), (7, 5), (10_000, 5)]:
         pauses = [backoff(rounds) for _ in range(200)]
         assert 0 <= min(pauses) < limit / 2 < max(pauses) <= limit
+
+
+def test_age_includes_that_of_the_source(connect, new_fake):
+    first, second, seen = new_fake(), new_fake(), []
+    handle = connect([first.url, second.url]).watch("a")
+    handle.on_change(seen.append)
+    stream = first.stream()
+    for age in (3_600_000, 0, 3_600_000):
+        stream.send(message(1, updates=[{"revision": "1", "source_age_ms": str(age)}]))
+        until(lambda age=age: (handle.status().age >= 3600) == (age > 0))
+    stream.send(message(2, entry("a", 2, 2)))
+    until(lambda: seen)
+    assert (seen, handle.status().connected, handle.status().age >= 3600) == ([2], True, True)
+    stream.drop()
+    second.stream().send(message(2))
+    until(lambda: handle.status().age < 3600)

@@ -9,7 +9,7 @@ use crate::cache::Stored;
 use crate::callback::{Reporter, Stop};
 use crate::handle::Slot;
 use crate::sync::lock;
-use crate::wire::{Message, Position, Record, Selector, Update};
+use crate::wire::{Message, Millis, Position, Record, Selector, Update};
 use crate::{Error, ErrorKind, Result, Status};
 
 pub(crate) type Records = BTreeMap<String, Arc<Record>>;
@@ -107,6 +107,8 @@ struct State {
     progress: Arc<Mutex<Progress>>,
     /// Gives the age until `progress` has caught up.
     earlier: Progress,
+    /// Gives the age of the region's copy from another region, if that copy is old.
+    source: Option<Progress>,
     from_cache: bool,
     /// Why the stream is down.
     outage: Option<Error>,
@@ -128,7 +130,8 @@ impl State {
     /// Returns the last progress that confirmed the records.
     fn confirmed(&self) -> Progress {
         let progress = lock(&self.progress);
-        if progress.behind { self.earlier.clone() } else { progress.clone() }
+        let stream = if progress.behind { &self.earlier } else { &*progress };
+        self.source.as_ref().filter(|source| source.age() > stream.age()).unwrap_or(stream).clone()
     }
 
     /// Applies an update to the records, and adds the names that it changes to `names`.
@@ -153,6 +156,7 @@ impl Target {
             records: Records::new(),
             position: progress.position.clone(),
             earlier: progress.clone(),
+            source: None,
             progress: Arc::new(Mutex::new(progress)),
             from_cache: false,
             outage: None,
@@ -200,6 +204,7 @@ impl Target {
         state.position = state.position();
         let mut names = BTreeSet::new();
         let mut rejected = None;
+        let mut source_age = stream.map(|_| Millis(0));
         for mut update in updates {
             if let Some(failure) = update.error.take() {
                 rejected = Some(Error::from(failure));
@@ -207,6 +212,7 @@ impl Target {
             }
             state.position = Position { epoch: epoch.into(), revision: update.revision };
             state.from_cache &= !update.replace;
+            source_age = update.source_age_ms.or(source_age);
             state.merge(update, &mut names);
         }
         state.outage = None;
@@ -220,6 +226,9 @@ impl Target {
         } else if let Some(stream) = stream {
             state.earlier = state.confirmed();
             state.progress = stream.clone();
+        }
+        if let Some(Millis(age)) = source_age {
+            state.source = (age > 0).then(|| Progress::new(Position::default(), Duration::from_millis(age)));
         }
         state.rejected = rejected;
         if names.is_empty() {

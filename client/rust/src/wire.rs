@@ -134,7 +134,11 @@ pub(crate) struct Update {
     #[serde(with = "uint64")]
     pub revision: u64,
     pub error: Option<Failure>,
+    pub source_age_ms: Option<Millis>,
 }
+
+#[derive(Clone, Copy, Deserialize)]
+pub(crate) struct Millis(#[serde(with = "uint64")] pub u64);
 
 #[derive(Default, Deserialize)]
 #[serde(default)]

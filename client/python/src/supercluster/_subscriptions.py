@@ -233,7 +233,9 @@ class Subscriptions:
             progress.advance(message)
             for index, updates in message.updates.items():
                 if index not in rejected:
-                    self._update(targets[index], targets[index].apply(updates, message.epoch))
+                    touched = targets[index].apply(updates, message.epoch)
+                    if any(update.replace or update.entries for update in updates):
+                        self._update(targets[index], touched)
             if self._cache:
                 self._cache.confirmed()
             self._applied.notify_all()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 import weakref
 from collections.abc import Iterable, Iterator
@@ -73,6 +74,7 @@ class Update(NamedTuple):
     entries: list[Entry]
     revision: int
     error: SuperClusterError | None = None
+    source_age_ms: int | None = None
 
 
 class Message(NamedTuple):
@@ -104,6 +106,7 @@ def messages(lines: Iterable[dict[str, Any]], targets: int) -> Iterator[Message]
                 [Entry.from_json(entry) for entry in body.get("entries") or ()],
                 int(body.get("revision", 0)),
                 from_json(body["error"]) if body.get("error") else None,
+                None if body.get("source_age_ms") is None else int(body["source_age_ms"]),
             )
             updates.setdefault(index, []).append(update)
         if not line.get("more"):
@@ -143,6 +146,8 @@ class Target:
         self.progress = Progress()
         self.confirmed_before = time.monotonic()
         """The confirmation that applies until ``progress`` has one."""
+        self.source = math.inf
+        """When the region last confirmed its copy from another region, if that copy is old."""
         self.error: SuperClusterError | None = None
         self.from_cache = False
         self.writes = 0
@@ -158,7 +163,7 @@ class Target:
     def confirmed(self) -> float:
         """Return the monotonic time at which the copy was last known to be current."""
         confirmed = self.progress.confirmed
-        return self.confirmed_before if confirmed is None else confirmed
+        return min(self.confirmed_before if confirmed is None else confirmed, self.source)
 
     def undone_by(self, message: Message, updates: list[Update]) -> bool:
         """Whether a stale server would replace the state from the cache file with an older one."""
@@ -174,7 +179,7 @@ class Target:
         """Keep the position reached so far, and advance with another stream from now on."""
         self.epoch, self.revision = self.position()
         self.confirmed_before = self.confirmed()
-        self.progress = progress
+        self.progress, self.source = progress, math.inf
 
     def request(self) -> dict[str, Any]:
         """Return the target as it appears in a request that resumes it."""
@@ -188,6 +193,8 @@ class Target:
         """Apply the updates of a message, and return the names that they may have changed."""
         entries, touched = dict(self.entries), set[str]()
         for update in updates:
+            if (age := update.source_age_ms) is not None:
+                self.source = time.monotonic() - age / 1000 if age else math.inf
             if update.replace:
                 touched.update(entries)
                 entries = {}

@@ -182,3 +182,23 @@ fn random_revisions_produce_exactly_the_states_of_a_model() {
         }
     }
 }
+
+#[test]
+fn the_age_includes_that_of_the_source() {
+    let ((first, streams), (second, resumed)) = (region(), region());
+    let handle = Client::builder([first, second]).build().unwrap().watch::<u64>("a").unwrap();
+    let (values, mut stream) = (changes(&handle), next(&streams));
+    let old = || handle.status().age >= Duration::from_secs(3600);
+    for age in [3_600_000, 0, 3_600_000] {
+        let mut message = update(1, vec![]);
+        message["updates"][0]["source_age_ms"] = age.to_string().into();
+        stream.send(message);
+        eventually(|| old() == (age > 0));
+    }
+    stream.send(update(2, vec![entry("a", 2, 2)]));
+    assert_eq!((next(&values), old(), handle.status().connected), (2, true, true));
+    drop(stream);
+    let mut stream = next(&resumed);
+    stream.send(heartbeat(2));
+    eventually(|| !old());
+}
