@@ -9,6 +9,7 @@
 //	I2 A failure of one template or command does not stop the others, and is retried.
 //	I3 Commands run one at a time. A reload command runs once per batch, after all its files.
 //	I4 The log contains names and paths, but no values and no command lines.
+//	I5 A file that was replaced is reloaded at least once, even if the agent restarts in between.
 //
 // An Agent belongs to one goroutine.
 package agent
@@ -48,6 +49,8 @@ type Agent struct {
 	files    []*file
 	// reloads are the commands that have not succeeded since their files changed.
 	reloads []*reload
+	// empty are the services that had no endpoints in the last batch.
+	empty map[data.Key]bool
 }
 
 // file is the state of one template.
@@ -66,6 +69,7 @@ func New(options Options) (*Agent, error) {
 	if err := a.load(); err != nil {
 		return nil, err
 	}
+	a.scheduleFirstReloads()
 	var errs []error
 	for _, f := range a.files {
 		if f.parsed != nil {
@@ -140,7 +144,7 @@ func (a *Agent) Once(ctx context.Context, store *data.Store) error {
 		}
 	}
 	a.runReloads(ctx, func(r *reload, err error) {
-		errs = append(errs, fmt.Errorf("%s was updated, but %w", strings.Join(r.destinations, ", "), err))
+		errs = append(errs, fmt.Errorf("%s was not reloaded: %w", strings.Join(r.destinations, ", "), err))
 	})
 	return combine(errs)
 }
@@ -154,6 +158,7 @@ func (a *Agent) DryRun(ctx context.Context, store *data.Store, w io.Writer) erro
 			errs = append(errs, out.err)
 			continue
 		}
+		out.reading.Accept()
 		text := string(out.content)
 		if len(a.files) > 1 {
 			text = fmt.Sprintf("==> %s <==\n%s\n", a.files[i].Destination, strings.TrimSuffix(text, "\n"))

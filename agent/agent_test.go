@@ -227,7 +227,7 @@ func TestOnce_DaemonAndTimeout(t *testing.T) {
 	err = f.configure(Debounce{},
 		Template{Contents: "x", Destination: "a", Reload: Command{Line: "sleep 600 > alive & wait", Timeout: 200 * time.Millisecond}},
 		Template{Contents: "x", Destination: "b", Reload: Command{Line: "sleep 600 & echo $! > daemon"}}).agent.Once(t.Context(), f.store)
-	if !fault.Is(err, fault.Deadline) || !strings.HasPrefix(err.Error(), "a was updated, but the reload command was killed after 200ms") {
+	if !fault.Is(err, fault.Deadline) || !strings.HasPrefix(err.Error(), "a was not reloaded: the reload command was killed after 200ms") {
 		t.Errorf("got %v", err)
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(read("daemon")))
@@ -252,5 +252,49 @@ func TestOnce_AndDryRun(t *testing.T) {
 	}
 	if _, err := os.Stat("a"); err == nil {
 		t.Error("a failed template created its file")
+	}
+}
+
+func TestOnce_RemembersAFailedReload(t *testing.T) {
+	for _, name := range []string{"out.conf", strings.Repeat("x", 255)} {
+		f := newFixture(t, nil)
+		once := func() error {
+			template := Template{Contents: "x", Destination: "d/" + name, Reload: Command{Line: "echo d/* >> runs; test -e up"}}
+			return f.configure(Debounce{}, template).agent.Once(t.Context(), f.store)
+		}
+		if first, second := once(), once(); first == nil || second == nil {
+			t.Fatalf("got %v and then %v", first, second)
+		}
+		write(t, "up", "")
+		must(t, once())
+		must(t, once())
+		if left, _ := os.ReadDir("d"); len(left) != 1 || read("runs") != strings.Repeat("d/"+name+"\n", 3) {
+			t.Errorf("the directory has %v after the reloads %q", left, read("runs"))
+		}
+	}
+}
+
+func TestRun_ReloadOnStart(t *testing.T) {
+	f := newFixture(t, map[string]string{"v": "1"})
+	stop := f.configure(Debounce{},
+		Template{Contents: `{{key "no"}}`, Destination: "absent", Reload: Command{Line: "echo absent >> loaded"}, ReloadOnStart: true},
+		Template{Contents: `{{key "no"}}`, Destination: write(t, "old", "old;"), Reload: Command{Line: "cat old >> loaded"}, ReloadOnStart: true},
+		Template{Contents: `{{key "v"}}`, Destination: write(t, "same", "1"), Reload: Command{Line: "cat same >> loaded"}, ReloadOnStart: true}).start()
+	f.await("loaded", "old;1")
+	f.reread <- syscall.SIGHUP
+	f.reread <- syscall.SIGHUP // the first one has been handled
+	if stop(); read("loaded") != "old;1" {
+		t.Errorf("the reloads are %q", read("loaded"))
+	}
+}
+
+func TestOnce_WarnsOfAnEmptyServiceOncePerChange(t *testing.T) {
+	f := newFixture(t, nil).configure(Debounce{}, Template{Contents: `{{service "web" "port=nope"}}`, Destination: "out"})
+	for _, step := range []struct{ endpoints, warnings int }{{0, 1}, {0, 1}, {1, 1}, {0, 2}} {
+		f.Set(data.Key{Kind: data.Service, Name: "web", Port: "nope"}, make([]data.Endpoint, step.endpoints))
+		must(t, f.agent.Once(t.Context(), f.store))
+		if strings.Count(read("log"), "service=web port=nope") != step.warnings {
+			t.Fatalf("%+v: log:\n%s", step, read("log"))
+		}
 	}
 }

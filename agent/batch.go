@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -50,6 +51,8 @@ type reload struct {
 // output is the result of a render.
 type output struct {
 	content []byte
+	// reading is nil if the template could not be parsed.
+	reading *data.Reading
 	err     error
 }
 
@@ -63,8 +66,9 @@ func (a *Agent) renderAll(ctx context.Context, store *data.Store) []output {
 			continue
 		}
 		wg.Go(func() {
-			content, used, err := f.parsed.Render(ctx, render.Inputs{Store: store, LookupEnv: a.lookupEnv})
-			outputs[i], f.used = output{content, err}, used
+			reading := store.NewReading()
+			content, used, err := f.parsed.Render(ctx, render.Inputs{Store: reading, LookupEnv: a.lookupEnv})
+			outputs[i], f.used = output{content, reading, err}, used
 		})
 	}
 	wg.Wait()
@@ -73,7 +77,32 @@ func (a *Agent) renderAll(ctx context.Context, store *data.Store) []output {
 		maps.Copy(used, f.used)
 	}
 	store.Retain(used)
+	a.warnOfEmptyServices(outputs)
 	return outputs
+}
+
+// warnOfEmptyServices logs the services that have just been found without endpoints.
+// A wrong name, port or tag is not an error, so nothing else would reveal it.
+func (a *Agent) warnOfEmptyServices(outputs []output) {
+	empty := map[data.Key]bool{}
+	for i, out := range outputs {
+		if out.reading == nil {
+			continue
+		}
+		for _, key := range out.reading.EmptyServices() {
+			if !a.empty[key] && !empty[key] {
+				attributes := []any{"destination", a.files[i].Destination, "service", key.Name}
+				for _, option := range [][2]string{{"port", key.Port}, {"tag", key.Tag}} {
+					if option[1] != "" {
+						attributes = append(attributes, option[0], option[1])
+					}
+				}
+				a.options.Log.Warn("the service has no endpoints; check its name, port, tag and health", attributes...)
+			}
+			empty[key] = true
+		}
+	}
+	a.empty = empty
 }
 
 // install writes the output of a template, and schedules its reload command if the file changed.
@@ -82,11 +111,19 @@ func (a *Agent) install(ctx context.Context, f *file, out output) error {
 		return err
 	}
 	changed, err := replace(f.Destination, out.content, f.Mode, func(candidate string) error {
-		if f.Check.Line == "" {
+		if f.Check.Line != "" {
+			if err := a.execute(ctx, "check", f.Check, "CANDIDATE="+candidate); err != nil {
+				return err
+			}
+		}
+		if f.Reload.Line == "" {
 			return nil
 		}
-		return a.execute(ctx, "check", f.Check, "CANDIDATE="+candidate)
+		return markPending(f.Destination)
 	})
+	if err == nil {
+		out.reading.Accept()
+	}
 	if changed {
 		a.options.Log.Info("updated the file", "destination", f.Destination, "bytes", len(out.content))
 		a.scheduleReload(f)
@@ -112,6 +149,16 @@ func (a *Agent) update(ctx context.Context, store *data.Store) {
 	a.runReloads(ctx, a.logReloadFailure)
 }
 
+// scheduleFirstReloads schedules the commands that an earlier agent left pending, and those that run
+// at every start. A file that does not exist yet is reloaded once it has been written.
+func (a *Agent) scheduleFirstReloads() {
+	for _, f := range a.files {
+		if _, err := os.Stat(f.Destination); err == nil && (f.ReloadOnStart || isPending(f.Destination)) {
+			a.scheduleReload(f)
+		}
+	}
+}
+
 // scheduleReload makes the reload command of a file due. Equal commands run once, with the longest
 // of their timeouts.
 func (a *Agent) scheduleReload(f *file) {
@@ -130,8 +177,8 @@ func (a *Agent) scheduleReload(f *file) {
 	}
 }
 
-// runReloads runs the commands that are due. It continues for a short time after ctx ends, because
-// the next agent would find the files unchanged and not reload them.
+// runReloads runs the commands that are due. It continues for a short time after ctx ends, so that
+// the programs do not have to wait for the next agent.
 func (a *Agent) runReloads(ctx context.Context, failed func(*reload, error)) {
 	graceful, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -145,6 +192,11 @@ func (a *Agent) runReloads(ctx context.Context, failed func(*reload, error)) {
 			return false
 		}
 		a.options.Log.Info("ran the reload command", "destination", strings.Join(r.destinations, ","))
+		for _, destination := range r.destinations {
+			if err := clearPending(destination); err != nil {
+				a.options.Log.Warn("the next start will repeat the reload", "error", err)
+			}
+		}
 		return true
 	})
 }

@@ -47,6 +47,8 @@ type Template struct {
 	// Mode is the permission of the file. If it is 0, an existing file keeps its mode.
 	Mode          fs.FileMode
 	Check, Reload Command
+	// ReloadOnStart runs Reload when the agent starts, even if the file is unchanged.
+	ReloadOnStart bool
 }
 
 // ParseTemplate parses SOURCE:DESTINATION[:COMMAND]. The command may contain colons.
@@ -250,6 +252,10 @@ func (r *configReader) template(n *yaml.Node) Template {
 		"left_delimiter": r.text(&t.LeftDelimiter), "right_delimiter": r.text(&t.RightDelimiter),
 		"check": r.text(&t.Check.Line), "check_timeout": r.duration(&t.Check.Timeout, 1),
 		"reload": r.text(&t.Reload.Line), "reload_timeout": r.duration(&t.Reload.Timeout, 1),
+		"reload_on_start": r.scalar("true or false", func(s string) bool {
+			t.ReloadOnStart = s == "true"
+			return t.ReloadOnStart || s == "false"
+		}),
 		"mode": r.scalar("an octal mode that lets the owner read, such as 0640", func(s string) bool {
 			mode, err := strconv.ParseUint(strings.TrimPrefix(s, "0o"), 8, 9)
 			t.Mode = fs.FileMode(mode)
@@ -266,6 +272,8 @@ func (r *configReader) template(n *yaml.Node) Template {
 		r.problem(n, "check_timeout requires check")
 	case t.Reload.Line == "" && t.Reload.Timeout != 0:
 		r.problem(n, "reload_timeout requires reload")
+	case t.Reload.Line == "" && t.ReloadOnStart:
+		r.problem(n, "reload_on_start requires reload")
 	}
 	return t
 }

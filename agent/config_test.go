@@ -56,6 +56,8 @@ func TestReadConfig_Errors(t *testing.T) {
 		one("check: "):                 "check must be a string",
 		one("check_timeout: 1s"):       "requires check",
 		one("reload_timeout: 1s"):      "requires reload",
+		one("reload_on_start: true"):   "requires reload",
+		one("reload_on_start: maybe"):  "true or false",
 		one("reload_timeout: 30"):      "positive duration",
 		"templates: [{source: a}]":     "requires a destination",
 		"debounce: {min: 2s, max: 1s}": "at most max",

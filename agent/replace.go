@@ -17,6 +17,9 @@ import (
 // maxLinks is the number of symbolic links after which a chain counts as a loop.
 const maxLinks = 40
 
+// maxStem is the length of a file name that leaves room for the suffix of a candidate or a marker.
+const maxStem = 200
+
 // resolve follows symbolic links to a file, which need not exist.
 func resolve(path string) (string, error) {
 	for range maxLinks {
@@ -84,7 +87,7 @@ func replace(destination string, content []byte, mode fs.FileMode, check func(ca
 		return false, failed(err)
 	}
 	// Neither * nor *.conf matches this name, so no program includes the candidate by accident.
-	candidate, err := filepath.Abs(dir + "." + name[:min(len(name), 200)] + "." + rand.Text()[:8] + ".tmp")
+	candidate, err := filepath.Abs(dir + "." + name[:min(len(name), maxStem)] + "." + rand.Text()[:8] + ".tmp")
 	if err != nil {
 		return false, failed(err)
 	}
@@ -98,11 +101,15 @@ func replace(destination string, content []byte, mode fs.FileMode, check func(ca
 	if err := os.Rename(candidate, path); err != nil {
 		return false, failed(err)
 	}
-	if d, err := os.Open(filepath.Dir(candidate)); err == nil {
+	syncDir(filepath.Dir(candidate))
+	return true, nil
+}
+
+func syncDir(path string) {
+	if d, err := os.Open(path); err == nil {
 		_ = d.Sync() // not all file systems support this, and the file is already in place
 		_ = d.Close()
 	}
-	return true, nil
 }
 
 // inspect returns the status of a file, or nil if it does not exist, and whether it has the content.

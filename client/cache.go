@@ -66,7 +66,7 @@ func (c *cache) touch() {
 
 // keep saves a target whose last handle was closed. It requires t.mu.
 func (c *cache) keep(t *target, at position) {
-	if c != nil {
+	if c != nil && !t.withheld {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.saved[t.key] = save(t, at)
@@ -108,7 +108,7 @@ func (c *cache) write() error {
 		h.mu.Lock()
 		at := t.position()
 		h.mu.Unlock()
-		if len(t.handles) > 0 {
+		if len(t.handles) > 0 && !t.withheld {
 			targets[t.key] = save(t, at)
 		}
 		t.mu.Unlock()

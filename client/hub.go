@@ -115,6 +115,7 @@ func (h *hub) attach(s *subscription) error {
 	t := s.target
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.withheld = s.staged && (t.withheld || len(t.handles) == 0 && h.cache.find(t.key) == nil)
 	names := slices.Collect(maps.Keys(t.contents.entries))
 	if err := s.view.update(&t.contents, names); err != nil {
 		return err

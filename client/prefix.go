@@ -133,6 +133,6 @@ func (v *prefixView[T]) itemOf(name string, e *pb.TargetEntry, old *item[T]) (it
 	return nil, false
 }
 
-func (v *prefixView[T]) rejects(name string) bool { return v.rejected[name] != nil }
+func (v *prefixView[T]) rejects(name string) bool { return v.handle.staged || v.rejected[name] != nil }
 
 func (v *prefixView[T]) stop() { v.handle.changes.close() }

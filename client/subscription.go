@@ -46,6 +46,9 @@ type valueStatus struct {
 
 // subscription is the part that all types of handles have in common.
 type subscription struct {
+	// staged is set for a StagedHandle, which writes to the cache itself.
+	staged bool
+
 	hub      *hub
 	target   *target
 	view     view

@@ -92,6 +92,8 @@ type target struct {
 	changed []string
 	// decodable holds the last entries that every handle accepted. It is nil without a cache file.
 	decodable entries
+	// withheld keeps the target out of the cache file until a StagedHandle first accepts its values.
+	withheld bool
 	// handles is modified with both mu and hub.mu held, so either lock is enough to read it.
 	handles []*subscription
 

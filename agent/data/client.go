@@ -71,13 +71,11 @@ func (o opener) monitor(h reporter, problem func() error) (usable func() error, 
 }
 
 func openEntries[T any](ctx context.Context, o opener, opts ...client.Option) (Handle, error) {
-	var h *client.PrefixHandle[T]
-	var err error
+	prefix, names := "", o.key.Names()
 	if o.key.Kind == Prefix {
-		h, err = client.WatchPrefix[T](ctx, o.client, o.key.Name, opts...)
-	} else {
-		h, err = client.WatchEntries[T](ctx, o.client, o.key.Names(), opts...)
+		prefix, names = o.key.Name, nil
 	}
+	h, err := client.WatchStaged[T](ctx, o.client, prefix, names, opts...)
 	if err != nil {
 		return Handle{}, err
 	}
@@ -88,12 +86,13 @@ func openEntries[T any](ctx context.Context, o opener, opts ...client.Option) (H
 		}
 		return nil
 	})
-	return Handle{Close: h.Close, Get: func() (any, error) {
+	return Handle{Close: h.Close, Stage: func() (Snapshot, error) {
+		all, accept := h.Snapshot()
 		entries := map[string]any{}
-		for name, value := range h.All() {
+		for name, value := range all {
 			entries[name] = normalize(value)
 		}
-		return entries, usable()
+		return Snapshot{Value: entries, Cached: h.Status().FromCache, Accept: accept}, usable()
 	}}, nil
 }
 

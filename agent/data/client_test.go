@@ -1,9 +1,11 @@
 package data_test
 
 import (
+	"context"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"supercluster/agent/data"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -31,11 +33,17 @@ func TestFromClient_UndecodableRecords(t *testing.T) {
 			{data.Key{Kind: data.Flag, Name: "bad"}, true},
 			{data.Key{Kind: data.Prefix, Name: "p/"}, true},
 		} {
-			h, err := data.FromClient(c, func(client.Status) {})(t.Context(), tc.key, func() {})
-			if err != nil {
-				t.Fatal(err)
+			store := data.NewStore(data.FromClient(c, func(client.Status) {}))
+			if from == "the cache file" && tc.key.Kind == data.Prefix {
+				// It was never usable, so it is not in the file, and the load waits for a server.
+				ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+				_, err := store.Get(ctx, tc.key)
+				if cancel(); err == nil || !client.Temporary(err) {
+					t.Errorf("%s from %s: error %v", tc.key.Name, from, err)
+				}
+				continue
 			}
-			if _, err := h.Get(); (err != nil) != tc.fails || tc.fails && !strings.Contains(err.Error(), tc.key.Name) {
+			if _, err := store.Get(t.Context(), tc.key); (err != nil) != tc.fails || tc.fails && !strings.Contains(err.Error(), tc.key.Name) {
 				t.Errorf("%s from %s: error %v", tc.key.Name, from, err)
 			}
 		}

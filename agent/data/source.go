@@ -54,6 +54,17 @@ type Handle struct {
 	// Get returns the current value. It fails if a part of the value is unusable.
 	Get   func() (any, error)
 	Close func()
+	// Stage, if set, replaces Get for a value that must be accepted before it is cached.
+	Stage func() (Snapshot, error)
+}
+
+// Snapshot is the value of a key at one time.
+type Snapshot struct {
+	Value any
+	// Cached is set if the value came from the cache file.
+	Cached bool
+	// Accept, if set, saves the value in the cache file.
+	Accept func()
 }
 
 // A Source subscribes to a key, and returns when the first value has arrived or its timeout has

@@ -39,6 +39,11 @@ func (s *Store) notify() {
 // Get returns the current value of a key. If the key cannot be loaded, Get returns the same error
 // until the next call of Retain.
 func (s *Store) Get(ctx context.Context, key Key) (any, error) {
+	snapshot, err := s.snapshot(ctx, key)
+	return snapshot.Value, err
+}
+
+func (s *Store) snapshot(ctx context.Context, key Key) (Snapshot, error) {
 	s.mu.Lock()
 	at := s.slots[key]
 	if at == nil {
@@ -48,9 +53,13 @@ func (s *Store) Get(ctx context.Context, key Key) (any, error) {
 	s.mu.Unlock()
 	at.once.Do(func() { at.handle, at.err = s.source(ctx, key, s.notify) })
 	if at.err != nil {
-		return nil, at.err
+		return Snapshot{}, at.err
 	}
-	return at.handle.Get()
+	if at.handle.Stage != nil {
+		return at.handle.Stage()
+	}
+	value, err := at.handle.Get()
+	return Snapshot{Value: value}, err
 }
 
 // Retain closes the handles of all other keys, and forgets failed loads. It must not run

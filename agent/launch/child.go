@@ -35,7 +35,7 @@ func startChild(args, env []string) (*child, error) {
 		if attributes.Foreground {
 			setForeground(syscall.Getpgrp())
 		}
-		return nil, startError(args[0], err)
+		return nil, execError(args[0], path, err)
 	}
 	c := &child{pid: pid, events: make(chan syscall.WaitStatus)}
 	go c.wait()

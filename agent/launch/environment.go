@@ -41,6 +41,8 @@ type prefix struct{ namePrefix, path string }
 type Mapping struct {
 	variables []variable
 	prefixes  []prefix
+	// started is set once Environment has succeeded.
+	started bool
 }
 
 // ParseMapping parses the values of --env, --env-field and --env-prefix.
@@ -93,20 +95,23 @@ func (m *Mapping) add(flag, form string, v variable) error {
 }
 
 // Environment returns base with the variables of the mapping, sorted by name. A later prefix
-// overrides an earlier one, and a named variable overrides all prefixes.
+// overrides an earlier one, and a named variable overrides all prefixes. Only entries that give a
+// valid environment reach the cache file.
 func (m *Mapping) Environment(ctx context.Context, store *data.Store, base []string) ([]string, error) {
-	values := map[string]string{}
+	values, reading := map[string]string{}, store.NewReading()
 	for _, p := range m.prefixes {
-		if err := p.read(ctx, store, values); err != nil {
+		if err := p.read(ctx, reading, m.started, values); err != nil {
 			return nil, err
 		}
 	}
 	for _, raw := range []bool{true, false} {
 		selected := slices.DeleteFunc(slices.Clone(m.variables), func(v variable) bool { return (v.field == "") != raw })
-		if err := readVariables(ctx, store, raw, selected, values); err != nil {
+		if err := readVariables(ctx, reading, raw, selected, values); err != nil {
 			return nil, err
 		}
 	}
+	reading.Accept()
+	m.started = true
 	env := slices.DeleteFunc(slices.Clone(base), func(pair string) bool {
 		name, _, _ := strings.Cut(pair, "=")
 		_, replaced := values[name]
@@ -118,15 +123,15 @@ func (m *Mapping) Environment(ctx context.Context, store *data.Store, base []str
 	return env, nil
 }
 
-func readEntries(ctx context.Context, store *data.Store, key data.Key) (map[string]any, error) {
-	value, err := store.Get(ctx, key)
+func readEntries(ctx context.Context, reading *data.Reading, key data.Key) (map[string]any, error) {
+	value, err := reading.Get(ctx, key)
 	entries, _ := value.(map[string]any) // nil after an error
 	return entries, err
 }
 
 // readVariables reads the entries of variables with as few keys as possible, because each key is
 // read at one revision. It reports all missing entries.
-func readVariables(ctx context.Context, store *data.Store, raw bool, variables []variable, values map[string]string) error {
+func readVariables(ctx context.Context, reading *data.Reading, raw bool, variables []variable, values map[string]string) error {
 	var names, missing []string
 	for _, v := range variables {
 		names = append(names, v.entry)
@@ -134,7 +139,7 @@ func readVariables(ctx context.Context, store *data.Store, raw bool, variables [
 	slices.Sort(names)
 	entries := map[string]any{}
 	for chunk := range slices.Chunk(slices.Compact(names), data.MaxNames) {
-		some, err := readEntries(ctx, store, data.Named(raw, chunk...))
+		some, err := readEntries(ctx, reading, data.Named(raw, chunk...))
 		if err != nil {
 			return err
 		}
@@ -201,12 +206,15 @@ func (v variable) set(values map[string]string, value any) error {
 
 const useAgent = "write the value to a file with `supercluster agent`"
 
-func (p prefix) read(ctx context.Context, store *data.Store, values map[string]string) error {
-	entries, err := readEntries(ctx, store, data.Key{Kind: data.Prefix, Name: p.path, Raw: true})
+// read adds the variables of the prefix. An empty prefix is probably misspelled, unless the command
+// has started with it, in this process or in the one that wrote the cache file.
+func (p prefix) read(ctx context.Context, reading *data.Reading, started bool, values map[string]string) error {
+	key := data.Key{Kind: data.Prefix, Name: p.path, Raw: true}
+	entries, err := readEntries(ctx, reading, key)
 	if err != nil {
 		return err
 	}
-	if len(entries) == 0 {
+	if len(entries) == 0 && !started && !reading.Cached(key) {
 		return fault.New(fault.NotFound, "no config entry has the prefix %q", p.path)
 	}
 	origins := map[string]string{}

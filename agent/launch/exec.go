@@ -75,5 +75,5 @@ func Exec(ctx context.Context, args, env []string) error {
 	if err := takeSignals(ctx); err != nil {
 		return err
 	}
-	return startError(args[0], syscall.Exec(path, args, env))
+	return execError(args[0], path, syscall.Exec(path, args, env))
 }

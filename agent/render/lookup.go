@@ -122,7 +122,29 @@ func (e *execution) service(name string, options ...string) ([]data.Endpoint, er
 		}
 		*fields[field], fields[field] = value, nil
 	}
-	return read[[]data.Endpoint](e, key)
+	endpoints, err := read[[]data.Endpoint](e, key)
+	if advice := consulAdvice(name); advice != "" && fault.Is(err, fault.Invalid) {
+		return nil, fault.New(fault.Invalid, "%q is not the name of a service; %s", name, advice)
+	}
+	return endpoints, err
+}
+
+// consulAdvice names the replacement for a query of the form TAG.NAME@DATACENTER~NEAR|FILTER.
+func consulAdvice(query string) string {
+	name, rest := query, ""
+	if i := strings.IndexAny(query, "@~|"); i >= 0 {
+		name, rest = query[:i], query[i:]
+	}
+	advice := fmt.Sprintf("use service %q", name)
+	if i := strings.LastIndexByte(name, '.'); i >= 0 {
+		advice = fmt.Sprintf("use service %q %q", name[i+1:], "tag="+name[:i])
+	} else if rest == "" {
+		return ""
+	}
+	if strings.HasPrefix(rest, "@") {
+		advice += ", add the region to its failover plan, and select endpoints by .Region"
+	}
+	return advice
 }
 
 func (e *execution) flag(name string, pairs []any, fallback ...any) (any, error) {

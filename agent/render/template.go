@@ -33,7 +33,7 @@ type Template struct{ parsed *template.Template }
 
 // Inputs are what a template can read.
 type Inputs struct {
-	Store     *data.Store
+	Store     data.Reader
 	LookupEnv func(name string) (string, bool)
 }
 

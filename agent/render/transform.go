@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 	"text/template"
 	"unicode"
@@ -37,6 +38,7 @@ var transforms = template.FuncMap{
 	"shellQuote":   onText(func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }),
 	"quote":        quote,
 
+	"parseBool":    parseBool,
 	"parseJSON":    func(text string) (any, error) { return data.Decode([]byte(text)) },
 	"toJSON":       func(value any) (string, error) { return data.JSON(value, "") },
 	"toJSONPretty": func(value any) (string, error) { return data.JSON(value, "  ") },
@@ -66,6 +68,16 @@ func onText(f func(string) string) func(any) (string, error) {
 		text, err := data.Text(value)
 		return f(text), err
 	}
+}
+
+// parseBool accepts a boolean or its text, so that the format of an entry does not matter.
+func parseBool(value any) (bool, error) {
+	text, _ := data.Text(value) // null has no text, and fails below
+	b, err := strconv.ParseBool(strings.TrimSpace(text))
+	if err != nil {
+		return false, errors.New("the value is not true, false, 1 or 0")
+	}
+	return b, nil
 }
 
 func quote(value any) (string, error) {

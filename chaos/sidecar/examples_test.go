@@ -44,6 +44,15 @@ func TestAgent_ProxyExamples(t *testing.T) {
 			p.signal(syscall.SIGTERM)
 			p.exits(0)
 			u.served(url, "c") // the proxy does not depend on the agent
+			pid := u.pid("run/" + proxy + ".pid")
+			u.must(syscall.Kill(pid, syscall.SIGTERM))
+			u.until("the proxy to exit", func() bool { return !running(pid) })
+			other := u.background(u.command("sleep", "600")) // it has the ID of the proxy after a reboot
+			u.write("run/"+proxy+".pid", strconv.Itoa(other.cmd.Process.Pid)+"\n")
+			u.expect(0, "", "agent", "--once", "--config", proxy+".yaml")
+			if u.served(url, "c"); !running(other.cmd.Process.Pid) {
+				t.Error("the reload command signaled another process")
+			}
 			if strings.Contains(u.read("output"), "level=ERROR") {
 				t.Errorf("the agent logged an error:\n%s", u.read("output"))
 			}

@@ -44,6 +44,13 @@ func TestRun_ExitCodes(t *testing.T) {
 		u.expect(42, "", run("--", "sh", "-c", "exit 42")...)
 		u.expect(127, `error: cannot run "no-such-program"`, run("--", "no-such-program")...)
 		u.expect(126, "permission denied", run("--", "./plain")...)
+		for script, want := range map[string]string{
+			"#!/bin/sh\r\n": "ends with CRLF", "\ufeff#!/bin/sh\n": "byte order mark", "#! /no/sh -e\n": `interpreter "/no/sh" does not exist`,
+		} {
+			// A shell writes it, because a file that a concurrent fork holds open cannot be executed.
+			u.must(u.command("sh", "-c", `printf %s "$0" > script; chmod +x script`, script).Run())
+			u.expect(126, want, run("--", "./script")...)
+		}
 		u.expect(4, `A: config entry "missing" does not exist`, run("--env", "A=missing", "--", "touch", "started")...)
 		u.expect(2, "128 KiB", run("--env", "A=large", "--", "touch", "started")...)
 		if _, err := os.Stat(filepath.Join(u.dir, "started")); err == nil {
@@ -129,6 +136,16 @@ func TestRun_StopSignal(t *testing.T) {
 	p.exits(128 + 15)
 }
 
+func TestRun_KillTimeoutSparesAForwardedTerm(t *testing.T) {
+	u := newUser(t)
+	u.put("v", "1")
+	p := u.start("run", "--watch", "--kill-timeout", "1ms", "--env", "V=v", "sh", "-c",
+		`trap 'sleep 0.2; exit 7' TERM; echo ready; while :; do sleep 0.02; done`)
+	u.await("output", "ready")
+	p.signal(syscall.SIGTERM)
+	p.exits(7)
+}
+
 func TestRun_CommandDiesWithItsSupervisor(t *testing.T) {
 	u := newUser(t)
 	u.put("v", "1")
@@ -200,11 +217,21 @@ func TestRun_WatchSharesTheTerminal(t *testing.T) {
 func TestFlags_AreRejected(t *testing.T) {
 	u := newUser(t)
 	u.write("broken", "{{")
+	u.write("tag", `{{service "v2.web"}}`)
+	u.write("dc", `{{service "web@dc2"}}`)
 	for args, want := range map[string]string{
 		"run --env A=a":                                    "requires at least 1 argument",
 		"run --env A=a --splay 1s true":                    "--splay: requires --watch",
 		"run --env A=a --watch --stop-signal NO true":      "--stop-signal:",
 		"run --env A=a --log-format xml true":              "--log-format:",
+		"agent -template in:out":                           "two dashes: --template",
+		"agent -template=in:out":                           "two dashes: --template",
+		"agent --template in:out -once":                    "two dashes: --once",
+		"agent -dry":                                       "two dashes",
+		"run -env A=a true":                                "two dashes: --env",
+		"agent --template broken:out --reload-on-start":    "requires a template with a reload command",
+		"agent --template tag:out --once":                  `use service "web" "tag=v2"`,
+		"agent --template dc:out --once":                   `use service "web", add the region`,
 		"agent":                                            "there are no templates",
 		"agent --template missing:out":                     "cannot read missing",
 		"agent --template broken:out":                      "broken:1: unclosed action",

@@ -11,3 +11,5 @@ templates:
       cd run
       start="haproxy -D -f haproxy.cfg -p haproxy.pid"
       test -S haproxy.sock && $start -x haproxy.sock -sf $(cat haproxy.pid) || $start
+    # Starts the proxy after a reboot, when the file is already current.
+    reload_on_start: true

@@ -9,4 +9,8 @@ templates:
     # If systemd runs NGINX, use: systemctl reload nginx
     reload: |
       set -- -p "$PWD/run" -e stderr -c nginx.conf
-      test -s run/nginx.pid && nginx "$@" -s reload || nginx "$@"
+      # After a reboot, the ID in the file may belong to another process.
+      master() { pid=$(cat run/nginx.pid) && { cat "/proc/$pid/cmdline" || ps -o args= -p "$pid"; } | grep -q 'nginx: master'; }
+      master 2>/dev/null && nginx "$@" -s reload || nginx "$@"
+    # Starts the proxy after a reboot, when the file is already current.
+    reload_on_start: true

@@ -3,6 +3,7 @@ package sidecar
 import (
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -21,6 +22,7 @@ type renderer struct {
 	templates            []string
 	configFile, debounce string
 	once, dryRun         bool
+	reloadOnStart        bool
 }
 
 // AgentCommand returns the command that keeps files current.
@@ -31,7 +33,7 @@ func AgentCommand(a *cli.App) *cobra.Command {
 
 A file is replaced atomically, and only if its content has changed. Its reload command then runs with /bin/sh. If a
 template fails or no server is reachable, the file stays as it is. SIGHUP rereads the templates and the configuration
-file. SIGTERM and SIGINT stop the agent with exit code 0.
+file. SIGTERM and SIGINT stop the agent with exit code 0. A reload that has not succeeded runs again at the next start.
 
 The configuration file can also set a mode, a check command and timeouts:
 
@@ -58,6 +60,7 @@ See docs/guides/agent.md, and docs/reference/templates.md for all functions.`,
 	f.StringArrayVar(&r.templates, "template", nil, "SOURCE:DESTINATION[:COMMAND] renders a template to a file, and runs the command after each change; repeatable")
 	f.StringVar(&r.configFile, "config", "", "YAML or JSON file that lists templates")
 	f.StringVar(&r.debounce, "debounce", "", "MIN[:MAX] renders once nothing has changed for MIN, but at most MAX after a change (default 100ms:1s)")
+	f.BoolVar(&r.reloadOnStart, "reload-on-start", false, "run the reload commands once at the start, even if the files are unchanged")
 	f.BoolVar(&r.once, "once", false, "update the files, run their commands and exit; the exit code is not 0 if any of that fails")
 	f.BoolVar(&r.dryRun, "dry-run", false, "print the output of the templates and exit, without replacing files or running commands")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return r.run(cmd) }
@@ -65,6 +68,11 @@ See docs/guides/agent.md, and docs/reference/templates.md for all functions.`,
 }
 
 func (r *renderer) run(cmd *cobra.Command) error {
+	if r.dryRun {
+		if err := cli.RejectFlags(cmd, "does not apply to --dry-run", "reload-on-start"); err != nil {
+			return err
+		}
+	}
 	reread := make(chan os.Signal, 1)
 	if r.once || r.dryRun {
 		if err := cli.RejectFlags(cmd, "does not apply to --once or --dry-run", "debounce"); err != nil {
@@ -110,6 +118,14 @@ func (r *renderer) load() (c agent.Config, err error) {
 			return c, err
 		}
 		c.Templates = append(c.Templates, t)
+	}
+	if r.reloadOnStart {
+		if !slices.ContainsFunc(c.Templates, func(t agent.Template) bool { return t.Reload.Line != "" }) {
+			return c, fault.Field("--reload-on-start", "requires a template with a reload command")
+		}
+		for i := range c.Templates {
+			c.Templates[i].ReloadOnStart = true
+		}
 	}
 	if r.debounce != "" {
 		c.Debounce, err = agent.ParseDebounce(r.debounce)

@@ -32,6 +32,7 @@ its exit code is the result. The exit code is 127 if the command is not found, a
 
 With --watch, this process stays, passes on signals, and restarts the command when a variable changes. It exits when
 the command does, with its exit code, or with 128 plus the number of the signal that ended it.
+A signal that is passed on, including TERM, has no time limit: --kill-timeout does not apply to it.
 
 See docs/guides/agent.md.`,
 		Example: `  supercluster run --env DATABASE_URL=shop/database-url -- ./server --port 8080
@@ -46,7 +47,7 @@ See docs/guides/agent.md.`,
 	f.StringArrayVar(&r.prefixes, "env-prefix", nil, "[NAME_=]PREFIX sets a variable for each entry below a prefix, so that PREFIX/log-level becomes NAME_LOG_LEVEL; repeatable")
 	f.BoolVar(&r.watch, "watch", false, "restart the command when a variable changes")
 	f.StringVar(&r.stopSignal, "stop-signal", "TERM", "with --watch, the signal that stops the command for a restart")
-	f.DurationVar(&r.supervisor.KillTimeout, "kill-timeout", 30*time.Second, "with --watch, how long to wait after the stop signal before killing the command")
+	f.DurationVar(&r.supervisor.KillTimeout, "kill-timeout", 30*time.Second, "with --watch, how long to wait after the stop signal of a restart before killing the command; does not apply to a TERM that is passed on")
 	f.DurationVar(&r.supervisor.Splay, "splay", 0, "with --watch, the maximum random delay of a restart, so that replicas do not restart together")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		err := r.run(cmd, args)

@@ -40,7 +40,8 @@ type session struct {
 
 func newSession(a *cli.App, cmd *cobra.Command) *session {
 	s, f := &session{app: a}, cmd.Flags()
-	f.StringVar(&s.cacheFile, "cache-file", "", "file in which to save the values, so that the command can start while no server is reachable")
+	explainDashes(cmd)
+	f.StringVar(&s.cacheFile, "cache-file", "", "file in which to save the last usable values, so that the command can start while no server is reachable")
 	f.BoolVar(&s.passToken, "pass-token", false, "keep SUPERCLUSTER_TOKEN and SUPERCLUSTER_TOKEN_FILE in the environment of commands")
 	f.StringVar(&s.logLevel, "log-level", "info", "minimum level of log messages: debug, info, warn or error")
 	f.StringVar(&s.logFormat, "log-format", "text", "format of the log on standard error: text or json")
