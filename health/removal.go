@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -72,7 +73,8 @@ func (l *loop) removeDue(now time.Duration) {
 	if len(r.since) == 0 || l.nodes.owner(removalHash) != l.cfg.Node {
 		return
 	}
-	var due []*registry.InstanceView
+	var due, replaced []*registry.InstanceView
+	latest := map[registry.ServiceKey]map[netip.AddrPort]uint64{}
 	leaving := map[registry.ServiceKey]int{}
 	for k, c := range r.since {
 		in, ok := l.services[k.Service].Instance(k.ID)
@@ -80,15 +82,26 @@ func (l *loop) removeDue(now time.Duration) {
 			continue
 		}
 		left := c.at + in.Instance.GetDeregisterAfter().AsDuration() - now
-		if left <= removalWindow {
-			leaving[k.Service]++
-			leaving[registry.ServiceKey{}]++
+		if left > removalWindow {
+			continue
 		}
+		if latest[k.Service] == nil {
+			latest[k.Service] = latestByAddress(l.services[k.Service].Local())
+		}
+		// The address stays registered, so the safeguard does not apply. It would keep every instance of a crash loop.
+		if in.ModifyRevision < latest[k.Service][addressOf(in)] {
+			if left <= 0 {
+				replaced = append(replaced, in)
+			}
+			continue
+		}
+		leaving[k.Service]++
+		leaving[registry.ServiceKey{}]++
 		if left <= 0 {
 			due = append(due, in)
 		}
 	}
-	due = l.limit(due, leaving)
+	due = append(l.limit(due, leaving), replaced...)
 	if len(due) == 0 {
 		return
 	}
@@ -99,6 +112,19 @@ func (l *loop) removeDue(now time.Duration) {
 			l.removeCritical(l.ctx, in)
 		}
 	})
+}
+
+func addressOf(in *registry.InstanceView) netip.AddrPort {
+	return netip.AddrPortFrom(in.Addr, uint16(in.Instance.GetPort()))
+}
+
+// latestByAddress returns the revision of the latest registration of each address.
+func latestByAddress(instances []*registry.InstanceView) map[netip.AddrPort]uint64 {
+	latest := make(map[netip.AddrPort]uint64, len(instances))
+	for _, in := range instances {
+		latest[addressOf(in)] = max(latest[addressOf(in)], in.ModifyRevision)
+	}
+	return latest
 }
 
 // limit returns the instances of due that may be removed. It logs each service that it holds back once.

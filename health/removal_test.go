@@ -107,3 +107,20 @@ func TestRemovals_NodeDies(t *testing.T) {
 		}
 	})
 }
+
+// A process in a crash loop registers its address under a new ID each time.
+func TestRemovals_ReplacedInstances(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, w, _ := singleNode(t)
+		for i := range 5 {
+			in, addr := removable(0)
+			in.Id = fmt.Sprint(i)
+			w.set(critical, addr)
+			r.register(in)
+		}
+		time.Sleep(2 * time.Minute)
+		if got := r.registered(5); got != 0 {
+			t.Errorf("%d of 5 are left, want none", got)
+		}
+	})
+}
