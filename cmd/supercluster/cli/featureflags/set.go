@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/registry/flagspec"
 )
@@ -18,7 +19,7 @@ const maxAttempts = 10
 
 const setHelp = `Change a flag and keep the rest of its definition. VARIANT becomes the default variant, which is served when no rule
 matches. A flag that does not exist is created: with the variants of --variant, or as a boolean flag with the variants
-on and off.
+on and off. --disable and --enable never create a flag.
 
 --split sets the last rule, which divides all remaining contexts by their targetingKey. Variants keep their order when
 you change the percentages, so raising the first share never takes its variant away from anyone. To write rules with
@@ -73,8 +74,16 @@ func set(ctx context.Context, a *cli.App, c *cli.Client, name string, e *edit, e
 	})
 	old := got.GetResource().GetFlag()
 	def, revision := proto.CloneOf(old), old.GetSource().GetRevision()
+	var similar string
 	switch {
+	case fault.Is(err, fault.NotFound) && (e.disable || e.enable):
+		hint := "--disable and --enable do not create a flag; see `supercluster flag list`"
+		if similar = similarFlag(ctx, c, name); similar != "" {
+			hint = fmt.Sprintf("did you mean %q?", similar)
+		}
+		err = fault.New(fault.NotFound, "there is no flag %q", name).WithHint("%s", hint)
 	case fault.Is(err, fault.NotFound) && expect == 0:
+		similar = similarFlag(ctx, c, name)
 		def, err = e.newFlag(&pb.Flag{Tenant: c.Tenant, Namespace: c.Namespace, Name: name})
 	case err == nil && expect != 0 && expect != revision:
 		err = fault.New(fault.Conflict, "flag %q is at revision %d, not %d", name, revision, expect).WithRevision(revision)
@@ -101,7 +110,26 @@ func set(ctx context.Context, a *cli.App, c *cli.Client, name string, e *edit, e
 	if old == nil {
 		outcome = "created, " + outcome
 	}
+	if similar != "" {
+		resp.Warnings = append(resp.Warnings, fmt.Sprintf("this is a new flag; did you mean the existing flag %q?", similar))
+	}
 	return report(a, e, def, resp, outcome)
+}
+
+// similarFlag returns the flag of which name may be a misspelling, or "".
+func similarFlag(ctx context.Context, c *cli.Client, name string) string {
+	req := &pb.ListResourcesRequest{Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, PageSize: cli.PageSize}
+	resources, _, err := cli.ListAll(ctx, c.Resources.ListResources, req, (*pb.ListResourcesResponse).GetResources)
+	if err != nil { // a role can allow a write without a list
+		return ""
+	}
+	var names []string
+	for _, r := range resources {
+		if other := r.GetFlag().GetName(); other != name {
+			names = append(names, other)
+		}
+	}
+	return config.Nearest(name, names)
 }
 
 func report(a *cli.App, e *edit, def *pb.Flag, resp *pb.PutResourceResponse, outcome string) error {
