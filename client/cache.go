@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -28,6 +29,8 @@ type cache struct {
 	mu sync.Mutex
 	// saved holds the targets of the file and of closed handles, by key.
 	saved map[string]*savedTarget
+	// foreign is set by reading if the file belongs to another tenant or namespace. It is then never written.
+	foreign bool
 }
 
 func newCache(h *hub) *cache {
@@ -43,10 +46,19 @@ func (c *cache) find(key string) *savedTarget {
 	if c == nil {
 		return nil
 	}
+	c.read()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.saved[key]
+}
+
+// read loads the file, once.
+func (c *cache) read() {
 	c.reading.Do(func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
 		targets, err := c.file.read()
+		c.foreign = errors.Is(err, errForeign)
 		if err != nil {
 			c.hub.report(err)
 		}
@@ -54,7 +66,6 @@ func (c *cache) find(key string) *savedTarget {
 			c.saved[t.Target.key()] = &t
 		}
 	})
-	return c.saved[key]
 }
 
 // touch schedules a write.
@@ -99,6 +110,9 @@ func (c *cache) run() {
 }
 
 func (c *cache) write() error {
+	if c.read(); c.foreign {
+		return nil
+	}
 	h, targets := c.hub, map[string]*savedTarget{}
 	h.mu.Lock()
 	live := slices.Collect(maps.Values(h.targets))

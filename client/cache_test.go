@@ -127,7 +127,7 @@ func TestCache_WrittenWhileRunningAndExpires(t *testing.T) {
 
 func TestCache_DamagedFileIsIgnoredAndReplaced(t *testing.T) {
 	good := cacheText("default", time.Now())
-	damaged := []string{"", "{}", cacheText("other", time.Now()), strings.ReplaceAll(good, "\n", "\r\n")}
+	damaged := []string{"", "{}", strings.ReplaceAll(good, "\n", "\r\n")}
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 4 {
 		flipped := []byte(good)
@@ -163,4 +163,16 @@ func TestCache_EntryWithoutAJSONFormStaysAnError(t *testing.T) {
 	equal(t, f.client.Close(), nil)
 	f = f.another(t, cacheIn(dir), servers(down))
 	wantKind(t, errorOf(client.Watch[int](t.Context(), f.client, "n", client.Default(1))), client.ErrDecode)
+}
+
+func TestCache_OfAnotherTenantIsLeftAlone(t *testing.T) {
+	text := cacheText("other", time.Now())
+	var reported recorder[error]
+	f, path := cachedFixture(t, text, func(c *client.Config) { c.OnError = reported.add })
+	watch[int](t, f, "n", client.Default(1))
+	eventually(t, "the report", func() bool { return len(reported.all()) > 0 })
+	wantKind(t, reported.all()[0], client.ErrCache)
+	equal(t, f.client.Close(), nil)
+	equal(t, string(must(os.ReadFile(path))(t)), text)
+	wantKind(t, errorOf(client.Watch[int](t.Context(), f.another(t, cacheIn(filepath.Dir(path)), servers(down), briefly).client, "n")), client.ErrUnavailable)
 }

@@ -43,7 +43,10 @@ type savedEntry struct {
 	Error    string `json:"error,omitempty"`
 }
 
-var errNotRegular = errors.New("it is not a regular file")
+var (
+	errNotRegular = errors.New("it is not a regular file")
+	errForeign    = errors.New("this client runs without a cache")
+)
 
 func cacheHeader(body []byte) string { return fmt.Sprintf("%s%x", cacheMagic, sha256.Sum256(body)) }
 
@@ -84,7 +87,7 @@ func (f cacheFile) parse(data []byte) ([]savedTarget, error) {
 		return nil, err
 	}
 	if file.Tenant != f.tenant || file.Namespace != f.namespace {
-		return nil, fmt.Errorf("it belongs to tenant %q and namespace %q", file.Tenant, file.Namespace)
+		return nil, fmt.Errorf("it belongs to tenant %q and namespace %q, so %w", file.Tenant, file.Namespace, errForeign)
 	}
 	return file.Targets, nil
 }

@@ -288,3 +288,14 @@ func TestRegister(t *testing.T) {
 	equal(t, f.client.Close(), nil)
 	equal(t, registry.Deregistered.Load().GetId(), "two")
 }
+
+func TestRegister_OverlappingRestart(t *testing.T) {
+	f, in := setup(t), &pb.Instance{Service: "web", Address: "::1", Port: 80}
+	old, next := must(f.client.Register(t.Context(), in))(t), must(f.client.Register(t.Context(), in))(t)
+	equal(t, old.Close(t.Context()), nil)
+	if id := f.Registry.Deregistered.Load().GetId(); id == next.ID() || !strings.HasPrefix(id, "1-80-") {
+		t.Errorf("deregistered %q, and the new instance is %q", id, next.ID())
+	}
+	stored, _ := f.Registry.Instances.Load(next.ID())
+	equal(t, stored.(*pb.Instance).GetDeregisterAfter().AsDuration(), time.Minute)
+}

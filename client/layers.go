@@ -37,7 +37,8 @@ type LayeredHandle[T any] struct {
 }
 
 // WatchLayers returns a handle for the merged layers. Objects are merged recursively, any other value
-// replaces the lower one, and null removes a key. Decoding and waiting are as for [Watch].
+// replaces the lower one, and null sets nothing. An empty entry is an empty layer. Decoding and
+// waiting are as for [Watch].
 func WatchLayers[T any](ctx context.Context, c *Client, layers Layers, opts ...Option) (*LayeredHandle[T], error) {
 	d, err := newDecoder[T](opts)
 	if err != nil {
@@ -102,8 +103,7 @@ func contains(value any, path []string) bool {
 func merge(into, layer map[string]any) {
 	for key, value := range layer {
 		switch value := value.(type) {
-		case nil:
-			delete(into, key)
+		case nil: // in YAML, a key whose children are all commented out
 		case map[string]any:
 			lower, ok := into[key].(map[string]any)
 			if !ok {
@@ -171,6 +171,9 @@ func parseLayer(e *pb.TargetEntry) (object map[string]any, err error) {
 	text := trimJSON(e.GetValue())
 	if e.GetError() != "" {
 		return nil, errors.New(e.GetError())
+	}
+	if text == "" || text == "null" {
+		return map[string]any{}, nil
 	}
 	if !strings.HasPrefix(text, "{") {
 		return nil, errors.New("the value is not an object")

@@ -16,9 +16,9 @@ func TestWatchLayers(t *testing.T) {
 	h := must(client.WatchLayers[json.RawMessage](t.Context(), f.client, client.Layers{
 		Defaults: defaults, Shared: "shared", Service: "service", Region: "regions/{region}",
 	}))(t)
-	equal(t, string(h.Get()), `{"db":{"host":"region","pool":9007199254740993,"port":5432},"list":[1,2],"log":{"level":"info"}}`)
+	equal(t, string(h.Get()), `{"db":{"host":"region","pool":9007199254740993,"port":5432},"debug":true,"list":[1,2],"log":{"level":"info"}}`)
 	for path, want := range map[string]string{
-		"db host": "region", "db pool": "shared", "db port": "defaults", "db": "region", "debug": "", "log file": "", "list 0": "",
+		"db host": "region", "db pool": "shared", "db port": "defaults", "db": "region", "debug": "shared", "log file": "", "list 0": "",
 	} {
 		if got := h.Origin(strings.Fields(path)...); got != want {
 			t.Errorf("the origin of %q is %q, want %q", path, got, want)
@@ -46,4 +46,14 @@ func TestWatchLayers_OnlyDefaults(t *testing.T) {
 		t.Errorf("value %v, status %+v, %d requests", h.Get(), h.Status(), f.Loads.Load())
 	}
 	wantKind(t, errorOf(client.WatchLayers[limits](t.Context(), f.client, client.Layers{Defaults: limits{Max: -1}})), client.ErrDecode)
+}
+
+func TestWatchLayers_EmptyLayers(t *testing.T) {
+	f := setup(t)
+	f.Put("comments", "null")
+	f.Put("empty", "\n")
+	f.Put("key", `{"max":null}`)
+	h := must(client.WatchLayers[limits](t.Context(), f.client, client.Layers{Defaults: limits{Max: 3}, Shared: "comments", Service: "empty", Region: "key"}))(t)
+	equal(t, h.Get().Max, 3)
+	equal(t, h.Origin("max"), "defaults")
 }

@@ -4,6 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +19,8 @@ import (
 )
 
 const defaultTTL, maxDrain = 15 * time.Second, time.Hour
+
+var notInID = regexp.MustCompile(`[^0-9A-Za-z.]`)
 
 // A RegisterOption changes a registration.
 type RegisterOption func(*Registration)
@@ -43,6 +49,9 @@ type Registration struct {
 // Register registers an instance and sends its heartbeats until the registration or the client is
 // closed. It adds a TTL check, unless the instance has one. If the region loses the instance, the
 // client registers it again. ctx only limits the first registration.
+//
+// An instance without an ID gets ADDRESS-PORT-RANDOM, and DeregisterAfter then defaults to one minute.
+// Registrations with the same ID share one instance, which each of them removes when it is closed.
 func (c *Client) Register(ctx context.Context, instance *pb.Instance, opts ...RegisterOption) (*Registration, error) {
 	if instance == nil {
 		return nil, fault.Field("instance", "is required")
@@ -75,6 +84,11 @@ func (c *Client) Register(ctx context.Context, instance *pb.Instance, opts ...Re
 func (r *Registration) prepare() (ttl time.Duration, err error) {
 	in, config := r.instance, &r.client.config
 	in.Tenant, in.Namespace = cmp.Or(in.GetTenant(), config.Tenant), cmp.Or(in.GetNamespace(), config.Namespace)
+	if in.GetId() == "" { // during a restart, two processes have one address, and each must remove only its own instance
+		host := strings.TrimLeft(notInID.ReplaceAllString(in.GetAddress(), "-"), "-")
+		in.Id = fmt.Sprintf("%s-%d-%08x", host, in.GetPort(), rand.Uint32())
+		in.DeregisterAfter = cmp.Or(in.GetDeregisterAfter(), durationpb.New(time.Minute))
+	}
 	for _, check := range in.GetChecks() {
 		if d := cmp.Or(check.GetTtl().AsDuration(), defaultTTL); check.GetType() == pb.CheckType_CHECK_TYPE_TTL {
 			ttl = min(d, cmp.Or(ttl, d))
@@ -97,7 +111,7 @@ func (r *Registration) prepare() (ttl time.Duration, err error) {
 	return ttl, nil
 }
 
-// ID returns the ID of the instance, which the server chooses if the instance had none.
+// ID returns the ID of the instance, which is generated if the instance had none.
 func (r *Registration) ID() string { return r.instance.GetId() }
 
 func (r *Registration) register(ctx context.Context) (id string, err error) {

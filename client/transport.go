@@ -98,7 +98,8 @@ func (t *transport) route(request *http.Request) ([]Endpoint, http.RoundTripper,
 }
 
 func noEndpoints(service string) error {
-	return fault.New(fault.Unavailable, "service %q has no healthy endpoints", service)
+	return fault.New(fault.Unavailable, "service %q has no healthy endpoints", service).
+		WithHint("check the names of the service and the port, and the health of its instances")
 }
 
 func (t *transport) secureFor(name string) (http.RoundTripper, error) {

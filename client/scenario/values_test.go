@@ -177,10 +177,11 @@ func (s *suite) layers(t *testing.T) {
 	origins(object{"db.port": "defaults", "db.host": "shared", "db.pool": "service", "zones": "service", "db.user": nil})
 
 	s.put(t, regional, object{"db": object{"host": "eu-db"}, "debug": nil})
-	withoutDebug := merged("eu-db", 10, "c")
-	delete(withoutDebug, "debug")
-	h.reaches(t, withoutDebug)
-	origins(object{"db.host": "region", "db.pool": "service"})
+	h.reaches(t, merged("eu-db", 10, "c"))
+	origins(object{"db.host": "region", "db.pool": "service", "debug": "defaults"})
+
+	s.store(t, regional, pb.Format_FORMAT_YAML, "# db: {host: eu-db}\n")
+	h.reaches(t, merged("shared", 10, "c"))
 
 	s.put(t, service, []int{1})
 	h.is(t, "a decode error", func(s status) bool { return s.Error == "decode" })

@@ -35,6 +35,8 @@ interface Saved {
 const unsaved = new Set<CacheFile>();
 const saveAtExit = () => unsaved.forEach((file) => file.saveNow());
 
+class ForeignFile extends Error {}
+
 export class CacheFile {
   readonly #path: string;
   readonly #scope: Scope;
@@ -44,6 +46,8 @@ export class CacheFile {
   #savedAt = -Infinity;
   #changed = false;
   #closed = false;
+  /** Whether the file belongs to another tenant or namespace, so that it must not be written. */
+  readonly #foreign: boolean = false;
   #writing: { temporary: string; done: Promise<void> } | undefined;
 
   constructor(path: string, scope: Scope, report: Report) {
@@ -53,6 +57,7 @@ export class CacheFile {
     try {
       for (const saved of parse(readFileSync(this.#path), scope)) this.#saved.set(selectorKey(saved.selector), saved);
     } catch (cause) {
+      this.#foreign = cause instanceof ForeignFile;
       const missing = (cause as NodeJS.ErrnoException).code === "ENOENT";
       if (!missing) report(wrap(cause, "cache", `the cache file ${this.#path} is ignored`));
     }
@@ -77,6 +82,7 @@ export class CacheFile {
 
   /** Saves the entries of a target from now on, except those that one of its handles rejects. */
   track(target: Target): void {
+    if (this.#foreign) return;
     const empty = { selector: target.selector, entries: new Map(), epoch: "", revision: 0, confirmedUnixMs: 0 };
     const saved: Saved = this.#saved.get(target.key) ?? empty;
     saved.target = target;
@@ -228,7 +234,7 @@ function parse(content: Buffer, scope: Scope): Saved[] {
   if (header.slice(HEADER.length) !== hash(body)) throw new Error("its checksum does not match");
   const file = asObject(parseQuietly(body.toString()));
   if (file.tenant !== scope.tenant || file.namespace !== scope.namespace) {
-    throw new Error("it belongs to another tenant or namespace");
+    throw new ForeignFile("it belongs to another tenant or namespace, so this client runs without a cache");
   }
   return asList(file.targets).map((item) => {
     const saved = asObject(item);

@@ -92,7 +92,7 @@ export class LayersProjection<T> implements Projection<T> {
 
   origin(path: string[]): LayerName | undefined {
     if (follow(this.#merged, path) === undefined) return undefined;
-    return this.#layers.findLast(([, layer]) => follow(layer, path) !== undefined)?.[0];
+    return this.#layers.findLast(([, layer]) => (follow(layer, path) ?? null) !== null)?.[0];
   }
 
   #read(target: Target): SuperClusterError | undefined {
@@ -102,7 +102,8 @@ export class LayersProjection<T> implements Projection<T> {
       const entry = target.entries.get(name);
       if (!entry) continue;
       try {
-        const value = parseEntryValue(entry, this.#options.largeIntegers);
+        if (!entry.error && entry.value.trim() === "") continue;
+        const value = parseEntryValue(entry, this.#options.largeIntegers) ?? {};
         if (!isPlainObject(value)) throw new TypeError("a layer must be an object");
         layers.push([layer, value]);
       } catch (cause) {
@@ -127,8 +128,8 @@ function merge(lower: PlainObject, upper: PlainObject): PlainObject {
   const merged = new Map(Object.entries(lower));
   for (const [key, value] of Object.entries(upper)) {
     const below = merged.get(key);
-    if (value === null || value === undefined) merged.delete(key);
-    else merged.set(key, isPlainObject(value) ? merge(isPlainObject(below) ? below : {}, value) : value);
+    if (value === null || value === undefined) continue;
+    merged.set(key, isPlainObject(value) ? merge(isPlainObject(below) ? below : {}, value) : value);
   }
   return Object.fromEntries(merged);
 }

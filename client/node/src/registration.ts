@@ -1,4 +1,5 @@
 // The registration of an instance, which heartbeats keep healthy.
+import { randomUUID } from "node:crypto";
 import { holdProcess, pause } from "./abort.js";
 import { checkDuration, checkOptions, checkString } from "./arguments.js";
 import type { CallOptions, Calls } from "./calls.js";
@@ -8,7 +9,7 @@ import { asList, asObject, asString } from "./protocol.js";
 
 export interface Instance {
   service: string;
-  /** Unique within the service. Default: `ADDRESS-PORT`. */
+  /** Registrations with the same ID share one instance. Default: `ADDRESS-PORT-RANDOM`. */
   id?: string;
   /** An IPv4 or IPv6 address. */
   address: string;
@@ -21,7 +22,7 @@ export interface Instance {
   metadata?: Record<string, string>;
   /** The time without a heartbeat after which the instance is critical. Default: 15 s. */
   ttlMs?: number;
-  /** The time after which the region removes the instance if it stays critical. Default: never. */
+  /** The time after which the region removes the instance if it stays critical. Default: 1 min, or never with `id`. */
   deregisterAfterMs?: number;
 }
 
@@ -45,12 +46,13 @@ export class Registration {
   /** @internal */
   constructor(calls: Calls, instance: Instance, report: Report, onClosed: () => void) {
     checkOptions(instance, [...FIELDS, "ttlMs", "deregisterAfterMs"]);
-    const { ttlMs = 15_000, deregisterAfterMs, ...fields } = instance;
+    const { ttlMs = 15_000, deregisterAfterMs = instance.id ? undefined : 60_000, ...fields } = instance;
     if (checkDuration("ttlMs", ttlMs) < 1000) throw invalid("ttlMs must be at least 1000");
     this.service = checkString("service", instance.service, 1, 63);
     this.#calls = calls;
     this.#instance = {
       ...structuredClone(fields),
+      id: instance.id || uniqueId(instance),
       ...calls.scope,
       checks: [{ type: "CHECK_TYPE_TTL", ttl: duration("ttlMs", ttlMs) }],
       deregister_after: duration("deregisterAfterMs", deregisterAfterMs),
@@ -143,6 +145,12 @@ export class Registration {
     const response = await this.#calls.json("POST", "/api/v1/heartbeat", { targets }, options);
     return asList(response.unknown).length === 0;
   }
+}
+
+/** During a restart, two processes have the same address, and each must remove only its own instance. */
+function uniqueId({ address, port }: Instance): string {
+  const host = String(address).replace(/[^0-9A-Za-z.]/g, "-");
+  return `${host.replace(/^-+/, "")}-${port}-${randomUUID().slice(0, 8)}`;
 }
 
 function duration(what: string, ms: number | undefined): string | undefined {

@@ -76,7 +76,8 @@ export function choose(endpoints: readonly Endpoint[]): Endpoint | undefined {
 }
 
 export function noEndpoints(name: string): SuperClusterError {
-  return new SuperClusterError("unavailable", `the service "${name}" has no endpoints`);
+  const hint = "check the names of the service and the port, and the health of its instances";
+  return new SuperClusterError("unavailable", `the service "${name}" has no endpoints`, { hint });
 }
 
 export function serviceSelector(name: string, { port = "", tag = "", zone = "" }: ServiceOptions): Selector {

@@ -182,12 +182,20 @@ function complete(request: http.ClientRequest, server: URL, exchange: Exchange, 
 }
 
 function connectionError(server: URL, cause: NodeJS.ErrnoException, socket: unknown): SuperClusterError {
+  if (/wrong version number|packet length too long/.test(cause.message)) {
+    const message = `TLS with ${server.origin} failed: the port does not seem to use TLS`;
+    return new SuperClusterError("unauthenticated", message, { hint: "check the port, or use http://", cause });
+  }
   if ((socket as TLSSocket | null)?.authorizationError || /^(ERR_SSL_|ERR_TLS_|EPROTO$)/.test(cause.code ?? "")) {
     return wrap(cause, "unauthenticated", `TLS with ${server.origin} failed`);
   }
   if (cause.code?.startsWith("HPE_")) {
     // The cause is left out. It holds the raw response, which can repeat the token.
     return new SuperClusterError("unavailable", `${server.origin} did not respond with HTTP/1.1`, { hint: URL_HINT });
+  }
+  if (cause.code === "ECONNRESET" || cause.code === "EPIPE") {
+    const message = `cannot reach ${server.origin}: ${cause.message}`;
+    return new SuperClusterError("unavailable", message, { hint: URL_HINT, cause });
   }
   return toError(cause, "unavailable", `cannot reach ${server.origin}`);
 }

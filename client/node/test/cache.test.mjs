@@ -93,14 +93,7 @@ test("an entry without a JSON form does not look missing", async (t) => {
 test("a corrupt or foreign file is reported, ignored and replaced", async (t) => {
   const [server, down] = [await fake(t, { a: 2 }), await broken(t)];
   const good = encode([saved("a", 1)]);
-  const contents = [
-    "",
-    "\0\xff",
-    good.slice(0, -9),
-    good.replace('"1"', '"7"'),
-    encode([null]),
-    encode([saved("a", 1)], "other"),
-  ];
+  const contents = ["", "\0\xff", good.slice(0, -9), good.replace('"1"', '"7"'), encode([null])];
   for (const content of contents) {
     const cacheFile = file(t, content);
     await assert.rejects(connect(t, down.url, { cacheFile }).watch("a", { timeoutMs: 20 }));
@@ -140,4 +133,15 @@ test("a file that cannot be written is reported, and handles still work", async 
   const client = connect(t, (await fake(t, { a: 1 })).url, { cacheFile: join(file(t, ""), "cache") });
   assert.equal((await client.watch("a")).get(), 1);
   await until(() => client.errors.some(({ kind, message }) => kind === "cache" && /cannot write/.test(message)));
+});
+
+test("a file of another tenant is reported and left alone", async (t) => {
+  const content = encode([saved("a", 1)], "other");
+  const cacheFile = file(t, content);
+  const client = connect(t, (await fake(t, { a: 2 })).url, { cacheFile });
+  assert.equal((await client.watch("a")).get(), 2);
+  await client.close();
+  assert.deepEqual([client.errors[0].kind, readFileSync(cacheFile, "utf8")], ["cache", content]);
+  const offline = connect(t, (await broken(t)).url, { cacheFile });
+  await assert.rejects(offline.watch("a", { timeoutMs: 50 }), { kind: /unavailable|deadline/ });
 });

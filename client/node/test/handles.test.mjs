@@ -102,10 +102,10 @@ test("layers are merged, and name the origin of each value", async (t) => {
   });
   const defaults = { db: { host: "d", port: 1 } };
   const handle = await client.watchLayers({ defaults, shared: "shared", service: "service", region: "region" });
-  assert.deepEqual(handle.get(), { db: { host: "s", port: 1, pool: 3, extra: {} }, list: [3] });
+  assert.deepEqual(handle.get(), { db: { host: "s", port: 1, pool: 3, extra: {} }, list: [3], gone: 1 });
   const origins = () =>
     [["db", "port"], ["db", "host"], ["db", "pool"], ["gone"], ["toString"]].map((p) => handle.origin(...p));
-  assert.deepEqual(origins(), ["defaults", "shared", "service", undefined, undefined]);
+  assert.deepEqual(origins(), ["defaults", "shared", "service", "shared", undefined]);
   const before = handle.get();
   server.write({ region: { db: { host: "s" } } });
   await until(() => handle.origin("db", "host") === "region");

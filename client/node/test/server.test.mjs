@@ -125,3 +125,29 @@ test("a revoked token leaves the last value, and a new token resumes", async (t)
   issue("second");
   await until(() => handle.get() === 2 && handle.status().connected);
 });
+
+test("an overlapping restart keeps the new instance", async (t) => {
+  const client = connect(t, region.url);
+  const instance = { service: "roll", address: "::1", port: 80, ttlMs: 3600_000 };
+  const [old, next] = [await client.register(instance), await client.register(instance)];
+  await old.close();
+  const { instances } = await region.api("GET", "services/roll/instances");
+  assert.deepEqual(
+    instances.map((each) => [each.id, each.deregister_after]),
+    [[next.id, "60s"]],
+  );
+});
+
+test("empty layers and keys set nothing", async (t) => {
+  const client = connect(t, region.url);
+  await client.put("comments", "# db: 1", { format: "yaml" });
+  await client.put("key", "db:\n  # port: 2", { format: "yaml" });
+  await client.put("empty", "", { format: "text" });
+  const defaults = { db: { port: 1 } };
+  const handle = await client.watchLayers({ defaults, shared: "comments", service: "key", region: "empty" });
+  assert.deepEqual([handle.get(), handle.origin("db")], [defaults, "defaults"]);
+});
+
+test("https to a plain port has a hint", async (t) => {
+  await assert.rejects(connect(t, region.url.replace("http:", "https:")).get("a"), { hint: /use http:/ });
+});

@@ -110,7 +110,6 @@ def test_every_kind_of_handle(connect, server, namespace, dead, path):
         lambda path: path.write_bytes(b""),
         lambda path: path.write_bytes(path.read_bytes()[:-3]),
         lambda path: path.write_bytes(path.read_bytes().replace(b'"5"', b'"6"')),
-        lambda path: write(path, namespace="other"),
     ],
 )
 def test_corrupt_file_is_reported_ignored_and_replaced(connect, fake, dead, path, errors, damage):
@@ -151,3 +150,14 @@ def test_file_that_cannot_be_written(connect, fake, path, errors):
         assert client.watch("a").get() == 1
     until(lambda: any("cannot write the cache file" in str(error) for error in errors))
     assert list(path.parent.iterdir()) == [path]
+
+
+def test_file_of_another_namespace_is_left_alone(connect, fake, dead, path, errors):
+    write(path, namespace="other")
+    before = path.read_bytes()
+    with connect(fake.url, cache_file=path) as client:
+        assert client.watch("a").get() == 1
+        until(lambda: errors)
+    assert (errors[0].kind, path.read_bytes()) == ("cache", before)
+    with pytest.raises(UnavailableError):
+        connect(dead, cache_file=path).watch("a", timeout=0.05)

@@ -150,3 +150,10 @@ def test_https_verifies_the_name_of_each_service(post, new_fake, tls):
     ):
         post("https://web/ https://other/", backend.server_port)
     assert [headers["Host"] for _, headers, _ in backend.requests] == ["web"]
+
+
+def test_overlapping_restart_keeps_the_new_instance(client, server, namespace):
+    old, new = (client.register("web", "::1", 80, ttl=3600) for _ in range(2))
+    old.close()
+    left = [(each["id"], each["deregister_after"]) for each in server.instances(namespace)]
+    assert left == [(new.instance, "60s")]

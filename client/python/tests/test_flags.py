@@ -1,4 +1,8 @@
+import datetime
+import decimal
+import enum
 import json
+import uuid
 
 import pytest
 from fake import entry, message
@@ -139,3 +143,29 @@ def test_openfeature_recovers_from_a_failed_start(connect, fake, features):
     fake.values, fake.respond = {"f": TOGGLE}, fake.subscribe
     until(lambda: features.get_provider_status() == ProviderStatus.READY)
     assert features.get_boolean_value("f", False) is True
+
+
+@pytest.mark.parametrize(
+    ("value", "expected"),
+    [
+        (uuid.UUID(int=1), "00000000-0000-0000-0000-000000000001"),
+        (datetime.date(2030, 1, 2), "2030-01-02"),
+        (datetime.datetime.fromisoformat("2030-01-02T03:00+01:00"), "2030-01-02T02:00:00.000Z"),
+        (enum.Enum("Plan", {"PRO": "pro"}).PRO, "pro"),
+        (decimal.Decimal("1.5"), 1.5),
+    ],
+)
+def test_context_values_are_converted(value, expected):
+    rule = {"when": [{"attribute": "a", "in": [expected]}], "variant": "off"}
+    flag = define({**TOGGLE, "rules": [rule]})
+    assert [flag.evaluate({"a": a}).variant for a in (value, [value])] == ["off", "off"]
+
+
+def test_provider_with_a_prefix(client, server, namespace):
+    for name in ("shop.a", "other"):
+        server.put_flag(namespace, name, {"on": True}, "on")
+    provider = SuperClusterProvider(client, prefix="shop.")
+    provider.initialize(EvaluationContext())
+    values = [provider.resolve_boolean_details(name, False).value for name in ("shop.a", "other")]
+    provider.shutdown()
+    assert values == [True, False]

@@ -14,6 +14,7 @@ from supercluster import (
     UnavailableError,
     UnsupportedError,
 )
+from supercluster._connection import Connection, Server
 
 
 def accept(exchange):
@@ -86,13 +87,13 @@ def test_rejection_is_not_retried_and_has_no_token(connect, fake):
 def test_token_file(connect, fake, tmp_path, encoding):
     fake.respond, path = accept, tmp_path / "token"
     client = connect(fake.url, token_file=path)
-    with pytest.raises(UnauthenticatedError, match="No such file"):
+    with pytest.raises(InvalidError, match="No such file"):
         client.put("a", 1)
     path.write_bytes("s3cret\r\n".encode(encoding))
     client.put("a", 1)
     assert fake.requests[0][1]["Authorization"] == "Bearer s3cret"
     path.write_text("s3cret\nsecond line")
-    with pytest.raises(UnauthenticatedError, match="one word") as raised:
+    with pytest.raises(InvalidError, match="one word") as raised:
         client.put("a", 1)
     assert "s3cret" not in str(raised.value)
 
@@ -140,3 +141,11 @@ def test_tls_files_are_read_again_when_they_change(connect, new_fake, tls, certi
     (tmp_path / "new").write_bytes(certificate[0].read_bytes().replace(b"\n", b"\r\n"))
     (tmp_path / "new").replace(path)
     assert settings.context() is not first
+
+
+def test_wrong_port_or_scheme_has_a_hint(connect, server):
+    with pytest.raises(UnauthenticatedError) as raised:
+        connect(server.url.replace("http:", "https:")).get("a")
+    assert raised.value.hint.endswith("use http://")
+    connection = Connection(Server.parse(server.url), None)
+    assert "not of gRPC" in connection.explain(ConnectionResetError()).hint

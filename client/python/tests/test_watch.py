@@ -162,11 +162,11 @@ def test_new_handle_on_a_shared_target_sees_earlier_writes(
 def test_value_of_one_mebibyte(client):
     handle = client.watch("big", default="")
     value = '"\n' * (1 << 19)
-    client.put("big", value)
+    client.put("big", value, format="text")
     until(lambda: handle.get() == value)
     assert client.get("big") == client.watch("big", raw=True).get() == value
     with pytest.raises(TooLargeError, match="1 MiB"):
-        client.put("big", value + "x")
+        client.put("big", value + "x", format="text")
 
 
 def test_prefix_changes_once_per_revision(client, server, namespace, errors):
@@ -223,10 +223,13 @@ def test_layers(client, errors):
     )
     client.put("web", "db: {pool: 3}\ntags: [3]", format="yaml")
     client.put("regions/dc1", {"db": {"host": "near"}})
-    merged = {"db": {"host": "near", "port": 1, "pool": 3}, "tags": [3]}
+    merged = {"db": {"host": "near", "port": 1, "pool": 3}, "tags": [3], "debug": True}
     until(lambda: handle.get() == merged)
     origins = [handle.origin("db", key) for key in ("host", "port", "pool", "none")]
-    assert (origins, handle.origin("debug")) == (["region", "defaults", "service", None], None)
+    assert (origins, handle.origin("debug")) == (
+        ["region", "defaults", "service", None],
+        "defaults",
+    )
     client.put("web", [1])
     until(lambda: errors)
     assert (str(errors[0]), handle.get()) == (
@@ -313,3 +316,19 @@ def test_handle_outlives_the_server(connect, tmp_path):
         server.start()
         client.put("a", 2)
         until(lambda: handle.get() == 2 and handle.status().connected)
+
+
+@pytest.mark.parametrize(("text", "format"), [("# a", "yaml"), ("db:\n # a", "yaml"), ("", "text")])
+def test_empty_layers_and_keys_set_nothing(client, text, format):
+    client.put("empty", text, format=format)
+    handle = client.watch_layers(defaults={"db": {"port": 1}}, shared="empty")
+    assert (handle.get(), handle.origin("db")) == ({"db": {"port": 1}}, "defaults")
+
+
+def test_text_needs_a_format_and_follows_the_default(client):
+    client.put("a", "5")
+    assert (client.get_entry("a").format, client.get("a")) == ("json", "5")
+    client.put("a", "5\n", format="text")
+    assert (client.watch("a", default=1).get(), client.watch("a", default="").get()) == (5, "5\n")
+    assert client.get("a", decode=lambda text: text) == "5\n"
+    assert client.get("a", decode=str.split) == ["5"]

@@ -115,7 +115,7 @@ impl Builder {
         let reporter = Queue::new(self.on_error, None);
         let path = self.cache_file.map(std::path::absolute).transpose();
         let path = path.map_err(|e| Error::invalid(format!("invalid path of the cache file: {e}")))?;
-        let cache = path.map(|path| Cache::open(path, &tenant, &namespace, &reporter));
+        let cache = path.and_then(|path| Cache::open(path, &tenant, &namespace, &reporter));
         let core = Arc::new(Core { tenant, namespace, transport, reporter, cache, state: Monitor::default() });
         if core.cache.is_some() {
             let core = core.clone();

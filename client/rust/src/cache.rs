@@ -75,19 +75,27 @@ pub(crate) struct Cache {
 
 impl Cache {
     /// Reads the file. If it exists but is unusable, that is reported and the cache starts empty.
-    pub fn open(path: PathBuf, tenant: &str, namespace: &str, reporter: &Reporter) -> Self {
-        let targets = read(&path, tenant, namespace).unwrap_or_else(|reason| {
+    /// A file of another tenant or namespace is reported too, and the client then has no cache.
+    pub fn open(path: PathBuf, tenant: &str, namespace: &str, reporter: &Reporter) -> Option<Self> {
+        let report = |reason: &str| {
             reporter.push(Error::new(ErrorKind::Cache, format!("ignoring the cache file {path:?}: {reason}")));
-            Vec::new()
-        });
-        Self {
+        };
+        let targets = match read(&path).inspect_err(|reason| report(reason)) {
+            Ok(Some(file)) if file.tenant != tenant || file.namespace != namespace => {
+                report("it belongs to another tenant or namespace, so this client runs without a cache");
+                return None;
+            }
+            Ok(Some(file)) => file.targets,
+            _ => Vec::new(),
+        };
+        Some(Self {
             path,
             tenant: tenant.into(),
             namespace: namespace.into(),
             stored: Mutex::new(targets.into_iter().map(|s| (s.target.clone(), s)).collect()),
             signals: Monitor::default(),
             finished: Mutex::new(false),
-        }
+        })
     }
 
     pub fn get(&self, selector: &Selector) -> Option<Stored> {
@@ -165,9 +173,9 @@ fn checksum(body: &[u8]) -> String {
     random::hex(digest(&SHA256, body).as_ref())
 }
 
-fn read(path: &Path, tenant: &str, namespace: &str) -> Result<Vec<Stored>, String> {
+fn read(path: &Path) -> Result<Option<Document>, String> {
     let text = match fs::read_to_string(path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
         other => other.map_err(|e| e.to_string())?,
     };
     let parts = text.strip_prefix(HEADER).and_then(|rest| rest.split_once('\n'));
@@ -175,11 +183,7 @@ fn read(path: &Path, tenant: &str, namespace: &str) -> Result<Vec<Stored>, Strin
     if hash != checksum(body.as_bytes()) {
         return Err("its checksum does not match".into());
     }
-    let document: Document = crate::decode::guarded(|| serde_json::from_str(body))?;
-    if document.tenant != tenant || document.namespace != namespace {
-        return Err("it belongs to another tenant or namespace".into());
-    }
-    Ok(document.targets)
+    crate::decode::text(body).map(Some)
 }
 
 fn write(path: &Path, document: &Document) -> io::Result<()> {

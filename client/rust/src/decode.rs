@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, Deserializer};
 use serde_json::Value;
 
 use crate::wire::Record;
@@ -15,15 +15,19 @@ pub(crate) fn record<T: DeserializeOwned>(record: &Record) -> Result<T> {
     if !record.error.is_empty() {
         return Err(error(record, &record.error));
     }
-    let decoded = guarded(|| {
-        if record.format != "json"
-            && let Ok(value) = serde_json::from_value(Value::String(record.value.clone()))
-        {
-            return Ok(value);
-        }
-        serde_json::from_str(record.value.trim_start_matches('\u{feff}'))
-    });
-    decoded.map_err(|reason| error(record, &reason))
+    if record.format != "json"
+        && let Ok(value) = guarded(Value::String(record.value.clone()))
+    {
+        return Ok(value);
+    }
+    text(record.value.trim_start_matches('\u{feff}')).map_err(|reason| error(record, &reason))
+}
+
+/// Decodes a JSON document like [`guarded`].
+pub(crate) fn text<T: DeserializeOwned>(json: &str) -> Result<T, String> {
+    let mut source = serde_json::Deserializer::from_str(json);
+    let value = guarded(&mut source)?;
+    source.end().map(|()| value).map_err(|e| reason(&e))
 }
 
 pub(crate) fn error(record: &Record, reason: &str) -> Error {
@@ -31,10 +35,15 @@ pub(crate) fn error(record: &Record, reason: &str) -> Error {
     Error::new(ErrorKind::Decode, format!("cannot decode {name} at revision {revision}: {reason}"))
 }
 
-/// Runs a `Deserialize` implementation, and returns the reason if it fails or panics.
-pub(crate) fn guarded<T>(decode: impl FnOnce() -> serde_json::Result<T>) -> Result<T, String> {
-    let result = catch_unwind(AssertUnwindSafe(decode));
-    result.map_err(|_| "its Deserialize implementation panicked")?.map_err(|e| reason(&e))
+/// Runs a `Deserialize` implementation, and returns the field and the reason if it fails or panics.
+pub(crate) fn guarded<'de, T: DeserializeOwned>(
+    source: impl Deserializer<'de, Error = serde_json::Error>,
+) -> Result<T, String> {
+    let result = catch_unwind(AssertUnwindSafe(|| serde_path_to_error::deserialize(source)));
+    result.map_err(|_| "its Deserialize implementation panicked")?.map_err(|e| match e.path().to_string().as_str() {
+        "." | "?" => reason(e.inner()),
+        path => format!("field {path:.MAX_REASON$}: {}", reason(e.inner())),
+    })
 }
 
 /// Describes an error without the value that serde quotes, which may be a secret.

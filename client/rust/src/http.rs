@@ -73,7 +73,11 @@ impl Balancer {
         }
         let service = self.client.lookup(&name)?;
         let Some(first) = service.pick().map(Endpoint::socket_addr) else {
-            return Err(Error::new(ErrorKind::Unavailable, format!("the service {name} has no endpoints")));
+            let error = Error::new(ErrorKind::Unavailable, format!("the service {name} has no endpoints"));
+            return Err(Error {
+                hint: "check the names of the service and the port, and the health of its instances".into(),
+                ..error
+            });
         };
         let mut pools = lock(&self.pools);
         let pool = pools.entry(name.clone()).or_default();

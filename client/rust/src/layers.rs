@@ -94,7 +94,8 @@ pub struct Layered<T> {
 impl<T> Layered<T> {
     /// Returns the highest layer that sets a path of keys, or `None` if the value lacks that path.
     pub fn origin(&self, path: &[&str]) -> Option<Layer> {
-        let has = |value: &Value| path.iter().try_fold(value, |value, key| value.get(key)).is_some();
+        let has =
+            |value: &Value| path.iter().try_fold(value, |value, key| value.get(key)).is_some_and(|v| !v.is_null());
         let merged = self.merged.load();
         let highest = merged.layers.iter().rev().find(|(_, value)| has(value));
         highest.filter(|_| has(&merged.value)).map(|(layer, _)| *layer)
@@ -125,7 +126,7 @@ impl Client {
     /// Merges layers of configuration into a `T`, and keeps the result current.
     ///
     /// Layers must be objects. Objects are merged recursively, any other value replaces the lower
-    /// one, and null removes a key.
+    /// one, and null sets nothing. An empty entry is an empty layer.
     pub fn watch_layers<T: DeserializeOwned + Send + Sync + 'static>(&self, layers: Layers) -> Result<Layered<T>> {
         let mut names = Vec::new();
         for name in layers.names.iter().flatten() {
@@ -171,7 +172,7 @@ impl<T: DeserializeOwned> LayersView<T> {
         let mut value = Value::Object(Object::new());
         layers.iter().for_each(|(_, layer)| merge(&mut value, layer));
         let changed = value != self.merged.load().value;
-        let decoded = changed.then(|| decode::guarded(|| T::deserialize(&value))).transpose();
+        let decoded = changed.then(|| decode::guarded::<T>(&value)).transpose();
         let decoded = decoded.map_err(|reason| {
             let names = self.names.iter().flatten().cloned().collect::<Vec<_>>();
             Error::new(ErrorKind::Decode, format!("cannot decode the merged layers {names:?}: {reason}"))
@@ -193,6 +194,9 @@ impl<T: DeserializeOwned + Send + Sync + 'static> View for LayersView<T> {
 }
 
 fn object(record: &Record) -> Result<Object> {
+    if record.error.is_empty() && matches!(record.value.trim_start_matches('\u{feff}').trim(), "" | "null") {
+        return Ok(Object::new());
+    }
     if record.error.is_empty() && record.format == "json" && !record.value.trim_start().starts_with('{') {
         return Err(decode::error(record, "a layer must be an object"));
     }
@@ -209,9 +213,7 @@ fn merge(lower: &mut Value, upper: &Value) {
         _ => Object::new(),
     };
     for (key, value) in upper {
-        if value.is_null() {
-            object.remove(key);
-        } else {
+        if !value.is_null() {
             merge(object.entry(key).or_insert(Value::Null), value);
         }
     }

@@ -59,7 +59,8 @@ impl Instance {
         }
     }
 
-    /// Sets the ID, which is unique within the service. The default is `ADDRESS-PORT`.
+    /// Sets the ID, which is unique within the service. Registrations with the same ID share one
+    /// instance, which each of them removes when it ends. The default is `ADDRESS-PORT-RANDOM`.
     pub fn id(mut self, id: impl Into<String>) -> Self {
         self.id = id.into();
         self
@@ -102,7 +103,7 @@ impl Instance {
     }
 
     /// Lets the region remove the instance once it has been critical for this long, for example
-    /// after a crash. By default, it stays registered.
+    /// after a crash. The default is one minute, or never if the instance has an [`id`](Self::id).
     pub fn deregister_after(mut self, duration: Duration) -> Self {
         self.deregister_after = seconds(duration);
         self
@@ -150,9 +151,17 @@ impl Client {
     ///
     /// If the region no longer knows the instance, the client registers it again. Closing or
     /// dropping the result deregisters it, and so does closing the client.
-    pub fn register(&self, instance: Instance) -> Result<Registration> {
+    pub fn register(&self, mut instance: Instance) -> Result<Registration> {
         if instance.ttl < Duration::from_secs(1) || instance.weight == 0 {
             return Err(Error::invalid("the TTL must be at least 1s, and the weight at least 1"));
+        }
+        if instance.id.is_empty() {
+            // During a restart, two processes have the same address, and each must remove only its own instance.
+            let host = instance.address.replace(':', "-");
+            instance.id = format!("{}-{}-{}", host.trim_start_matches('-'), instance.port, &random::id()?[..8]);
+            if instance.deregister_after.is_empty() {
+                instance.deregister_after = seconds(Duration::from_secs(60));
+            }
         }
         let core = self.core().clone();
         let id = put_instance(&core, &instance)?;

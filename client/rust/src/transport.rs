@@ -264,7 +264,24 @@ fn connection_error(server: &str, error: ureq::Error, write: bool) -> Failed {
         _ => (false, false),
     };
     let kind = if tls { ErrorKind::Unauthenticated } else { lost(write && !unsent) };
-    Failed { tls, ..Error::new(kind, format!("the request to {server} failed: {error}")).into() }
+    let hint = connection_hint(&error).into();
+    Failed { tls, ..Error { hint, ..Error::new(kind, format!("the request to {server} failed: {error}")) }.into() }
+}
+
+/// Names the mistake in a URL that is likely to cause an error.
+fn connection_hint(error: &ureq::Error) -> &'static str {
+    use io::ErrorKind::*;
+    const NOT_TLS: &str = "this port does not seem to use TLS; check the port, or use http://";
+    const NOT_HTTP: &str =
+        "check that the port is that of the HTTP API (8500 by default), not of gRPC, and whether it requires https://";
+    let plain = |cause: &rustls::Error| matches!(cause, rustls::Error::InvalidMessage(_));
+    match error {
+        ureq::Error::Rustls(cause) if plain(cause) => NOT_TLS,
+        ureq::Error::Io(e) if e.get_ref().and_then(|cause| cause.downcast_ref()).is_some_and(plain) => NOT_TLS,
+        ureq::Error::Io(e) if matches!(e.kind(), BrokenPipe | ConnectionReset | UnexpectedEof) => NOT_HTTP,
+        ureq::Error::Protocol(_) => NOT_HTTP,
+        _ => "",
+    }
 }
 
 /// Converts a response that is not from the API, such as the error page of a load balancer.
@@ -278,7 +295,8 @@ fn status_error(server: &str, status: u16, write: bool) -> Error {
         408 | 500.. => (lost(write), ""),
         _ => (ErrorKind::Invalid, "; check that this is the URL of the HTTP API"),
     };
-    Error::new(kind, format!("{server} responded with HTTP status {status}{note}"))
+    let hint = if status == 400 && server.starts_with("http:") { "if this port uses TLS, use https://" } else { "" };
+    Error { hint: hint.into(), ..Error::new(kind, format!("{server} responded with HTTP status {status}{note}")) }
 }
 
 /// Checks the URL of a server. Errors omit a URL that could contain a password or a token.

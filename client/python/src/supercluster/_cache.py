@@ -55,6 +55,10 @@ def encode(scope: dict[str, str], records: dict[Selector, Record]) -> bytes:
     return _MAGIC + hashlib.sha256(body).hexdigest().encode() + b"\n" + body
 
 
+class _ForeignError(ValueError):
+    """The file is valid, but is not for this client."""
+
+
 def decode(scope: dict[str, str], data: bytes) -> dict[Selector, Record]:
     """Parse a file, or raise ValueError."""
     header, _, rest = data.partition(b"\n")
@@ -65,7 +69,7 @@ def decode(scope: dict[str, str], data: bytes) -> dict[Selector, Record]:
     try:
         body = json.loads(rest)
         if any((body.get(key) or "default") != value for key, value in scope.items()):
-            raise ValueError("it belongs to another tenant or namespace")
+            raise _ForeignError("it belongs to another tenant or namespace, so nothing is cached")
         return {
             Selector.from_json(target["target"]): Record(
                 {entry.name: entry for entry in map(Entry.from_json, target.get("entries") or ())},
@@ -106,6 +110,7 @@ class CacheFile:
         self._stored: dict[Selector, Record] = {}
         self._version: tuple[int, int, int] | None = None
         self._problem = ""
+        self._foreign = False
 
     def restore(self, selector: Selector) -> Target | None:
         """Return the stored state of a target, if there is one."""
@@ -166,6 +171,7 @@ class CacheFile:
         except FileNotFoundError:
             pass
         except (OSError, ValueError) as error:
+            self._foreign |= isinstance(error, _ForeignError)
             if version != self._version:
                 self._fail(f"ignoring the cache file {self._path}: {error}")
         self._version = version
@@ -179,6 +185,8 @@ class CacheFile:
             if not ours:
                 return
             self._read()
+            if self._foreign:
+                return
             records = {key: r for key, r in self._stored.items() if r.confirmed > oldest}
             for key, record in ours.items():
                 other = records.get(key)

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
+import datetime
+import decimal
+import enum
 import math
 import operator
 import re
+import uuid
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -16,18 +21,38 @@ _VERSION = re.compile(
     rf"v?([0-9]{{1,15}}(?:\.[0-9]{{1,15}}){{0,2}})(?:-({_IDENTIFIERS}))?(?:\+{_IDENTIFIERS})?"
 )
 _LISTS = (list, tuple, set, frozenset)
+_PLAIN = frozenset((str, int, float, bool, type(None)))
+
+
+def _as_json(value: Any) -> Any:
+    """Convert the standard types that JSON represents as strings or numbers."""
+    if type(value) in _PLAIN:
+        return value
+    if isinstance(value, enum.Enum):
+        return _as_json(value.value)
+    if isinstance(value, uuid.UUID):
+        return str(value)
+    if isinstance(value, datetime.datetime) and value.utcoffset() is not None:
+        with contextlib.suppress(OverflowError):  # datetime.min and max may have no UTC form.
+            utc = value.astimezone(datetime.timezone.utc)
+            return utc.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    if isinstance(value, datetime.date):
+        return value.isoformat()
+    if isinstance(value, decimal.Decimal):
+        return float(value) if value.is_finite() else None
+    return value
 
 
 def attribute(context: Context, name: str) -> Any:
     """Return an attribute of a context, or None if it does not exist."""
     if name in context:
-        return context[name]
+        return _as_json(context[name])
     value: Any = context
     for key in name.split("."):
         if not isinstance(value, Mapping):
             return None
         value = value.get(key)
-    return value
+    return _as_json(value)
 
 
 def number(value: Any) -> float | None:
@@ -133,5 +158,5 @@ class Condition:
             return self._exists is False and not self._tests
         if self._exists is False:
             return False
-        items = value if isinstance(value, _LISTS) else (value,)
+        items = [*map(_as_json, value)] if isinstance(value, _LISTS) else (value,)
         return all(any(map(test, items)) is expected for test, expected in self._tests)

@@ -156,6 +156,8 @@ class Connection:
         status = response.status
         kind = _KIND_BY_STATUS.get(status, "unavailable" if status >= 500 else "unsupported")
         hint = "check that the URL is that of the HTTP API" if kind == "unsupported" else ""
+        if status == 400 and not self.server.secure:
+            hint += "; if this port uses TLS, use https://"
         message = f"{self.server.url} responded with HTTP status {status}"
         return from_json({"kind": kind, "message": message, "hint": hint})
 
@@ -170,7 +172,12 @@ class Connection:
                 error = UnavailableError(f"{url} closed the connection")
             else:
                 hint = "check the scheme of the URL, ca_file and cert_file"
+                if cause.reason in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
+                    hint = "this port does not seem to use TLS; check the port, or use http://"
                 error = HandshakeError(f"TLS with {url} failed: {cause}", hint=hint)
+        elif isinstance(cause, ConnectionResetError | BrokenPipeError) and not self._response:
+            hint = "check that the port is that of the HTTP API, not of gRPC, and check the scheme"
+            error = UnavailableError(f"cannot reach {url}: {cause}", hint=hint)
         elif isinstance(cause, OSError):
             error = UnavailableError(f"cannot reach {url}: {cause}")
         else:

@@ -18,9 +18,9 @@ _MAX_TOKEN = 32 << 10
 
 def _checked(token: object, origin: str) -> str:
     if not isinstance(token, str) or not token.strip():
-        raise UnauthenticatedError(f"{origin} is empty or is not a string")
+        raise InvalidError(f"{origin} is empty or is not a string")
     if len(token) > _MAX_TOKEN or not re.fullmatch(r"[!-~]+", token.strip()):
-        raise UnauthenticatedError(f"{origin} must be one word of ASCII, of at most 32 KiB")
+        raise InvalidError(f"{origin} must be one word of ASCII, of at most 32 KiB")
     return token.strip()
 
 
@@ -29,7 +29,7 @@ def _read_token(path: Path) -> str:
         with path.open("rb") as file:
             data = file.read(_MAX_TOKEN + 1)
     except OSError as error:
-        raise UnauthenticatedError(f"cannot read the token file {path}: {error.strerror}") from None
+        raise InvalidError(f"cannot read the token file {path}: {error.strerror}") from None
     encoding = "utf-16" if data[:2] in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE) else "utf-8-sig"
     return _checked(data.decode(encoding, "replace"), f"the token in {path}")
 

@@ -40,10 +40,14 @@ def failure(name: str, cause: BaseException) -> DecodeError:
 
 
 class Decoder:
-    """Applies the options ``type``, ``decode`` and ``raw``."""
+    """Applies the options ``type``, ``decode`` and ``raw``. ``default`` hints at the type."""
 
     def __init__(
-        self, type: Any = Any, decode: Callable[[Any], Any] | None = None, raw: bool = False
+        self,
+        type: Any = Any,
+        decode: Callable[[Any], Any] | None = None,
+        raw: bool = False,
+        default: Any = None,
     ) -> None:
         if raw and type not in (Any, str):
             raise TypeError("raw=True returns text, so it cannot be combined with type=")
@@ -53,7 +57,9 @@ class Decoder:
         self._decode = decode
         # A function without a type receives plain dicts and lists, which it may modify.
         self._convert = None if decode and type is Any else converter(type)
-        self._keeps_text = type in (str, str | None) or (type is Any and decode is None)
+        self._tries_text = type is Any and decode is not None
+        untyped = type is Any and decode is None and isinstance(default, str | None)
+        self._keeps_text = type in (str, str | None) or untyped
 
     def convert(self, value: Any) -> Any:
         """Convert a JSON value. The function of the caller can raise any exception."""
@@ -65,6 +71,19 @@ class Decoder:
         """Decode an entry, or raise DecodeError."""
         is_text = self.raw or (entry.format == "text" and self._keeps_text)
         try:
+            if self._tries_text and entry.format == "text" and not (is_text or entry.error):
+                return self._text_or_json(entry)
             return self.convert(entry.value if is_text and not entry.error else parse(entry))
         except (Exception, SystemExit) as cause:
             raise failure(entry.name, cause) from cause
+
+    def _text_or_json(self, entry: Entry) -> Any:
+        """Pass the text to the function, and its JSON value if the function rejects the text."""
+        try:
+            return self.convert(entry.value)
+        except Exception as rejection:
+            try:
+                value = parse(entry)
+            except ValueError:
+                raise rejection from None
+        return self.convert(value)

@@ -78,7 +78,7 @@ class AsyncClient(BaseClient):
         timeout: float | None = None,
     ) -> Handle[Any]:
         """See ``Client.watch``."""
-        decoder = Decoder(type, decode, raw)
+        decoder = Decoder(type, decode, raw, None if default is MISSING else default)
         return await self._run(
             lambda: self._session.watch_entry(name, decoder, default, timeout), Handle.close
         )
@@ -254,7 +254,7 @@ class AsyncClient(BaseClient):
         timeout: float | None = None,
     ) -> Any:
         """See ``Client.get``."""
-        decoder = Decoder(type, decode, raw)
+        decoder = Decoder(type, decode, raw, None if default is MISSING else default)
         return await self._run(lambda: self._session.get(name, decoder, default, timeout))
 
     async def get_entry(self, name: str, *, timeout: float | None = None) -> StoredEntry:

@@ -83,7 +83,7 @@ class Client(BaseClient):
             NotFoundError: The entry does not exist, and there is no default.
             DecodeError: The current value is rejected. If a later one is, the previous one stays.
         """
-        decoder = Decoder(type, decode, raw)
+        decoder = Decoder(type, decode, raw, None if default is MISSING else default)
         return self._session.watch_entry(name, decoder, default, timeout)
 
     @overload
@@ -263,7 +263,7 @@ class Client(BaseClient):
         timeout: float | None = None,
     ) -> Any:
         """Read the latest value of an entry from a server. The options are those of ``watch``."""
-        decoder = Decoder(type, decode, raw)
+        decoder = Decoder(type, decode, raw, None if default is MISSING else default)
         return self._session.get(name, decoder, default, timeout)
 
     def get_entry(self, name: str, *, timeout: float | None = None) -> StoredEntry:
@@ -281,7 +281,8 @@ class Client(BaseClient):
     ) -> int:
         """Write an entry, and return the revision. Retries never apply the write twice.
 
-        A string is stored as it is, in ``format`` or as text. Other values are stored as JSON.
+        The value is encoded as JSON, even if it is a string. With ``format``, a string or bytes
+        are stored as they are.
         """
         return self._session.entries.put(name, value, format, create_only, options)
 

@@ -58,7 +58,10 @@ class Service:
     def pick(self) -> Endpoint:
         """Choose a preferred endpoint in proportion to its share, or raise UnavailableError."""
         if not self.preferred:
-            raise UnavailableError(f"the service {self.name} has no endpoints")
+            raise UnavailableError(
+                f"the service {self.name} has no endpoints",
+                hint="check the names of the service and the port, and the health of its instances",
+            )
         if self._bounds[-1] <= 0:
             return random.choice(self.preferred)
         return random.choices(self.preferred, cum_weights=self._bounds)[0]

@@ -61,8 +61,10 @@ def _options(options: WriteOptions) -> dict[str, str]:
 def _encode(value: Any, format: Format | None) -> tuple[bytes, Format]:
     if format not in (None, "json", "yaml", "toml", "text"):
         raise InvalidError("format must be json, yaml, toml or text")
-    if isinstance(value, (str, bytes)):
-        return value.encode() if isinstance(value, str) else value, format or "text"
+    if format and isinstance(value, (str, bytes)):
+        return value.encode() if isinstance(value, str) else value, format
+    if isinstance(value, bytes):
+        raise InvalidError("bytes require a format", hint='pass one, such as format="text"')
     if format not in (None, "json"):
         raise InvalidError(f"a value in the format {format} must be a string")
     try:

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any, Literal, TypeVar
 
 from ._decode import Decoder, failure, parse
-from ._target import Selector, Target
+from ._target import Entry, Selector, Target
 from ._views import Problems, View
 from .errors import InvalidError
 from .handle import Handle
@@ -31,24 +31,29 @@ def encodable(value: Any) -> Any:
 
 
 def merge(lower: Any, upper: Any) -> Any:
-    """Merge objects recursively. Any other value replaces the lower one, and null removes it."""
+    """Merge objects recursively. Any other value replaces the lower one, and null sets nothing."""
     if not isinstance(upper, dict):
         return upper
     merged = dict(lower) if isinstance(lower, dict) else {}
     for key, value in upper.items():
-        if value is None:
-            merged.pop(key, None)
-        else:
+        if value is not None:
             merged[key] = merge(merged.get(key), value)
     return merged
 
 
 def _has(value: Any, path: tuple[str, ...]) -> bool:
     for key in path:
-        if not isinstance(value, dict) or key not in value:
+        if not isinstance(value, dict) or value.get(key) is None:
             return False
         value = value[key]
     return True
+
+
+def _parse_layer(entry: Entry) -> dict[str, Any]:
+    value = parse(entry) if entry.error or entry.value.strip("\ufeff \t\r\n") else None
+    if not isinstance(value, dict | None):
+        raise ValueError("a layer must be an object")
+    return value or {}
 
 
 class LayersView(View):
@@ -77,9 +82,7 @@ class LayersView(View):
         try:
             for layer, culprit in self._names.items():
                 if entry := target.entries.get(culprit):
-                    layers[layer] = parse(entry)
-                    if not isinstance(layers[layer], dict):
-                        raise ValueError("a layer must be an object")
+                    layers[layer] = _parse_layer(entry)
             culprit = self.label
             merged: Any = {}
             for value in layers.values():

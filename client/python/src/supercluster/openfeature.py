@@ -33,14 +33,18 @@ def _failure(name: str, default: Any, code: str) -> FlagResolutionDetails[Any]:
 class SuperClusterProvider(AbstractProvider):
     """Serves the flags of a Client, or those that ``await AsyncClient.flags()`` returned.
 
+    ``prefix`` limits a Client to the flags whose names start with it.
     If the flags cannot be loaded at first, the provider keeps trying, and becomes ready later.
     Shutting it down does not close the client.
     """
 
-    def __init__(self, source: Client | Flags) -> None:
+    def __init__(self, source: Client | Flags, *, prefix: str = "") -> None:
         if not isinstance(source, Client | Flags):
             raise TypeError("the source must be a Client, or the result of flags()")
+        if prefix and isinstance(source, Flags):
+            raise TypeError("prefix= requires a Client; pass the prefix to flags() instead")
         super().__init__()
+        self._prefix = prefix
         self._source = source
         self._flags: Flags | None = None
         self._stops: list[Callable[[], None]] = []
@@ -66,7 +70,8 @@ class SuperClusterProvider(AbstractProvider):
             self._stops.pop()()
 
     def _load(self, stopped: threading.Event) -> None:
-        flags = self._source.flags() if isinstance(self._source, Client) else self._source
+        source = self._source
+        flags = source.flags(prefix=self._prefix) if isinstance(source, Client) else source
         if not stopped.is_set():
             self._stops = [
                 flags.on_change(self._changed),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import threading
 import time
 import uuid
@@ -21,7 +22,7 @@ class InstanceOptions(TypedDict, total=False):
     """The optional arguments of ``register``. Durations are in seconds."""
 
     instance: str
-    """The ID of the instance. Default: ``ADDRESS-PORT``."""
+    """The ID. Registrations with one ID share an instance. Default: ``ADDRESS-PORT-RANDOM``."""
     ttl: float
     """The time without a heartbeat after which the instance is critical. Default: 15."""
     zone: str
@@ -30,7 +31,7 @@ class InstanceOptions(TypedDict, total=False):
     ports: Mapping[str, int]
     metadata: Mapping[str, str]
     deregister_after: float
-    """Removes the instance once it has been critical for this long, as after a crash."""
+    """Removes the instance once critical for this long. Default: 60, or never with ``instance``."""
 
 
 def _describe(service: str, address: str, port: int, options: InstanceOptions) -> dict[str, Any]:
@@ -38,6 +39,11 @@ def _describe(service: str, address: str, port: int, options: InstanceOptions) -
         raise TypeError(f"register() got an unexpected keyword argument {min(unknown)!r}")
     if isinstance(options.get("tags"), str):
         raise InvalidError("tags must be a list of strings, not a string")
+    if not options.get("instance"):
+        # During a restart, two processes have one address. Each must remove only its own instance.
+        host = re.sub(r"[^0-9A-Za-z.]", "-", address).lstrip("-")
+        unique = f"{host}-{port}-{uuid.uuid4().hex[:8]}"
+        options = {"deregister_after": 60, **options, "instance": unique}
     instance = {
         "service": service,
         "id": options.get("instance", ""),

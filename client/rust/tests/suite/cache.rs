@@ -131,3 +131,13 @@ fn the_documented_format_is_read_and_old_targets_expire() {
     }
     assert!(!fs::read_to_string(&path).unwrap().contains("unused"));
 }
+
+#[test]
+fn a_file_of_another_tenant_is_not_replaced() {
+    let (path, (url, _streams)) = (filled("foreign"), region());
+    let before = fs::read(&path).unwrap();
+    let client = cached(url, &path).tenant("other").build().unwrap();
+    let _handle = client.watch::<u64>("a").unwrap();
+    client.close().unwrap();
+    assert_eq!(fs::read(&path).unwrap(), before);
+}

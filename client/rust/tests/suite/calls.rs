@@ -4,7 +4,7 @@ use serde_json::json;
 use supercluster::{Expect, Format};
 
 use crate::fake::{Exchange, down, serve};
-use crate::server::PLAIN;
+use crate::server::{PLAIN, SECURE};
 use crate::*;
 
 #[test]
@@ -97,4 +97,17 @@ fn get_converts_without_a_subscription() {
     let client = Client::builder([url]).build().unwrap();
     assert_eq!(client.get::<Vec<u8>>("a").unwrap(), [5]);
     assert_eq!(kind(client.get::<f64>("nan")), ErrorKind::Decode);
+}
+
+#[test]
+fn a_wrong_port_or_scheme_has_a_hint() {
+    for (url, expected) in [
+        (PLAIN.url.replace("http:", "https:"), "use http://"),
+        (SECURE.url.replace("https:", "http:"), "https://"),
+        (format!("http://{}", PLAIN.grpc), "not of gRPC"),
+    ] {
+        let client = Client::builder([url]).timeout(Duration::from_secs(2)).build().unwrap();
+        let error = client.get_entry("a").unwrap_err();
+        assert!(error.hint().is_some_and(|hint| hint.contains(expected)), "{error}");
+    }
 }

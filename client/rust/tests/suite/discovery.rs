@@ -155,3 +155,11 @@ fn closing_the_client_deregisters() {
     assert_eq!(registration.close(), Ok(()));
     assert_eq!(kind(observer.register(Instance::new("Not a label", refusing()))), ErrorKind::Invalid);
 }
+
+#[test]
+fn an_overlapping_restart_keeps_the_new_instance() {
+    let (client, instance) = (PLAIN.client(), Instance::new("roll", refusing()).ttl(Duration::from_secs(3600)));
+    let (old, new) = (client.register(instance.clone()).unwrap(), client.register(instance).unwrap());
+    old.close().unwrap();
+    eventually(|| client.lookup("roll").unwrap().pick().is_some_and(|e| e.instance == new.id()));
+}

@@ -1,7 +1,7 @@
 //! Layered configuration.
 
 use serde_json::{Value, json};
-use supercluster::{Layer, Layers};
+use supercluster::{Expect, Format, Layer, Layers};
 
 use crate::server::PLAIN;
 use crate::*;
@@ -15,11 +15,11 @@ fn layers_merge_and_name_their_origin() {
     let layers = Layers::new().defaults(defaults).shared("layers/shared").service("layers/web");
     let config = client.watch_layers::<Value>(layers.region("layers/in-{region}")).unwrap();
     let values = changes(&config);
-    let merged = json!({"db": {"host": "shared", "port": 5432, "pool": 3}, "tags": [3], "log": "off"});
+    let merged = json!({"db": {"host": "shared", "port": 5432, "pool": 3}, "tags": [3], "log": "off", "debug": true});
     assert_eq!(*config.get(), merged);
     let origins = ["port", "host", "pool", "user"].map(|key| config.origin(&["db", key]));
     assert_eq!(origins, [Some(Layer::Defaults), Some(Layer::Shared), Some(Layer::Service), None]);
-    assert_eq!((config.origin(&["debug"]), config.origin(&["log", "level"])), (None, None));
+    assert_eq!((config.origin(&["debug"]), config.origin(&["log", "level"])), (Some(Layer::Defaults), None));
 
     // The origin changes although the value does not.
     client.put("layers/in-dc1", &json!({"db": {"pool": 3}})).unwrap();
@@ -40,4 +40,15 @@ fn defaults_alone_need_no_server() {
     assert_eq!((&*config.get(), config.origin(&["a"])), (&json!({"a": 1}), Some(Layer::Defaults)));
     assert_eq!(kind(client.watch_layers::<Value>(Layers::new().defaults(5))), ErrorKind::Invalid);
     assert_eq!(kind(client.watch_layers::<u8>(Layers::new())), ErrorKind::Decode);
+}
+
+#[test]
+fn empty_layers_and_keys_set_nothing() {
+    let (client, defaults) = (PLAIN.client(), json!({"db": {"port": 1}}));
+    for (text, format) in [("# none\n", Format::Yaml), ("db:\n  # port: 2\n", Format::Yaml), ("\n", Format::Text)] {
+        client.put_entry("layers/empty", text, format, Expect::Any).unwrap();
+        let config =
+            PLAIN.client().watch_layers::<Value>(Layers::new().defaults(&defaults).shared("layers/empty")).unwrap();
+        assert_eq!((&*config.get(), config.origin(&["db"])), (&defaults, Some(Layer::Defaults)));
+    }
 }

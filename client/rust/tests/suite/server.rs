@@ -17,7 +17,7 @@ const SUPERVISE: &str = r#"exec 3<&0; "$@" & pid=$!; (read _ <&3; kill $pid) & w
 pub struct Server {
     pub url: String,
     pub directory: PathBuf,
-    grpc: String,
+    pub grpc: String,
     _process: Mutex<Child>,
 }
 

@@ -73,7 +73,10 @@ fn a_wrong_type_keeps_the_previous_value() {
     let values = changes(&limits);
     client.put("typed", &json!({"max": "hunter2"})).unwrap();
     let error = next(&errors).to_string();
-    assert!(error.starts_with("decode: cannot decode typed") && error.contains("expected u32"), "{error}");
+    assert!(
+        error.starts_with("decode: cannot decode typed") && error.contains("field max: invalid type, expected u32"),
+        "{error}"
+    );
     assert!(!error.contains("hunter2"), "{error}");
     assert_eq!((limits.get().max, limits.status().revision, error_of(&limits)), (1, good, Some(ErrorKind::Decode)));
     assert_eq!((error_of(&any), &any.get()["max"]), (None, &json!("hunter2")));
