@@ -7700,7 +7700,8 @@ components:
                     description: |-
                         Removes the instance after it has been critical continuously for this long. Requires at least
                          one check. As a safeguard, nothing is removed if at least 3 instances, making up a third of the
-                         service or of the region, would be removed within one minute.
+                         service or of the region, would be removed within one minute. The safeguard does not apply to
+                         an instance whose address and port were registered again later in the same service.
                          Default: never.
                          Limit: 10s to 720h (30 days).
             description: |-
@@ -11125,7 +11126,9 @@ components:
                          0 advances no target.
                 epoch:
                     type: string
-                    description: Identifies the history that revisions belong to. It changes when the region is restored.
+                    description: |-
+                        Identifies the history that revisions belong to. It changes when the region is restored, or
+                         the namespace is recreated.
                 age_ms:
                     type: string
                     description: The time since the server last confirmed that it is up to date.

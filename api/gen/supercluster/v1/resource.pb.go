@@ -1065,7 +1065,8 @@ type Instance struct {
 	Source *Source `protobuf:"bytes,19,opt,name=source,proto3" json:"source,omitempty"`
 	// Removes the instance after it has been critical continuously for this long. Requires at least
 	// one check. As a safeguard, nothing is removed if at least 3 instances, making up a third of the
-	// service or of the region, would be removed within one minute.
+	// service or of the region, would be removed within one minute. The safeguard does not apply to
+	// an instance whose address and port were registered again later in the same service.
 	// Default: never.
 	// Limit: 10s to 720h (30 days).
 	DeregisterAfter *durationpb.Duration `protobuf:"bytes,20,opt,name=deregister_after,json=deregisterAfter,proto3" json:"deregister_after,omitempty"`

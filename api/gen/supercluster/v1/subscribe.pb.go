@@ -247,7 +247,8 @@ type SubscribeResponse struct {
 	// After applying the updates, every target without an error is complete up to this revision.
 	// 0 advances no target.
 	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Identifies the history that revisions belong to. It changes when the region is restored.
+	// Identifies the history that revisions belong to. It changes when the region is restored, or
+	// the namespace is recreated.
 	Epoch string `protobuf:"bytes,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// The time since the server last confirmed that it is up to date.
 	AgeMs uint64 `protobuf:"varint,5,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
