@@ -27,7 +27,9 @@ func TestSender_ResumesAfterASendThatOutlastsTheWatch(t *testing.T) {
 				t.Errorf("a send of %s: resume from %d, want %d", takes, s.resume, want)
 			}
 			s.close()
-			<-s.done
+			if err := <-s.done; err != nil { // waits for a late send
+				t.Error(err)
+			}
 		})
 	}
 }

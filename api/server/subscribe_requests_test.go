@@ -80,7 +80,7 @@ func TestSubscribe_BadRequests(t *testing.T) {
 		s := newSubscriber(t)
 		s.req = req
 		_, err := s.open(t.Context(), h.conn).stream.Recv()
-		wantFault(t, err, fault.Invalid, field)
+		_ = wantFault(t, err, fault.Invalid, field)
 	}
 	for field, target := range map[string]*pb.SubscribeTarget{
 		"kind: \"route\"":   {Kind: "route"},
@@ -195,7 +195,7 @@ func TestGetConfig_AsJSON(t *testing.T) {
 			t.Errorf("%v, %v", resp, err)
 		}
 		_, err = h.config.GetConfig(t.Context(), &pb.GetConfigRequest{Name: "dc2/nan", AsJson: true, Read: atHome})
-		wantFault(t, err, fault.Invalid, "as_json")
+		_ = wantFault(t, err, fault.Invalid, "as_json")
 	}
 	a.put(t, "text", "hi")
 	for query, want := range map[string]string{"": "", "?as_json=true": `"hi"`} {
