@@ -75,10 +75,11 @@ func (a *audience) joinOurs(ctx context.Context, address string) error {
 			a.put = func(ctx context.Context, n int) error { return putLimits(ctx, c, n) }
 			err = a.put(ctx, -1)
 		} else {
-			var handle *client.Handle[limits]
-			if handle, err = client.Watch[limits](ctx, c, limitsName); err == nil {
-				handle.OnChange(a.received)
-			}
+			// A validator runs between decoding a value and storing it, which is where etcd's side is measured.
+			_, err = client.Watch[limits](ctx, c, limitsName, client.Validate(func(value limits) error {
+				a.received(value)
+				return nil
+			}))
 		}
 		if err != nil {
 			return err
