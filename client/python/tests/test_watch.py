@@ -210,7 +210,7 @@ def test_ten_thousand_entries_and_handles(client, connect, server, namespace, tm
     client.put("p/1", -3)
     until(lambda: handles["p/1"].get() == -3)
     expected = {**values, "p/0": -2, "p/1": -3, "p/9999": -1}
-    assert {name: handle.get() for name, handle in handles.items()} == expected
+    until(lambda: {name: handle.get() for name, handle in handles.items()} == expected)
 
 
 def test_layers(client, errors):
