@@ -332,7 +332,8 @@ func TestEnvoy_GracefulLeavesFailNoRequest(t *testing.T) {
 	e := runEnvoy(t, s.address)
 	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	p := e.press("shop.example", 4)
-	for i := range 40 {
+	// A busy machine needs more rounds to send enough requests.
+	for i := 0; i < 40 || i < 1000 && p.sent.Load() < 500; i++ {
 		port := ports[i%len(ports)]
 		r.register(t, "web", port, draining)
 		time.Sleep(20 * time.Millisecond)
