@@ -4,6 +4,7 @@
 #   tools/test.sh       every package, except the tests in tools/slow-tests.txt
 #   tools/test.sh all   the slow tests, upgrades from each release, and the race detector on the product's packages
 #   tools/test.sh long  every test under the race detector, and all seeds
+#   tools/test.sh compile  only fills the build cache for `all`
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.tools/bin:$PATH"
@@ -70,5 +71,6 @@ case "${1:-}" in
 '') fast_tier ;;
 all) slow_tier ;;
 long) long_tier ;;
-*) echo "usage: tools/test.sh [all|long]" >&2 && exit 2 ;;
+compile) other_versions && CGO_ENABLED=1 GOFLAGS='' go build -race -o /dev/null ./cmd/supercluster ;;
+*) echo "usage: tools/test.sh [all|long|compile]" >&2 && exit 2 ;;
 esac
