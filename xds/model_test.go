@@ -33,10 +33,12 @@ type modelClient struct {
 	// nacked are the types whose last response was rejected. Types that depend on them have to wait.
 	nacked [resources.Types]bool
 	inHand []*answer
+	// held are the resources that were last sent in an earlier version, because clients rejected the current one.
+	held map[resourceKey]bool
 }
 
 func newModelClient(d *driver) *modelClient {
-	c := &modelClient{driver: d, role: d.s.client.role}
+	c := &modelClient{driver: d, role: d.s.client.role, held: map[resourceKey]bool{}}
 	for t := range c.have {
 		c.have[t], c.versions[t], c.refused[t] = map[string]string{}, map[string]string{}, map[string]bool{}
 	}
@@ -101,6 +103,10 @@ func (c *modelClient) take() bool {
 			c.t.Fatalf("%v while %v is not acknowledged", a, other)
 		}
 	}
+	for _, name := range a.names {
+		e := c.s.tenant.tables[a.typ].entries[name]
+		c.held[resourceKey{a.typ, name}] = e != nil && e.held != nil
+	}
 	c.inHand = append(c.inHand, a)
 	return true
 }
@@ -138,7 +144,9 @@ func (c *modelClient) keep(a *answer, name string) {
 		c.t.Fatalf("marshal: %v", err)
 	}
 	c.have[a.typ][name] = string(b)
-	delete(c.refused[a.typ], name)
+	if !c.held[resourceKey{a.typ, name}] { // otherwise, the current version is still rejected
+		delete(c.refused[a.typ], name)
+	}
 	c.versions[a.typ][name] = a.versions[name]
 }
 
