@@ -62,6 +62,7 @@ func TestReadConfig_Errors(t *testing.T) {
 		"templates: [{source: a}]":     "requires a destination",
 		"debounce: {min: 2s, max: 1s}": "at most max",
 		"debounce: {max: 1s}":          "requires a min",
+
 		"templates: [{source: a, destination: ./a}]":                               "is also a template",
 		"templates: [{source: a, destination: b}, {source: a, destination: link}]": "destination of another template",
 	} {

@@ -275,7 +275,7 @@ func TestWatch_WrongAddressFails(t *testing.T) {
 
 func TestWatch_TenThousandHandles(t *testing.T) {
 	if testing.Short() {
-		t.Skip("SKIP: slow")
+		t.Skip("SKIP: it opens 10,000 handles: run it without -short")
 	}
 	f := setup(t)
 	handles := make([]*client.Handle[int], 10_000)

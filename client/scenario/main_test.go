@@ -36,9 +36,9 @@ func TestScenarios(t *testing.T) {
 	binary := os.Getenv("SUPERCLUSTER_BINARY")
 	if binary == "" {
 		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" || os.Getenv(sdksVariable) != "" {
-			t.Fatal("SUPERCLUSTER_BINARY is not set: run `make test-all`")
+			t.Fatal("SUPERCLUSTER_BINARY is not set: run `make test-clients`")
 		}
-		t.Skip("SKIP: SUPERCLUSTER_BINARY is not set: run `make test-all`")
+		t.Skip("SKIP: SUPERCLUSTER_BINARY is not set: run `make test-clients`")
 	}
 	s := &suite{sdks: buildSDKs(t)}
 	s.region = startRegion(t, binary)
