@@ -117,7 +117,7 @@ func (r *Region) nodeTxn(p *parts) (*record.Txn, error) {
 	want := &pb.Node{
 		Name: r.cfg.Node, Replica: p.folder.Replica(), RaftAddress: r.cfg.Members[r.cfg.Node],
 		GrpcAddress: r.cfg.GRPC, HttpAddress: r.cfg.HTTP, FederationAddress: r.cfg.Federation, ProbeAddress: r.cfg.Probe,
-		VaultAddress: r.cfg.Vault, FeatureLevel: r.level,
+		VaultAddress: r.cfg.Vault, EtcdAddress: r.cfg.Etcd, FeatureLevel: r.level,
 	}
 	if have, ok := p.nodeRecord(r.cfg.Node); ok && proto.Equal(have, want) {
 		return txn, nil

@@ -46,7 +46,7 @@ func (r *Region) lead(ctx context.Context, p *parts) error {
 	}
 }
 
-// reign claims the state clock, then changes members, compacts, purges and raises the feature level for as long as this node leads.
+// reign claims the state clock, then expires leases, changes members, compacts, purges and raises the feature level for as long as this node leads.
 func (r *Region) reign(ctx context.Context, p *parts, term uint64) {
 	claim := record.Op{Type: record.OpClaim, Claim: &record.Claim{Term: term, Replica: p.folder.Replica()}}
 	if !r.again(ctx, "claiming the state clock", func(ctx context.Context) error {
@@ -61,6 +61,7 @@ func (r *Region) reign(ctx context.Context, p *parts, term uint64) {
 	var changing sync.WaitGroup
 	defer changing.Wait()
 	changing.Go(func() { r.members.lead(ctx, p) })
+	changing.Go(func() { r.leases.Lead(ctx, term) })
 	compact := time.NewTicker(compactEvery)
 	defer compact.Stop()
 	disarm := time.NewTicker(disarmEvery)

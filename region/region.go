@@ -16,7 +16,9 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"supercluster/internal/fault"
+	"supercluster/region/lease"
 	"supercluster/region/node"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/store"
@@ -53,6 +55,8 @@ type Config struct {
 	Probe string
 	// Vault is the address of this node's Vault API, or empty if it has none.
 	Vault string
+	// Etcd is the URL of this node's etcd API, or empty if it has none.
+	Etcd string
 	// ServerTLS and ClientTLS are used together, or both nil for plain TCP.
 	ServerTLS *tls.Config
 	ClientTLS *tls.Config
@@ -94,6 +98,7 @@ type Region struct {
 	log     *slog.Logger
 	wire    *wire.Wire
 	members *Members
+	leases  *lease.Keeper
 	check   historyCheck
 	parts   atomic.Pointer[parts] // set when Run has opened the folder
 	ready   chan struct{}
@@ -137,6 +142,8 @@ func New(cfg Config) (*Region, error) {
 	}
 	r := &Region{cfg: cfg, log: cfg.Log, wire: w, ready: make(chan struct{}), level: record.FeatureLevel}
 	r.members, r.check.r = newMembers(r), r
+	r.leases = lease.New(r, cfg.Log)
+	w.Handle(noderpc.Leases, r.leases.Handle)
 	w.CompareHistories(&r.check)
 	w.Handle(wire.MethodStarted, r.check.serveStarted)
 	w.Handle(wire.MethodHold, r.hold)
@@ -250,7 +257,7 @@ func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) 
 	p.store, err = store.New(store.Config{
 		Dir: folder.StateDir(), Shard: 1, Replica: folder.Replica(), Restored: folder.Restored(), Log: r.log, Meter: r.cfg.Meter,
 		FS: r.cfg.State.FS, RingEvents: r.cfg.State.RingEvents,
-		Fatal: func(err error) { p.node.Fail(err) },
+		Fatal: func(err error) { p.node.Fail(err) }, Leases: r.leases.Applied,
 	})
 	if err == nil {
 		p.disk = p.store.DiskState
@@ -289,6 +296,9 @@ func (r *Region) Propose(ctx context.Context, op record.Op) (record.Result, erro
 	}
 	return result, result.Fault(&op)
 }
+
+// Leases renews the leases of the region.
+func (r *Region) Leases() *lease.Keeper { return r.leases }
 
 // Call asks a node, this one included, on the node channel.
 func (r *Region) Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error) {

@@ -203,6 +203,14 @@ var kinds = [...]Kind{
 	record.KindAuthority:     {Words{"key", "key", "keys", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
 	record.KindSecretValue:   {Words{"secret version", "secret version", "secret versions", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
 	record.KindSecretReplica: {Words{"secret replica", "secret replica", "secret replicas", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
+	record.KindKV: {
+		Words{"key", "key", "keys", nil},
+		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbWatch, access.VerbDelete, access.VerbAdmin},
+		Shown{}, // package api/keyspace reads and watches keys in the store
+		nil,
+		Watch{},
+		Resource{},
+	},
 	record.KindRollout: {
 		Words{"the rollout of", "rollout", "rollouts", nil},
 		nil, // it is written with its policy

@@ -28,6 +28,8 @@ type Caller struct {
 	OnTenant func(c *Caller, tenant string) error
 	// Latest is set for a stream. It returns the principal under the current policy; see Current.
 	Latest func() *access.Principal
+	// Selected is the namespace that the credential selects, in APIs whose requests name none.
+	Selected registry.NamespaceKey
 
 	charged atomic.Bool
 	trail   trail

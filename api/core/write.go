@@ -88,6 +88,15 @@ func (w *Writes) Propose(ctx context.Context, op record.Op) (record.Result, erro
 	return res, w.outcome(op, res)
 }
 
+// Apply is Propose for operations that the registry has not built. A comparison that does not hold is no error.
+func (w *Writes) Apply(ctx context.Context, op record.Op) (record.Result, error) {
+	res, err := w.cfg.Region.Propose(ctx, op)
+	if res.Status == record.StatusQuota {
+		err = w.tenants.rejectedWrite(op, res)
+	}
+	return res, err
+}
+
 // outcome judges the result of an operation in the words of the registry. What has its home elsewhere names that region, of which the store
 // knows the id.
 func (w *Writes) outcome(op record.Op, res record.Result) error {

@@ -1633,6 +1633,702 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/kv/advance:
+        post:
+            tags:
+                - KVService
+            description: |-
+                AdvanceRevision raises the revision of the region, which all tenants share. It requires the role
+                 `admin` in the whole region.
+            operationId: KVService_AdvanceRevision
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/AdvanceRevisionRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/AdvanceRevisionResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/kv/compact:
+        post:
+            tags:
+                - KVService
+            description: |-
+                CompactKeys makes the history of the namespace's keys before a revision unreadable. Other namespaces
+                 and other kinds keep theirs.
+            operationId: KVService_CompactKeys
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/CompactKeysRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/CompactKeysResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/kv/delete:
+        post:
+            tags:
+                - KVService
+            description: DeleteKeys deletes a range of at most 10,000 keys in one revision.
+            operationId: KVService_DeleteKeys
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/DeleteKeysRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/DeleteKeysResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/kv/key:
+        get:
+            tags:
+                - KVService
+            description: GetKey returns one key.
+            operationId: KVService_GetKey
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: key
+                  in: query
+                  schema:
+                    type: string
+                    format: bytes
+                - name: revision
+                  in: query
+                  description: The revision to read at. 0 is the latest.
+                  schema:
+                    type: string
+                - name: read.consistency
+                  in: query
+                  schema:
+                    type: integer
+                    format: enum
+                - name: read.max_age
+                  in: query
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
+                  schema:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
+                - name: read.forward
+                  in: query
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
+                  schema:
+                    type: boolean
+                - name: read.session
+                  in: query
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetKeyResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/kv/keys:
+        get:
+            tags:
+                - KVService
+            description: ListKeys returns the keys of a range, in byte order.
+            operationId: KVService_ListKeys
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: range.key
+                  in: query
+                  schema:
+                    type: string
+                    format: bytes
+                - name: range.prefix
+                  in: query
+                  description: Selects all keys that start with `key`, which may be empty.
+                  schema:
+                    type: boolean
+                - name: range.end
+                  in: query
+                  description: Selects the keys from `key` up to, but not including, `end`.
+                  schema:
+                    type: string
+                    format: bytes
+                - name: range.from_key
+                  in: query
+                  description: Selects all keys from `key` on.
+                  schema:
+                    type: boolean
+                - name: revision
+                  in: query
+                  description: The revision to read at. 0 is the latest. All pages of a list show the same revision.
+                  schema:
+                    type: string
+                - name: keys_only
+                  in: query
+                  description: Omits the values.
+                  schema:
+                    type: boolean
+                - name: count_only
+                  in: query
+                  description: Returns only the number of keys.
+                  schema:
+                    type: boolean
+                - name: page_size
+                  in: query
+                  description: |-
+                    A page also ends once it exceeds 2 MiB.
+                     Default: 500.
+                     Limit: at most 5,000.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
+                  schema:
+                    type: string
+                - name: read.consistency
+                  in: query
+                  schema:
+                    type: integer
+                    format: enum
+                - name: read.max_age
+                  in: query
+                  description: |-
+                    The maximum age of the node's own state and of its copy of each region that appears in the
+                     response. Used by BOUNDED and, if set, by every other level except HOME.
+                  schema:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: Represents a a duration between -315,576,000,000s and 315,576,000,000s (around 10000 years). Precision is in nanoseconds. 1 nanosecond is represented as 0.000000001s
+                - name: read.forward
+                  in: query
+                  description: |-
+                    With BOUNDED, forwards the read to the home region instead of failing when the local copy is
+                     too old.
+                  schema:
+                    type: boolean
+                - name: read.session
+                  in: query
+                  description: |-
+                    The `session_token` of an earlier response, or several tokens separated by commas. Used by
+                     SESSION and, if set, by every other level except HOME.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListKeysResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/kv/put:
+        post:
+            tags:
+                - KVService
+            description: PutKey writes one key.
+            operationId: KVService_PutKey
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/PutKeyRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/PutKeyResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/kv/txn:
+        post:
+            tags:
+                - KVService
+            description: TxnKeys runs a transaction.
+            operationId: KVService_TxnKeys
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/TxnKeysRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/TxnKeysResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/kv/watch:
+        get:
+            tags:
+                - KVService
+            description: WatchKeys streams the changes of a range in revision order, without gaps or duplicates.
+            operationId: KVService_WatchKeys
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: range.key
+                  in: query
+                  schema:
+                    type: string
+                    format: bytes
+                - name: range.prefix
+                  in: query
+                  description: Selects all keys that start with `key`, which may be empty.
+                  schema:
+                    type: boolean
+                - name: range.end
+                  in: query
+                  description: Selects the keys from `key` up to, but not including, `end`.
+                  schema:
+                    type: string
+                    format: bytes
+                - name: range.from_key
+                  in: query
+                  description: Selects all keys from `key` on.
+                  schema:
+                    type: boolean
+                - name: from_revision
+                  in: query
+                  description: The first revision to report. 0 starts after the current revision.
+                  schema:
+                    type: string
+                - name: previous
+                  in: query
+                  description: Includes the previous version with each change.
+                  schema:
+                    type: boolean
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/WatchKeysResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/lease-keep-alives:
+        post:
+            tags:
+                - LeaseService
+            description: KeepAliveLeases restarts the TTL of leases, counted from the time at which the request was sent.
+            operationId: LeaseService_KeepAliveLeases
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/KeepAliveLeasesRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/KeepAliveLeasesResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/leases:
+        get:
+            tags:
+                - LeaseService
+            description: ListLeases returns the leases of a namespace, ordered by ID.
+            operationId: LeaseService_ListLeases
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: page_size
+                  in: query
+                  description: |-
+                    Default: 500.
+                     Limit: at most 5,000.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListLeasesResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        post:
+            tags:
+                - LeaseService
+            description: GrantLease creates a lease.
+            operationId: LeaseService_GrantLease
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/GrantLeaseRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GrantLeaseResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/leases/{id}:
+        get:
+            tags:
+                - LeaseService
+            description: GetLease returns one lease.
+            operationId: LeaseService_GetLease
+            parameters:
+                - name: id
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: keys
+                  in: query
+                  description: Includes the attached keys. The caller must be allowed to get each of them.
+                  schema:
+                    type: boolean
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetLeaseResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        delete:
+            tags:
+                - LeaseService
+            description: RevokeLease ends a lease now.
+            operationId: LeaseService_RevokeLease
+            parameters:
+                - name: id
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: options.request_id
+                  in: query
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
+                  schema:
+                    type: string
+                - name: options.seen_revision
+                  in: query
+                  description: The highest revision that the client had seen when it first sent this request ID.
+                  schema:
+                    type: string
+                - name: options.message
+                  in: query
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/RevokeLeaseResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/lock-acquire/**:
+        post:
+            tags:
+                - LockService
+            description: |-
+                AcquireLock joins the queue of a lock and waits for it. Repeating the call keeps the position, and
+                 replaces the value.
+            operationId: LockService_AcquireLock
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/AcquireLockRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/AcquireLockResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/lock-release/**:
+        post:
+            tags:
+                - LockService
+            description: ReleaseLock releases a lock, or leaves its queue.
+            operationId: LockService_ReleaseLock
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/ReleaseLockRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ReleaseLockResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/lock-watch:
+        get:
+            tags:
+                - LockService
+            description: |-
+                WatchLock sends the state of a lock, and again whenever its holders or their values change. It may
+                 skip states that are already outdated.
+            operationId: LockService_WatchLock
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: name
+                  in: query
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/WatchLockResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/locks:
+        get:
+            tags:
+                - LockService
+            description: ListLocks returns the locks that are held, ordered by name.
+            operationId: LockService_ListLocks
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: prefix
+                  in: query
+                  schema:
+                    type: string
+                - name: page_size
+                  in: query
+                  description: |-
+                    Default: 100.
+                     Limit: at most 1,000.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListLocksResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/locks/**:
+        get:
+            tags:
+                - LockService
+            description: GetLock returns the holders and waiters of a lock. A free lock has none.
+            operationId: LockService_GetLock
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetLockResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/login:
         get:
             tags:
@@ -4992,6 +5688,56 @@ components:
                         The allowed consumer plans. If omitted, no plan is required.
                          Limit: at most 16 entries of up to 63 characters.
             description: An authorization rule. A request matches the rule if it meets all of its conditions.
+        AcquireLockRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                name:
+                    type: string
+                    description: 'Limit: 1 to 512 bytes.'
+                lease:
+                    type: string
+                    description: The lease that holds the lock. One lease holds at most one permit of a lock.
+                limit:
+                    type: integer
+                    description: |-
+                        The number of holders that the lock allows. All contenders must agree on it.
+                         Default: 1.
+                         Limit: at most 1,000.
+                    format: uint32
+                value:
+                    type: string
+                    description: |-
+                        Shown with the contender, such as the address of a leader.
+                         Limit: at most 2,048 bytes.
+                    format: bytes
+                wait:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long to wait for the lock. Without it, the call does not wait.
+                         Limit: at most 10m.
+                stay_queued:
+                    type: boolean
+                    description: |-
+                        Stays in the queue if the wait ends or the call is interrupted. The caller must then call again or
+                         release the lock, because it can become the holder at any time.
+        AcquireLockResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                acquired:
+                    type: boolean
+                    description: True if the lease holds the lock.
+                token:
+                    type: string
+                    description: The fencing token, if the lease holds the lock.
+                lock:
+                    $ref: '#/components/schemas/Lock'
         AddMemberRequest:
             type: object
             properties:
@@ -5041,6 +5787,21 @@ components:
                     type: array
                     items:
                         type: string
+        AdvanceRevisionRequest:
+            type: object
+            properties:
+                revision:
+                    type: string
+                    description: |-
+                        The revision that the region has at least afterwards. It cannot be lowered again.
+                         Limit: at most 2^52.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        AdvanceRevisionResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
         Answer:
             type: object
             properties:
@@ -6087,6 +6848,23 @@ components:
                          Default: the default port.
                          Limit: at most 63 characters.
             description: A service that accepts OTLP over gRPC.
+        CompactKeysRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                revision:
+                    type: string
+                    description: The oldest revision that stays readable.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        CompactKeysResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
         CompactRequest:
             type: object
             properties:
@@ -6110,7 +6888,7 @@ components:
                     format: enum
                 number:
                     type: string
-                    description: The operand for the revision and version targets. Not valid with the target `value`.
+                    description: The operand for the revision, version and lock targets. Not valid with the target `value`.
                 value:
                     type: string
                     description: The operand for the target `value`. Not valid with other targets.
@@ -6335,6 +7113,18 @@ components:
                          Default: never expires.
                     format: date-time
             description: An API key.
+        Contender:
+            type: object
+            properties:
+                lease:
+                    type: string
+                token:
+                    type: string
+                    description: The fencing token. It is valid while the contender holds the lock, and higher for each later contender.
+                value:
+                    type: string
+                    format: bytes
+            description: Contender is a lease that holds a lock or waits for it.
         ControlRolloutRequest:
             type: object
             properties:
@@ -6489,6 +7279,33 @@ components:
             properties:
                 header:
                     $ref: '#/components/schemas/WriteHeader'
+        DeleteKeysRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                delete:
+                    $ref: '#/components/schemas/KeyDelete'
+                compare:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyCompare'
+                    description: If one of these does not hold, the request fails with `conflict`.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        DeleteKeysResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                deleted:
+                    type: string
+                previous:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyValue'
         DeleteNamespaceResponse:
             type: object
             properties:
@@ -7836,6 +8653,13 @@ components:
             properties:
                 issuer:
                     $ref: '#/components/schemas/Issuer'
+        GetKeyResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                kv:
+                    $ref: '#/components/schemas/KeyValue'
         GetKeyRingResponse:
             type: object
             properties:
@@ -7852,6 +8676,20 @@ components:
                     items:
                         $ref: '#/components/schemas/SealStatus'
                     description: The state of each node that responded.
+        GetLeaseResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                lease:
+                    $ref: '#/components/schemas/Lease'
+        GetLockResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                lock:
+                    $ref: '#/components/schemas/Lock'
         GetMeshCAResponse:
             type: object
             properties:
@@ -8106,6 +8944,32 @@ components:
                     description: The ID of the authority that signs new certificates.
         GoogleProtobufValue:
             description: Represents a dynamically typed value which can be either null, a number, a string, a boolean, a recursive struct value, or a list of values.
+        GrantLeaseRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                ttl:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: 'Limit: 1s to 9,000,000,000s.'
+                id:
+                    type: string
+                    description: With 0, the server chooses the ID.
+                keep_keys:
+                    type: boolean
+                    description: Detaches the keys instead of deleting them when the lease ends. Such a lease cannot hold a lock.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        GrantLeaseResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                lease:
+                    $ref: '#/components/schemas/Lease'
         GraphEdge:
             type: object
             properties:
@@ -8778,6 +9642,101 @@ components:
                  is set, `supercluster auth` finds the keys by OpenID Connect discovery, and `issuer` must be an
                  HTTPS URL. If `supercluster auth` verifies the tokens, `jwt` and `login` together are limited to
                  9 KiB.
+        KeepAliveLeasesRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                ids:
+                    type: array
+                    items:
+                        type: string
+                    description: 'Limit: 1 to 10,000 leases.'
+        KeepAliveLeasesResponse:
+            type: object
+            properties:
+                ended:
+                    type: array
+                    items:
+                        type: string
+                    description: The leases of the request that have ended. All others were renewed.
+                ttl:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: The shortest TTL of the leases that were renewed.
+        KeyCompare:
+            type: object
+            properties:
+                range:
+                    allOf:
+                        - $ref: '#/components/schemas/KeyRange'
+                    description: With the target `lock`, `range.key` is the name of the lock.
+                target:
+                    type: integer
+                    format: enum
+                operator:
+                    type: integer
+                    format: enum
+                number:
+                    type: string
+                    description: The operand for every target except `value`.
+                value:
+                    type: string
+                    description: The operand for the target `value`.
+                    format: bytes
+            description: |-
+                KeyCompare is a condition on every key of a range. A range without keys counts as one missing key, whose
+                 numbers are 0 and whose value satisfies no comparison.
+        KeyDelete:
+            type: object
+            properties:
+                range:
+                    $ref: '#/components/schemas/KeyRange'
+                previous:
+                    type: boolean
+                    description: Returns the deleted keys.
+            description: KeyDelete deletes keys.
+        KeyEvent:
+            type: object
+            properties:
+                type:
+                    type: integer
+                    format: enum
+                kv:
+                    allOf:
+                        - $ref: '#/components/schemas/KeyValue'
+                    description: For a deletion, only the key and the modify revision are set.
+                previous:
+                    $ref: '#/components/schemas/KeyValue'
+            description: KeyEvent is a change of one key.
+        KeyGet:
+            type: object
+            properties:
+                range:
+                    $ref: '#/components/schemas/KeyRange'
+                limit:
+                    type: integer
+                    description: 0 is no limit.
+                    format: uint32
+                keys_only:
+                    type: boolean
+                count_only:
+                    type: boolean
+            description: KeyGet reads keys within a transaction. It sees the writes that precede it.
+        KeyOp:
+            type: object
+            properties:
+                put:
+                    $ref: '#/components/schemas/KeyPut'
+                delete:
+                    $ref: '#/components/schemas/KeyDelete'
+                get:
+                    $ref: '#/components/schemas/KeyGet'
+                txn:
+                    $ref: '#/components/schemas/KeyTxn'
+            description: KeyOp is an operation in a transaction.
         KeyPairRotation:
             type: object
             properties:
@@ -8787,6 +9746,71 @@ components:
                         `ed25519`, `ecdsa-p256`, `ecdsa-p384`, `rsa-2048`, `rsa-3072` or `rsa-4096`.
                          Default: `ed25519`.
             description: KeyPairRotation writes the fields `private_key` and `public_key`, in PEM format.
+        KeyPut:
+            type: object
+            properties:
+                key:
+                    type: string
+                    description: 'Limit: a request has at most 2 MiB.'
+                    format: bytes
+                value:
+                    type: string
+                    format: bytes
+                lease:
+                    type: string
+                    description: Attaches the key to a lease. 0 detaches it.
+                keep_value:
+                    type: boolean
+                    description: Keeps the current value. The key must exist.
+                keep_lease:
+                    type: boolean
+                    description: Keeps the current lease. The key must exist.
+                previous:
+                    type: boolean
+                    description: Returns the version that is replaced.
+            description: KeyPut writes a key.
+        KeyRange:
+            type: object
+            properties:
+                key:
+                    type: string
+                    format: bytes
+                prefix:
+                    type: boolean
+                    description: Selects all keys that start with `key`, which may be empty.
+                end:
+                    type: string
+                    description: Selects the keys from `key` up to, but not including, `end`.
+                    format: bytes
+                from_key:
+                    type: boolean
+                    description: Selects all keys from `key` on.
+            description: |-
+                KeyRange selects keys. Without `prefix`, `end` and `from_key`, it is the one key `key`. At most one of the
+                 three can be set.
+        KeyResult:
+            type: object
+            properties:
+                kvs:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyValue'
+                    description: The keys of a get, or the previous versions of a put or delete that asked for them.
+                count:
+                    type: string
+                    description: The number of keys in the range of a get, or that a delete removed.
+                more:
+                    type: boolean
+                    description: True if the limit of a get has left out keys.
+                succeeded:
+                    type: boolean
+                    description: For a nested transaction, whether its comparisons were true.
+                results:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyResult'
+                    description: For a nested transaction, the results of its operations.
+            description: KeyResult is the result of one operation.
         KeyService:
             type: object
             properties:
@@ -8842,6 +9866,46 @@ components:
                     type: string
                     description: The file key or KMS key that encrypts the master key.
             description: KeyStatus describes the current version of a key.
+        KeyTxn:
+            type: object
+            properties:
+                compare:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyCompare'
+                then:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyOp'
+                    description: The operations to run if all comparisons are true.
+                else:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyOp'
+                    description: The operations to run otherwise.
+            description: |-
+                KeyTxn runs one of two lists atomically. All comparisons, including those of nested transactions, see
+                 the keys as they were before the outermost one. A key can change only once.
+        KeyValue:
+            type: object
+            properties:
+                key:
+                    type: string
+                    format: bytes
+                value:
+                    type: string
+                    format: bytes
+                create_revision:
+                    type: string
+                modify_revision:
+                    type: string
+                version:
+                    type: string
+                    description: The number of writes since the key was created.
+                lease:
+                    type: string
+                    description: The ID of the lease that the key is attached to, or 0.
+            description: KeyValue is one version of a key.
         KindInfo:
             type: object
             properties:
@@ -8894,6 +9958,35 @@ components:
                         The service account, as `NAMESPACE/NAME`.
                          Required.
             description: Selects a Kubernetes service account.
+        Lease:
+            type: object
+            properties:
+                id:
+                    type: string
+                    description: The CLI and etcd's tools show it in hex.
+                ttl:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                remaining:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: The time for which the lease lives at least, without another keep-alive.
+                owner:
+                    type: string
+                    description: The caller that was granted the lease.
+                key_count:
+                    type: string
+                    description: The number of attached keys.
+                keys:
+                    type: array
+                    items:
+                        type: string
+                        format: bytes
+                    description: The attached keys, if the request asked for them.
+                keep_keys:
+                    type: boolean
+                    description: True if the keys are detached instead of deleted when the lease ends.
+            description: Lease describes a lease.
         Limit:
             type: object
             properties:
@@ -9143,6 +10236,23 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Issuer'
+        ListKeysResponse:
+            type: object
+            properties:
+                header:
+                    allOf:
+                        - $ref: '#/components/schemas/ReadHeader'
+                    description: Its revision is the one that the list shows.
+                kvs:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyValue'
+                next_page_token:
+                    type: string
+                    description: Empty on the last page.
+                count:
+                    type: string
+                    description: The number of keys in the range, with `count_only`.
         ListKindsResponse:
             type: object
             properties:
@@ -9151,6 +10261,18 @@ components:
                     items:
                         $ref: '#/components/schemas/KindInfo'
                     description: The kinds, sorted by name.
+        ListLeasesResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                leases:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Lease'
+                next_page_token:
+                    type: string
+                    description: Empty on the last page.
         ListLinksResponse:
             type: object
             properties:
@@ -9161,6 +10283,18 @@ components:
                 node:
                     type: string
                     description: The node that holds the links. Other nodes respond on its behalf.
+        ListLocksResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                locks:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Lock'
+                next_page_token:
+                    type: string
+                    description: Empty on the last page.
         ListLoginProvidersResponse:
             type: object
             properties:
@@ -9390,6 +10524,28 @@ components:
                 revision:
                     type: string
                     description: The current revision of the region.
+        Lock:
+            type: object
+            properties:
+                name:
+                    type: string
+                limit:
+                    type: integer
+                    description: The number of holders that the lock allows, or 0 if it is free.
+                    format: uint32
+                holders:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Contender'
+                waiters:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Contender'
+                    description: The first 100 waiters, in order.
+                waiter_count:
+                    type: integer
+                    format: uint32
+            description: Lock is the state of a lock.
         Logged:
             type: object
             properties:
@@ -9872,6 +11028,9 @@ components:
                 vault_address:
                     type: string
                     description: The address of the Vault API, as host:port. Empty if the node does not serve it.
+                etcd_address:
+                    type: string
+                    description: The URL at which clients reach the etcd API. Empty if the node does not serve it.
             description: Node is a server of the region, as listed in proxy bootstrap configurations.
         NodeClock:
             type: object
@@ -10391,6 +11550,29 @@ components:
                     items:
                         type: string
                     description: Problems that did not prevent the write, such as keys that cannot be fetched.
+        PutKeyRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                put:
+                    $ref: '#/components/schemas/KeyPut'
+                compare:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyCompare'
+                    description: If one of these does not hold, the request fails with `conflict`.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        PutKeyResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                previous:
+                    $ref: '#/components/schemas/KeyValue'
         PutPlacementRequest:
             type: object
             properties:
@@ -11065,6 +12247,28 @@ components:
                     type: array
                     items:
                         type: string
+        ReleaseLockRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                name:
+                    type: string
+                lease:
+                    type: string
+                token:
+                    type: string
+                    description: If set, a later request of the same lease is not affected.
+        ReleaseLockResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                released:
+                    type: boolean
+                    description: False if the lease neither held the lock nor waited for it.
         RemoveMemberResponse:
             type: object
             properties: {}
@@ -11334,6 +12538,11 @@ components:
                 home:
                     type: string
                     description: 'For a read-only copy: the region that writes the secret.'
+        RevokeLeaseResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
         RevokeTokenResponse:
             type: object
             properties:
@@ -13684,6 +14893,29 @@ components:
                         format: bytes
                     description: The root certificates in DER format.
             description: TrustDomain holds the roots that can sign the identities of one SPIFFE trust domain.
+        TxnKeysRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                txn:
+                    $ref: '#/components/schemas/KeyTxn'
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        TxnKeysResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                succeeded:
+                    type: boolean
+                    description: True if all comparisons were true and the `then` operations ran.
+                results:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyResult'
         TxnOp:
             type: object
             properties:
@@ -14102,6 +15334,25 @@ components:
                     description: |-
                         The time since this node last confirmed that it was up to date. It grows while the node has no
                          contact with a leader.
+        WatchKeysResponse:
+            type: object
+            properties:
+                revision:
+                    type: string
+                    description: Every event up to this revision has been sent. It is 0 in the first message of a watch that starts in the past.
+                events:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/KeyEvent'
+            description: WatchKeysResponse has events, or none to confirm the watch and to report its progress.
+        WatchLockResponse:
+            type: object
+            properties:
+                revision:
+                    type: string
+                    description: The revision that the state belongs to.
+                lock:
+                    $ref: '#/components/schemas/Lock'
         WatchResourcesResponse:
             type: object
             properties:
@@ -14512,8 +15763,21 @@ tags:
       description: GraphService reports the calls that the sidecars of this region have received.
     - name: IntentionService
       description: IntentionService evaluates intentions. ResourceService reads and writes them.
+    - name: KVService
+      description: |-
+        KVService reads and writes the keys of a namespace. Keys stay in their region, and have no history beyond
+         the compacted revision. In JSON and in query strings, keys and values are base64.
     - name: KeyRingService
       description: KeyRingService shows and rotates the keys that encrypt secrets. It never returns a key.
+    - name: LeaseService
+      description: |-
+        LeaseService manages the leases of a namespace. A lease ends when it is not kept alive for its TTL, and
+         never earlier. Its keys are then deleted in one revision.
+    - name: LockService
+      description: |-
+        LockService grants locks to leases in the order of their requests. A semaphore is a lock with a limit
+         above 1. An election is a lock whose holder publishes a value. Each contender is the key
+         `NAME/LEASE`, with the lease ID in hex, as in etcd.
     - name: LoginService
       description: |-
         LoginService manages the issuers that a region trusts, and exchanges their JWTs for API tokens.

@@ -35,6 +35,10 @@ type Config struct {
 	Workloads  pb.WorkloadServiceServer
 	Intentions pb.IntentionServiceServer
 	Graph      pb.GraphServiceServer
+	// These serve keys, leases and locks.
+	Keys   pb.KVServiceServer
+	Leases pb.LeaseServiceServer
+	Locks  pb.LockServiceServer
 	// MeshProblem returns the reason why the region cannot issue workload identities, or nil.
 	MeshProblem func(ctx context.Context) error
 	// Replicas knows why a secret does not reach its regions. It may be nil.

@@ -24,7 +24,9 @@ const (
 	OneValue = 1<<20 + 64<<10
 	// LogEntry fits a transaction, which is one entry of the Raft log.
 	LogEntry = 3 << 19
-	Batch    = 3 << 20
+	// Keys fits every key and value that etcd accepts, and the fields of the native API.
+	Keys  = 2 << 20
+	Batch = 3 << 20
 )
 
 // Service is everything that the server needs to serve one gRPC service.

@@ -20,6 +20,8 @@ import (
 	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/keyspace"
+	"supercluster/api/kv"
 	"supercluster/api/mesh"
 	"supercluster/api/native"
 	"supercluster/api/secrets"
@@ -145,6 +147,7 @@ type Server struct {
 	validator protovalidate.Validator
 	core      *core.Core
 	native    *native.API
+	keys      *keyspace.Keys
 	metrics   *callMetrics
 	failures  *authn.Failures
 	peers     *authn.PeerCallers
@@ -222,7 +225,11 @@ func (s *Server) createAPIs() (err error) {
 	if err != nil {
 		return err
 	}
+	store, _ := cfg.Region.(keyspace.Region)
+	s.keys = keyspace.New(keyspace.Config{Core: s.core, Region: store, ReadTimeout: cfg.Limits.ReadTimeout, Stopping: s.stopping})
+	keys := kv.Parts{Core: s.core, Keys: s.keys}
 	s.native, err = native.New(native.Config{
+		Keys: &kv.KeyService{Parts: keys}, Leases: &kv.LeaseService{Parts: keys}, Locks: &kv.LockService{Parts: keys},
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
 		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Webhooks: cfg.Webhooks, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,

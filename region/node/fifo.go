@@ -108,27 +108,21 @@ func costOfReads(list []record.TxnOp) int {
 			if op.Previous {
 				cost = maxReadCost
 			}
+		case record.TxnNested:
+			cost += max(costOfReads(op.Txn.Then), costOfReads(op.Txn.Else))
 		}
 	}
 	return min(cost, maxReadCost)
 }
 
+// envelope is at least the encoded size of the fixed fields of an operation or a comparison.
+const envelope = 96
+
 // encodedSize is at least the encoded size of an operation.
 func encodedSize(op *record.Op) int {
-	const envelope = 96
 	size := envelope + len(op.RequestID)
 	if t := op.Txn; t != nil {
-		size += envelope + len(t.Writer.Actor) + len(t.Writer.Message)
-		for i := range t.Compare {
-			size += envelope + len(t.Compare[i].Key.Name)*2 + len(t.Compare[i].Value)
-		}
-		for _, list := range [2][]record.TxnOp{t.Then, t.Else} {
-			for i := range list {
-				o := &list[i]
-				size += 2*envelope + 2*(len(o.Key.Name)+len(o.Range.From)+len(o.Range.To)) + len(o.Value) +
-					len(o.Attributes.Session) + len(o.Attributes.Writer.Actor) + len(o.Attributes.Writer.Message)
-			}
-		}
+		size += envelope + len(t.Writer.Actor) + len(t.Writer.Message) + branchesSize(t)
 	}
 	if t := op.Tenancy; t != nil {
 		size += len(t.Tenant) + len(t.Namespace) + len(t.Value) + len(t.Writer.Actor) + len(t.Writer.Message)
@@ -139,5 +133,23 @@ func encodedSize(op *record.Op) int {
 	if op.Identity != nil {
 		size += len(op.Identity.Name)
 	}
-	return size + op.FeedBytes()
+	return size + op.FeedBytes() + op.KeyspaceBytes()
+}
+
+// branchesSize is at least the encoded size of the comparisons and lists of a transaction.
+func branchesSize(t *record.Txn) (size int) {
+	for i := range t.Compare {
+		size += envelope + len(t.Compare[i].Key.Name)*2 + len(t.Compare[i].To) + len(t.Compare[i].Value)
+	}
+	for _, list := range [2][]record.TxnOp{t.Then, t.Else} {
+		for i := range list {
+			o := &list[i]
+			size += 2*envelope + 2*(len(o.Key.Name)+len(o.Range.From)+len(o.Range.To)) + len(o.Value) +
+				len(o.Attributes.Session) + len(o.Attributes.Writer.Actor) + len(o.Attributes.Writer.Message)
+			if o.Txn != nil {
+				size += branchesSize(o.Txn)
+			}
+		}
+	}
+	return size
 }

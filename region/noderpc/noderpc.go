@@ -42,4 +42,5 @@ const (
 	Rotate         uint8 = 36 // rotation: have the leader rotate a secret
 	MeshTrust      uint8 = 37 // meshca: list the proxies of the node that lack the current roots
 	ServiceGraph   uint8 = 38 // API: get the calls that the sidecars of the node have reported
+	Leases         uint8 = 39 // lease: have the leader renew leases, or report their remaining time
 )

@@ -86,6 +86,8 @@ func (d *opDecoder) body(c *cursor, op *Op) error {
 		op.Raise = &Raise{Level: c.uint32()}
 	case OpSetQuota:
 		op.SetQuota = c.setQuota()
+	case OpGrant, OpRevoke, OpRenew, OpCompactKeys, OpAdvance:
+		c.keyspaceOp(op)
 	default:
 		ok, err := c.feedOp(op)
 		if err == nil && !ok {
@@ -116,29 +118,42 @@ func (d *opDecoder) txn(c *cursor, op *Op) error {
 	t := &d.txns[len(d.txns)-1]
 	op.Txn = t
 	t.Shard = c.uint32()
+	if err := d.branches(c, t, 0); err != nil {
+		return err
+	}
+	t.Writer = Writer{Time: c.int64(), Actor: d.known(c.bytes()), Message: c.string()}
+	t.Trace = c.optionalTrace()
+	return nil
+}
+
+// branches decodes the comparisons and the two lists of a transaction.
+func (d *opDecoder) branches(c *cursor, t *Txn, depth int) (err error) {
+	if depth > MaxNesting {
+		c.fail()
+		return nil
+	}
 	if n := c.count(2 + 6 + 2); n > 0 {
 		t.Compare = make([]Compare, n)
 	}
 	for i := range t.Compare {
 		cmp := &t.Compare[i]
-		cmp.Target, cmp.Operator = CompareTarget(c.uint8()), CompareOperator(c.uint8())
+		target := c.uint8()
+		cmp.Target, cmp.Ranged, cmp.Operator = CompareTarget(target&^compareRanged), target&compareRanged != 0, CompareOperator(c.uint8())
 		if !c.bad && !cmp.known() {
 			return errUnsupported("a log entry compares target %d with operator %d", cmp.Target, cmp.Operator)
 		}
 		cmp.Key = c.compactKey()
 		cmp.Number = c.uint64()
 		cmp.Value = c.bytes()
+		if cmp.Ranged {
+			cmp.To = c.string()
+		}
 	}
-	var err error
-	if t.Then, err = d.list(c); err != nil {
+	if t.Then, err = d.list(c, depth); err != nil {
 		return err
 	}
-	if t.Else, err = d.list(c); err != nil {
-		return err
-	}
-	t.Writer = Writer{Time: c.int64(), Actor: d.known(c.bytes()), Message: c.string()}
-	t.Trace = c.optionalTrace()
-	return nil
+	t.Else, err = d.list(c, depth)
+	return err
 }
 
 // known returns the string of an actor, reusing the last one if it is equal.
@@ -149,8 +164,8 @@ func (d *opDecoder) known(actor []byte) string {
 	return d.actor
 }
 
-func (d *opDecoder) list(c *cursor) ([]TxnOp, error) {
-	n := c.count(2 + 6)
+func (d *opDecoder) list(c *cursor, depth int) ([]TxnOp, error) {
+	n := c.count(2 + 3)
 	if n == 0 {
 		return nil, nil
 	}
@@ -161,7 +176,11 @@ func (d *opDecoder) list(c *cursor) ([]TxnOp, error) {
 	d.txnOps = d.txnOps[:at+n]
 	list := d.txnOps[at : at+n : at+n]
 	for i := range list {
-		if err := c.txnOp(&list[i]); err != nil {
+		err := c.txnOp(&list[i])
+		if list[i].Txn != nil {
+			err = d.branches(c, list[i].Txn, depth+1)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -200,6 +219,8 @@ func (c *cursor) txnOp(op *TxnOp) error {
 			return nil
 		}
 		op.Range.Limit = int(limit)
+	case TxnNested:
+		op.Txn = &Txn{}
 	default:
 		return errUnsupported("a log entry has a transaction with an operation of unknown type %d", op.Type)
 	}

@@ -58,6 +58,9 @@ func appendOpBody(dst []byte, op *Op) ([]byte, error) {
 			return appendSetQuota(dst, op.SetQuota), nil
 		}
 	}
+	if out, ok := appendKeyspaceOp(dst, op); ok {
+		return out, nil
+	}
 	if out, ok := appendFeedOp(dst, op); ok {
 		return out, nil
 	}
@@ -81,34 +84,53 @@ func appendOptionalTrace(dst []byte, t *Trace) []byte {
 }
 
 func appendTxn(dst []byte, t *Txn) ([]byte, error) {
+	dst, err := appendBranches(binary.AppendUvarint(dst, uint64(t.Shard)), t, 0)
+	if err != nil {
+		return dst, err
+	}
+	return appendOptionalTrace(appendWriter(dst, &t.Writer), &t.Trace), nil
+}
+
+// compareRanged is added to the target of a comparison that is followed by the end of its range.
+const compareRanged = 0x80
+
+// appendBranches appends the comparisons and the two lists of a transaction.
+func appendBranches(dst []byte, t *Txn, depth int) ([]byte, error) {
+	if depth > MaxNesting {
+		return dst, fault.New(fault.TooLarge, "transactions are nested more than %d levels deep", MaxNesting)
+	}
 	if len(t.Compare) > MaxOps || len(t.Then) > MaxOps || len(t.Else) > MaxOps {
 		return dst, fault.New(fault.TooLarge, "a transaction has a list of more than %d operations", MaxOps)
 	}
-	dst = binary.AppendUvarint(dst, uint64(t.Shard))
 	dst = binary.AppendUvarint(dst, uint64(len(t.Compare)))
 	for i := range t.Compare {
 		c := &t.Compare[i]
 		if !c.known() {
 			return dst, fault.New(fault.Invalid, "unsupported comparison of target %d with operator %d", c.Target, c.Operator)
 		}
-		dst = appendCompactKey(append(dst, byte(c.Target), byte(c.Operator)), c.Key)
+		dst = appendCompactKey(append(dst, byte(c.Target)|flag(c.Ranged, compareRanged), byte(c.Operator)), c.Key)
 		dst = binary.AppendUvarint(dst, c.Number)
 		dst = appendBytes(dst, c.Value)
+		if c.Ranged {
+			dst = appendString(dst, c.To)
+		}
 	}
 	for _, list := range [2][]TxnOp{t.Then, t.Else} {
 		dst = binary.AppendUvarint(dst, uint64(len(list)))
 		for i := range list {
 			var err error
-			if dst, err = appendTxnOp(dst, &list[i]); err != nil {
+			if dst, err = appendTxnOp(dst, &list[i], depth); err != nil {
 				return dst, err
 			}
 		}
 	}
-	dst = appendWriter(dst, &t.Writer)
-	return appendOptionalTrace(dst, &t.Trace), nil
+	return dst, nil
 }
 
 func (c *Compare) known() bool {
+	if c.Target == CompareLock {
+		return !c.Ranged && (c.Operator == CompareEqual || c.Operator == CompareNotEqual)
+	}
 	return c.Target >= CompareModifyRevision && c.Target <= CompareValue &&
 		c.Operator >= CompareEqual && c.Operator <= CompareLess
 }
@@ -124,7 +146,7 @@ const (
 	txnAttributes  = 1 << 6
 )
 
-func appendTxnOp(dst []byte, op *TxnOp) ([]byte, error) {
+func appendTxnOp(dst []byte, op *TxnOp, depth int) ([]byte, error) {
 	switch op.Type {
 	case TxnPut:
 		attributed := !op.Attributes.isZero()
@@ -150,6 +172,11 @@ func appendTxnOp(dst []byte, op *TxnOp) ([]byte, error) {
 		dst = appendCompactHeader(dst, r.Shard, r.Tenant, r.Namespace, r.Kind, r.Scope)
 		dst = appendString(appendString(dst, r.From), r.To)
 		return binary.AppendUvarint(dst, uint64(r.Limit)), nil
+	case TxnNested:
+		if op.Txn == nil {
+			return dst, fault.New(fault.Invalid, "a nested transaction is missing")
+		}
+		return appendBranches(append(dst, byte(op.Type), 0), op.Txn, depth+1)
 	default:
 		return dst, fault.New(fault.Invalid, "operation type %d is not supported in transactions", op.Type)
 	}

@@ -274,7 +274,7 @@ func (op *Op) Level() uint32 {
 		return op.Txn.level(t)
 	case op.Raise != nil:
 		return max(op.Raise.Level, LevelRaise)
-	case t == OpSetQuota:
+	case t >= OpSetQuota:
 		return LevelHardened
 	case op.Place != nil && op.Place.From != [16]byte{}:
 		return LevelAdoption
@@ -319,7 +319,7 @@ func (op *Op) Carries() bool { return op.Type == OpImport || op.Type == OpReplac
 
 // Alone reports whether the operation must be alone in its entry. It may create any number of revisions in any shard,
 // but a dedupe window records only whether an operation increased the revision by one.
-func (op *Op) Alone() bool { return op.Carries() || op.Type == OpBackfill }
+func (op *Op) Alone() bool { return op.Carries() || op.Type == OpBackfill || op.Type == OpAdvance }
 
 // FeedBytes returns an upper estimate of the encoded size of a federation operation's variable parts, in bytes.
 func (op *Op) FeedBytes() int {
@@ -370,7 +370,7 @@ func selectorBytes(s Selector) int {
 
 // MaxBytes returns the maximum size of an entry with the operations, in bytes.
 func MaxBytes(ops []Op) int {
-	if len(ops) == 1 && ops[0].Carries() {
+	if len(ops) == 1 && (ops[0].Carries() || ops[0].Txn != nil && ops[0].Txn.Extended()) {
 		return MaxImportBytes
 	}
 	return MaxEntryBytes

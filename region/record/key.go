@@ -15,8 +15,8 @@ const (
 	SpaceMeta         Space = 1  // the head row, the region's identity, orphans to purge
 	SpaceVersions     Space = 2  // every version of every record; the newest is the current one
 	SpaceTransactions Space = 3  // one row for each revision
-	SpaceLeases       Space = 4  // reserved
-	SpaceLeaseKeys    Space = 5  // reserved
+	SpaceLeases       Space = 4  // one row for each lease
+	SpaceLeaseKeys    Space = 5  // the keys that are attached to each lease
 	SpaceRequests     Space = 6  // request ids, per tenant
 	SpaceWindows      Space = 7  // the last groups of each proposer
 	SpaceCounters     Space = 8  // keys and bytes of tenants and namespaces

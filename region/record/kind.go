@@ -74,6 +74,9 @@ const (
 
 	KindIntention Kind = 41 // name = the intention's name
 	KindMesh      Kind = 42 // name = the policy's name
+
+	// KindKV has arbitrary bytes as names and values. It is the only kind whose records can have a lease.
+	KindKV Kind = 43
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -163,6 +166,8 @@ var kinds = [...]KindRow{
 
 	KindIntention: {"intention", "intentions", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},
 	KindMesh:      {"mesh", "meshes", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},
+
+	KindKV: {"kv", "kv", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 }
 
 // unknownKind is the row of unknown kinds.
@@ -279,6 +284,9 @@ const LevelBackendTLS = 5
 // level returns the feature level of a transaction: the highest of the kinds that it puts, and what their values need.
 func (t *Txn) level(as OpType) uint32 {
 	level := max(t.Needs, 1)
+	if t.Extended() {
+		level = max(level, LevelHardened)
+	}
 	if as == OpHeal {
 		level = max(level, 2)
 	}

@@ -12,9 +12,13 @@ const (
 
 	// MaxOps bounds the operations of an entry and of each list of a transaction.
 	MaxOps = 1024
+	// MaxNesting bounds the depth of nested transactions, and MaxNestedOps the operations that they select.
+	MaxNesting   = 128
+	MaxNestedOps = 4096
 	// MaxEntryBytes bounds an encoded entry.
 	MaxEntryBytes = 1536 << 10
-	// MaxImportBytes bounds an encoded entry whose only operation has data of another region.
+	// MaxImportBytes bounds an encoded entry whose only operation has data of another region or keys of
+	// the kind kv.
 	MaxImportBytes = 4 << 20
 	// MaxRangeKeys bounds the records that one range delete, or one range inside a transaction, touches.
 	MaxRangeKeys = 10_000

@@ -39,6 +39,13 @@ const (
 
 	// OpSetQuota changes the quota of a tenant. It requires LevelHardened.
 	OpSetQuota OpType = 26
+
+	// For leases and keys; these require LevelHardened.
+	OpGrant       OpType = 27
+	OpRevoke      OpType = 28 // revoke or expire a lease
+	OpRenew       OpType = 29
+	OpCompactKeys OpType = 30
+	OpAdvance     OpType = 31
 )
 
 // Op is one operation of a log entry. Only the field for its Type is set.
@@ -61,6 +68,12 @@ type Op struct {
 	Identity *Identity
 	Raise    *Raise
 	SetQuota *SetQuota
+
+	Grant       *Grant
+	Revoke      *Revoke
+	Renew       *Renew
+	CompactKeys *CompactKeys
+	Advance     *Advance
 
 	Peer       *Peer
 	Link       *Link
@@ -100,6 +113,8 @@ const (
 	CompareVersion        CompareTarget = 3
 	CompareLease          CompareTarget = 4
 	CompareValue          CompareTarget = 5
+	// CompareLock is equal if Number is the fencing token of a holder of the lock that Key names.
+	CompareLock CompareTarget = 6
 )
 
 // CompareOperator compares the part of the record (left) with the operand (right).
@@ -120,6 +135,10 @@ type Compare struct {
 	Operator CompareOperator
 	Number   uint64
 	Value    []byte
+	// Ranged requires the condition of every record from Key up to To; "" has no upper end. An empty
+	// range counts as one missing record.
+	Ranged bool
+	To     string
 }
 
 // TxnOpType is the kind of one operation inside a transaction.
@@ -132,6 +151,9 @@ const (
 	TxnDeleteRange TxnOpType = 3
 	TxnGet         TxnOpType = 4
 	TxnRange       TxnOpType = 5
+	// TxnNested is replaced by the operations that its own comparisons select. These see the state
+	// before the outermost transaction.
+	TxnNested TxnOpType = 6
 )
 
 // TxnOp is one operation inside a transaction.
@@ -150,6 +172,8 @@ type TxnOp struct {
 	IgnoreLease bool
 	// Previous returns the record as it was before a put or delete; for a range delete, all deleted records.
 	Previous bool
+	// Txn is the transaction of TxnNested. Only its comparisons and lists are used.
+	Txn *Txn
 }
 
 // Range is the records of one kind and scope of one namespace with From <= name < To; To "" has no upper end.
@@ -269,6 +293,8 @@ const (
 	StatusNotHome Status = 13
 	// StatusFenced is a write that would be exported while the region is fenced.
 	StatusFenced Status = 14
+	// StatusNoLease is an operation on a lease that does not exist.
+	StatusNoLease Status = 15
 )
 
 // Result is the result of one operation.
@@ -291,7 +317,10 @@ type Result struct {
 // TxnResult is the result of a transaction.
 type TxnResult struct {
 	Succeeded bool
-	// Ops has one result for each operation of the list that ran.
+	// Changed reports whether the transaction created its revision. It is set only for transactions
+	// that use the kind kv or nesting, and also for duplicates.
+	Changed bool
+	// Ops has one result for each operation that ran, including those of nested transactions.
 	Ops []TxnOpResult
 }
 

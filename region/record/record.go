@@ -97,7 +97,7 @@ type Record struct {
 	CreateRevision uint64
 	ModifyRevision uint64
 	Version        uint64 // 1 at creation
-	Lease          uint64 // 0 = none; reserved
+	Lease          uint64 // 0 = none
 	Origin         Origin
 	Attributes     Attributes
 	Deleted        bool // a tombstone: only in history and events

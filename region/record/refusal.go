@@ -21,6 +21,7 @@ var refusals = [...]struct {
 	StatusDenied:             {fault.Denied, "the record is reserved, or belongs to another region"},
 	StatusNotHome:            {fault.NotHome, "another region is the home of the record"},
 	StatusFenced:             {fault.Unavailable, "the region is fenced"},
+	StatusNoLease:            {fault.NotFound, "the lease does not exist"},
 }
 
 // Fault converts the result of an operation to an error; nil for OK.
@@ -45,5 +46,6 @@ func (r *Result) Fault(op *Op) error {
 // federation. A stale write belongs to a group that is too old, or to an earlier start of its node, and it is unknown
 // whether it ran before.
 func (op *Op) race() bool {
-	return op.Type == OpClaim || op.Type == OpTick || op.Type >= OpPeer && op.Type != OpSetQuota
+	return op.Type == OpClaim || op.Type == OpTick || op.Type >= OpPeer && op.Type < OpSetQuota ||
+		op.Type == OpRenew || op.Revoke != nil && op.Revoke.Term != 0
 }

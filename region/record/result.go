@@ -10,6 +10,7 @@ const (
 	resultTxn       = 1 << 1
 	resultSucceeded = 1 << 2
 	resultHome      = 1 << 3
+	resultChanged   = 1 << 4
 )
 
 // AppendResults appends the encoded results of an entry, one for each operation.
@@ -24,7 +25,8 @@ func AppendResults(dst []byte, results []Result) []byte {
 func appendResult(dst []byte, r *Result) []byte {
 	succeeded, away := r.Txn != nil && r.Txn.Succeeded, r.Home != [16]byte{}
 	dst = append(dst, byte(r.Status),
-		flag(r.Duplicate, resultDuplicate)|flag(r.Txn != nil, resultTxn)|flag(succeeded, resultSucceeded)|flag(away, resultHome))
+		flag(r.Duplicate, resultDuplicate)|flag(r.Txn != nil, resultTxn)|flag(succeeded, resultSucceeded)|flag(away, resultHome)|
+			flag(r.Txn != nil && r.Txn.Changed, resultChanged))
 	dst = binary.AppendUvarint(dst, r.Revision)
 	dst = binary.AppendUvarint(dst, uint64(r.ID))
 	dst = appendString(dst, r.Detail)
@@ -77,7 +79,7 @@ func (c *cursor) result(r *Result, txn *TxnResult) {
 	if flags&resultTxn == 0 {
 		return
 	}
-	r.Txn, txn.Succeeded = txn, flags&resultSucceeded != 0
+	r.Txn, txn.Succeeded, txn.Changed = txn, flags&resultSucceeded != 0, flags&resultChanged != 0
 	if n := c.count(3); n > 0 {
 		r.Txn.Ops = make([]TxnOpResult, n)
 	}

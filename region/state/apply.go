@@ -13,6 +13,8 @@ type Outcome struct {
 	Results []record.Result
 	// Commits has one commit for each revision, in the order in which they were made.
 	Commits []record.Commit
+	// Leases has the grants, renewals and ends of leases, in order.
+	Leases []record.LeaseChange
 }
 
 // limits are limits that tests reduce. All replicas must use the same, so they are part of the format.
@@ -222,6 +224,9 @@ func (m *machine) dispatch(op *record.Op, r *record.Result) error {
 	case op.Type == record.OpSetQuota && op.SetQuota != nil:
 		return m.setQuota(op, r)
 	default:
+		if known, err := m.dispatchKeyspace(op, r); known {
+			return err
+		}
 		if known, err := m.dispatchFeed(op, r); known {
 			return err
 		}
@@ -254,7 +259,7 @@ func shardOf(op *record.Op) uint32 {
 		return op.Compact.Shard
 	case op.Purge != nil:
 		return op.Purge.Shard
-	case op.Import != nil || op.Replace != nil || op.Backfill != nil:
+	case op.Import != nil || op.Replace != nil || op.Backfill != nil || op.Keyspace():
 		return record.ShardData
 	default:
 		return record.ShardSystem

@@ -5,10 +5,14 @@ import "supercluster/region/record"
 // commit writes the planned changes as one revision: a version row for each change, the counters, the transaction
 // row, and the commit for consumers. Without changes it does nothing.
 func (m *machine) commit() error {
-	p := &m.plan
-	if len(p.changes) == 0 {
+	if len(m.plan.changes) == 0 {
 		return nil
 	}
+	return m.writePlan()
+}
+
+func (m *machine) writePlan() error {
+	p := &m.plan
 	if err := m.chargeGrowth(); err != nil {
 		return err
 	}
@@ -84,5 +88,5 @@ func (m *machine) writeVersion(c *change) error {
 	if m.history(k.Kind) {
 		return m.keepHistory(c)
 	}
-	return nil
+	return m.reattach(c)
 }

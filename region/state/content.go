@@ -9,7 +9,7 @@ import (
 
 // Content returns the hash of the region's content: everything that a restore brings back unchanged and that servers
 // do not change just by starting and running. It is equal for a backup and for every node of the restored region
-// until the next write. It leaves out the log position and proposers, alarms, fence and incarnation, the position of
+// until the next write. It leaves out the log position and proposers, the clock, alarms, fence and incarnation, the position of
 // each channel, the records that nodes write about themselves when they start, the history id, and the history of
 // the system shard, which mentions them.
 func Content(r Reader) (sum [32]byte, err error) {
@@ -66,7 +66,7 @@ func (c *ContentHasher) Add(key, value []byte) error {
 		}
 		c.masked = record.AppendHead(c.masked[:0], &record.Head{
 			Positions: record.Positions{Data: head.Positions.Data}, Compacted: record.Positions{Data: head.Compacted.Data},
-			NextTenant: head.NextTenant, NextNamespace: head.NextNamespace, Clock: record.Clock{Now: head.Clock.Now},
+			NextTenant: head.NextTenant, NextNamespace: head.NextNamespace,
 		})
 		value = c.masked
 	}

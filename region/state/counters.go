@@ -99,6 +99,10 @@ func (m *machine) drop(tenant, namespace uint32) error {
 		return err
 	}
 	t.exists, t.dirty, t.n = false, true, record.Counters{}
+	m.key = record.AppendKeyFloorKey(m.key[:0], tenant, namespace)
+	if err := m.kv.Delete(m.key); err != nil {
+		return err
+	}
 	m.key = record.AppendOrphanKey(m.key[:0], record.Orphan{
 		Tenant: tenant, Namespace: namespace, Revision: m.head.Positions.Data,
 	})

@@ -36,7 +36,7 @@ func passesAlarm(kind record.Kind, name string, before, size int) bool {
 	case before < 0:
 		policy, _, _ := strings.Cut(name, "/")
 		return kind == record.KindRollout && slices.Contains(essentialKinds, record.KindNamed(policy))
-	case kind == record.KindConfig:
+	case kind == record.KindConfig || kind == record.KindKV:
 		return false // applications write it without limit, and each version is kept
 	default:
 		return slices.Contains(renewableKinds, kind) || size <= before+stateSlack

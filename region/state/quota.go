@@ -80,6 +80,11 @@ func Measure(r Reader, tenant uint32) (total record.Usage, err error) {
 		policy, err = storedUsage(r, rollouts[i].policy)
 		addGrowth(&total, record.Usage{}, rollouts[i].usage, policy)
 	}
+	if err != nil {
+		return total, err
+	}
+	leases, err := countLeases(r, tenant)
+	total[record.LimitEntries] += leases
 	return total, err
 }
 
@@ -247,12 +252,16 @@ func (m *machine) withinQuota(op *record.Op, r *record.Result) (bool, error) {
 		for l, growth := range t.growth {
 			limit, used := t.n.Quota[l], t.n.Usage[l]
 			if limit > 0 && int64(growth) > 0 && used+growth > limit {
-				refuse(r, record.StatusQuota, "max-%s is %d, the usage is %d, and the write adds %d", record.Limit(l), limit, used, growth)
+				refuseQuota(r, record.Limit(l), limit, used, growth)
 				return false, nil
 			}
 		}
 	}
 	return true, nil
+}
+
+func refuseQuota(r *record.Result, l record.Limit, limit, used, growth uint64) {
+	refuse(r, record.StatusQuota, "max-%s is %d, the usage is %d, and the write adds %d", l, limit, used, growth)
 }
 
 // startsDrain reports whether the plan only marks an instance for removal, which adds two bytes to

@@ -72,9 +72,9 @@ func (m *machine) recallRequest(op *record.Op, r *record.Result) (bool, error) {
 		return false, err
 	}
 	if found {
-		status, _, succeeded := record.SplitOutcome(known.Outcome)
+		status, moved, succeeded := record.SplitOutcome(known.Outcome)
 		r.Status, r.Revision, r.Duplicate = status, known.Revision, true
-		return true, m.completeDuplicate(op, r, succeeded)
+		return true, m.completeDuplicate(op, r, moved, succeeded)
 	}
 	t, err := m.requestTable(op.Tenant)
 	if err != nil {

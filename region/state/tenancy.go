@@ -174,8 +174,13 @@ func (m *machine) empty(tenant, namespace uint32, name string, r *record.Result)
 	}
 	if n.n.Keys > 0 {
 		refuse(r, record.StatusNotEmpty, "namespace %q has %d records; delete them first", name, n.n.Keys)
+		return false, nil
 	}
-	return n.n.Keys == 0, nil
+	leases, err := Leases(m.kv, record.LeaseKey{Tenant: tenant, Namespace: namespace}, 1)
+	if len(leases) > 0 {
+		refuse(r, record.StatusNotEmpty, "namespace %q has leases; revoke them first", name)
+	}
+	return len(leases) == 0, err
 }
 
 // deleteTenant deletes a tenant without other namespaces than an empty `default`, which is deleted too.

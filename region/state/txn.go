@@ -1,11 +1,6 @@
 package state
 
-import (
-	"bytes"
-	"cmp"
-
-	"supercluster/region/record"
-)
+import "supercluster/region/record"
 
 // plan is the changes of a transaction. Rows are written only when the whole transaction is known to succeed, since a
 // KV has no rollback.
@@ -75,13 +70,9 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	if err := m.prefetchTxn(t); err != nil {
 		return err
 	}
-	holds, err := m.compareAll(t.Compare)
-	if err != nil {
+	holds, list, err := m.branch(t)
+	if err != nil || (nests(t.Then) || nests(t.Else)) && !validSelection(list, r) {
 		return err
-	}
-	list := t.Then
-	if !holds {
-		list = t.Else
 	}
 	if ok, err := m.writable(list, r); err != nil || !ok {
 		return err
@@ -92,6 +83,9 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 			return err
 		}
 	}
+	if ok, err := m.leasesFit(r); err != nil || !ok {
+		return err
+	}
 	if ok, err := m.withinQuota(op, r); err != nil || !ok {
 		return err
 	}
@@ -101,7 +95,7 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	if cap(m.txnResults) == len(m.txnResults) {
 		m.txnResults = make([]record.TxnResult, 0, len(m.entry.Ops))
 	}
-	m.txnResults = append(m.txnResults, record.TxnResult{Succeeded: holds, Ops: answers})
+	m.txnResults = append(m.txnResults, record.TxnResult{Succeeded: holds, Changed: len(m.plan.changes) > 0 && t.Extended(), Ops: answers})
 	r.Txn = &m.txnResults[len(m.txnResults)-1]
 	m.answered += m.plan.answered
 	if err := m.commit(); err != nil {
@@ -134,56 +128,6 @@ func (m *machine) answers(n int) []record.TxnOpResult {
 	return m.opResults[at : at+n : at+n]
 }
 
-func (m *machine) compareAll(list []record.Compare) (bool, error) {
-	for i := range list {
-		if holds, err := m.compareOne(&list[i]); err != nil || !holds {
-			return false, err
-		}
-	}
-	return true, nil
-}
-
-// compareOne evaluates one condition. The numbers of a missing record are zero, and comparisons of its value fail.
-func (m *machine) compareOne(c *record.Compare) (bool, error) {
-	v, row, err := m.newest(c.Key)
-	if err != nil {
-		return false, err
-	}
-	if !v.live() {
-		v = version{}
-	}
-	var order int
-	switch c.Target {
-	case record.CompareModifyRevision:
-		order = cmp.Compare(v.revision, c.Number)
-	case record.CompareCreateRevision:
-		order = cmp.Compare(v.head.CreateRevision, c.Number)
-	case record.CompareVersion:
-		order = cmp.Compare(v.head.Version, c.Number)
-	case record.CompareLease:
-		order = cmp.Compare(v.head.Lease, c.Number)
-	default:
-		if !v.found {
-			return false, nil
-		}
-		var rec record.Record
-		if _, err := record.DecodeVersion(row, &rec); err != nil {
-			return false, err
-		}
-		order = bytes.Compare(rec.Value, c.Value)
-	}
-	switch c.Operator {
-	case record.CompareEqual:
-		return order == 0, nil
-	case record.CompareNotEqual:
-		return order != 0, nil
-	case record.CompareGreater:
-		return order > 0, nil
-	default:
-		return order < 0, nil
-	}
-}
-
 func (m *machine) planOp(op *record.TxnOp, a *record.TxnOpResult, r *record.Result) error {
 	switch op.Type {
 	case record.TxnPut:
@@ -201,8 +145,9 @@ func (m *machine) planOp(op *record.TxnOp, a *record.TxnOpResult, r *record.Resu
 
 func (m *machine) planPut(op *record.TxnOp, a *record.TxnOpResult, r *record.Result) error {
 	if op.Lease != 0 && !op.IgnoreLease {
-		refuse(r, record.StatusNotFound, "there is no lease %d", op.Lease)
-		return nil
+		if ok, err := m.mayAttach(op, r); err != nil || !ok {
+			return err
+		}
 	}
 	before, row, err := m.newest(op.Key)
 	if err != nil {

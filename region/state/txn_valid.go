@@ -9,18 +9,26 @@ func validTxn(t *record.Txn, r *record.Result) bool {
 		refuse(r, record.StatusInvalid, "there is no shard %d", t.Shard)
 		return false
 	}
+	return validBranches(t.Shard, t, r)
+}
+
+func validBranches(in uint32, t *record.Txn, r *record.Result) bool {
 	if n := max(len(t.Compare), len(t.Then), len(t.Else)); n > record.MaxOps {
 		refuse(r, record.StatusTooLarge, "a transaction has a list of %d operations; the limit is %d", n, record.MaxOps)
 		return false
 	}
 	for i := range t.Compare {
-		if k := t.Compare[i].Key; !placed(t, k.Shard, k.Kind, r) {
+		if k := t.Compare[i].Key; !placed(in, k.Shard, k.Kind, r) {
 			return false
 		}
 	}
 	for _, list := range [2][]record.TxnOp{t.Then, t.Else} {
 		for i := range list {
-			if shard, _, _, kind := target(&list[i]); !placed(t, shard, kind, r) {
+			if list[i].Type == record.TxnNested {
+				if !validBranches(in, list[i].Txn, r) {
+					return false
+				}
+			} else if shard, _, _, kind := target(&list[i]); !placed(in, shard, kind, r) {
 				return false
 			}
 		}
@@ -31,10 +39,19 @@ func validTxn(t *record.Txn, r *record.Result) bool {
 	return true
 }
 
+// validSelection checks the operations that nested transactions have selected.
+func validSelection(list []record.TxnOp, r *record.Result) bool {
+	if len(list) > record.MaxNestedOps {
+		refuse(r, record.StatusTooLarge, "nested transactions run %d operations; the limit is %d", len(list), record.MaxNestedOps)
+		return false
+	}
+	return distinct(list, r)
+}
+
 // placed reports whether a key and its kind belong to the transaction's shard.
-func placed(t *record.Txn, shard uint32, kind record.Kind, r *record.Result) bool {
-	if shard != t.Shard {
-		refuse(r, record.StatusInvalid, "a transaction of shard %d has a key of another", t.Shard)
+func placed(in, shard uint32, kind record.Kind, r *record.Result) bool {
+	if shard != in {
+		refuse(r, record.StatusInvalid, "a transaction of shard %d has a key of another", in)
 		return false
 	}
 	if home, ok := kind.Shard(); !ok || home != shard {

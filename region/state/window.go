@@ -66,7 +66,9 @@ func (m *machine) answerGroup(g record.Group) error {
 		op, r := &m.entry.Ops[i], &m.out.Results[i]
 		status, moved, succeeded := record.SplitOutcome(outcomes[i])
 		shard := shardOf(op)
-		if moved {
+		if moved && op.Advance != nil {
+			at.Data = op.Advance.Revision
+		} else if moved {
 			at = at.With(shard, at.Of(shard)+1)
 		}
 		r.Status, r.Revision, r.Duplicate = status, at.Of(shard), true
@@ -75,9 +77,10 @@ func (m *machine) answerGroup(g record.Group) error {
 				return err
 			} else if found && sameAnswer(request.Outcome, outcomes[i]) {
 				r.Revision = request.Revision
+				_, moved, _ = record.SplitOutcome(request.Outcome)
 			}
 		}
-		if err := m.completeDuplicate(op, r, succeeded); err != nil {
+		if err := m.completeDuplicate(op, r, moved, succeeded); err != nil {
 			return err
 		}
 	}
@@ -93,12 +96,12 @@ func sameAnswer(a, b byte) bool {
 }
 
 // completeDuplicate adds what the dedupe tables do not store to the result of an operation that ran before.
-func (m *machine) completeDuplicate(op *record.Op, r *record.Result, succeeded bool) (err error) {
+func (m *machine) completeDuplicate(op *record.Op, r *record.Result, moved, succeeded bool) (err error) {
 	switch {
 	case r.Status != record.StatusOK:
 		r.Detail = "refused when it was first sent"
 	case op.Txn != nil:
-		r.Txn = &record.TxnResult{Succeeded: succeeded}
+		r.Txn = &record.TxnResult{Succeeded: succeeded, Changed: moved && op.Txn.Extended()}
 	case op.Type == record.OpCreateTenant && op.Tenancy != nil:
 		r.ID, err = m.tenantID(op.Tenancy.Tenant)
 	case op.Type == record.OpCreateNamespace && op.Tenancy != nil:

@@ -47,8 +47,10 @@ type Config struct {
 	// Fatal is called once when this replica must stop, before the failing call returns its error to Dragonboat,
 	// which then ends the process. It should print the error, which tells users what to do.
 	Fatal func(error)
-	Log   *slog.Logger
-	Meter metric.Meter
+	// Leases, if set, is called with the changes of leases after they are published. It must not block.
+	Leases func([]record.LeaseChange)
+	Log    *slog.Logger
+	Meter  metric.Meter
 }
 
 const (
@@ -86,6 +88,7 @@ type Store struct {
 	scratch  state.Scratch // memory of Update
 	decoder  record.Decoder
 	rowCache *rowCache
+	leases   []record.LeaseChange
 
 	writing   atomic.Int32   // running flushes and compactions
 	databases sync.WaitGroup // open databases, including old ones with readers

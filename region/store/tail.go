@@ -53,7 +53,7 @@ func (t *Tail) add(a record.Applied, before uint64, ops []record.Op, results []r
 		return
 	}
 	for i := 0; len(ops) > 1 && i < len(ops); i++ {
-		if txn := ops[i].Txn; txn != nil && txn.Shard == record.ShardData && results[i].Revision == before+1 {
+		if txn := ops[i].Txn; (txn != nil && txn.Shard == record.ShardData || ops[i].Revoke != nil) && results[i].Revision == before+1 {
 			a.Cuts = append(a.Cuts, uint16(i+1))
 			before++
 		}

@@ -83,6 +83,7 @@ func (s *Store) apply(e *sm.Entry, now *Published, b *batch) error {
 		now.Positions = now.Positions.With(at.Shard, at.Revision)
 	}
 	b.add(out.Commits, len(e.Cmd))
+	s.leases = append(s.leases, out.Leases...)
 	s.tail.add(record.Applied{Index: e.Index, After: now.Positions, Entry: encoded}, before, entry.Ops, out.Results)
 	return nil
 }
@@ -134,5 +135,9 @@ func (s *Store) commit(now Published, b batch) error {
 	if len(b.commits) > 0 {
 		s.ring.add(b)
 	}
+	if len(s.leases) > 0 && s.cfg.Leases != nil {
+		s.cfg.Leases(s.leases)
+	}
+	s.leases = nil
 	return nil
 }

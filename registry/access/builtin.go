@@ -14,14 +14,14 @@ func BuiltInRoles() []*pb.Role {
 	notAccess := kindsWhere(func(t Thing) bool { return !guardsAccess(t) })
 	data := kindsWhere(func(t Thing) bool {
 		k, ok := t.(record.Kind)
-		return ok && k >= record.FirstDataKind
+		return ok && k >= record.FirstDataKind || t == KindLease
 	})
 	readers := []*pb.RoleRule{{Verbs: read, Kinds: notAccess}, {Verbs: []string{"discover"}, Kinds: []string{"bootstrap"}}}
 	return []*pb.Role{
 		{Name: AdminRole, Description: "Everything, including access control and the audit log.", Rules: []*pb.RoleRule{{Verbs: all, Kinds: all}}},
 		{Name: "operator", Description: "Everything except access control and the audit log.", Rules: []*pb.RoleRule{{Verbs: all, Kinds: notAccess}}},
 		{
-			Name: "editor", Description: "Reads like a reader, writes services, instances, configuration, routes and policies, and writes and reveals secrets.",
+			Name: "editor", Description: "Reads like a reader, writes services, instances, configuration, keys, leases, routes and policies, and writes and reveals secrets.",
 			Rules: append([]*pb.RoleRule{{Verbs: all, Kinds: data}}, readers...),
 		},
 		{Name: "reader", Description: "Reads everything except the values of secrets, access control and the audit log.", Rules: readers},

@@ -3,6 +3,8 @@ package access
 import (
 	"strconv"
 	"strings"
+
+	"supercluster/region/record"
 )
 
 // AllTenants is the tenant of region-wide roles, bindings and tokens. It is not a valid tenant name.
@@ -25,6 +27,8 @@ const (
 	// each of which may be empty, as may the kind. It ignores the name. It is only a pre-check: the
 	// caller must decide again for each resource.
 	MatchAny
+	// MatchRange covers all names from the name up to, but not including, End. An empty End has no limit.
+	MatchRange
 )
 
 // Request is what a principal wants to do. An empty Tenant means the whole region, and an empty
@@ -36,6 +40,7 @@ type Request struct {
 	Namespace string
 	Name      string
 	Match     Match
+	End       string
 }
 
 func (r *Request) isPrefix() bool {
@@ -55,6 +60,12 @@ func (r Request) String() string {
 	text = append(append(append(text, r.Verb...), ' '), r.about()...)
 	quoted := func(before, value string) { text = appendQuoted(append(text, before...), value) }
 	switch {
+	case r.Match == MatchRange && r.End == record.PrefixEnd(r.Name):
+		quoted(" ", r.Name+Wildcard)
+	case r.Match == MatchRange:
+		if quoted(" from ", r.Name); r.End != "" {
+			quoted(" to ", r.End)
+		}
 	case r.Match == MatchAny || r.Name == "":
 	case r.isPrefix():
 		quoted(" ", r.Name+Wildcard)
@@ -120,6 +131,8 @@ func (p *Principal) decide(r *Request) (*Source, bool) {
 	switch {
 	case !ok:
 		return nil, false
+	case r.Match == MatchRange:
+		return p.decideRange(r)
 	case r.Kind == KindSelf:
 		return nil, r.Verb == VerbGet && p.Authenticated() && p.Role <= RoleDev
 	case p.within(r) && p.Role.allows(r):

@@ -59,6 +59,7 @@ const (
 	KindAudit      Part = "audit"      // the audit log
 	KindSelf       Part = "self"       // the caller's own identity, which every authenticated caller may get
 	KindWorkload   Part = "workload"   // an identity in the mesh, named SERVICE or gateway:GATEWAY
+	KindLease      Part = "lease"      // the leases of a namespace
 )
 
 // Verbs lists every verb.
@@ -66,7 +67,7 @@ func Verbs() []Verb { return slices.Clone(verbs[:]) }
 
 var verbs = [...]Verb{VerbGet, VerbList, VerbWatch, VerbCreate, VerbPut, VerbDelete, VerbHeartbeat, VerbAdmin, VerbDiscover, VerbReveal, VerbAssume}
 
-var parts = [...]Part{KindEvents, KindCluster, KindProxy, KindXDS, KindBootstrap, KindFederation, KindIssuer, KindAudit, KindSelf, KindWorkload}
+var parts = [...]Part{KindEvents, KindCluster, KindProxy, KindXDS, KindBootstrap, KindFederation, KindIssuer, KindAudit, KindSelf, KindWorkload, KindLease}
 
 // Things lists every thing that this version knows.
 func Things() []Thing {

@@ -182,6 +182,11 @@ const (
 	Compare_TARGET_CREATE_REVISION Compare_Target = 2
 	Compare_TARGET_VERSION         Compare_Target = 3
 	Compare_TARGET_VALUE           Compare_Target = 4
+	// Equal if the number is the fencing token of a current holder of the lock with this name. Locks belong
+	// to a region, so a transaction that checks one is never forwarded.
+	Compare_TARGET_LOCK Compare_Target = 5
+	// The ID of the lease that a key is attached to. Not valid for config entries.
+	Compare_TARGET_LEASE Compare_Target = 6
 )
 
 // Enum value maps for Compare_Target.
@@ -192,6 +197,8 @@ var (
 		2: "TARGET_CREATE_REVISION",
 		3: "TARGET_VERSION",
 		4: "TARGET_VALUE",
+		5: "TARGET_LOCK",
+		6: "TARGET_LEASE",
 	}
 	Compare_Target_value = map[string]int32{
 		"TARGET_UNSPECIFIED":     0,
@@ -199,6 +206,8 @@ var (
 		"TARGET_CREATE_REVISION": 2,
 		"TARGET_VERSION":         3,
 		"TARGET_VALUE":           4,
+		"TARGET_LOCK":            5,
+		"TARGET_LEASE":           6,
 	}
 )
 
@@ -1287,7 +1296,7 @@ type Compare struct {
 	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Target   Compare_Target         `protobuf:"varint,2,opt,name=target,proto3,enum=supercluster.v1.Compare_Target" json:"target,omitempty"`
 	Operator Compare_Operator       `protobuf:"varint,3,opt,name=operator,proto3,enum=supercluster.v1.Compare_Operator" json:"operator,omitempty"`
-	// The operand for the revision and version targets. Not valid with the target `value`.
+	// The operand for the revision, version and lock targets. Not valid with the target `value`.
 	Number uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
 	// The operand for the target `value`. Not valid with other targets.
 	Value         []byte `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"`
@@ -2717,7 +2726,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"\x7f\n" +
 	"\x16RollbackConfigResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12/\n" +
-	"\x06config\x18\x02 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\"\xe0\x03\n" +
+	"\x06config\x18\x02 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\"\x84\x04\n" +
 	"\aCompare\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x04R\x04name\x12C\n" +
@@ -2725,13 +2734,15 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00R\x06target\x12G\n" +
 	"\boperator\x18\x03 \x01(\x0e2!.supercluster.v1.Compare.OperatorB\b\xbaH\x05\x82\x01\x02\x10\x01R\boperator\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x14\n" +
-	"\x05value\x18\x05 \x01(\fR\x05value\"~\n" +
+	"\x05value\x18\x05 \x01(\fR\x05value\"\xa1\x01\n" +
 	"\x06Target\x12\x16\n" +
 	"\x12TARGET_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16TARGET_MODIFY_REVISION\x10\x01\x12\x1a\n" +
 	"\x16TARGET_CREATE_REVISION\x10\x02\x12\x12\n" +
 	"\x0eTARGET_VERSION\x10\x03\x12\x10\n" +
-	"\fTARGET_VALUE\x10\x04\"y\n" +
+	"\fTARGET_VALUE\x10\x04\x12\x0f\n" +
+	"\vTARGET_LOCK\x10\x05\x12\x10\n" +
+	"\fTARGET_LEASE\x10\x06\"y\n" +
 	"\bOperator\x12\x18\n" +
 	"\x14OPERATOR_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eOPERATOR_EQUAL\x10\x01\x12\x16\n" +

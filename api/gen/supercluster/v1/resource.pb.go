@@ -2211,7 +2211,9 @@ type Node struct {
 	// not report it, which means level 4 or lower.
 	FeatureLevel uint32 `protobuf:"varint,8,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	// The address of the Vault API, as host:port. Empty if the node does not serve it.
-	VaultAddress  string `protobuf:"bytes,9,opt,name=vault_address,json=vaultAddress,proto3" json:"vault_address,omitempty"`
+	VaultAddress string `protobuf:"bytes,9,opt,name=vault_address,json=vaultAddress,proto3" json:"vault_address,omitempty"`
+	// The URL at which clients reach the etcd API. Empty if the node does not serve it.
+	EtcdAddress   string `protobuf:"bytes,10,opt,name=etcd_address,json=etcdAddress,proto3" json:"etcd_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2305,6 +2307,13 @@ func (x *Node) GetFeatureLevel() uint32 {
 func (x *Node) GetVaultAddress() string {
 	if x != nil {
 		return x.VaultAddress
+	}
+	return ""
+}
+
+func (x *Node) GetEtcdAddress() string {
+	if x != nil {
+		return x.EtcdAddress
 	}
 	return ""
 }
@@ -2933,7 +2942,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x06prefix\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\x12'\n" +
 	"\bdocument\x18\x05 \x01(\tB\v\xbaH\br\x06\x10\x01(\x80\x80\x04R\bdocument\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
-	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"\xbb\x02\n" +
+	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"\xde\x02\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12!\n" +
@@ -2943,7 +2952,9 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x12federation_address\x18\x06 \x01(\tR\x11federationAddress\x12#\n" +
 	"\rprobe_address\x18\a \x01(\tR\fprobeAddress\x12#\n" +
 	"\rfeature_level\x18\b \x01(\rR\ffeatureLevel\x12#\n" +
-	"\rvault_address\x18\t \x01(\tR\fvaultAddress\"\xd7\x04\n" +
+	"\rvault_address\x18\t \x01(\tR\fvaultAddress\x12!\n" +
+	"\fetcd_address\x18\n" +
+	" \x01(\tR\vetcdAddress\"\xd7\x04\n" +
 	"\x06Region\x12%\n" +
 	"\x02id\x18\x01 \x01(\tB\x15\xbaH\x12r\x102\x0e^[0-9a-f]{32}$R\x02id\x12>\n" +
 	"\x04name\x18\x02 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12*\n" +

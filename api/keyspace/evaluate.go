@@ -1,0 +1,107 @@
+package keyspace
+
+import (
+	"slices"
+	"strings"
+
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// evaluation computes the results of a transaction from the stored revisions. A key changes at most once
+// in a transaction, so each step sees every key either as it was before or as it is afterwards.
+type evaluation struct {
+	*snapshot
+	// before is the revision that the transaction started from. Its changes, if any, have the next one.
+	before uint64
+	// dry skips the writes, for a transaction that has not been applied.
+	dry bool
+	// room is how many bytes the results may still take.
+	room int
+
+	changed bool
+	put     []record.Record // the keys that have been written so far, in order
+	deleted []Span
+}
+
+func (e *evaluation) current() uint64 {
+	if e.changed {
+		return e.before + 1
+	}
+	return e.before
+}
+
+func (e *evaluation) txn(t *Txn) (result Result, err error) {
+	result.Succeeded = true
+	for i := 0; i < len(t.If) && result.Succeeded; i++ {
+		c := t.If[i].stored(e.place)
+		if result.Succeeded, err = state.Holds(e.rows, &c, e.before); err != nil {
+			return Result{}, err
+		}
+	}
+	list := t.branch(result.Succeeded)
+	result.Results = make([]Result, len(list))
+	for i, op := range list {
+		switch {
+		case op.Txn != nil:
+			result.Results[i], err = e.txn(op.Txn)
+		case op.Read != nil:
+			result.Results[i], err = e.read(op.Read)
+		case e.dry:
+		case op.Put != nil:
+			result.Results[i], err = e.putResult(op.Put)
+		default:
+			result.Results[i], err = e.deleteResult(op.Delete)
+		}
+		if err != nil {
+			return Result{}, err
+		}
+	}
+	result.Revision = e.current()
+	return result, nil
+}
+
+func (e *evaluation) putResult(p *Put) (result Result, err error) {
+	if p.Previous {
+		if result, err = e.read(&Read{Span: One(p.Key)}); err != nil {
+			return Result{}, err
+		}
+	}
+	rec, _, err := state.Get(e.rows, e.key(p.Key), e.before+1)
+	e.put, e.changed = slices.Insert(e.put, e.putFrom(p.Key), rec), true
+	return Result{Revision: e.current(), Records: result.Records}, err
+}
+
+func (e *evaluation) deleteResult(d *Delete) (Result, error) {
+	result, err := e.read(&Read{Span: d.Span, CountOnly: !d.Previous})
+	if result.Count > 0 {
+		e.deleted, e.changed = append(e.deleted, d.Span), true
+	}
+	result.Revision = e.current()
+	return result, err
+}
+
+// putFrom returns the index of the first written key that is not before a key.
+func (e *evaluation) putFrom(key string) int {
+	i, _ := slices.BinarySearchFunc(e.put, key, func(r record.Record, key string) int { return strings.Compare(r.Key.Name, key) })
+	return i
+}
+
+// each calls fn with the keys of a span as the transaction sees them now, in order, until fn returns false.
+func (e *evaluation) each(span Span, fn func(*record.Record) bool) error {
+	put, more := e.put[e.putFrom(span.From):], true
+	err := state.EachRecord(e.rows, e.key(span.From).Until(span.To), e.before, func(rec *record.Record) bool {
+		replaced := false
+		for ; more && len(put) > 0 && put[0].Key.Name <= rec.Key.Name; put = put[1:] {
+			replaced, more = put[0].Key.Name == rec.Key.Name, fn(&put[0])
+		}
+		if more && !replaced && !slices.ContainsFunc(e.deleted, func(s Span) bool { return s.Contains(rec.Key.Name) }) {
+			more = fn(rec)
+		}
+		return more
+	})
+	for ; err == nil && more && len(put) > 0 && span.Contains(put[0].Key.Name); put = put[1:] {
+		more = fn(&put[0])
+	}
+	return err
+}

@@ -1,0 +1,168 @@
+package keyspace
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"math"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/lease"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry/access"
+)
+
+// Lease is a lease and its remaining time.
+type Lease struct {
+	record.Lease
+	Remaining time.Duration
+	// Names are the attached keys, if they were asked for.
+	Names []string
+}
+
+// allowLease requires a verb on the leases of the namespace. Leases have no names, so rules cannot
+// select some of them.
+func (s Space) allowLease(verb access.Verb) error {
+	return s.caller.Decide(access.Request{Verb: verb, Kind: access.KindLease, Tenant: s.name.Tenant, Namespace: s.name.Namespace, Match: access.MatchPrefix})
+}
+
+func (s Space) leasePlace(ctx context.Context, verb access.Verb) (place, error) {
+	if err := s.allowLease(verb); err != nil {
+		return place{}, err
+	}
+	return s.resolve(ctx)
+}
+
+// Grant creates a lease, and returns its ID. If id is 0, it chooses one. With release, the keys are kept
+// when the lease ends.
+func (s Space) Grant(ctx context.Context, id uint64, ttl time.Duration, release bool, options *pb.WriteOptions) (uint64, record.Result, error) {
+	at, err := s.leasePlace(ctx, access.VerbCreate)
+	if err != nil {
+		return 0, record.Result{}, err
+	}
+	if id == 0 {
+		id = newLeaseID(options.GetRequestId())
+	}
+	grant := &record.Grant{Lease: at.lease(id), TTL: int64(ttl), Release: release, Owner: s.caller.Principal.Name}
+	result, err := s.propose(ctx, at, record.Op{Type: record.OpGrant, Grant: grant}, options)
+	return id, result, err
+}
+
+// newLeaseID returns a positive ID. A retry with the same request ID gets the same one.
+func newLeaseID(request string) uint64 {
+	if request == "" {
+		request = rand.Text()
+	}
+	sum := sha256.Sum256([]byte(request))
+	return max(binary.BigEndian.Uint64(sum[:])&math.MaxInt64, 1)
+}
+
+func errNoLease(id uint64) error {
+	return fault.Wrap(fault.NotFound, ErrNoLease, "lease %s does not exist: it has expired or was revoked", record.LeaseHex(id))
+}
+
+// Revoke ends a lease. The caller must be allowed to delete each of its keys.
+func (s Space) Revoke(ctx context.Context, id uint64, options *pb.WriteOptions) (record.Result, error) {
+	at, err := s.leasePlace(ctx, access.VerbDelete)
+	if err != nil {
+		return record.Result{}, err
+	}
+	if !s.caller.Current().Allows(s.Request(access.VerbDelete, Span{})) {
+		snap, err := s.keys.pin(ctx, at, false)
+		if err != nil {
+			return record.Result{}, err
+		}
+		_, err = s.attached(snap, id, access.VerbDelete)
+		if snap.release(); err != nil {
+			return record.Result{}, err
+		}
+	}
+	return s.propose(ctx, at, record.Op{Type: record.OpRevoke, Revoke: &record.Revoke{Lease: at.lease(id)}}, options)
+}
+
+// attached returns the keys of a lease, and requires a verb on each. The error does not name the key.
+func (s Space) attached(snap *snapshot, id uint64, verb access.Verb) ([]string, error) {
+	names, err := state.LeaseKeys(snap.rows, snap.lease(id))
+	for _, name := range names {
+		if !s.caller.Current().Allows(s.Request(verb, One(name))) {
+			return nil, fault.New(fault.Denied, "permission denied for %q: lease %s has a key that it may not %s", s.caller.Principal.Name, record.LeaseHex(id), verb)
+		}
+	}
+	return names, err
+}
+
+// KeepAlive renews at most lease.MaxBatch leases. A lease that does not exist has the zero Life.
+func (s Space) KeepAlive(ctx context.Context, ids []uint64) ([]lease.Life, error) {
+	at, err := s.leasePlace(ctx, access.VerbHeartbeat)
+	if err != nil {
+		return nil, err
+	}
+	keys := make([]record.LeaseKey, len(ids))
+	for i, id := range ids {
+		keys[i] = at.lease(id)
+	}
+	return s.keys.cfg.Region.Leases().KeepAlive(ctx, keys)
+}
+
+// Lease returns one lease and the current revision. With names, it includes the attached keys, which the
+// caller must be allowed to get.
+func (s Space) Lease(ctx context.Context, id uint64, names bool) (Lease, uint64, error) {
+	at, err := s.leasePlace(ctx, access.VerbGet)
+	if err != nil {
+		return Lease{}, 0, err
+	}
+	lives, err := s.keys.cfg.Region.Leases().Inspect(ctx, []record.LeaseKey{at.lease(id)})
+	if err != nil {
+		return Lease{}, 0, err
+	}
+	snap, err := s.keys.pin(ctx, at, false)
+	if err != nil {
+		return Lease{}, 0, err
+	}
+	defer snap.release()
+	stored, found, err := state.ReadLease(snap.rows, at.lease(id))
+	if err != nil {
+		return Lease{}, 0, err
+	}
+	if !found {
+		return Lease{}, snap.revision, errNoLease(id)
+	}
+	l := Lease{Lease: stored, Remaining: lives[0].Remaining}
+	if names {
+		l.Names, err = s.attached(snap, id, access.VerbGet)
+	}
+	return l, snap.revision, err
+}
+
+// Leases returns the leases with IDs from a given one, and the current revision. With a limit of 0 it
+// returns all of them, without their remaining time. Otherwise, the limit is at most lease.MaxBatch.
+func (s Space) Leases(ctx context.Context, from uint64, limit int) ([]Lease, uint64, error) {
+	at, err := s.leasePlace(ctx, access.VerbList)
+	if err != nil {
+		return nil, 0, err
+	}
+	snap, err := s.keys.pin(ctx, at, false)
+	if err != nil {
+		return nil, 0, err
+	}
+	stored, err := state.Leases(snap.rows, at.lease(from), limit)
+	if snap.release(); err != nil {
+		return nil, 0, err
+	}
+	leases, keys := make([]Lease, len(stored)), make([]record.LeaseKey, len(stored))
+	for i := range stored {
+		leases[i].Lease, keys[i] = stored[i], stored[i].LeaseKey
+	}
+	if limit == 0 || len(keys) == 0 {
+		return leases, snap.revision, nil
+	}
+	lives, err := s.keys.cfg.Region.Leases().Inspect(ctx, keys)
+	for i := range lives {
+		leases[i].Remaining = lives[i].Remaining
+	}
+	return leases, snap.revision, err
+}

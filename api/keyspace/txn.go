@@ -1,0 +1,236 @@
+package keyspace
+
+import (
+	"context"
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry/access"
+)
+
+// Txn evaluates its comparisons and runs one of its lists, atomically. All comparisons, including those
+// of nested transactions, see the keys as they were before. Reads see the writes that precede them.
+type Txn struct {
+	If         []Compare
+	Then, Else []Op
+}
+
+// Compare is a condition on every key of a span. A span without keys counts as one missing key.
+type Compare struct {
+	// Span is One(NAME) for record.CompareLock.
+	Span
+	Target   record.CompareTarget
+	Operator record.CompareOperator
+	Number   int64
+	Value    []byte
+}
+
+// Op is one operation. Exactly one field is set.
+type Op struct {
+	Read   *Read
+	Put    *Put
+	Delete *Delete
+	Txn    *Txn
+}
+
+// Put writes a key.
+type Put struct {
+	Key   string
+	Value []byte
+	Lease uint64
+	Flags uint64
+	// KeepValue and KeepLease require that the key exists.
+	KeepValue, KeepLease bool
+	// Previous returns the version that is replaced.
+	Previous bool
+}
+
+// Delete deletes keys.
+type Delete struct {
+	Span
+	// Previous returns the deleted keys.
+	Previous bool
+}
+
+func (t *Txn) branch(succeeded bool) []Op {
+	if succeeded {
+		return t.Then
+	}
+	return t.Else
+}
+
+// any reports whether an operation of either list, at any depth, satisfies a condition.
+func (t *Txn) any(is func(Op) bool) bool {
+	found := func(op Op) bool { return is(op) || op.Txn != nil && op.Txn.any(is) }
+	return slices.ContainsFunc(t.Then, found) || slices.ContainsFunc(t.Else, found)
+}
+
+// Writes reports whether the transaction can change keys.
+func (t *Txn) Writes() bool {
+	return t.any(func(op Op) bool { return op.Put != nil || op.Delete != nil })
+}
+
+func (c *Compare) stored(at place) record.Compare {
+	out := record.Compare{Key: at.key(c.From), Target: c.Target, Operator: c.Operator, Number: uint64(c.Number), Value: c.Value}
+	if !c.Single() {
+		out.Ranged, out.To = true, c.To
+	}
+	return out
+}
+
+// stored returns the comparisons and writes of a transaction.
+func (t *Txn) stored(at place) *record.Txn {
+	out := &record.Txn{Shard: record.ShardData, Then: storedOps(at, t.Then), Else: storedOps(at, t.Else)}
+	if len(t.If) > 0 {
+		out.Compare = make([]record.Compare, len(t.If))
+	}
+	for i := range t.If {
+		out.Compare[i] = t.If[i].stored(at)
+	}
+	return out
+}
+
+func storedOps(at place, list []Op) (out []record.TxnOp) {
+	for _, op := range list {
+		switch p, d := op.Put, op.Delete; {
+		case p != nil:
+			out = append(out, record.TxnOp{
+				Type: record.TxnPut, Key: at.key(p.Key), Value: p.Value, Lease: p.Lease, Attributes: record.Attributes{Flags: p.Flags},
+				IgnoreValue: p.KeepValue, IgnoreLease: p.KeepLease,
+			})
+		case d != nil && d.Single():
+			out = append(out, record.TxnOp{Type: record.TxnDelete, Key: at.key(d.From)})
+		case d != nil:
+			out = append(out, record.TxnOp{Type: record.TxnDeleteRange, Range: at.key(d.From).Until(d.To)})
+		case op.Txn != nil && op.Txn.Writes():
+			out = append(out, record.TxnOp{Type: record.TxnNested, Txn: op.Txn.stored(at)})
+		}
+	}
+	return out
+}
+
+// authorize requires the permissions of both lists, whichever runs.
+func (s Space) authorize(t *Txn) (err error) {
+	for i := 0; i < len(t.If) && err == nil; i++ {
+		if c := &t.If[i]; c.Target == record.CompareLock {
+			err = s.allowRead(Prefix(c.From + "/"))
+		} else {
+			err = s.allowRead(c.Span)
+		}
+	}
+	for _, list := range [2][]Op{t.Then, t.Else} {
+		for i := 0; i < len(list) && err == nil; i++ {
+			switch op := list[i]; {
+			case op.Txn != nil:
+				err = s.authorize(op.Txn)
+			case op.Read != nil:
+				err = s.allowRead(op.Read.Span)
+			case op.Put != nil:
+				err = s.allowWrite(access.VerbPut, One(op.Put.Key), op.Put.Previous)
+			default:
+				err = s.allowWrite(access.VerbDelete, op.Delete.Span, op.Delete.Previous)
+			}
+		}
+	}
+	return err
+}
+
+func (s Space) allowWrite(verb access.Verb, span Span, previous bool) error {
+	if err := s.allow(verb, span); err != nil || !previous {
+		return err
+	}
+	return s.allowRead(span)
+}
+
+// Txn runs a transaction. options may be nil. A transaction without writes is a read, which local applies to.
+func (s Space) Txn(ctx context.Context, t *Txn, options *pb.WriteOptions, local bool) (Result, error) {
+	if err := s.authorize(t); err != nil {
+		return Result{}, err
+	}
+	at, err := s.resolve(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	return s.run(ctx, at, t, options, local)
+}
+
+// run runs an authorized transaction.
+func (s Space) run(ctx context.Context, at place, t *Txn, options *pb.WriteOptions, local bool) (Result, error) {
+	writes := t.Writes()
+	// A read of a revision that is not available must fail before anything is written.
+	if !writes || t.any(func(op Op) bool { return op.Read != nil && op.Read.Revision != 0 }) {
+		snap, err := s.keys.pin(ctx, at, local && !writes)
+		if err != nil {
+			return Result{}, err
+		}
+		e := evaluation{snapshot: snap, before: snap.revision, dry: true, room: MaxResultBytes}
+		result, err := e.txn(t)
+		if snap.release(); err != nil || !writes {
+			return result, err
+		}
+	}
+	applied, err := s.propose(ctx, at, record.Op{Type: record.OpTxn, Txn: t.stored(at)}, options)
+	if err != nil {
+		return Result{}, err
+	}
+	result, ok := plainResult(t, applied)
+	if !ok {
+		result, err = s.keys.replay(at, t, applied)
+	}
+	result.Duplicate = applied.Duplicate
+	return result, err
+}
+
+// plainResult returns the result of a transaction that has returned no keys, without reading any.
+func plainResult(t *Txn, applied record.Result) (Result, bool) {
+	list := t.branch(applied.Txn.Succeeded)
+	if len(list) != len(applied.Txn.Ops) {
+		return Result{}, false
+	}
+	result := Result{Revision: applied.Revision, Succeeded: applied.Txn.Succeeded, Results: make([]Result, len(list))}
+	revision := before(applied)
+	for i, op := range list {
+		if (op.Put == nil || op.Put.Previous) && (op.Delete == nil || op.Delete.Previous) {
+			return Result{}, false
+		}
+		if op.Put != nil || applied.Txn.Ops[i].Count > 0 {
+			revision = applied.Revision
+		}
+		result.Results[i] = Result{Revision: revision, Count: applied.Txn.Ops[i].Count}
+	}
+	return result, true
+}
+
+// before returns the revision that a transaction started from.
+func before(applied record.Result) uint64 {
+	if applied.Txn.Changed {
+		return applied.Revision - 1
+	}
+	return applied.Revision
+}
+
+// replay computes the results of a transaction that has been applied on this node.
+func (k *Keys) replay(at place, t *Txn, applied record.Result) (Result, error) {
+	snap, err := pin(k.cfg.Region, at)
+	if err != nil {
+		return Result{}, errResultsLost(applied, err)
+	}
+	defer snap.release()
+	e := evaluation{snapshot: snap, before: before(applied), room: MaxResultBytes}
+	if err := state.Readable(snap.rows, record.ShardData, e.before); err != nil {
+		return Result{}, errResultsLost(applied, err)
+	}
+	result, err := e.txn(t)
+	if err != nil {
+		return Result{}, errResultsLost(applied, err)
+	}
+	return result, nil
+}
+
+func errResultsLost(applied record.Result, cause error) error {
+	return fault.Wrap(fault.OutcomeUnknown, cause, "the transaction was applied at revision %d, but its results cannot be read", applied.Revision).
+		WithHint("read the keys again")
+}

@@ -1,0 +1,329 @@
+package keyspace
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry/access"
+)
+
+// Watch selects the events of one watcher.
+type Watch struct {
+	// ID identifies the watcher within its stream.
+	ID int64
+	Span
+	// Start is the first revision to report. 0 starts after the current one.
+	Start           uint64
+	NoPut, NoDelete bool
+	// Previous adds the preceding version of the key to each event.
+	Previous bool
+	// Progress asks for a message every ProgressEvery while there are no events.
+	Progress bool
+}
+
+// MessageType is the type of a message on a stream.
+type MessageType uint8
+
+// The types of messages.
+const (
+	// Created is the first message of a watcher.
+	Created MessageType = iota + 1
+	// Events has all of a watcher's events of one or more revisions.
+	Events
+	// Progress says that the watcher, or with AllWatchers each one, has received every event up to Revision.
+	Progress
+	// Canceled is the last message of a watcher.
+	Canceled
+	// Rejected stands for a watcher that was not created.
+	Rejected
+)
+
+// AllWatchers is the ID in a message that concerns no single watcher.
+const AllWatchers = -1
+
+// Message is what a stream sends to its client.
+type Message struct {
+	Type     MessageType
+	ID       int64
+	Revision uint64
+	Events   []*Event
+	// Previous is set if the watcher has asked for preceding versions.
+	Previous bool
+	// Err is why a watcher was canceled or rejected, or nil if the client canceled it. For a compacted
+	// revision, it is a fault with the oldest revision.
+	Err error
+}
+
+// Event is a change of a key. Watchers share it, so it must not be changed.
+type Event struct {
+	record.Event
+	once   sync.Once
+	before *record.Record
+}
+
+// Before returns the preceding version of the key, or nil. It is valid only in a message with Previous.
+func (e *Event) Before() *record.Record { return e.before }
+
+type watcher struct {
+	Watch
+	stream *Stream
+	// next is the first revision that the watcher may still need.
+	next uint64
+	// events are collected for the next message.
+	events []*Event
+	// active is set if the watcher has had events since the last round of progress messages.
+	active bool
+}
+
+func (w *watcher) wants(e *record.Event) bool {
+	return e.Record.ModifyRevision >= w.next && (e.Type == record.EventPut && !w.NoPut || e.Type == record.EventDelete && !w.NoDelete)
+}
+
+func (w *watcher) flush(revision uint64) {
+	w.stream.push(Message{Type: Events, ID: w.ID, Revision: revision, Events: w.events, Previous: w.Previous})
+	w.events, w.active = nil, true
+}
+
+// Bounds of a stream. A client that stops reading holds at most one full queue, and one that is being sent.
+const (
+	// MaxWatchers bounds the watchers of one stream.
+	MaxWatchers    = 100_000
+	maxQueuedBytes = 4 << 20
+	// queuedOverhead is what a message counts in addition to its events.
+	queuedOverhead = 128
+)
+
+// Stream delivers the events of several watchers in one namespace. Each watcher receives its events in
+// order, without gaps or duplicates. One goroutine calls Next, and any may call the other methods.
+type Stream struct {
+	hub      *hub
+	space    Space
+	at       place
+	stopping <-chan struct{}
+	wake     chan struct{}
+
+	// The hub's mutex guards these fields.
+	watchers map[int64]*watcher
+	// behind has the watchers that read from the store. The others are in the hub's index.
+	behind watchers
+	queue  []Message
+	queued int
+	// asked is the revision at which the client last asked for progress; 0 if that has been answered.
+	asked  uint64
+	ticker *time.Ticker
+	closed bool
+}
+
+// Stream opens a stream without watchers. It must be closed.
+func (s Space) Stream(ctx context.Context) (*Stream, error) {
+	if err := s.caller.Decide(withMatch(s.Request(access.VerbWatch, One("")), access.MatchAny)); err != nil {
+		return nil, err
+	}
+	at, err := s.resolve(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stream := s.keys.hub.open(at, s.keys.cfg.Stopping)
+	stream.space = s
+	return stream, nil
+}
+
+// Add creates a watcher. It fails with Exists if the ID is in use. A watcher that starts at a compacted
+// revision is created and then canceled.
+func (s *Stream) Add(w Watch) error {
+	if err := s.space.allow(access.VerbWatch, w.Span); err != nil {
+		return err
+	}
+	return s.add(w)
+}
+
+func (s *Stream) add(watch Watch) error {
+	snap, err := pin(s.hub.region, s.at)
+	if err != nil {
+		return err
+	}
+	floor, err := state.KeyFloor(snap.rows, s.at.tenant, s.at.namespace)
+	if snap.release(); err != nil {
+		return err
+	}
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	switch {
+	case s.closed:
+		return context.Canceled
+	case s.watchers[watch.ID] != nil:
+		return fault.New(fault.Exists, "watch ID %d is in use", watch.ID)
+	case len(s.watchers) >= MaxWatchers:
+		return fault.New(fault.Exhausted, "a stream can have at most %d watchers", MaxWatchers)
+	}
+	now := max(snap.revision, s.hub.revision)
+	s.push(Message{Type: Created, ID: watch.ID, Revision: now})
+	if watch.Start != 0 && watch.Start < floor {
+		s.push(Message{Type: Canceled, ID: watch.ID, Revision: now, Err: errCompacted(watch.Start, floor)})
+		return nil
+	}
+	w := &watcher{Watch: watch, stream: s, next: watch.Start}
+	if w.next == 0 {
+		w.next = now + 1
+	}
+	if s.watchers[w.ID] = w; w.next <= s.hub.revision {
+		s.behind[w] = struct{}{}
+	} else {
+		s.hub.index(w)
+	}
+	if w.Progress && s.ticker == nil {
+		s.ticker = time.NewTicker(ProgressEvery)
+	}
+	return nil
+}
+
+// Reject queues the message for a watcher that could not be created.
+func (s *Stream) Reject(err error) {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	s.push(Message{Type: Rejected, ID: AllWatchers, Revision: s.hub.revision, Err: err})
+}
+
+// Cancel ends a watcher, if it exists.
+func (s *Stream) Cancel(id int64) {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	if w := s.watchers[id]; w != nil {
+		s.cancel(w, nil)
+	}
+}
+
+// Has reports whether a watcher exists.
+func (s *Stream) Has(id int64) bool {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	return s.watchers[id] != nil
+}
+
+// Flooded reports whether the client has left so many messages unread that its requests must not add more.
+func (s *Stream) Flooded() bool {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	return len(s.queue) > 3*MaxWatchers
+}
+
+func (s *Stream) cancel(w *watcher, why error) {
+	s.drop(w)
+	s.push(Message{Type: Canceled, ID: w.ID, Revision: s.hub.revision, Err: why})
+}
+
+func (s *Stream) drop(w *watcher) {
+	if _, behind := s.behind[w]; !behind {
+		s.hub.unindex(w)
+	}
+	delete(s.behind, w)
+	delete(s.watchers, w.ID)
+}
+
+// Close ends all watchers.
+func (s *Stream) Close() {
+	h := s.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if s.closed {
+		return
+	}
+	for _, w := range s.watchers {
+		s.drop(w)
+	}
+	if s.closed = true; s.ticker != nil {
+		s.ticker.Stop()
+	}
+	delete(h.pending, s)
+	if delete(h.streams, s); len(h.streams) == 0 {
+		h.stop()
+	}
+}
+
+func (s *Stream) full() bool { return s.queued >= maxQueuedBytes }
+
+func (s *Stream) push(m Message) {
+	s.queue, s.queued = append(s.queue, m), s.queued+queuedOverhead
+	for _, e := range m.Events {
+		s.queued += sizeOf(&e.Record)
+	}
+	s.signal()
+}
+
+func (s *Stream) signal() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// fallBehind makes a current watcher read from the store, starting at a revision.
+func (s *Stream) fallBehind(w *watcher, revision uint64) {
+	s.hub.unindex(w)
+	w.next, s.behind[w] = max(w.next, revision), struct{}{}
+	s.signal()
+}
+
+// Next waits for messages, and returns them in order.
+func (s *Stream) Next(ctx context.Context) ([]Message, error) {
+	for {
+		s.hub.mu.Lock()
+		messages, behind := s.queue, len(s.behind) > 0
+		s.queue, s.queued = nil, 0
+		var tick <-chan time.Time
+		if s.ticker != nil {
+			tick = s.ticker.C
+		}
+		s.hub.mu.Unlock()
+		if behind {
+			// Reading in every round keeps a busy watcher from starving one that is behind.
+			if err := s.catchUp(); err != nil {
+				return nil, err
+			}
+			s.signal()
+		}
+		if len(messages) > 0 {
+			s.reportIfDue(tick)
+			return messages, s.addPrevious(messages)
+		}
+		select {
+		case <-s.wake:
+		case <-tick:
+			s.reportProgress()
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-s.stopping:
+			return nil, fault.New(fault.Unavailable, "the node is stopping").WithHint("connect to another node")
+		}
+	}
+}
+
+// addPrevious reads the preceding versions that messages need.
+func (s *Stream) addPrevious(messages []Message) (err error) {
+	var snap *snapshot
+	for i := range messages {
+		if !messages[i].Previous {
+			continue
+		}
+		if snap == nil {
+			if snap, err = pin(s.hub.region, s.at); err != nil {
+				return err
+			}
+			defer snap.release()
+		}
+		for _, e := range messages[i].Events {
+			e.once.Do(func() {
+				if rec, found, readErr := state.Previous(snap.rows, &e.Event); found {
+					e.before = &rec
+				} else if readErr != nil {
+					err = readErr
+				}
+			})
+		}
+	}
+	return err
+}

@@ -1,0 +1,142 @@
+package keyspace
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"supercluster/region/record"
+)
+
+// ProgressEvery is how often an idle watch that asks for it is told the current revision.
+const ProgressEvery = 5 * time.Second
+
+// hub follows the commits of the region once, and queues their events for the watchers that are current.
+// It runs only while streams are open, so a region without watchers pays nothing for it.
+type hub struct {
+	region Region
+
+	// mu guards the hub and all of its streams and watchers.
+	mu      sync.Mutex
+	streams map[*Stream]struct{}
+	indexes map[place]*index
+	// pending has the streams that wait for the hub to reach a revision.
+	pending map[*Stream]struct{}
+	// revision is the last one that has been delivered.
+	revision uint64
+	stop     context.CancelFunc
+	touched  []*watcher
+}
+
+func (h *hub) open(at place, stopping <-chan struct{}) *Stream {
+	s := &Stream{hub: h, at: at, stopping: stopping, wake: make(chan struct{}, 1), watchers: map[int64]*watcher{}, behind: watchers{}}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.streams) == 0 {
+		var ctx context.Context
+		ctx, h.stop = context.WithCancel(context.Background())
+		from := h.region.Freshness().Positions
+		h.streams, h.indexes, h.pending, h.revision = map[*Stream]struct{}{}, map[place]*index{}, map[*Stream]struct{}{}, from.Data
+		go h.follow(ctx, from)
+	}
+	h.streams[s] = struct{}{}
+	return s
+}
+
+// follow delivers commits until ctx ends. If it loses its position, for example to a snapshot, the
+// watchers catch up on their own.
+func (h *hub) follow(ctx context.Context, from record.Positions) {
+	for {
+		_ = h.region.Follow(ctx, from, 0, func(commits []record.Commit, at record.Positions) error {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			if ctx.Err() == nil { // otherwise another follower may have started
+				h.deliver(commits, at.Data)
+			}
+			return nil
+		})
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(100 * time.Millisecond):
+		}
+		from = h.region.Freshness().Positions
+		h.mu.Lock()
+		if ctx.Err() == nil && from.Data > h.revision {
+			h.skipTo(from.Data)
+		}
+		h.mu.Unlock()
+	}
+}
+
+func (h *hub) skipTo(revision uint64) {
+	for s := range h.streams {
+		for _, w := range s.watchers {
+			if _, behind := s.behind[w]; !behind {
+				s.fallBehind(w, h.revision+1)
+			}
+		}
+	}
+	h.revision = revision
+}
+
+func (h *hub) deliver(commits []record.Commit, revision uint64) {
+	for i := range commits {
+		if c := &commits[i]; c.Position.Shard == record.ShardData && c.Position.Revision > h.revision {
+			h.deliverCommit(c)
+		}
+	}
+	h.revision = max(h.revision, revision)
+	for s := range h.pending {
+		s.answerProgress()
+	}
+}
+
+// deliverCommit queues the events of one revision, as one message for each watcher. A watcher whose stream
+// has no room falls behind, and later reads the revision from the store.
+func (h *hub) deliverCommit(c *record.Commit) {
+	revision := c.Position.Revision
+	for i := range c.Events {
+		k := &c.Events[i].Record.Key
+		x := h.indexes[place{k.Tenant, k.Namespace}]
+		if k.Kind != record.KindKV || x == nil {
+			continue
+		}
+		var shared *Event
+		x.each(k.Name, func(w *watcher) {
+			if !w.wants(&c.Events[i]) {
+				return
+			}
+			if shared == nil {
+				shared = &Event{Event: c.Events[i]}
+			}
+			if w.events = append(w.events, shared); len(w.events) == 1 {
+				h.touched = append(h.touched, w)
+			}
+		})
+	}
+	for _, w := range h.touched {
+		if w.stream.full() {
+			w.events = nil
+			w.stream.fallBehind(w, revision)
+		} else {
+			w.flush(revision)
+		}
+	}
+	clear(h.touched)
+	h.touched = h.touched[:0]
+}
+
+func (h *hub) index(w *watcher) {
+	if h.indexes[w.stream.at] == nil {
+		h.indexes[w.stream.at] = newIndex()
+	}
+	h.indexes[w.stream.at].add(w)
+}
+
+func (h *hub) unindex(w *watcher) {
+	x := h.indexes[w.stream.at]
+	if x.remove(w); x.empty() {
+		delete(h.indexes, w.stream.at)
+	}
+}

@@ -1,0 +1,79 @@
+package keyspace
+
+import (
+	"context"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+)
+
+// propose has the region apply an operation on behalf of the caller.
+func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.WriteOptions) (record.Result, error) {
+	w := s.keys.cfg.Core.Writes.Of(ctx, s.caller, options)
+	if op.Tenant = at.tenant; w.RequestID != "" {
+		op.RequestID, op.Seen = w.RequestID, w.Seen
+	}
+	switch {
+	case op.Txn != nil:
+		op.Txn.Writer, op.Txn.Trace = w.Writer, w.Trace
+	case op.Revoke != nil:
+		op.Revoke.Writer, op.Revoke.Trace = w.Writer, w.Trace
+	case op.Advance != nil:
+		op.Advance.Writer = w.Writer
+	}
+	result, err := s.keys.cfg.Core.Writes.Apply(ctx, op)
+	if err == nil && op.Txn != nil && result.Txn == nil {
+		err = fault.New(fault.Conflict, "the request ID was already used for another operation")
+	}
+	if cause := causeOf(&op, result.Status); cause != nil {
+		if f, ok := fault.As(err); ok {
+			return result, fault.Wrap(f.Kind, cause, "%s", f.Message)
+		}
+	}
+	return result, err
+}
+
+func causeOf(op *record.Op, status record.Status) error {
+	switch {
+	case status == record.StatusNoLease:
+		return ErrNoLease
+	case status == record.StatusNoSpace || status == record.StatusQuota:
+		return ErrNoSpace
+	case status == record.StatusExists && op.Grant != nil:
+		return ErrLeaseExists
+	case status == record.StatusNotFound && op.Txn != nil:
+		return ErrNoKey
+	case status == record.StatusInvalid && op.Txn != nil:
+		return ErrDuplicateKey
+	default:
+		return nil
+	}
+}
+
+// Compact makes the history of the namespace's keys before a revision unreadable. Other namespaces and
+// other kinds keep theirs. It returns the current revision.
+func (s Space) Compact(ctx context.Context, revision uint64, options *pb.WriteOptions) (record.Result, error) {
+	if err := s.allow(access.VerbAdmin, Span{}); err != nil {
+		return record.Result{}, err
+	}
+	at, err := s.resolve(ctx)
+	if err != nil {
+		return record.Result{}, err
+	}
+	op := record.Op{Type: record.OpCompactKeys, CompactKeys: &record.CompactKeys{Tenant: at.tenant, Namespace: at.namespace, Revision: revision}}
+	return s.propose(ctx, at, op, options)
+}
+
+// Advance raises the revision of the region to at least a given one. All tenants share the revision, so
+// only an administrator of the whole region may raise it.
+func (s Space) Advance(ctx context.Context, revision uint64, options *pb.WriteOptions) (record.Result, error) {
+	if err := s.caller.Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster}); err != nil {
+		return record.Result{}, err
+	}
+	if !s.caller.Principal.Administers(access.AllTenants) {
+		return record.Result{}, fault.New(fault.Denied, "permission denied for %q: raising the revision requires the role admin in the whole region", s.caller.Principal.Name)
+	}
+	return s.propose(ctx, place{}, record.Op{Type: record.OpAdvance, Advance: &record.Advance{Revision: revision}}, options)
+}

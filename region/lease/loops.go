@@ -1,0 +1,145 @@
+package lease
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+)
+
+const (
+	// pace is how often the loops look for work while leases exist.
+	pace      = 100 * time.Millisecond
+	tickEvery = time.Second
+	// maxTick is at most the smallest slack, because a tick can include time from before a grant.
+	maxTick = record.MinLeaseSlack
+	// expireAtOnce bounds the expiries in flight, so that other writes get their turn.
+	expireAtOnce   = 256
+	proposeTimeout = 5 * time.Second
+)
+
+// ExpiryActor is the writer of the revisions in which leases expire.
+const ExpiryActor = "lease expiry"
+
+// pause waits for the next round of a loop. Without leases, only a wake ends it. It returns false when
+// the term has ended.
+func (t *term) pause(woken <-chan struct{}) bool {
+	t.mu.Lock()
+	idle := len(t.leases.byKey) == 0 && !t.urgent
+	t.mu.Unlock()
+	var elapsed <-chan time.Time
+	if !idle {
+		elapsed = time.After(pace)
+	}
+	select {
+	case <-t.ended:
+		return false
+	case <-woken:
+	case <-elapsed:
+	}
+	return true
+}
+
+func (t *term) propose(ctx context.Context, op record.Op) (record.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	return t.node.Propose(ctx, op)
+}
+
+// keepTime advances the state clock and writes renewals, while leases exist.
+func (t *term) keepTime(ctx context.Context) {
+	for t.pause(t.wakeClock) {
+		t.mu.Lock()
+		delta := t.now() - t.ticked
+		tick := record.Tick{Term: t.number, Sequence: t.clock.Sequence + 1, DeltaNanos: min(delta, maxTick)}
+		due, urgent := delta >= int64(tickEvery) && len(t.leases.byKey) > 0, t.urgent
+		t.mu.Unlock()
+		// An urgent renewal needs a current clock, or its deadline would not cover the keep-alive.
+		if (due || urgent) && t.tick(ctx, tick) {
+			t.renew(ctx)
+		}
+		if due || urgent {
+			select { // at most ten rounds a second
+			case <-t.ended:
+			case <-time.After(pace):
+			}
+		}
+	}
+}
+
+// tick proposes a tick. It reports whether the clock has advanced, by this tick or by an earlier attempt.
+func (t *term) tick(ctx context.Context, tick record.Tick) bool {
+	if _, err := t.propose(ctx, record.Op{Type: record.OpTick, Tick: &tick}); err != nil {
+		t.log.Debug("a tick of the state clock failed", "error", err)
+	}
+	clock, err := t.readClock()
+	if err != nil || clock.Term != t.number || clock.Sequence < tick.Sequence {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.clock = clock
+	t.restartTick()
+	return true
+}
+
+// renew writes new deadlines for the leases that need them. After a failure, the waiting keep-alives find
+// the old deadlines and ask again.
+func (t *term) renew(ctx context.Context) {
+	t.mu.Lock()
+	entries, done := t.renewals, t.renewed
+	t.renewals, t.urgent, t.renewed = nil, false, make(chan struct{})
+	keys := make([]record.LeaseKey, len(entries))
+	for i, e := range entries {
+		keys[i], e.renewing = e.key, false
+	}
+	t.mu.Unlock()
+	defer close(done)
+	for chunk := range slices.Chunk(keys, record.MaxRenewals) {
+		if _, err := t.propose(ctx, record.Op{Type: record.OpRenew, Renew: &record.Renew{Term: t.number, Leases: chunk}}); err != nil {
+			t.log.Debug("a renewal of leases failed", "error", err)
+			return
+		}
+	}
+}
+
+// expire ends the leases that are overdue.
+func (t *term) expire(ctx context.Context) {
+	var due []*entry
+	for t.pause(t.wakeExpiry) {
+		for {
+			t.mu.Lock()
+			due = append(due, t.leases.takeDue(t.now(), expireAtOnce-len(due))...)
+			t.mu.Unlock()
+			if len(due) == 0 {
+				break
+			}
+			if due = t.revoke(ctx, due); len(due) > 0 {
+				break
+			}
+		}
+	}
+}
+
+// revoke proposes the expiry of leases together, and returns those that must be tried again.
+func (t *term) revoke(ctx context.Context, due []*entry) (failed []*entry) {
+	var proposals sync.WaitGroup
+	errs := make([]error, len(due))
+	for i, e := range due {
+		proposals.Go(func() {
+			_, errs[i] = t.propose(ctx, record.Op{Type: record.OpRevoke, Revoke: &record.Revoke{
+				Lease: e.key, Term: t.number, Generation: e.generation, Writer: record.Writer{Actor: ExpiryActor},
+			}})
+		})
+	}
+	proposals.Wait()
+	for i, err := range errs {
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			failed = append(failed, due[i])
+		}
+	}
+	return failed
+}

@@ -1,0 +1,213 @@
+package lease
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// maxGap is the most that the leader's clock counts between two readings. A process that was paused
+// could not answer keep-alives, so the pause must not count against leases.
+const maxGap = 500 * time.Millisecond
+
+// term is the state of a leader for one Raft term. It is dropped when the term ends.
+type term struct {
+	node   Node
+	log    *slog.Logger
+	number uint64
+	ended  <-chan struct{}
+	// wakeClock and wakeExpiry tell the two loops that there is work.
+	wakeClock, wakeExpiry chan struct{}
+
+	mu     sync.Mutex
+	loaded bool
+	early  []record.LeaseChange // changes that arrived while the leases were being read
+	leases table
+	// elapsed is the leader's clock, as of the reading at read.
+	elapsed int64
+	read    time.Time
+	// clock is the state clock. tickedAt and ticked are the real time and the leader's clock from which
+	// the next tick counts.
+	clock    record.Clock
+	tickedAt time.Time
+	ticked   int64
+	// renewals are the leases to write next. urgent is set if a keep-alive waits for that, until renewed
+	// is closed.
+	renewals []*entry
+	urgent   bool
+	renewed  chan struct{}
+}
+
+func newTerm(node Node, log *slog.Logger, number uint64, ended <-chan struct{}) *term {
+	return &term{
+		node: node, log: log, number: number, ended: ended, leases: table{byKey: map[record.LeaseKey]*entry{}},
+		wakeClock: make(chan struct{}, 1), wakeExpiry: make(chan struct{}, 1), renewed: make(chan struct{}),
+	}
+}
+
+func wake(loop chan struct{}) {
+	select {
+	case loop <- struct{}{}:
+	default:
+	}
+}
+
+// now reads the leader's clock. The caller holds mu.
+func (t *term) now() int64 {
+	at := time.Now()
+	t.elapsed, t.read = t.elapsed+int64(min(at.Sub(t.read), maxGap)), at
+	return t.elapsed
+}
+
+// restartTick makes the next tick count from now. The caller holds mu.
+func (t *term) restartTick() { t.ticked, t.tickedAt = t.now(), time.Now() }
+
+// load reads the stored leases. Each is due at its stored deadline, which covers every keep-alive that
+// an earlier leader has acknowledged.
+func (t *term) load() error {
+	rows, release, err := t.node.Pin()
+	if err != nil {
+		return err
+	}
+	defer release()
+	clock, err := state.ReadClock(rows)
+	if err != nil {
+		return err
+	}
+	if clock.Term != t.number {
+		return errNotLeading
+	}
+	leases := table{byKey: map[record.LeaseKey]*entry{}}
+	if err := state.AllLeases(rows, func(l *record.Lease) { leases.add(l, l.Deadline-clock.Now) }); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.leases, t.clock, t.read, t.loaded = leases, clock, time.Now(), true
+	t.restartTick()
+	t.apply(t.early)
+	t.early = nil
+	return nil
+}
+
+func (t *term) applied(changes []record.LeaseChange) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.loaded {
+		t.apply(changes)
+	} else {
+		t.early = append(t.early, changes...)
+	}
+}
+
+func (t *term) apply(changes []record.LeaseChange) {
+	now := t.now()
+	for i := range changes {
+		switch l := &changes[i].Lease; changes[i].Type {
+		case record.LeaseGranted:
+			if len(t.leases.byKey) == 0 { // the state clock stands still without leases
+				t.restartTick()
+				wake(t.wakeClock)
+				wake(t.wakeExpiry)
+			}
+			t.leases.add(l, record.Later(now, l.TTL))
+		case record.LeaseRenewed:
+			if e := t.leases.byKey[l.LeaseKey]; e != nil {
+				e.deadline = l.Deadline
+			}
+		default:
+			t.leases.remove(l.LeaseKey)
+		}
+	}
+}
+
+// answer reports on leases, and renews them if asked to. It responds only after a read that started
+// later has shown that this term still owns the state clock.
+func (t *term) answer(ctx context.Context, leases []record.LeaseKey, renew bool) ([]Life, error) {
+	arrived, ok := t.arrive(leases, renew)
+	if !ok {
+		return nil, errNotLeading
+	}
+	if _, err := t.node.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	if clock, err := t.readClock(); err != nil {
+		return nil, err
+	} else if clock.Term != t.number {
+		return nil, errNotLeading
+	}
+	for {
+		lives, written := t.report(leases, renew, arrived)
+		if written == nil {
+			return lives, nil
+		}
+		wake(t.wakeClock)
+		select {
+		case <-written:
+		case <-t.ended:
+			return nil, errNotLeading
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// arrive keeps leases from expiring while their keep-alive is confirmed. It returns an upper bound of the
+// state clock, which includes the time that the next tick may add.
+func (t *term) arrive(leases []record.LeaseKey, renew bool) (stateTime int64, ok bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.loaded {
+		return 0, false
+	}
+	now := t.now()
+	for _, k := range leases {
+		if e := t.leases.live(k); e != nil && renew {
+			t.leases.touch(e, now)
+		}
+	}
+	if len(t.leases.byKey) == 0 {
+		return t.clock.Now, true
+	}
+	return t.clock.Now + int64(time.Since(t.tickedAt)), true
+}
+
+// report returns the lives of leases. If a stored deadline does not cover a keep-alive that arrived at a
+// time of the state clock, it also returns a channel that is closed after the next renewal.
+func (t *term) report(leases []record.LeaseKey, renew bool, arrived int64) (lives []Life, written <-chan struct{}) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now, lives := t.now(), make([]Life, len(leases))
+	for i, k := range leases {
+		e := t.leases.live(k)
+		if e == nil {
+			continue
+		}
+		if renew {
+			t.leases.touch(e, now)
+			spare := e.deadline - record.Later(arrived, e.ttl)
+			// Renewing ahead of need lets most renewals wait for the next tick and share its write.
+			if spare < record.LeaseSlack(e.ttl)/2 && !e.renewing {
+				e.renewing, t.renewals = true, append(t.renewals, e)
+			}
+			if spare < 0 {
+				t.urgent, written = true, t.renewed
+			}
+		}
+		lives[i] = Life{TTL: time.Duration(e.ttl), Remaining: time.Duration(min(max(e.due-now, 0), e.ttl))}
+	}
+	return lives, written
+}
+
+func (t *term) readClock() (record.Clock, error) {
+	rows, release, err := t.node.Pin()
+	if err != nil {
+		return record.Clock{}, err
+	}
+	defer release()
+	return state.ReadClock(rows)
+}
