@@ -108,6 +108,7 @@ type Client struct {
 	lookups       lookups
 	flagSets      sync.Map // of *FlagSet, by prefix
 	registrations sync.Map // with *Registration as the key
+	leases        sync.Map // with *Lease as the key
 	closing       sync.Once
 }
 
@@ -163,13 +164,14 @@ func newConn(server string, config *Config) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-// Close deregisters the instances of the client, writes the cache file, stops all goroutines and
-// closes all connections, which ends the calls and streams in flight. Handles keep their last value.
+// Close revokes the leases of the client, which releases its locks. It deregisters its instances,
+// writes the cache file, stops all goroutines and closes all connections, which ends the calls and
+// streams in flight. Handles keep their last value.
 // Close does not wait for a callback that is running, so a callback can call it.
 func (c *Client) Close() error {
 	var errs []error
 	c.closing.Do(func() {
-		errs = append(errs, c.hub.close(), c.closeRegistrations())
+		errs = append(errs, c.closeLeases(), c.hub.close(), c.closeRegistrations())
 		c.lookups.clear()
 		for _, conn := range c.conns {
 			errs = append(errs, conn.Close())

@@ -9,7 +9,7 @@ import (
 	"supercluster/internal/fault"
 )
 
-// A WriteOption changes a write of a config entry or a secret.
+// A WriteOption changes a write of a config entry, a key or a secret.
 type WriteOption func(*writeOptions)
 
 type writeOptions struct {
@@ -17,10 +17,13 @@ type writeOptions struct {
 	revision uint64
 	absent   bool
 	secret   secretWriteOptions
+	lease    int64
+	fence    *fence
 }
 
 // IfRevision makes a write fail with [ErrConflict] unless the entry is at a revision. With 0, a put
-// fails with [ErrExists] if the entry exists.
+// fails with [ErrExists] if the entry exists. For a key, or together with [Fence], that error is
+// ErrConflict too.
 func IfRevision(revision uint64) WriteOption {
 	return func(o *writeOptions) { o.revision, o.absent = revision, revision == 0 }
 }
@@ -40,6 +43,9 @@ func configOptions(opts []WriteOption) (writeOptions, error) {
 	o := collect(opts)
 	if o.secret != (secretWriteOptions{}) {
 		return o, fault.New(fault.Invalid, "IfVersion, ExpiresIn and Merge apply only to secrets")
+	}
+	if o.lease != 0 {
+		return o, fault.New(fault.Invalid, "WithLease applies only to PutKey")
 	}
 	return o, nil
 }
@@ -72,6 +78,9 @@ func (c *Client) PutConfig(ctx context.Context, entry *pb.Config, opts ...WriteO
 		Tenant: cmp.Or(entry.GetTenant(), c.config.Tenant), Namespace: cmp.Or(entry.GetNamespace(), c.config.Namespace),
 		Name: entry.GetName(), Value: entry.GetValue(), Format: entry.GetFormat(),
 	}
+	if o.fence != nil {
+		return c.writeFenced(ctx, entry, &pb.TxnOp{Op: &pb.TxnOp_Put_{Put: &pb.TxnOp_Put{Name: entry.GetName(), Value: entry.GetValue(), Format: entry.GetFormat()}}}, &o)
+	}
 	err = c.write(ctx, o.message, func(ctx context.Context, options *pb.WriteOptions) error {
 		r, err := pb.NewConfigServiceClient(c).PutConfig(ctx, &pb.PutConfigRequest{
 			Config: entry, ExpectRevision: o.revision, CreateOnly: o.absent, Options: options,
@@ -102,6 +111,10 @@ func (c *Client) DeleteConfig(ctx context.Context, name string, opts ...WriteOpt
 	}
 	if o.absent {
 		return 0, fault.New(fault.Invalid, "IfRevision(0) does not apply to a delete")
+	}
+	if o.fence != nil {
+		entry := &pb.Config{Tenant: c.config.Tenant, Namespace: c.config.Namespace, Name: name}
+		return c.writeFenced(ctx, entry, &pb.TxnOp{Op: &pb.TxnOp_Delete_{Delete: &pb.TxnOp_Delete{Name: name}}}, &o)
 	}
 	err = c.write(ctx, o.message, func(ctx context.Context, options *pb.WriteOptions) error {
 		r, err := pb.NewConfigServiceClient(c).DeleteConfig(ctx, &pb.DeleteConfigRequest{

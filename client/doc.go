@@ -19,6 +19,13 @@
 // [Client.Lookup] returns the endpoints of a service. [Client.Transport] and [Client.Resolver] send
 // HTTP requests and gRPC calls to them. [Client.Register] keeps an instance registered.
 //
+// # Leases, locks and keys
+//
+// [Client.Grant] returns a lease that keeps itself alive. [Client.Acquire] waits for a lock or a permit
+// of a semaphore, and [Client.Campaign] for the leadership of an election. Each has a context that is
+// canceled when it is lost. [Lock.Fence] makes a write of a key or a config entry fail once the lock
+// has passed on.
+//
 // # Other calls
 //
 // A [Client] is a grpc.ClientConnInterface. Pass it to the constructors of the generated package
@@ -40,6 +47,6 @@
 // status.FromError work too.
 //
 // The package reads no environment variables, prints nothing, and imports no server package. A client
-// without handles or registrations starts no goroutines other than those of gRPC. A Client and its
+// without handles, leases or registrations starts no goroutines other than those of gRPC. A Client and its
 // handles are safe for concurrent use.
 package client

@@ -149,6 +149,9 @@ func (c *Client) PutSecret(ctx context.Context, name string, fields map[string]s
 		return 0, errClosed
 	}
 	o := collect(opts)
+	if o.lease != 0 || o.fence != nil {
+		return 0, fault.New(fault.Invalid, "WithLease and Fence do not apply to a secret")
+	}
 	if o.revision != 0 || o.absent {
 		return 0, fault.New(fault.Invalid, "IfRevision does not apply to a secret").WithHint("use IfVersion")
 	}
