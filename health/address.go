@@ -87,8 +87,9 @@ func (g *addressFilter) nodeAt(to netip.AddrPort) string {
 	}
 	addr := to.Addr().Unmap().WithZone("")
 	for _, n := range g.nodes() {
+		_, etcd, _ := strings.Cut(n.GetEtcdAddress(), "://")
 		for _, address := range [...]string{
-			n.GetHttpAddress(), n.GetGrpcAddress(), n.GetRaftAddress(), n.GetFederationAddress(), n.GetProbeAddress(), n.GetVaultAddress(),
+			n.GetHttpAddress(), n.GetGrpcAddress(), n.GetRaftAddress(), n.GetFederationAddress(), n.GetProbeAddress(), n.GetVaultAddress(), etcd,
 		} {
 			host, port, _ := net.SplitHostPort(address)
 			at, _ := netip.ParseAddr(host)

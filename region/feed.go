@@ -59,6 +59,17 @@ func (r *Region) Leads() (bool, <-chan struct{}) {
 	return leader.Replica == p.folder.Replica(), changed
 }
 
+// Leadership returns the replica IDs of this node and of the leader, which is 0 if none is known, and the
+// Raft term. Unlike Status, it does not read the store.
+func (r *Region) Leadership() (self, leader, term uint64) {
+	p := r.parts.Load()
+	if p == nil {
+		return 0, 0, 0
+	}
+	known, _ := p.node.Leader()
+	return p.folder.Replica(), known.Replica, known.Term
+}
+
 // Leader names the node that leads; empty when none is known.
 func (r *Region) Leader() string {
 	p := r.parts.Load()

@@ -3,6 +3,8 @@ package etcd
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.opentelemetry.io/otel/metric"
@@ -10,15 +12,30 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
+	"supercluster/region"
+	"supercluster/region/record"
 )
 
 // MaxRequestBytes is etcd's default limit on the size of a request.
 const MaxRequestBytes = 1536 << 10
 
+// Region is this node of the replicated store.
+type Region interface {
+	keyspace.Region
+	Leadership() (self, leader, term uint64)
+	HistoryID() string
+	Nodes() []region.NodeStatus
+	Leaderless() time.Duration
+	Quota(tenant uint32) (record.Quota, record.Usage, error)
+	TransferLeadership(ctx context.Context, candidates []string) (tried bool, err error)
+}
+
 // Config holds the dependencies of the API. All are required.
 type Config struct {
-	Core *core.Core
-	Keys *keyspace.Keys
+	Core   *core.Core
+	Region Region
+	Views  core.Views
+	Keys   *keyspace.Keys
 	// Stopping is closed when the node begins to stop.
 	Stopping <-chan struct{}
 	Log      *slog.Logger
@@ -28,6 +45,8 @@ type Config struct {
 // API is the etcd API of a node.
 type API struct {
 	cfg Config
+	// cluster caches the cluster ID.
+	cluster atomic.Uint64
 }
 
 // New returns the API. It starts nothing.
@@ -35,7 +54,10 @@ func New(cfg Config) (*API, error) { return &API{cfg: cfg}, nil }
 
 // Services returns the services of the API, with one authorization row for each method.
 func (api *API) Services() []rpc.Service {
-	return []rpc.Service{}
+	return []rpc.Service{
+		api.clusterService(),
+		api.maintenanceService(),
+	}
 }
 
 // space returns the keys that the credential of a call selects.
@@ -46,5 +68,6 @@ func (api *API) space(ctx context.Context) keyspace.Space {
 
 // header returns the header of a response at a revision.
 func (api *API) header(revision uint64) *etcdserverpb.ResponseHeader {
-	return &etcdserverpb.ResponseHeader{Revision: int64(revision)}
+	self, _, term := api.cfg.Region.Leadership()
+	return &etcdserverpb.ResponseHeader{ClusterId: api.clusterID(), MemberId: self, Revision: int64(revision), RaftTerm: term}
 }

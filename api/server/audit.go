@@ -167,6 +167,8 @@ func (s *Server) auditEntry(ctx context.Context, c *call) audit.Entry {
 		}
 	}
 	switch {
+	case c.row.etcd:
+		e.Protocol, e.Client = "etcd", clientOf(ctx)
 	case c.http == nil:
 		e.Protocol, e.Client = "grpc", clientOf(ctx)
 	case c.Forwarded():

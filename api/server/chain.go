@@ -14,6 +14,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
+	"supercluster/api/etcd"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
@@ -59,11 +60,14 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 		if err := s.reserveAudit(ctx, c); err != nil {
 			return err
 		}
+		if c.row.etcd { // keys never leave their region
+			return nil
+		}
 		var err error
 		c.tried, err = s.core.Forwards.Elsewhere(ctx, c.shared)
 		return err
 	}, nil)
-	if err != nil && s.cfg.Homes != nil {
+	if err != nil && s.cfg.Homes != nil && !c.row.etcd {
 		resp, err = s.core.Forwards.Redirect(ctx, c.shared, c.tried, err)
 	}
 	if err == nil && c.row.Verb == access.VerbReveal {
@@ -96,6 +100,12 @@ func (s *Server) authenticate(ctx context.Context, c *call) error {
 	case c.row.Public:
 	case c.http != nil && c.http.unauthenticated != nil:
 		return c.http.unauthenticated
+	case c.row.etcd:
+		p, selected, err := s.etcdCaller(ctx)
+		if err != nil {
+			return err
+		}
+		c.Principal, c.Selected = p, selected
 	case c.Forwarded():
 		c.Principal = *c.http.forwarded
 	default:
@@ -118,7 +128,7 @@ func (s *Server) check(r *row, in *envelope) error {
 			WithHint("strings must be valid UTF-8, and the message type must match the method")
 	}
 	msg, ok := in.msg.(proto.Message)
-	if !ok {
+	if !ok || r.etcd { // etcd's messages have no rules, and its clients may store anything
 		return nil
 	}
 	if r.Class == core.ClassWrite && !r.Public {
@@ -131,7 +141,7 @@ func (s *Server) check(r *row, in *envelope) error {
 
 // oversized names what is too large in a request, where one part alone is.
 func (s *Server) oversized(r *row, in *envelope) error {
-	if msg, ok := in.msg.(proto.Message); ok && in.err == nil {
+	if msg, ok := in.msg.(proto.Message); ok && in.err == nil && !r.etcd {
 		if err := s.validate(msg); fault.Is(err, fault.TooLarge) {
 			return err
 		}
@@ -166,7 +176,15 @@ func (s *Server) finish(ctx context.Context, c *call, span trace.Span, err error
 		span.SetStatus(codes.Error, kind.String())
 		span.End()
 	}
-	return status.ToGRPCWithID(err, c.ID())
+	return c.row.toGRPC(err, c.ID())
+}
+
+// toGRPC converts an error for the clients of a method.
+func (r *row) toGRPC(err error, requestID string) error {
+	if r.etcd {
+		return etcd.ToGRPC(err)
+	}
+	return status.ToGRPCWithID(err, requestID)
 }
 
 // kindOf finds the kind of what a handler returned: a fault, or the status of a foreign service (xDS, reflection).

@@ -20,13 +20,19 @@ import (
 // realNode is a server over a real region of one node: log, disk and view as in `dev`.
 func realNode(t testing.TB, change ...func(*Config)) *harness {
 	t.Helper()
+	return realNodeAt(t, "", change...)
+}
+
+// realNodeAt is realNode with the URL of an etcd listener in the node's record.
+func realNodeAt(t testing.TB, etcdURL string, change ...func(*Config)) *harness {
+	t.Helper()
 	raft, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	r, err := region.New(region.Config{
 		Region: "dc1", Node: "n1", Members: map[string]string{"n1": raft.Addr().String()}, DataDir: t.TempDir(), Listener: raft,
-		GRPC: "127.0.0.1:8502", Dev: true,
+		GRPC: "127.0.0.1:8502", Etcd: etcdURL, Dev: true,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ type row struct {
 	rpc.Method
 	// fullName is /package.Service/Method.
 	fullName string
+	// etcd is set for the methods of the etcd listener.
+	etcd bool
 }
 
 // externalServices has the rows of the services that other packages register with RegisterService.

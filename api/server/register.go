@@ -20,20 +20,36 @@ type unaryMethod struct {
 	call grpc.MethodHandler
 }
 
+// methodTable holds the services of a listener. The keys of its maps are full method names.
+type methodTable struct {
+	services []service
+	unaries  map[string]*unaryMethod
+	// streams has the handlers without the chain.
+	streams map[string]func(grpc.ServerStream) error
+	rows    map[string]*row
+}
+
+func newMethodTable() methodTable {
+	return methodTable{unaries: map[string]*unaryMethod{}, streams: map[string]func(grpc.ServerStream) error{}, rows: map[string]*row{}}
+}
+
 // RegisterService registers a service of another package, such as xDS, with its rows from
 // externalServices. A method without a row is denied to every caller and makes Run fail.
 func (s *Server) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	s.register(rpc.Service{Desc: desc, Impl: impl, Methods: externalRows(desc.ServiceName)})
 }
 
-// register puts every method of a service behind the chain.
-func (s *Server) register(svc rpc.Service) {
+// register adds a service to the native listeners.
+func (s *Server) register(svc rpc.Service) { s.registerIn(&s.methodTable, svc) }
+
+// registerIn puts every method of a service behind the chain.
+func (s *Server) registerIn(t *methodTable, svc rpc.Service) {
 	desc, impl := svc.Desc, svc.Impl
 	wrapped := *desc
 	wrapped.Methods = make([]grpc.MethodDesc, len(desc.Methods))
 	for i, m := range desc.Methods {
-		u := &unaryMethod{row: s.addRow(svc, m.MethodName), impl: impl, call: m.Handler}
-		s.unaries[u.row.fullName] = u
+		u := &unaryMethod{row: s.addRow(t, svc, m.MethodName), impl: impl, call: m.Handler}
+		t.unaries[u.row.fullName] = u
 		wrapped.Methods[i] = grpc.MethodDesc{
 			MethodName: m.MethodName,
 			Handler: func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
@@ -43,14 +59,14 @@ func (s *Server) register(svc rpc.Service) {
 	}
 	wrapped.Streams = make([]grpc.StreamDesc, len(desc.Streams))
 	for i, d := range desc.Streams {
-		r, inner := s.addRow(svc, d.StreamName), d.Handler
-		s.streams[r.fullName] = func(stream grpc.ServerStream) error { return inner(impl, stream) }
+		r, inner := s.addRow(t, svc, d.StreamName), d.Handler
+		t.streams[r.fullName] = func(stream grpc.ServerStream) error { return inner(impl, stream) }
 		d.Handler = func(srv any, stream grpc.ServerStream) error {
 			return s.serveStream(r, stream, nil, func(stream grpc.ServerStream) error { return inner(srv, stream) })
 		}
 		wrapped.Streams[i] = d
 	}
-	s.services = append(s.services, service{desc: &wrapped, impl: impl, http: svc.HTTP})
+	t.services = append(t.services, service{desc: &wrapped, impl: impl, http: svc.HTTP})
 }
 
 // service is a registered service, its methods behind the chain.
@@ -61,9 +77,11 @@ type service struct {
 }
 
 // newGRPC makes the gRPC server of a run. It is not made before, because a gRPC server starts its workers at once.
-func (s *Server) newGRPC() *grpc.Server {
-	g := grpc.NewServer(s.serverOptions()...)
-	for _, one := range s.services {
+func (s *Server) newGRPC() *grpc.Server { return s.newServer(s.serverOptions()) }
+
+func (t *methodTable) newServer(options []grpc.ServerOption) *grpc.Server {
+	g := grpc.NewServer(options...)
+	for _, one := range t.services {
 		g.RegisterService(one.desc, one.impl)
 	}
 	return g
@@ -89,14 +107,15 @@ func (s *Server) GetServiceInfo() map[string]grpc.ServiceInfo {
 
 // addRow records and returns the row of a method. A method without a row gets the zero rule, which
 // denies every caller.
-func (s *Server) addRow(svc rpc.Service, name string) *row {
+func (s *Server) addRow(t *methodTable, svc rpc.Service, name string) *row {
 	r := &row{fullName: "/" + svc.Desc.ServiceName + "/" + name, Method: rpc.Method{Name: name, MaxBytes: rpc.Small}}
 	if i := slices.IndexFunc(svc.Methods, func(m rpc.Method) bool { return m.Name == name }); i >= 0 {
 		r.Method = svc.Methods[i]
 	} else {
 		s.missing = append(s.missing, r.fullName)
 	}
-	s.rows[r.fullName] = r
+	r.etcd = t == &s.etcd.methodTable
+	t.rows[r.fullName] = r
 	s.metrics.add(r.fullName)
 	return r
 }
@@ -124,8 +143,9 @@ func (s *Server) public(fullMethod string) bool {
 	return r != nil && r.Public
 }
 
-func (s *Server) serverOptions() []grpc.ServerOption {
-	opts := []grpc.ServerOption{
+// transportOptions returns the options that all gRPC listeners have.
+func transportOptions() []grpc.ServerOption {
+	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxMessage),
 		grpc.MaxHeaderListSize(maxHeaderList),
 		grpc.MaxConcurrentStreams(maxStreams),
@@ -138,6 +158,10 @@ func (s *Server) serverOptions() []grpc.ServerOption {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
 	}
+}
+
+func (s *Server) serverOptions() []grpc.ServerOption {
+	opts := transportOptions()
 	if s.cfg.TLS != nil {
 		opts = append(opts, authn.ServerOptions(s.cfg.TLS, s.public, s.failures, s.auditTap)...)
 	}

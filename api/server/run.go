@@ -35,7 +35,8 @@ func (s *Server) Run(ctx context.Context, grpcListener, httpListener net.Listene
 	group.Go(func() error { return s.openStreams.Run(groupCtx) })
 	group.Go(func() error {
 		<-groupCtx.Done()
-		return s.stop(ctx, grpcServer, httpServer)
+		close(s.stopping)
+		return drain(ctx, grpcServer, httpServer)
 	})
 	if err := group.Wait(); err != nil && ctx.Err() == nil {
 		return err
@@ -82,9 +83,8 @@ func adjustedTLS(base *tls.Config, adjust func(*tls.Config)) *tls.Config {
 	return c
 }
 
-// stop ends streams, then waits for calls in flight.
-func (s *Server) stop(ctx context.Context, grpcServer *grpc.Server, httpServer *http.Server) error {
-	close(s.stopping)
+// drain stops two servers, and waits for their calls in flight.
+func drain(ctx context.Context, grpcServer *grpc.Server, httpServer *http.Server) error {
 	deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTime)
 	defer cancel()
 	done := make(chan struct{})

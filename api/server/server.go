@@ -153,12 +153,11 @@ type Server struct {
 	peers     *authn.PeerCallers
 	forwarded metric.Int64Counter // calls that other regions handed to this one
 
-	services []service
-	unaries  map[string]*unaryMethod                  // full method -> how to call it in this process
-	streams  map[string]func(grpc.ServerStream) error // full method -> its handler, without the chain
-	rows     map[string]*row                          // full method -> its row, for everything registered
-	missing  []string                                 // registered methods without a row
-	http     http.Handler
+	methodTable
+	// etcd is the state of the etcd listener.
+	etcd    etcdListener
+	missing []string // registered methods without a row
+	http    http.Handler
 	// httpConnections counts the connections of the HTTP and the Vault listener.
 	httpConnections atomic.Int64
 	// stopping is closed when Run begins to stop: streams end then.
@@ -180,8 +179,7 @@ func New(cfg Config) (*Server, error) {
 		cfg.Meter = noop.NewMeterProvider().Meter("")
 	}
 	s := &Server{
-		cfg: cfg, log: cfg.Log, stopping: make(chan struct{}),
-		unaries: map[string]*unaryMethod{}, streams: map[string]func(grpc.ServerStream) error{}, rows: map[string]*row{},
+		cfg: cfg, log: cfg.Log, stopping: make(chan struct{}), methodTable: newMethodTable(),
 	}
 	err := s.createAPIs()
 	if err != nil {
@@ -192,6 +190,9 @@ func New(cfg Config) (*Server, error) {
 	}
 	for _, svc := range s.native.Services() {
 		s.register(svc)
+	}
+	if err := s.createEtcd(); err != nil {
+		return nil, err
 	}
 	grpc_health_v1.RegisterHealthServer(s, healthService{s: s})
 	reflection.Register(s)

@@ -7,7 +7,6 @@ import (
 	"google.golang.org/grpc"
 	grpcstatus "google.golang.org/grpc/status"
 
-	"supercluster/api/status"
 	"supercluster/api/streams"
 	"supercluster/region/record"
 	"supercluster/registry/access"
@@ -19,7 +18,7 @@ const abortGrace = 500 * time.Millisecond
 
 func (s *Server) createStreamGuard() (err error) {
 	s.openStreams, err = streams.New(streams.Config{
-		Policy: func() *rbac.Policy { return s.cfg.Views.View().Policy() }, Principal: s.cfg.Principal, Meter: s.cfg.Meter,
+		Policy: func() *rbac.Policy { return s.cfg.Views.View().Policy() }, Principal: s.streamPrincipal, Meter: s.cfg.Meter,
 	})
 	return err
 }
@@ -31,7 +30,7 @@ func (s *Server) runStream(ctx context.Context, c *call, version streams.Version
 		return handler(&checkedStream{ServerStream: stream, ctx: ctx, s: s, row: c.row})
 	}
 	id := c.ID()
-	c.shared.Abort = func(cause error) { abort(stream, status.ToGRPCWithID(cause, id)) }
+	c.shared.Abort = func(cause error) { abort(stream, c.row.toGRPC(cause, id)) }
 	c.shared.AuditDenial = func(err error) { s.auditPartialDenial(ctx, c, err) }
 	open := s.openStreams.Open(ctx, streams.Call{Caller: &c.Caller, Rule: &c.row.Rule, Version: version, Abort: c.shared.Abort})
 	defer func() {

@@ -22,7 +22,7 @@ import (
 
 // devKeys are the keys that dev has flags for; the rest has one sensible value on a desk.
 var devKeys = []string{
-	"data-dir", "listen.http", "listen.grpc", "listen.dns", "listen.raft", "listen.federation", "listen.probe", "listen.admin", "listen.vault",
+	"data-dir", "listen.http", "listen.grpc", "listen.dns", "listen.raft", "listen.federation", "listen.probe", "listen.admin", "listen.vault", "listen.etcd",
 	"dns.domain", "dns.aliases", "dns.rate", "dns.trusted", "http.hosts", "ofrep.origins", "log.level", "log.format", "otlp.endpoint", "otlp.sample", "health.allow-link-local",
 	"audit.enabled", "audit.reads", "audit.export-file", "audit.export-otlp", "ui.enabled", "ui.dir", "mesh.leaf-ttl",
 }
@@ -39,7 +39,8 @@ The identity of the region (its ID and keys; see ` + "`supercluster region init`
 of the data directory.
 
 Vault's KV version 2 API is served on 127.0.0.1:8200 and accepts the token "dev". It is skipped if that port is in use,
-and with --port-offset. --vault chooses another address, and --vault "" disables it.
+and with --port-offset. --vault chooses another address, and --vault "" disables it. The same applies to the etcd v3
+API on 127.0.0.1:2379 and --etcd.
 
 With --regions, the command runs regions dc1, dc2, ... in one process, connected by QUIC on loopback. Region n uses the
 default ports + 10 x (n-1), and all regions share one admin listener. The regions are peers, their "default" tenants are
@@ -55,7 +56,9 @@ sends it light traffic. With --data-dir, a restart keeps your changes to the rou
 	keyFlags(cmd, false, devKeys...)
 	level := cmd.Flags().Lookup("log-level")
 	level.Usage = strings.Replace(level.Usage, "(default info)", "(default warn)", 1)
-	cmd.Flags().Lookup("vault").Usage += " (default " + devVaultAddress + ")"
+	for _, api := range compatAPIs {
+		cmd.Flags().Lookup(api.flag).Usage += " (default " + api.devAddress + ")"
+	}
 	offset := cmd.Flags().Int("port-offset", 0, "offset to add to every default port")
 	regions := cmd.Flags().Int("regions", 1, fmt.Sprintf("number of regions to run, at most %d", maxDevRegions))
 	delay := cmd.Flags().Duration("delay", 0, "one-way delay between regions")
@@ -80,7 +83,7 @@ func runDev(cmd *cobra.Command, began time.Time, offset int, demo demoFlags) err
 	if err != nil {
 		return err
 	}
-	vault := configureDevVault(&c, givenFlags(cmd), offset, 0)
+	ports := configureDevPorts(&c, givenFlags(cmd), offset, 0)
 	temporary := c.DataDir == ""
 	if temporary {
 		if c.DataDir, err = os.MkdirTemp("", "supercluster-dev-"); err != nil {
@@ -91,11 +94,11 @@ func runDev(cmd *cobra.Command, began time.Time, offset int, demo demoFlags) err
 	if err := errors.Join(devIdentity(&c, time.Now()), devSecretsKey(&c)); err != nil {
 		return err
 	}
-	announce := func(next string) { printReady(cmd.OutOrStdout(), c, &vault, temporary, next, time.Since(began)) }
+	announce := func(next string) { printReady(cmd.OutOrStdout(), c, &ports, temporary, next, time.Since(began)) }
 	return demo.run(cmd, []config.Server{c}, announce, func(ctx context.Context, ready func()) error {
 		return serve(ctx, start{
 			config: c, dev: true, version: version, logs: cmd.ErrOrStderr(), ready: ready,
-			optionalVault: vault.optional, made: func(p *process) { vault.opened(&c, p) },
+			optionalPorts: ports.optional, made: func(p *process) { ports.opened(&c, p) },
 		})
 	})
 }
@@ -150,9 +153,9 @@ func printRegionsReady(w io.Writer, d *devRegions, dir string, temporary bool, n
 		fmt.Fprintf(w, "  %s  HTTP http://%s  gRPC %s  DNS %s  federation %s/udp\n", r.config.Region, l.HTTP, l.GRPC, l.DNS, l.Federation)
 	}
 	first, last := d.all[0].config, d.all[len(d.all)-1].config
-	vault := ""
+	compat := ""
 	for _, r := range d.all {
-		vault += r.vault.line(r.config, r.config.Region+": ")
+		compat += r.ports.lines(r.config, r.config.Region+": ")
 	}
 	next = cmp.Or(next, fmt.Sprintf(`Next:
   supercluster --server %s service register web --address 127.0.0.1 --port 9001
@@ -167,7 +170,7 @@ func printRegionsReady(w io.Writer, d *devRegions, dir string, temporary bool, n
 %s  supercluster dev cut %s %s
 
 ready in %d ms
-`, uiLine(first), first.Listen.Admin, vault, dir, kept, first.Listen.GRPC, vaultExport(first), next, first.Region, last.Region, took.Milliseconds())
+`, uiLine(first), first.Listen.Admin, compat, dir, kept, first.Listen.GRPC, compatExports(first), next, first.Region, last.Region, took.Milliseconds())
 }
 
 // devConfig is the configuration of dev: the defaults of a server, shifted, and what flags say.
@@ -231,7 +234,7 @@ func devCLI(c config.Server) string {
 }
 
 // printReady prints the addresses of a region. next, if not empty, replaces the suggested commands.
-func printReady(w io.Writer, c config.Server, vault *devVault, temporary bool, next string, took time.Duration) {
+func printReady(w io.Writer, c config.Server, ports *devPorts, temporary bool, next string, took time.Duration) {
 	kept := "kept"
 	if temporary {
 		kept = "temporary, removed on exit"
@@ -257,7 +260,7 @@ func printReady(w io.Writer, c config.Server, vault *devVault, temporary bool, n
 %s
 ready in %d ms
 `, c.Region, c.Node, uiLine(c), c.Listen.HTTP, c.Listen.GRPC, c.Listen.DNS, c.DNS.Domain, c.Listen.Raft, c.Listen.Probe, c.Listen.Federation, c.Listen.Admin,
-		vault.line(c, ""), c.DataDir, kept, c.Listen.GRPC, vaultExport(c), next, took.Milliseconds())
+		ports.lines(c, ""), c.DataDir, kept, c.Listen.GRPC, compatExports(c), next, took.Milliseconds())
 }
 
 // uiLine returns the line with the URL of the web UI, or nothing if the UI is disabled.

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -42,7 +41,7 @@ type devRegions struct {
 type devRegion struct {
 	number int // from 0
 	config config.Server
-	vault  devVault
+	ports  devPorts
 
 	mu      sync.Mutex
 	process *process // nil while it does not run
@@ -64,8 +63,8 @@ func newDevRegions(flags map[string][]string, regions, offset int, delay time.Du
 				WithHint("use --port-offset to shift all ports")
 		}
 	}
-	if vault := flags["vault"]; len(vault) > 0 && strings.HasSuffix(vault[0], ":0") {
-		return nil, fault.Field("--vault", "requires a fixed port with --regions, where region n uses that port + 10 x (n-1)")
+	if err := requireFixedPorts(flags); err != nil {
+		return nil, err
 	}
 	d := &devRegions{delay: delay, logs: logs, cut: map[[2]int]bool{}}
 	for n := range regions {
@@ -80,9 +79,9 @@ func newDevRegions(flags map[string][]string, regions, offset int, delay time.Du
 		if err := errors.Join(devIdentity(&c, time.Now()), devSecretsKey(&c)); err != nil {
 			return nil, err
 		}
-		vault := configureDevVault(&c, flags, offset, n)
-		vault.skipIfTaken(&c)
-		d.all = append(d.all, &devRegion{number: n, config: c, vault: vault})
+		ports := configureDevPorts(&c, flags, offset, n)
+		ports.skipTaken(&c)
+		d.all = append(d.all, &devRegion{number: n, config: c, ports: ports})
 	}
 	return d, nil
 }
@@ -135,7 +134,7 @@ func (d *devRegions) start(ctx, life context.Context, r *devRegion, fail context
 		defer close(ended)
 		err := serve(run, start{
 			config: r.config, dev: true, version: version, logs: d.logs, noAdmin: true, shape: d.shapeOf(r.number), probing: d.probingOf(r.number),
-			beside: d.addresses(), optionalVault: r.vault.optional,
+			beside: d.addresses(), optionalPorts: r.ports.optional,
 			made:  func(p *process) { r.set(p) },
 			ready: func() { close(ready) },
 		})

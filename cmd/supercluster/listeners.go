@@ -23,9 +23,10 @@ import (
 // goes to another one, instead of waiting in a queue that nobody reads.
 type listeners struct {
 	http, grpc, raft, probe, admin net.Listener
-	// vault is nil if the Vault API is disabled. keepVault is set if it stays open while the node starts.
-	vault     net.Listener
-	keepVault bool
+	// compat has nil for each of compatAPIs that is disabled. keepCompat is set for those that stay open while the
+	// node starts.
+	compat     [compatCount]net.Listener
+	keepCompat [compatCount]bool
 }
 
 // apiPort is a listener that is closed while the node starts.
@@ -36,10 +37,17 @@ type apiPort struct {
 
 func (l *listeners) apiPorts() []apiPort {
 	ports := []apiPort{{&l.http, "listen.http", "--http"}, {&l.grpc, "listen.grpc", "--grpc"}}
-	if l.vault != nil && !l.keepVault {
-		ports = append(ports, apiPort{&l.vault, "listen.vault", "--vault"})
+	for i, api := range compatAPIs {
+		if l.compat[i] != nil && !l.keepCompat[i] {
+			ports = append(ports, apiPort{&l.compat[i], "listen." + api.flag, "--" + api.flag})
+		}
 	}
 	return ports
+}
+
+// all lists the listeners, including nil ones.
+func (l *listeners) all() []net.Listener {
+	return append([]net.Listener{l.http, l.grpc, l.raft, l.probe, l.admin}, l.compat[:]...)
 }
 
 // release closes the ports of the API until reopen.
@@ -97,7 +105,7 @@ func raftAddress(c config.Server) string {
 func (p *process) ownAddresses() (all []netip.AddrPort) {
 	l := &p.listeners
 	addresses := append([]string{p.config.Listen.DNS, p.config.Listen.Federation}, p.beside...)
-	for _, one := range []net.Listener{l.http, l.grpc, l.raft, l.probe, l.admin, l.vault} {
+	for _, one := range l.all() {
 		if one != nil {
 			addresses = append(addresses, one.Addr().String())
 		}
@@ -116,7 +124,7 @@ func (p *process) ownAddresses() (all []netip.AddrPort) {
 
 // close closes what is open; parts that ran have closed theirs already.
 func (l *listeners) close() {
-	for _, one := range []net.Listener{l.http, l.grpc, l.raft, l.probe, l.admin, l.vault} {
+	for _, one := range l.all() {
 		if one != nil {
 			_ = one.Close()
 		}

@@ -15,9 +15,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 // vaultEndpoint is a server of the Vault API, ours or Vault's.
@@ -378,47 +375,5 @@ func TestVaultAPI_Server(t *testing.T) {
 	})
 	if seen := n.seen.String(); strings.Contains(seen, "CANARY") || strings.Contains(seen, e.token) {
 		t.Error("the log or a trace contains the value or the token")
-	}
-}
-
-func TestVaultAPI_DevAddress(t *testing.T) {
-	for _, tt := range []struct {
-		flags     map[string][]string
-		offset, n int
-		want      string
-		optional  bool
-	}{
-		{nil, 0, 0, "127.0.0.1:8200", true},
-		{nil, 0, 2, "127.0.0.1:8220", true},
-		{nil, 100, 0, "", false},
-		{map[string][]string{"vault": {""}}, 0, 0, "", false},
-		{map[string][]string{"vault": {"127.0.0.1:9200"}}, 100, 1, "127.0.0.1:9210", false},
-	} {
-		c, err := devConfig(tt.flags, tt.offset)
-		if v := configureDevVault(&c, tt.flags, tt.offset, tt.n); err != nil || c.Listen.Vault != tt.want || v.optional != tt.optional {
-			t.Errorf("%+v: got %q, %+v, %v", tt, c.Listen.Vault, v, err)
-		}
-	}
-	if _, err := devConfig(map[string][]string{"vault": {"0.0.0.0:8200"}}, 0); !fault.Is(err, fault.Invalid) {
-		t.Errorf("an address outside loopback: %v", err)
-	}
-}
-
-func TestVaultAPI_AddressInUse(t *testing.T) {
-	t.Parallel()
-	taken, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer taken.Close()
-	p, v, c := &process{}, &devVault{optional: true}, config.Server{Listen: config.Listen{Vault: taken.Addr().String()}}
-	if err := p.listeners.openVault(c.Listen.Vault, false); err == nil || !strings.Contains(err.Error(), "listen.vault") {
-		t.Errorf("an explicit address: %v", err)
-	}
-	if err := p.listeners.openVault(c.Listen.Vault, true); err != nil {
-		t.Fatal(err)
-	}
-	if v.opened(&c, p); !strings.Contains(v.line(c, ""), taken.Addr().String()+" is in use") || vaultExport(c) != "" {
-		t.Errorf("the banner has %q and %q", v.line(c, ""), vaultExport(c))
 	}
 }

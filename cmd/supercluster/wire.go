@@ -58,8 +58,8 @@ type start struct {
 	reloading *reloading
 	// noAdmin leaves the admin listener out: dev has one for all its regions.
 	noAdmin bool
-	// optionalVault skips the Vault listener if its address is taken; only dev sets it.
-	optionalVault bool
+	// optionalPorts skips those of compatAPIs whose addresses are taken; only dev sets it.
+	optionalPorts [compatCount]bool
 	// beside are further addresses that this process listens on; only dev has some, those of its other regions.
 	beside []string
 	// shape decides the fate of datagrams between regions; only dev has one.
@@ -146,7 +146,8 @@ func (p *process) parts() []lifecycle.Part {
 		p.adminSocketPart(),
 		metricsExportPart(p.telemetry),
 		{Name: "api", Run: p.runAPI, Ready: p.serving},
-		{Name: "vault api", Run: p.runVault},
+		p.compatPart(vaultAPI, p.runVault),
+		p.compatPart(etcdAPI, p.runEtcd),
 		// The API would wait for these streams: their clients never end them.
 		{Name: "xds streams", Run: p.xds.Drain},
 		{Name: "limits", Run: p.limits.Run},
@@ -191,7 +192,7 @@ func assemble(s start) (p *process, err error) {
 	if err := p.listeners.open(c, s.noAdmin); err != nil {
 		return nil, err
 	}
-	if err := p.listeners.openVault(c.Listen.Vault, s.optionalVault); err != nil {
+	if err := p.listeners.openCompat(c.Listen, s.optionalPorts); err != nil {
 		p.listeners.close()
 		return nil, err
 	}
@@ -222,7 +223,7 @@ func (p *process) makeParts() error {
 	cfg := p.memberConfig()
 	cfg.Listener, cfg.Bootstrap, cfg.Dev = p.listeners.raft, p.bootstrap, p.dev
 	cfg.GRPC, cfg.HTTP = advertised(c.Advertise.GRPC, c.Listen.GRPC), advertised(c.Advertise.HTTP, c.Listen.HTTP)
-	cfg.Federation, cfg.Probe, cfg.Vault = p.federationAddress(), p.probeAddress(), p.vaultAddress()
+	cfg.Federation, cfg.Probe, cfg.Vault, cfg.Etcd = p.federationAddress(), p.probeAddress(), p.compatAddress(vaultAPI), p.etcdURL()
 	cfg.CurrentKeyID = func() string { return p.secret.Ring.JoinKeyID() }
 	cfg.Log, cfg.Meter = t.Log().With("part", "region"), t.Meter("region")
 	var err error
@@ -363,7 +364,7 @@ func advertised(given, listen string) string {
 
 // ownNames returns the advertised hosts of this node, and the name of its machine.
 func ownNames(c config.Server) (names []string) {
-	for _, addr := range []string{c.Advertise.HTTP, c.Advertise.GRPC} {
+	for _, addr := range []string{c.Advertise.HTTP, c.Advertise.GRPC, c.Advertise.Etcd} {
 		if host, _, err := net.SplitHostPort(addr); err == nil && host != "" {
 			names = append(names, host)
 		}

@@ -107,9 +107,15 @@ func (c *checker) addresses() {
 	if !Loopback(s.Listen.Admin) && s.Listen.Admin != "" {
 		c.problem("listen.admin", "%s is not a loopback address: the admin listener must not be reachable from other machines", s.Listen.Admin)
 	}
-	for _, a := range []struct{ key, value string }{
-		{"advertise.http", s.Advertise.HTTP}, {"advertise.grpc", s.Advertise.GRPC}, {"advertise.federation", s.Advertise.Federation},
-	} {
+	type setting struct{ key, value string }
+	advertised := []setting{{"advertise.http", s.Advertise.HTTP}, {"advertise.grpc", s.Advertise.GRPC}, {"advertise.federation", s.Advertise.Federation}}
+	if s.Advertise.Etcd != "" {
+		advertised = append(advertised, setting{"advertise.etcd", s.Advertise.Etcd})
+		if s.Listen.Etcd == "" {
+			c.problem("advertise.etcd", "requires listen.etcd")
+		}
+	}
+	for _, a := range advertised {
 		host, _, err := net.SplitHostPort(a.value)
 		if ip, bad := netip.ParseAddr(host); err == nil && (host == "" || bad == nil && ip.IsUnspecified()) {
 			c.problem(a.key, "%s is not an address that clients can connect to: specify the address at which this node is reachable", a.value)
@@ -293,6 +299,9 @@ func (s *Server) Listeners() []Listener {
 	}
 	if s.Listen.Vault != "" {
 		all = append(all, Listener{"listen.vault", "vault", "tcp", s.Listen.Vault, true})
+	}
+	if s.Listen.Etcd != "" {
+		all = append(all, Listener{"listen.etcd", "etcd", "tcp", s.Listen.Etcd, true})
 	}
 	return all
 }

@@ -53,10 +53,12 @@ type Listen struct {
 	HTTP, GRPC, DNS, Raft, Federation, Probe, Admin string
 	// Vault is empty if the Vault API is disabled.
 	Vault string
+	// Etcd is empty if the etcd API is disabled.
+	Etcd string
 }
 
 // Advertise holds the addresses under which other programs reach the server, when they differ from Listen.
-type Advertise struct{ HTTP, GRPC, Federation, Probe string }
+type Advertise struct{ HTTP, GRPC, Federation, Probe, Etcd string }
 
 // Identity names the files of the region's identity: a folder that holds all four, or each of them.
 type Identity struct{ Dir, Region, FeedKey, CAKey, CACert string }

@@ -91,10 +91,12 @@ func listenFields() []Field {
 		text("listen.probe", "probe", "Listen address for reachability probes, which receive a short fixed response.", func(s *Server) *string { return &s.Listen.Probe }),
 		text("listen.admin", "admin", "Listen address for pprof; must be a loopback address.", func(s *Server) *string { return &s.Listen.Admin }),
 		text("listen.vault", "vault", "Listen address for Vault's KV version 2 HTTP API; if empty, that API is disabled.", func(s *Server) *string { return &s.Listen.Vault }),
+		text("listen.etcd", "etcd", "Listen address for the etcd v3 API, over gRPC and JSON; if empty, that API is disabled.", func(s *Server) *string { return &s.Listen.Etcd }),
 		text("advertise.http", "advertise-http", "host:port at which clients reach the HTTP API; if empty, listen.http.", func(s *Server) *string { return &s.Advertise.HTTP }),
 		text("advertise.grpc", "advertise-grpc", "host:port at which clients and proxies reach gRPC; if empty, listen.grpc.", func(s *Server) *string { return &s.Advertise.GRPC }),
 		text("advertise.federation", "advertise-federation", "host:port (UDP) at which other regions reach the federation listener; if empty, listen.federation.", func(s *Server) *string { return &s.Advertise.Federation }),
 		text("advertise.probe", "advertise-probe", "host:port at which other regions reach the probe listener; if empty, listen.probe, with the host of advertise.federation if listen.probe is a wildcard address.", func(s *Server) *string { return &s.Advertise.Probe }),
+		text("advertise.etcd", "advertise-etcd", "host:port at which clients reach the etcd API, for its member list; if empty, listen.etcd, with the host of advertise.http if listen.etcd is a wildcard address.", func(s *Server) *string { return &s.Advertise.Etcd }),
 	}
 }
 
