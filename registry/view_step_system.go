@@ -61,6 +61,7 @@ func (s *step) dropNamespace(tenant uint32, name string) {
 		return
 	}
 	s.changes.Tenancy = true
+	s.policy().RemoveNamespace()
 	p := s.contents(namespaceIDs{tenant, id})
 	p.namespace = nil
 	s.rename(p)

@@ -54,11 +54,19 @@ func (r *Request) about() string {
 	return r.Kind.Name()
 }
 
+// maxShown is the length at which a description cuts a name. Only keys can be longer.
+const maxShown = 2048
+
 // String describes the permission that a request requires.
 func (r Request) String() string {
 	text := make([]byte, 0, 128)
 	text = append(append(append(text, r.Verb...), ' '), r.about()...)
-	quoted := func(before, value string) { text = appendQuoted(append(text, before...), value) }
+	quoted := func(before, value string) {
+		if len(value) > maxShown {
+			value = value[:maxShown] + "..."
+		}
+		text = appendQuoted(append(text, before...), value)
+	}
 	switch {
 	case r.Match == MatchRange && r.End == record.PrefixEnd(r.Name):
 		quoted(" ", r.Name+Wildcard)
@@ -132,7 +140,7 @@ func (p *Principal) decide(r *Request) (*Source, bool) {
 	case !ok:
 		return nil, false
 	case r.Match == MatchRange:
-		return p.decideRange(r)
+		return p.decideRange(r, s)
 	case r.Kind == KindSelf:
 		return nil, r.Verb == VerbGet && p.Authenticated() && p.Role <= RoleDev
 	case p.within(r) && p.Role.allows(r):

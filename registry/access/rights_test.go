@@ -33,24 +33,24 @@ func TestRights_Scopes(t *testing.T) {
 		r                   Request
 		admin, prod, region bool
 	}{
-		{Request{VerbPut, KindConfig, "shop", "prod", "a", MatchByVerb}, true, true, true},
-		{Request{VerbPut, KindConfig, "shop", "test", "a", MatchByVerb}, true, false, true},
-		{Request{VerbPut, KindConfig, "bank", "prod", "a", MatchByVerb}, false, false, true},
-		{Request{VerbPut, record.KindBinding, "shop", "", "a", MatchByVerb}, true, false, true},
-		{Request{VerbPut, record.KindBinding, AllTenants, "", "a", MatchByVerb}, false, false, true},
-		{Request{VerbList, KindProxy, "", "", "", MatchByVerb}, false, false, true},
-		{Request{VerbList, KindProxy, "", "", "", MatchAny}, true, true, true},
-		{Request{VerbList, nil, "bank", "", "", MatchAny}, false, false, true},
-		{Request{VerbList, nil, "shop", "test", "", MatchAny}, true, false, true},
-		{Request{VerbList, nil, "shop", "prod", "", MatchByVerb}, false, false, false},
-		{Request{VerbAdmin, KindCluster, "", "", "", MatchAny}, false, false, true},
-		{Request{VerbAdmin, KindCluster, "shop", "prod", "", MatchByVerb}, false, false, true},
-		{Request{VerbGet, KindTenant, "shop", "", "shop", MatchByVerb}, true, false, true},
-		{Request{VerbAdmin, KindTenant, "shop", "", "shop", MatchByVerb}, false, false, true},
-		{Request{VerbDelete, KindTenant, "shop", "", "shop", MatchByVerb}, false, false, true},
-		{Request{VerbPut, KindPlacement, "shop", "prod", "/", MatchByVerb}, false, false, true},
-		{Request{VerbPut, record.KindBackupSchedule, "shop", "prod", "a", MatchByVerb}, false, false, true},
-		{Request{VerbGet, KindSelf, "", "", "", MatchByVerb}, true, true, true},
+		{Request{VerbPut, KindConfig, "shop", "prod", "a", MatchByVerb, ""}, true, true, true},
+		{Request{VerbPut, KindConfig, "shop", "test", "a", MatchByVerb, ""}, true, false, true},
+		{Request{VerbPut, KindConfig, "bank", "prod", "a", MatchByVerb, ""}, false, false, true},
+		{Request{VerbPut, record.KindBinding, "shop", "", "a", MatchByVerb, ""}, true, false, true},
+		{Request{VerbPut, record.KindBinding, AllTenants, "", "a", MatchByVerb, ""}, false, false, true},
+		{Request{VerbList, KindProxy, "", "", "", MatchByVerb, ""}, false, false, true},
+		{Request{VerbList, KindProxy, "", "", "", MatchAny, ""}, true, true, true},
+		{Request{VerbList, nil, "bank", "", "", MatchAny, ""}, false, false, true},
+		{Request{VerbList, nil, "shop", "test", "", MatchAny, ""}, true, false, true},
+		{Request{VerbList, nil, "shop", "prod", "", MatchByVerb, ""}, false, false, false},
+		{Request{VerbAdmin, KindCluster, "", "", "", MatchAny, ""}, false, false, true},
+		{Request{VerbAdmin, KindCluster, "shop", "prod", "", MatchByVerb, ""}, false, false, true},
+		{Request{VerbGet, KindTenant, "shop", "", "shop", MatchByVerb, ""}, true, false, true},
+		{Request{VerbAdmin, KindTenant, "shop", "", "shop", MatchByVerb, ""}, false, false, true},
+		{Request{VerbDelete, KindTenant, "shop", "", "shop", MatchByVerb, ""}, false, false, true},
+		{Request{VerbPut, KindPlacement, "shop", "prod", "/", MatchByVerb, ""}, false, false, true},
+		{Request{VerbPut, record.KindBackupSchedule, "shop", "prod", "a", MatchByVerb, ""}, false, false, true},
+		{Request{VerbGet, KindSelf, "", "", "", MatchByVerb, ""}, true, true, true},
 	} {
 		got := []bool{Decide(admin, tt.r).Allow, Decide(prod, tt.r).Allow, Decide(region, tt.r).Allow}
 		if want := []bool{tt.admin, tt.prod, tt.region}; !slices.Equal(got, want) {
@@ -62,12 +62,12 @@ func TestRights_Scopes(t *testing.T) {
 func TestRights_Reasons(t *testing.T) {
 	p := holder(custom("shop", rule("list put", "config", "web", "web/*", "api/*")))
 	for r, want := range map[Request]string{
-		{VerbPut, KindConfig, "shop", "prod", "web/limits", MatchByVerb}: `binding "ci" of tenant "shop", role "custom"`,
-		{VerbPut, KindConfig, "shop", "prod", "web2", MatchByVerb}:       `missing permission: put config "web2" in tenant "shop", namespace "prod"`,
-		{VerbList, KindConfig, "shop", "prod", "web", MatchByVerb}: `missing permission: list config "web*" in tenant "shop", namespace "prod"; ` +
+		{VerbPut, KindConfig, "shop", "prod", "web/limits", MatchByVerb, ""}: `binding "ci" of tenant "shop", role "custom"`,
+		{VerbPut, KindConfig, "shop", "prod", "web2", MatchByVerb, ""}:       `missing permission: put config "web2" in tenant "shop", namespace "prod"`,
+		{VerbList, KindConfig, "shop", "prod", "web", MatchByVerb, ""}: `missing permission: list config "web*" in tenant "shop", namespace "prod"; ` +
 			`allowed prefixes: "api/", "web/"`,
-		{VerbList, KindConfig, "bank", "prod", "", MatchByVerb}: `missing permission: list config in tenant "bank", namespace "prod"`,
-		{VerbGet, KindCluster, "", "", "", MatchAny}:            `missing permission: get cluster in the whole region`,
+		{VerbList, KindConfig, "bank", "prod", "", MatchByVerb, ""}: `missing permission: list config in tenant "bank", namespace "prod"`,
+		{VerbGet, KindCluster, "", "", "", MatchAny, ""}:            `missing permission: get cluster in the whole region`,
 	} {
 		if got := Decide(p, r).Reason; got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
@@ -154,7 +154,7 @@ func (g generator) rules(n int) (rules []*pb.RoleRule) {
 func (g generator) request() Request {
 	return Request{
 		pick(g, VerbGet, VerbList, VerbPut, VerbDelete, VerbWatch), pick[Thing](g, KindConfig, KindRoute, KindInstance),
-		pick(g, "shop", "bank", ""), pick(g, "prod", "test", ""), g.name(), pick(g, MatchByVerb, MatchName, MatchPrefix),
+		pick(g, "shop", "bank", ""), pick(g, "prod", "test", ""), g.name(), pick(g, MatchByVerb, MatchName, MatchPrefix), "",
 	}
 }
 
@@ -210,7 +210,7 @@ func TestRights_SizeIsBounded(t *testing.T) {
 		t.Errorf("the size is %d", size)
 	}
 	for _, namespace := range namespaces {
-		if !p.Allows(Request{VerbGet, KindConfig, "shop", namespace, "n999", MatchByVerb}) {
+		if !p.Allows(Request{VerbGet, KindConfig, "shop", namespace, "n999", MatchByVerb, ""}) {
 			t.Errorf("the role is lost in namespace %s", namespace)
 		}
 	}
@@ -229,7 +229,7 @@ func thousandRules(bindings int) Principal {
 }
 
 func TestDecide_DoesNotAllocate(t *testing.T) {
-	p, r := thousandRules(1), Request{VerbPut, KindConfig, "shop", "prod", "team-777/limits", MatchByVerb}
+	p, r := thousandRules(1), Request{VerbPut, KindConfig, "shop", "prod", "team-777/limits", MatchByVerb, ""}
 	if n := testing.AllocsPerRun(10, func() { Decide(p, r) }); n != 0 || !p.Allows(r) {
 		t.Errorf("%v allocations, allowed: %v", n, p.Allows(r))
 	}
@@ -242,7 +242,7 @@ func BenchmarkDecide(b *testing.B) {
 		for name, allow := range map[string]bool{"team-999/limits": true, "team-1000/limits": false} {
 			b.Run(fmt.Sprintf("bindings=%d/allowed=%v", bindings, allow), func(b *testing.B) {
 				for b.Loop() {
-					if Decide(p, Request{VerbPut, KindConfig, "shop", "prod", name, MatchByVerb}).Allow != allow {
+					if Decide(p, Request{VerbPut, KindConfig, "shop", "prod", name, MatchByVerb, ""}).Allow != allow {
 						b.Fatal("wrong decision")
 					}
 				}

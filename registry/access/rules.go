@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
 )
 
 // Wildcard stands for all verbs or kinds in a rule, and ends a name that is a prefix.
@@ -17,20 +18,27 @@ type RuleSet struct {
 	slots       slots
 }
 
-// permission is one verb on one kind for one name or prefix. A nil kind and the verb Wildcard
+// permission is one verb on one kind for one name, prefix or range. A nil kind and the verb Wildcard
 // match all.
 type permission struct {
-	slot   slot
-	verb   Verb
-	kind   Thing
-	name   string
-	prefix bool
+	slot slot
+	verb Verb
+	kind Thing
+	name string
+	// match is MatchName, MatchPrefix, or MatchRange with end.
+	match Match
+	end   string
 }
 
 // CompileRules compiles the rules that apply in a region. Verbs and kinds that this version does
 // not know grant nothing.
 func CompileRules(rules []*pb.RoleRule, region string) *RuleSet {
-	set := &RuleSet{table: table{}, slots: slots{}}
+	return new(RuleSet).compile(rules, region)
+}
+
+// compile adds the permissions of rules, and builds the tables.
+func (set *RuleSet) compile(rules []*pb.RoleRule, region string) *RuleSet {
+	set.table, set.slots = table{}, slots{}
 	for _, rule := range rules {
 		if len(rule.GetRegions()) > 0 && !slices.Contains(rule.GetRegions(), region) {
 			continue
@@ -72,8 +80,11 @@ func (set *RuleSet) add(verb Verb, kind Thing, names []string) {
 		names = []string{Wildcard}
 	}
 	for _, pattern := range names {
-		name, prefix := strings.CutSuffix(pattern, Wildcard)
-		set.permissions = append(set.permissions, permission{s, verb, kind, name, prefix})
+		p := permission{slot: s, verb: verb, kind: kind, name: pattern, match: MatchName}
+		if name, prefix := strings.CutSuffix(pattern, Wildcard); prefix {
+			p.name, p.match = name, MatchPrefix
+		}
+		set.permissions = append(set.permissions, p)
 	}
 	switch {
 	case verb == VerbPut:
@@ -88,6 +99,14 @@ func (set *RuleSet) add(verb Verb, kind Thing, names []string) {
 // Full reports whether the rules allow everything, as those of the role admin do.
 func (set *RuleSet) Full() bool {
 	return set.table[slot{every, every}].find("", true) != nil
+}
+
+// Covers reports whether the rules allow any verb on any resource of a kind.
+func (set *RuleSet) Covers(kind Thing) bool {
+	return slices.ContainsFunc(verbs[:], func(verb Verb) bool {
+		s, known := slotOf(verb, kind)
+		return known && set.slots.find(s) != nil
+	})
 }
 
 func (set *RuleSet) allows(r *Request, s slot) bool {
@@ -111,10 +130,7 @@ func (p *Principal) Lacks(set *RuleSet, tenant, namespace string) (Request, bool
 		if perm.verb != Wildcard {
 			allVerbs = []Verb{perm.verb}
 		}
-		r := Request{Tenant: tenant, Namespace: namespace, Name: perm.name, Match: MatchName}
-		if perm.prefix {
-			r.Match = MatchPrefix
-		}
+		r := Request{Tenant: tenant, Namespace: namespace, Name: perm.name, Match: perm.match, End: perm.end}
 		for _, r.Kind = range kinds {
 			for _, r.Verb = range allVerbs {
 				if (tenant == AllTenants || !RegionOnly(r.Verb, r.Kind)) && !p.Allows(r) {
@@ -126,14 +142,30 @@ func (p *Principal) Lacks(set *RuleSet, tenant, namespace string) (Request, bool
 	return Request{}, false
 }
 
+// Retains reports whether the principal has every permission of an earlier version of itself.
+func (p *Principal) Retains(earlier *Principal) bool {
+	if p.Role != earlier.Role || p.Tenant != earlier.Tenant || p.Namespace != earlier.Namespace {
+		return false
+	}
+	return !slices.ContainsFunc(earlier.Rights.Sources(), func(s *Source) bool {
+		lacks := func(namespace string) bool {
+			_, lacks := p.Lacks(s.Rules, s.Tenant, namespace)
+			return lacks
+		}
+		return len(s.Namespaces) == 0 && lacks("") || slices.ContainsFunc(s.Namespaces, lacks)
+	})
+}
+
 // table holds the allowed names of each slot.
 type table map[slot]*names
 
-// names maps exact names and prefixes to the source that allows them.
+// names maps exact names, prefixes and ranges to the source that allows them.
 type names struct {
 	exact map[string]*Source
 	// prefixes is sorted, and after seal none is a prefix of another.
 	prefixes []prefix
+	// spans is sorted, and after seal no two overlap or touch.
+	spans []span
 }
 
 type prefix struct {
@@ -148,7 +180,9 @@ func (t table) add(p *permission, source *Source) {
 		t[p.slot] = n
 	}
 	switch {
-	case p.prefix:
+	case p.match == MatchRange:
+		n.spans = append(n.spans, span{p.name, p.end, source})
+	case p.match == MatchPrefix:
 		n.prefixes = append(n.prefixes, prefix{p.name, source})
 	case n.exact == nil:
 		n.exact = map[string]*Source{p.name: source}
@@ -166,7 +200,7 @@ func (t table) seal() {
 				kept = append(kept, p)
 			}
 		}
-		n.prefixes = kept
+		n.prefixes, n.spans = kept, mergeSpans(n.spans)
 	}
 }
 
@@ -187,16 +221,27 @@ func (n *names) find(name string, isPrefix bool) *Source {
 	if n == nil {
 		return nil
 	}
+	if p := n.prefixOf(name); p != nil {
+		return p.source
+	}
+	if in := n.spanOf(name); in != nil && (!isPrefix || reaches(in.to, record.PrefixEnd(name))) {
+		return in.source
+	}
+	if isPrefix {
+		return nil
+	}
+	return n.exact[name]
+}
+
+// prefixOf returns the allowed prefix of a name, or nil.
+func (n *names) prefixOf(name string) *prefix {
 	// Only the last prefix that does not sort after the name can be a prefix of it.
 	i, equal := slices.BinarySearchFunc(n.prefixes, name, func(p prefix, name string) int { return strings.Compare(p.text, name) })
 	if !equal {
 		i--
 	}
 	if i >= 0 && strings.HasPrefix(name, n.prefixes[i].text) {
-		return n.prefixes[i].source
+		return &n.prefixes[i]
 	}
-	if isPrefix {
-		return nil
-	}
-	return n.exact[name]
+	return nil
 }

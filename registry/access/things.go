@@ -37,6 +37,7 @@ const (
 	KindConfig    = record.KindConfig
 	KindConsumer  = record.KindConsumer
 	KindSecret    = record.KindSecret
+	KindKV        = record.KindKV
 	KindRegion    = record.KindRegion    // the other regions: inviting, accepting and removing them; this one's name and fence
 	KindPlacement = record.KindPlacement // which region is the home of which records
 )
@@ -60,6 +61,7 @@ const (
 	KindSelf       Part = "self"       // the caller's own identity, which every authenticated caller may get
 	KindWorkload   Part = "workload"   // an identity in the mesh, named SERVICE or gateway:GATEWAY
 	KindLease      Part = "lease"      // the leases of a namespace
+	KindEtcdUser   Part = "etcd-user"  // the users and roles of a namespace in the etcd API
 )
 
 // Verbs lists every verb.
@@ -67,7 +69,7 @@ func Verbs() []Verb { return slices.Clone(verbs[:]) }
 
 var verbs = [...]Verb{VerbGet, VerbList, VerbWatch, VerbCreate, VerbPut, VerbDelete, VerbHeartbeat, VerbAdmin, VerbDiscover, VerbReveal, VerbAssume}
 
-var parts = [...]Part{KindEvents, KindCluster, KindProxy, KindXDS, KindBootstrap, KindFederation, KindIssuer, KindAudit, KindSelf, KindWorkload, KindLease}
+var parts = [...]Part{KindEvents, KindCluster, KindProxy, KindXDS, KindBootstrap, KindFederation, KindIssuer, KindAudit, KindSelf, KindWorkload, KindLease, KindEtcdUser}
 
 // Things lists every thing that this version knows.
 func Things() []Thing {
@@ -122,7 +124,7 @@ func (v Verb) reads() bool { return v == VerbGet || v == VerbList || v == VerbWa
 
 // guardsAccess reports whether a kind is part of access control itself.
 func guardsAccess(kind Thing) bool {
-	return kind == record.KindRole || kind == record.KindBinding || kind == record.KindToken || kind == KindIssuer || kind == KindAudit
+	return kind == record.KindRole || kind == record.KindBinding || kind == record.KindToken || kind == KindIssuer || kind == KindAudit || kind == KindEtcdUser
 }
 
 // slot identifies a verb on a kind in the tables of compiled rules.

@@ -130,6 +130,9 @@ func (p *Policy) RemoveTenant(name string) {
 	}
 }
 
+// RemoveNamespace makes SameRules false, because the credentials that belong to a namespace end with it.
+func (p *Policy) RemoveNamespace() { p.ownRules() }
+
 // TenantID returns the ID of a tenant, or RegionID for access.AllTenants.
 func (p *Policy) TenantID(name string) (uint32, bool) {
 	if name == access.AllTenants {

@@ -369,7 +369,7 @@ func TestWarnings(t *testing.T) {
 	got = append(got, RoleWarnings(parse(&pb.Role{}, "{'rules': [{'verbs': ['heartbeat'], 'kinds': ['instance']}, {'verbs': ['heartbeat'], 'kinds': ['config']}]}"))...)
 	want := []string{
 		`subjects[1]: "g " starts or ends with a space, and names must match exactly`, `subjects[2]: this region has no issuer "b"`,
-		"rules[1]: the verb heartbeat applies only to the kind instance",
+		"rules[1]: the verb heartbeat applies only to the kind instance and the kind lease",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)

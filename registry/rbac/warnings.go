@@ -14,8 +14,12 @@ import (
 func RoleWarnings(r *pb.Role) (all []string) {
 	for i, rule := range r.GetRules() {
 		kinds := rule.GetKinds()
-		if slices.Contains(rule.GetVerbs(), string(access.VerbHeartbeat)) && !slices.Contains(kinds, access.KindInstance.Name()) && !slices.Contains(kinds, access.Wildcard) {
-			all = append(all, fmt.Sprintf("rules[%d]: the verb heartbeat applies only to the kind instance", i))
+		if slices.Contains(rule.GetVerbs(), string(access.VerbHeartbeat)) && !slices.Contains(kinds, access.KindInstance.Name()) &&
+			!slices.Contains(kinds, access.KindLease.Name()) && !slices.Contains(kinds, access.Wildcard) {
+			all = append(all, fmt.Sprintf("rules[%d]: the verb heartbeat applies only to the kind instance and the kind lease", i))
+		}
+		if slices.Contains(kinds, access.KindLease.Name()) && len(rule.GetNames()) > 0 && !slices.Contains(rule.GetNames(), access.Wildcard) {
+			all = append(all, fmt.Sprintf("rules[%d]: leases have no names, so the kind lease requires a rule without names", i))
 		}
 		if slices.Contains(rule.GetVerbs(), string(access.VerbReveal)) && !slices.Contains(kinds, access.KindSecret.Name()) && !slices.Contains(kinds, access.Wildcard) {
 			all = append(all, fmt.Sprintf("rules[%d]: the verb reveal applies only to the kind secret", i))
