@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
@@ -28,6 +29,28 @@ func (w *Watches) HoldIn(client context.Context, c *Caller, tenant string, run f
 		return w.tenants.openWatch(c, tenant)
 	}, run)
 }
+
+// Count counts a watch of a caller and a tenant until release is called, or rejects it.
+func (w *Watches) Count(c *Caller, tenant string) (release func(), err error) {
+	if err := w.counts.enter(c.Principal.Name); err != nil {
+		return nil, err
+	}
+	inTenant, err := w.tenants.openWatch(c, tenant)
+	if err != nil {
+		w.counts.leave(c.Principal.Name)
+		return nil, err
+	}
+	return func() {
+		inTenant()
+		w.counts.leave(c.Principal.Name)
+	}, nil
+}
+
+// CountSlow records a stream that was closed because its client stopped reading.
+func (w *Watches) CountSlow(ctx context.Context) { w.slow.Add(context.WithoutCancel(ctx), 1) }
+
+// SendTimeout returns how long one message to a client may take.
+func (w *Watches) SendTimeout() time.Duration { return w.cfg.Limits.SendTimeout }
 
 func (w *Watches) hold(client context.Context, c *Caller, open func() (release func(), err error), run func(context.Context) error) error {
 	if err := w.counts.enter(c.Principal.Name); err != nil {

@@ -55,6 +55,11 @@ func New(cfg Config) (*API, error) { return &API{cfg: cfg}, nil }
 // Services returns the services of the API, with one authorization row for each method.
 func (api *API) Services() []rpc.Service {
 	return []rpc.Service{
+		api.kvService(),
+		api.watchService(),
+		api.leaseService(),
+		api.lockService(),
+		api.electionService(),
 		api.clusterService(),
 		api.maintenanceService(),
 	}

@@ -1,9 +1,11 @@
 package keyspace
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
+	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -16,6 +18,8 @@ type evaluation struct {
 	before uint64
 	// dry skips the writes, for a transaction that has not been applied.
 	dry bool
+	// applied is set for a transaction that has been applied.
+	applied bool
 	// room is how many bytes the results may still take.
 	room int
 
@@ -47,6 +51,8 @@ func (e *evaluation) txn(t *Txn) (result Result, err error) {
 			result.Results[i], err = e.txn(op.Txn)
 		case op.Read != nil:
 			result.Results[i], err = e.read(op.Read)
+		case e.dry && op.Put != nil:
+			err = e.checkPut(op.Put)
 		case e.dry:
 		case op.Put != nil:
 			result.Results[i], err = e.putResult(op.Put)
@@ -59,6 +65,22 @@ func (e *evaluation) txn(t *Txn) (result Result, err error) {
 	}
 	result.Revision = e.current()
 	return result, nil
+}
+
+// checkPut returns the error with which the region would reject a put, so that it precedes the error of a
+// later read.
+func (e *evaluation) checkPut(p *Put) error {
+	if p.Lease != 0 && !p.KeepLease {
+		if _, found, err := state.ReadLease(e.rows, e.lease(p.Lease)); err != nil || !found {
+			return cmp.Or(err, errNoLease(p.Lease))
+		}
+	}
+	if p.KeepValue || p.KeepLease {
+		if _, found, err := state.Get(e.rows, e.key(p.Key), e.before); err != nil || !found {
+			return cmp.Or[error](err, fault.Wrap(fault.NotFound, ErrNoKey, "key %q does not exist, so it has no value or lease to keep", p.Key))
+		}
+	}
+	return nil
 }
 
 func (e *evaluation) putResult(p *Put) (result Result, err error) {

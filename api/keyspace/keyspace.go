@@ -19,6 +19,7 @@ type Region interface {
 	core.Region
 	Pin() (rows state.Reader, release func(), err error)
 	Leases() *lease.Keeper
+	Leaderless() time.Duration
 }
 
 // Config holds the dependencies of Keys.
@@ -41,6 +42,22 @@ type Keys struct {
 // New returns the keys of a region. It starts nothing.
 func New(cfg Config) *Keys {
 	return &Keys{cfg: cfg, hub: hub{region: cfg.Region}}
+}
+
+// Revision returns the revision that this node has reached.
+func (k *Keys) Revision() uint64 {
+	if k.cfg.Region == nil {
+		return 0
+	}
+	return k.cfg.Region.Freshness().Positions.Data
+}
+
+// Leaderless returns for how long this node has known no leader, or 0 if it knows one.
+func (k *Keys) Leaderless() time.Duration {
+	if k.cfg.Region == nil {
+		return 0
+	}
+	return k.cfg.Region.Leaderless()
 }
 
 // Causes of errors that an API may have to report in its own words. Use errors.Is.

@@ -25,6 +25,8 @@ type Claim struct {
 	// Permits is the number of holders that the lock allows; 0 means 1.
 	Permits uint64
 	Value   []byte
+	// KeepValue leaves the value alone if the lease is already in the queue.
+	KeepValue bool
 }
 
 func (c *Claim) key() string { return record.LockKey(c.Name, c.Lease) }
@@ -34,6 +36,8 @@ type Lock struct {
 	Name     string
 	Queue    state.Queue
 	Revision uint64
+	// Joined is set by Enqueue if the lease was not in the queue before.
+	Joined bool
 }
 
 // Find returns the position of a lease in the queue, or -1, and whether it holds the lock.
@@ -108,7 +112,8 @@ func (s Space) Enqueue(ctx context.Context, c *Claim) (Lock, error) {
 	if err := c.agrees(l.Queue); err != nil {
 		return Lock{}, err
 	}
-	if i, _ := l.Find(c.Lease); i >= 0 && bytes.Equal(l.Queue[i].Value, c.Value) {
+	i, _ := l.Find(c.Lease)
+	if i >= 0 && (c.KeepValue || bytes.Equal(l.Queue[i].Value, c.Value)) {
 		return l, nil
 	}
 	put := &Put{Key: c.key(), Value: c.Value, Lease: c.Lease}
@@ -118,7 +123,9 @@ func (s Space) Enqueue(ctx context.Context, c *Claim) (Lock, error) {
 	if _, err := s.run(ctx, at, &Txn{Then: []Op{{Put: put}}}, nil, false); err != nil {
 		return Lock{}, err
 	}
-	return s.keys.lock(ctx, at, c.Name, true)
+	l, err = s.keys.lock(ctx, at, c.Name, true)
+	l.Joined = i < 0
+	return l, err
 }
 
 // checkLease catches up with the region, and returns an error unless a lease can hold a lock.

@@ -33,6 +33,11 @@ type Read struct {
 	Span
 	// Revision is 0 for the latest.
 	Revision uint64
+	// Negative is a negative revision in a transaction of the etcd API. It counts as compacted, except that
+	// -1 is the latest revision until the first compaction.
+	Negative int64
+	// Candidates, if set, restricts the records to that many first keys of the span.
+	Candidates int
 	// Limit is 0 for no limit. It applies after filtering and sorting.
 	Limit      int
 	Order      Order
@@ -149,7 +154,7 @@ func (s *selection) sorts() bool { return s.Order != ByKey || s.Descending }
 
 // add takes the next record in key order, and reports whether the read needs more.
 func (s *selection) add(rec *record.Record) bool {
-	if s.Count++; s.CountOnly || !s.matches(rec) {
+	if s.Count++; s.CountOnly || !s.matches(rec) || s.Candidates > 0 && s.Count > uint64(s.Candidates) {
 		return true
 	}
 	if !s.sorts() && (s.Limit > 0 && len(s.Records) == s.Limit || s.Page > 0 && s.bytes >= s.Page) {
@@ -179,13 +184,30 @@ func (s *selection) trim() {
 	}
 }
 
+// available returns an error unless the revision of a read can be read.
+func (e *evaluation) available(r *Read) error {
+	switch {
+	case r.Revision == 0 && r.Negative == 0:
+		return nil
+	case e.applied: // a compaction of the keys since then does not remove the revision
+		return state.Readable(e.rows, record.ShardData, r.Revision)
+	case r.Revision != 0:
+		return e.readable(r.Revision)
+	}
+	floor, err := state.KeyFloor(e.rows, e.tenant, e.namespace)
+	if err == nil && (floor > 0 || r.Negative < -1) {
+		return errCompacted(0, floor)
+	}
+	return err
+}
+
 func (e *evaluation) read(r *Read) (Result, error) {
 	s := selection{Read: r, Result: Result{Revision: e.current()}}
 	add := func(rec *record.Record) bool { return s.add(rec) && s.bytes <= e.room }
-	var err error
-	if r.Revision == 0 {
+	err := e.available(r)
+	if err == nil && r.Revision == 0 {
 		err = e.each(r.Span, add)
-	} else if err = e.readable(r.Revision); err == nil {
+	} else if err == nil {
 		err = state.EachRecord(e.rows, e.key(r.From).Until(r.To), r.Revision, add)
 	}
 	if err != nil {

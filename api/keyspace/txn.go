@@ -161,7 +161,7 @@ func (s Space) Txn(ctx context.Context, t *Txn, options *pb.WriteOptions, local 
 func (s Space) run(ctx context.Context, at place, t *Txn, options *pb.WriteOptions, local bool) (Result, error) {
 	writes := t.Writes()
 	// A read of a revision that is not available must fail before anything is written.
-	if !writes || t.any(func(op Op) bool { return op.Read != nil && op.Read.Revision != 0 }) {
+	if !writes || t.any(func(op Op) bool { return op.Read != nil && (op.Read.Revision != 0 || op.Read.Negative != 0) }) {
 		snap, err := s.keys.pin(ctx, at, local && !writes)
 		if err != nil {
 			return Result{}, err
@@ -219,7 +219,7 @@ func (k *Keys) replay(at place, t *Txn, applied record.Result) (Result, error) {
 		return Result{}, errResultsLost(applied, err)
 	}
 	defer snap.release()
-	e := evaluation{snapshot: snap, before: before(applied), room: MaxResultBytes}
+	e := evaluation{snapshot: snap, before: before(applied), applied: true, room: MaxResultBytes}
 	if err := state.Readable(snap.rows, record.ShardData, e.before); err != nil {
 		return Result{}, errResultsLost(applied, err)
 	}

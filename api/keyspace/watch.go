@@ -3,6 +3,7 @@ package keyspace
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"supercluster/internal/fault"
@@ -23,6 +24,8 @@ type Watch struct {
 	Previous bool
 	// Progress asks for a message every ProgressEvery while there are no events.
 	Progress bool
+	// Fragment allows an API to split the events of one revision.
+	Fragment bool
 }
 
 // MessageType is the type of a message on a stream.
@@ -51,8 +54,8 @@ type Message struct {
 	ID       int64
 	Revision uint64
 	Events   []*Event
-	// Previous is set if the watcher has asked for preceding versions.
-	Previous bool
+	// Previous and Fragment are those of the watcher.
+	Previous, Fragment bool
 	// Err is why a watcher was canceled or rejected, or nil if the client canceled it. For a compacted
 	// revision, it is a fault with the oldest revision.
 	Err error
@@ -61,8 +64,10 @@ type Message struct {
 // Event is a change of a key. Watchers share it, so it must not be changed.
 type Event struct {
 	record.Event
-	once   sync.Once
-	before *record.Record
+	// Converted is where an API keeps its message for the event, without and with the preceding version.
+	Converted [2]atomic.Value
+	once      sync.Once
+	before    *record.Record
 }
 
 // Before returns the preceding version of the key, or nil. It is valid only in a message with Previous.
@@ -84,7 +89,7 @@ func (w *watcher) wants(e *record.Event) bool {
 }
 
 func (w *watcher) flush(revision uint64) {
-	w.stream.push(Message{Type: Events, ID: w.ID, Revision: revision, Events: w.events, Previous: w.Previous})
+	w.stream.push(Message{Type: Events, ID: w.ID, Revision: revision, Events: w.events, Previous: w.Previous, Fragment: w.Fragment})
 	w.events, w.active = nil, true
 }
 
@@ -116,6 +121,11 @@ type Stream struct {
 	asked  uint64
 	ticker *time.Ticker
 	closed bool
+}
+
+// CountWatch counts a watch against the limits of the caller and the tenant until release is called.
+func (s Space) CountWatch() (release func(), err error) {
+	return s.keys.cfg.Core.Watches.Count(s.caller, s.name.Tenant)
 }
 
 // Stream opens a stream without watchers. It must be closed.

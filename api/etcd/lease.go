@@ -1,0 +1,194 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/etcdserverpb/gw"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"supercluster/api/core"
+	"supercluster/api/keyspace"
+	"supercluster/api/rpc"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+)
+
+const (
+	// minTTL is the number of seconds to which etcd, with its default election timeout, raises a shorter TTL.
+	minTTL = 2
+	maxTTL = record.MaxLeaseTTL / int64(time.Second)
+	// keepAliveBatch bounds the keep-alives of a stream that share one message to the leader.
+	keepAliveBatch = 1024
+)
+
+type leaseService struct {
+	etcdserverpb.UnimplementedLeaseServer
+	api *API
+}
+
+func (api *API) leaseService() rpc.Service {
+	row := func(name string, verb access.Verb, class core.Class) rpc.Method {
+		return rpc.Row(name, verb, access.KindLease, class, rpc.Small, slog.LevelDebug)
+	}
+	return rpc.Service{
+		Desc: &etcdserverpb.Lease_ServiceDesc, Impl: &leaseService{api: api},
+		HTTP: rpc.Gateway(gw.RegisterLeaseHandlerClient, etcdserverpb.NewLeaseClient),
+		Methods: []rpc.Method{
+			row("LeaseGrant", access.VerbCreate, core.ClassWrite),
+			row("LeaseRevoke", access.VerbDelete, core.ClassWrite),
+			// Many clients open a stream for each keep-alive, so it has the higher quota of reads.
+			row("LeaseKeepAlive", access.VerbHeartbeat, core.ClassRead),
+			row("LeaseTimeToLive", access.VerbGet, core.ClassRead),
+			row("LeaseLeases", access.VerbList, core.ClassRead),
+		},
+	}
+}
+
+func (s *leaseService) LeaseGrant(ctx context.Context, req *etcdserverpb.LeaseGrantRequest) (*etcdserverpb.LeaseGrantResponse, error) {
+	var invalid error
+	if req.GetTTL() > maxTTL {
+		invalid = Reject(fault.Invalid, rpctypes.ErrGRPCLeaseTTLTooLarge)
+	}
+	if err := s.api.accept(ctx, invalid); err != nil {
+		return nil, err
+	}
+	ttl := max(req.GetTTL(), minTTL)
+	id, result, err := s.api.space(ctx).Grant(ctx, uint64(req.GetID()), time.Duration(ttl)*time.Second, false, nil)
+	if err != nil {
+		return nil, err
+	}
+	return &etcdserverpb.LeaseGrantResponse{Header: s.api.header(result.Revision), ID: int64(id), TTL: ttl}, nil
+}
+
+func (s *leaseService) LeaseRevoke(ctx context.Context, req *etcdserverpb.LeaseRevokeRequest) (*etcdserverpb.LeaseRevokeResponse, error) {
+	if err := s.api.accept(ctx, nil); err != nil {
+		return nil, err
+	}
+	result, err := s.api.space(ctx).Revoke(ctx, uint64(req.GetID()), nil)
+	if err != nil {
+		return nil, err
+	}
+	return &etcdserverpb.LeaseRevokeResponse{Header: s.api.header(result.Revision)}, nil
+}
+
+// grantedSeconds converts the TTL of a lease. One that the native API has granted can be shorter than a
+// second, and 0 would mean that it is lost.
+func grantedSeconds(ttl time.Duration) int64 {
+	if ttl <= 0 {
+		return 0
+	}
+	return max(int64(ttl/time.Second), 1)
+}
+
+func (s *leaseService) LeaseTimeToLive(ctx context.Context, req *etcdserverpb.LeaseTimeToLiveRequest) (*etcdserverpb.LeaseTimeToLiveResponse, error) {
+	if err := s.api.accept(ctx, nil); err != nil {
+		return nil, err
+	}
+	l, revision, err := s.api.space(ctx).Lease(ctx, uint64(req.GetID()), req.GetKeys())
+	resp := &etcdserverpb.LeaseTimeToLiveResponse{Header: s.api.header(revision), ID: req.GetID(), TTL: -1}
+	if errors.Is(err, keyspace.ErrNoLease) {
+		return resp, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	resp.GrantedTTL, resp.TTL = grantedSeconds(time.Duration(l.TTL)), int64(min(l.Remaining, time.Duration(l.TTL))/time.Second)
+	for _, name := range l.Names {
+		resp.Keys = append(resp.Keys, []byte(name))
+	}
+	return resp, nil
+}
+
+func (s *leaseService) LeaseLeases(ctx context.Context, _ *etcdserverpb.LeaseLeasesRequest) (*etcdserverpb.LeaseLeasesResponse, error) {
+	if err := s.api.accept(ctx, nil); err != nil {
+		return nil, err
+	}
+	leases, revision, err := s.api.space(ctx).Leases(ctx, 0, 0)
+	if err != nil {
+		return nil, err
+	}
+	resp := &etcdserverpb.LeaseLeasesResponse{Header: s.api.header(revision), Leases: make([]*etcdserverpb.LeaseStatus, len(leases))}
+	for i := range leases {
+		resp.Leases[i] = &etcdserverpb.LeaseStatus{ID: int64(leases[i].ID)}
+	}
+	return resp, nil
+}
+
+// LeaseKeepAlive answers in the order of the requests, and ends once it has answered a client's last one.
+func (s *leaseService) LeaseKeepAlive(stream etcdserverpb.Lease_LeaseKeepAliveServer) error {
+	if err := s.api.accept(stream.Context(), nil); err != nil {
+		return err
+	}
+	return s.api.serve(stream, func(ctx context.Context, out *sender) error {
+		in := &keepAlives{ids: make(chan uint64, keepAliveBatch)}
+		go in.receive(ctx, stream)
+		for {
+			ids, err := in.next(ctx)
+			if err == nil {
+				err = s.renew(ctx, ids, out)
+			}
+			if errors.Is(err, io.EOF) {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+		}
+	})
+}
+
+func (s *leaseService) renew(ctx context.Context, ids []uint64, out *sender) error {
+	// A lease that is renewed existed at this revision. It might not exist at a later one.
+	header := s.api.header(s.api.cfg.Keys.Revision())
+	lives, err := s.api.space(ctx).KeepAlive(ctx, ids)
+	for i := 0; i < len(lives) && err == nil; i++ {
+		err = out.send(&etcdserverpb.LeaseKeepAliveResponse{Header: header, ID: int64(ids[i]), TTL: grantedSeconds(lives[i].TTL)})
+	}
+	return err
+}
+
+// keepAlives collects the requests that arrive on a stream while earlier ones are being renewed.
+type keepAlives struct {
+	ids chan uint64
+	// err is set before ids is closed.
+	err error
+}
+
+func (k *keepAlives) receive(ctx context.Context, stream etcdserverpb.Lease_LeaseKeepAliveServer) {
+	for {
+		req, err := stream.Recv()
+		if err != nil {
+			k.err = err
+			close(k.ids)
+			return
+		}
+		select {
+		case k.ids <- uint64(req.GetID()):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// next waits for a request, and returns all that have arrived.
+func (k *keepAlives) next(ctx context.Context) ([]uint64, error) {
+	select {
+	case first, open := <-k.ids:
+		if !open {
+			return nil, k.err
+		}
+		ids := []uint64{first}
+		for range len(k.ids) {
+			ids = append(ids, <-k.ids)
+		}
+		return ids, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
