@@ -160,13 +160,20 @@ var compareOperators = [...]record.CompareOperator{
 }
 
 func configCompare(field string, ids namespaceIDs, c *pb.Compare) (record.Compare, error) {
+	if c.GetTarget() == pb.Compare_TARGET_LOCK {
+		return lockCompare(field, ids, c)
+	}
+	if c.GetTarget() == pb.Compare_TARGET_LEASE {
+		return record.Compare{}, fault.Field(field+".target", "cannot be lease, because config entries have no leases").
+			WithHint("to write only while you hold a lock, use the target lock")
+	}
 	if err := valid.ConfigName(field+".name", c.GetName()); err != nil {
 		return record.Compare{}, err
 	}
 	target, operator := int(c.GetTarget()), int(c.GetOperator())
 	if target <= 0 || target >= len(compareTargets) {
 		return record.Compare{}, fault.Field(field+".target", "%d is not a valid comparison target", target).
-			WithHint("use modify_revision, create_revision, version or value")
+			WithHint("use modify_revision, create_revision, version, value or lock")
 	}
 	if operator < 0 || operator >= len(compareOperators) {
 		return record.Compare{}, fault.Field(field+".operator", "%d is not a valid operator", operator)
@@ -182,6 +189,24 @@ func configCompare(field string, ids namespaceIDs, c *pb.Compare) (record.Compar
 	return record.Compare{
 		Key: ids.key(record.KindConfig, c.GetName()), Target: compareTargets[target],
 		Operator: compareOperators[operator], Number: c.GetNumber(), Value: c.GetValue(),
+	}, nil
+}
+
+// lockCompare checks a fencing token.
+func lockCompare(field string, ids namespaceIDs, c *pb.Compare) (record.Compare, error) {
+	switch operator := c.GetOperator(); {
+	case c.GetName() == "":
+		return record.Compare{}, fault.Field(field+".name", "is required")
+	case operator < 0 || operator > pb.Compare_OPERATOR_NOT_EQUAL:
+		return record.Compare{}, fault.Field(field+".operator", "must be equal or not_equal when the target is lock")
+	case len(c.GetValue()) > 0:
+		return record.Compare{}, fault.Field(field+".value", "cannot be used when the target is lock").WithHint("put the fencing token in `number`")
+	case c.GetNumber() == 0:
+		return record.Compare{}, fault.Field(field+".number", "must be a fencing token when the target is lock")
+	}
+	return record.Compare{
+		Key: record.KVKey(ids.tenant, ids.namespace, c.GetName()), Target: record.CompareLock,
+		Operator: compareOperators[c.GetOperator()], Number: c.GetNumber(),
 	}, nil
 }
 

@@ -76,6 +76,8 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	switch {
 	case c.Forwarded():
 		return nil, notHome(&p, home, placementsDiffer)
+	case p.fenced() && len(p.names()) > 0:
+		return nil, errFenced(home)
 	case p.write != nil && !p.staged && (!home.Known || c.stays(ctx)):
 		return nil, nil // the region refuses it, unless it is what stands in the way of the home's record
 	case !home.Known:
@@ -90,6 +92,13 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 
 const placementsDiffer = "the two regions have different placements: compare `supercluster placement ls` in both and make them match; " +
 	"a request is forwarded only once"
+
+// errFenced is not of the kind NotHome, because a client must not repeat the transaction in the home: a lock of
+// the same name there is another lock.
+func errFenced(home federation.Home) error {
+	return fault.New(fault.Invalid, "the transaction checks a lock of this region, but the home of its entries is region %q", home.Name).
+		WithHint("acquire the lock in region %q and send the transaction there", home.Name)
+}
 
 func notHome(p *placed, home federation.Home, hint string) error {
 	if len(p.items) > 1 {
@@ -173,6 +182,9 @@ func (f *Forwards) Redirect(ctx context.Context, c Call, tried *Away, err error)
 		}
 		if home.Here || !home.Known {
 			return nil, err
+		}
+		if p.fenced() {
+			return nil, errFenced(home)
 		}
 		if c.stays(ctx) || p.txn != nil {
 			return nil, notHome(&p, home, "send the write to that region, or allow forwarding")

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -159,7 +161,13 @@ func TxnRequests(req *pb.TxnRequest) []access.Request {
 		all = append(all, On(verb, access.KindConfig, req.GetTenant(), req.GetNamespace(), name))
 	}
 	for _, cmp := range req.GetCompare() {
-		add(access.VerbGet, cmp.GetName())
+		if !isFence(cmp) {
+			add(access.VerbGet, cmp.GetName())
+			continue
+		}
+		contenders := On(access.VerbList, record.KindKV, req.GetTenant(), req.GetNamespace(), cmp.GetName()+"/")
+		contenders.Match = access.MatchPrefix
+		all = append(all, contenders)
 	}
 	for _, list := range [][]*pb.TxnOp{req.GetThen(), req.GetElse()} {
 		for _, op := range list {
@@ -180,6 +188,12 @@ func TxnRequests(req *pb.TxnRequest) []access.Request {
 	return all
 }
 
+// isFence reports whether a comparison names a lock instead of a config entry.
+func isFence(c *pb.Compare) bool { return c.GetTarget() == pb.Compare_TARGET_LOCK }
+
+// fenced reports whether the request checks a lock. Locks belong to a region, so it cannot be forwarded.
+func (p *placed) fenced() bool { return slices.ContainsFunc(p.txn.GetCompare(), isFence) }
+
 // names lists the names of the records.
 func (p *placed) names() []string {
 	if p.txn == nil {
@@ -187,7 +201,9 @@ func (p *placed) names() []string {
 	}
 	var all []string
 	for _, c := range p.txn.GetCompare() {
-		all = append(all, c.GetName())
+		if !isFence(c) {
+			all = append(all, c.GetName())
+		}
 	}
 	for _, list := range [][]*pb.TxnOp{p.txn.GetThen(), p.txn.GetElse()} {
 		for _, op := range list {

@@ -148,6 +148,9 @@ func (r *Reads) CatchUp(ctx context.Context) error {
 	return r.cfg.Views.Wait(ctx, at)
 }
 
+// Freshness says how far the store of this node is, and how long ago the region confirmed that.
+func (r *Reads) Freshness() record.Freshness { return r.cfg.Region.Freshness() }
+
 // Incarnation is that of this region; 0 while it exchanges nothing.
 func (r *Reads) Incarnation() uint64 {
 	if r.cfg.Homes == nil {

@@ -100,7 +100,7 @@ func (w *Watches) Watch(client context.Context, c *Caller, req *pb.WatchRequest,
 	if errors.Is(context.Cause(ctx), errIncarnationEnded) {
 		err = otherIncarnation(out.resume)
 	}
-	return w.end(client, out, err)
+	return w.end(client, out.resume, err)
 }
 
 func (w *Watches) stands(to Watcher, first uint64) error {
@@ -223,7 +223,7 @@ func (w *Watches) deliver(ctx context.Context, out *sender, f *eventFilter, firs
 }
 
 // end says why a watch ended: the client left, this node stops, the client was too slow, or history is gone.
-func (w *Watches) end(client context.Context, out *sender, err error) error {
+func (w *Watches) end(client context.Context, resume uint64, err error) error {
 	switch {
 	case client.Err() != nil:
 		return client.Err()
@@ -232,7 +232,7 @@ func (w *Watches) end(client context.Context, out *sender, err error) error {
 		return err
 	case err == nil || errors.Is(err, context.Canceled):
 		return fault.New(fault.Unavailable, "this node is stopping").
-			WithHint("resume the watch on another node from revision %d", out.resume).WithRevision(out.resume)
+			WithHint("resume the watch on another node from revision %d", resume).WithRevision(resume)
 	default:
 		return err
 	}

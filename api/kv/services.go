@@ -1,9 +1,22 @@
 package kv
 
 import (
+	"context"
+
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/keyspace"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// Bounds of a response, in bytes.
+const (
+	// pageBytes ends a page, or a message of a watch at the next revision.
+	pageBytes = 2 << 20
+	// maxResponse bounds what cannot be split. It stays below the limits of the client libraries, also as JSON.
+	maxResponse = 32 << 20
 )
 
 // Parts are the dependencies of the services.
@@ -28,4 +41,27 @@ type LeaseService struct {
 type LockService struct {
 	pb.UnimplementedLockServiceServer
 	Parts
+}
+
+// scoped is a request that names a namespace.
+type scoped interface {
+	GetTenant() string
+	GetNamespace() string
+}
+
+func (p Parts) space(ctx context.Context, req scoped) keyspace.Space {
+	return p.Keys.Space(core.CallFrom(ctx).Caller, req.GetTenant(), req.GetNamespace())
+}
+
+func tenantOf(req scoped) string {
+	return registry.NamespaceOf(req.GetTenant(), req.GetNamespace()).Tenant
+}
+
+// header returns the header of a read. The age is 0 if the read was linearizable.
+func (p Parts) header(revision uint64, ageNanos int64) *pb.ReadHeader {
+	return p.Core.Reads.Begin().Header(record.Freshness{Positions: record.Positions{Data: revision}, AgeNanos: ageNanos})
+}
+
+func errResponseSize(hint string) error {
+	return fault.New(fault.TooLarge, "the response would exceed %s", fault.Size(maxResponse)).WithHint("%s", hint)
 }

@@ -112,7 +112,7 @@ func (h *httpHandler) route(ctx context.Context, w, plain http.ResponseWriter, r
 		h.guarded(w, r, id, access.KindSelf, http.HandlerFunc(openAPI))
 	case path == "/metrics" && h.s.cfg.Metrics != nil:
 		h.guarded(w, r, id, access.KindCluster, h.s.cfg.Metrics)
-	case (path == "/api/v1/watch" || path == changesPath || strings.HasPrefix(path, watchKindPath)) && r.Method == http.MethodGet:
+	case isWatchPath(path) && r.Method == http.MethodGet:
 		h.s.watchHTTP(plain, r)
 	case path == subscribePath && r.Method == http.MethodPost:
 		h.s.subscribeHTTP(plain, r, call)

@@ -20,10 +20,18 @@ import (
 	"supercluster/registry"
 )
 
-// changesPath is the path of WatchChanges.
-const changesPath = "/api/v1/changes"
+// The paths of WatchChanges, WatchKeys and WatchLock.
+const (
+	changesPath   = "/api/v1/changes"
+	watchKeysPath = "/api/v1/kv/watch"
+	watchLockPath = "/api/v1/lock-watch"
+)
 
-// watchHTTP serves Watch or WatchChanges as newline-delimited JSON: each line is one response. An error after the first line
+func isWatchPath(path string) bool {
+	return path == "/api/v1/watch" || path == changesPath || path == watchKeysPath || path == watchLockPath || strings.HasPrefix(path, watchKindPath)
+}
+
+// watchHTTP serves a watch as newline-delimited JSON: each line is one response. An error after the first line
 // is a last line {"error": {...}} in the form of other errors. The call takes the chain as over gRPC.
 func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
@@ -34,8 +42,13 @@ func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	watch := &pb.WatchRequest{}
 	req, method := proto.Message(watch), pb.WatchService_Watch_FullMethodName
-	if r.URL.Path == changesPath {
+	switch r.URL.Path {
+	case changesPath:
 		req, method = &pb.WatchChangesRequest{}, pb.BrowseService_WatchChanges_FullMethodName
+	case watchKeysPath:
+		req, method = &pb.WatchKeysRequest{}, pb.KVService_WatchKeys_FullMethodName
+	case watchLockPath:
+		req, method = &pb.WatchLockRequest{}, pb.LockService_WatchLock_FullMethodName
 	}
 	if err := (strictQuery{}).Parse(req, r.URL.Query(), &utilities.DoubleArray{}); err != nil {
 		e, ok := parseDecodeError(err.Error())

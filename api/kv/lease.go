@@ -1,0 +1,122 @@
+package kv
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/keyspace"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+)
+
+func leaseOf(l *keyspace.Lease) *pb.Lease {
+	out := &pb.Lease{
+		Id: int64(l.ID), Ttl: durationpb.New(time.Duration(l.TTL)), Remaining: durationpb.New(max(l.Remaining, 0)),
+		Owner: l.Owner, KeyCount: l.Keys, KeepKeys: l.Release,
+	}
+	for _, name := range l.Names {
+		out.Keys = append(out.Keys, []byte(name))
+	}
+	return out
+}
+
+func requireLease(field string, id int64) error {
+	if id == 0 {
+		return fault.Field(field, "is required").WithHint("use the ID of a granted lease")
+	}
+	return nil
+}
+
+// GrantLease creates a lease.
+func (s *LeaseService) GrantLease(ctx context.Context, req *pb.GrantLeaseRequest) (*pb.GrantLeaseResponse, error) {
+	began, ttl := time.Now(), req.GetTtl().AsDuration()
+	if !req.GetTtl().IsValid() || ttl < time.Second || int64(ttl) > record.MaxLeaseTTL {
+		return nil, fault.Field("ttl", "must be between 1s and %ds", record.MaxLeaseTTL/int64(time.Second))
+	}
+	id, result, err := s.space(ctx, req).Grant(ctx, uint64(req.GetId()), ttl, req.GetKeepKeys(), req.GetOptions())
+	if err != nil {
+		return nil, err
+	}
+	var l keyspace.Lease
+	l.ID, l.TTL, l.Release, l.Owner = id, int64(ttl), req.GetKeepKeys(), core.CallFrom(ctx).Caller.Principal.Name
+	if !result.Duplicate { // otherwise the TTL began with an earlier request
+		l.Remaining = ttl - time.Since(began)
+	}
+	return &pb.GrantLeaseResponse{Header: core.WriteHeader(result), Lease: leaseOf(&l)}, nil
+}
+
+// RevokeLease ends a lease.
+func (s *LeaseService) RevokeLease(ctx context.Context, req *pb.RevokeLeaseRequest) (*pb.RevokeLeaseResponse, error) {
+	if err := requireLease("id", req.GetId()); err != nil {
+		return nil, err
+	}
+	result, err := s.space(ctx, req).Revoke(ctx, uint64(req.GetId()), req.GetOptions())
+	if err != nil {
+		return nil, err
+	}
+	return &pb.RevokeLeaseResponse{Header: core.WriteHeader(result)}, nil
+}
+
+// KeepAliveLeases renews leases.
+func (s *LeaseService) KeepAliveLeases(ctx context.Context, req *pb.KeepAliveLeasesRequest) (*pb.KeepAliveLeasesResponse, error) {
+	ids := make([]uint64, len(req.GetIds()))
+	for i, id := range req.GetIds() {
+		ids[i] = uint64(id)
+	}
+	lives, err := s.space(ctx, req).KeepAlive(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.KeepAliveLeasesResponse{}
+	for i, life := range lives {
+		if life.TTL == 0 {
+			resp.Ended = append(resp.Ended, int64(ids[i]))
+		} else if resp.GetTtl() == nil || life.TTL < resp.GetTtl().AsDuration() {
+			resp.Ttl = durationpb.New(life.TTL)
+		}
+	}
+	return resp, nil
+}
+
+// GetLease returns one lease.
+func (s *LeaseService) GetLease(ctx context.Context, req *pb.GetLeaseRequest) (*pb.GetLeaseResponse, error) {
+	if err := requireLease("id", req.GetId()); err != nil {
+		return nil, err
+	}
+	l, revision, err := s.space(ctx, req).Lease(ctx, uint64(req.GetId()), req.GetKeys())
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.GetLeaseResponse{Header: s.header(revision, 0), Lease: leaseOf(&l)}
+	if proto.Size(resp) > maxResponse {
+		return nil, errResponseSize("get the lease without its keys")
+	}
+	return resp, nil
+}
+
+// ListLeases returns a page of leases.
+func (s *LeaseService) ListLeases(ctx context.Context, req *pb.ListLeasesRequest) (*pb.ListLeasesResponse, error) {
+	list, size := listOf("leases", req), int(cmp.Or(req.GetPageSize(), defaultPage))
+	from, _, err := list.position(req.GetPageToken())
+	if err != nil {
+		return nil, err
+	}
+	leases, revision, err := s.space(ctx, req).Leases(ctx, from, size+1)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.ListLeasesResponse{Header: s.header(revision, 0)}
+	if len(leases) > size {
+		leases, resp.NextPageToken = leases[:size], list.token(leases[size].ID, "")
+	}
+	for i := range leases {
+		resp.Leases = append(resp.Leases, leaseOf(&leases[i]))
+	}
+	return resp, nil
+}

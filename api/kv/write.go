@@ -1,0 +1,156 @@
+package kv
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/keyspace"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/rbac"
+	"supercluster/registry/valid"
+)
+
+// quote returns a key as an error shows it.
+func quote(key string) string { return valid.Quote(rbac.RedactAll(key)) }
+
+func writeHeader(r keyspace.Result) *pb.WriteHeader {
+	return &pb.WriteHeader{Revision: r.Revision, Duplicate: r.Duplicate}
+}
+
+// conditional is a request for one write.
+type conditional interface {
+	scoped
+	GetCompare() []*pb.KeyCompare
+	GetOptions() *pb.WriteOptions
+}
+
+// write runs one operation if the comparisons of the request hold, and returns its result.
+func (s *KeyService) write(ctx context.Context, req conditional, op keyspace.Op) (*pb.WriteHeader, keyspace.Result, error) {
+	conditions, err := comparesOf("compare", req.GetCompare())
+	if err != nil {
+		return nil, keyspace.Result{}, err
+	}
+	result, err := s.space(ctx, req).Txn(ctx, &keyspace.Txn{If: conditions, Then: []keyspace.Op{op}}, req.GetOptions(), false)
+	switch {
+	case err != nil:
+		return nil, keyspace.Result{}, err
+	case !result.Succeeded:
+		return nil, keyspace.Result{}, errCondition(conditions)
+	case len(result.Results) == 0:
+		return nil, keyspace.Result{}, fault.New(fault.Conflict, "the request ID was already used for another operation")
+	}
+	return writeHeader(result), result.Results[0], nil
+}
+
+func errCondition(conditions []keyspace.Compare) error {
+	if len(conditions) != 1 {
+		return fault.New(fault.Conflict, "at least one of the %d conditions does not hold", len(conditions))
+	}
+	switch c := &conditions[0]; {
+	case c.Operator != record.CompareEqual || !c.Single():
+	case c.Target == record.CompareLock:
+		return fault.New(fault.Conflict, "fencing token %d does not hold lock %s", c.Number, quote(c.From)).
+			WithHint("stop the work that the lock protects, and acquire the lock again")
+	case c.Target == record.CompareValue || c.Target == record.CompareLease:
+	case c.Number == 0:
+		return fault.New(fault.Conflict, "key %s already exists", quote(c.From))
+	case c.Target == record.CompareModifyRevision:
+		return fault.New(fault.Conflict, "key %s is not at revision %d", quote(c.From), c.Number).WithHint("read the key again, and repeat the change")
+	}
+	return fault.New(fault.Conflict, "the condition on %s does not hold", quote(conditions[0].From))
+}
+
+// errResultSize reports a write whose results cannot be sent.
+func errResultSize(revision uint64) error {
+	return fault.New(fault.OutcomeUnknown, "the request was applied at revision %d, but its results exceed %s", revision, fault.Size(maxResponse)).
+		WithHint("list the keys at that revision or the one before").WithRevision(revision)
+}
+
+// PutKey writes one key.
+func (s *KeyService) PutKey(ctx context.Context, req *pb.PutKeyRequest) (*pb.PutKeyResponse, error) {
+	put, err := putOf("put", req.GetPut())
+	if err != nil {
+		return nil, err
+	}
+	header, result, err := s.write(ctx, req, keyspace.Op{Put: put})
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.PutKeyResponse{Header: header}
+	if len(result.Records) > 0 {
+		resp.Previous = keyValue(&result.Records[0])
+	}
+	return resp, nil
+}
+
+// DeleteKeys deletes a range of keys.
+func (s *KeyService) DeleteKeys(ctx context.Context, req *pb.DeleteKeysRequest) (*pb.DeleteKeysResponse, error) {
+	del, err := deleteOf("delete", req.GetDelete())
+	if err != nil {
+		return nil, err
+	}
+	header, result, err := s.write(ctx, req, keyspace.Op{Delete: del})
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.DeleteKeysResponse{Header: header, Deleted: result.Count, Previous: keyValues(result.Records)}
+	if proto.Size(resp) > maxResponse {
+		return nil, errResultSize(header.GetRevision())
+	}
+	return resp, nil
+}
+
+// TxnKeys runs a transaction.
+func (s *KeyService) TxnKeys(ctx context.Context, req *pb.TxnKeysRequest) (*pb.TxnKeysResponse, error) {
+	var reader txnReader
+	t, err := reader.txn("txn", req.GetTxn(), 1)
+	if err != nil {
+		return nil, err
+	}
+	if reader.comparisons+reader.accesses == 0 { // it would need no permission, and still reveal whether the namespace exists
+		return nil, fault.Field("txn", "has no comparison, put, delete or get")
+	}
+	result, err := s.space(ctx, req).Txn(ctx, t, req.GetOptions(), false)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.TxnKeysResponse{Header: writeHeader(result), Succeeded: result.Succeeded, Results: resultsOf(result.Results)}
+	switch {
+	case proto.Size(resp) <= maxResponse:
+		return resp, nil
+	case t.Writes():
+		return nil, errResultSize(result.Revision)
+	default:
+		return nil, errResponseSize("set a limit, or list the keys in pages")
+	}
+}
+
+func resultsOf(results []keyspace.Result) []*pb.KeyResult {
+	out := make([]*pb.KeyResult, len(results))
+	for i, r := range results {
+		out[i] = &pb.KeyResult{Kvs: keyValues(r.Records), Count: r.Count, More: r.More, Succeeded: r.Succeeded, Results: resultsOf(r.Results)}
+	}
+	return out
+}
+
+// CompactKeys makes old revisions of the namespace's keys unreadable.
+func (s *KeyService) CompactKeys(ctx context.Context, req *pb.CompactKeysRequest) (*pb.CompactKeysResponse, error) {
+	result, err := s.space(ctx, req).Compact(ctx, req.GetRevision(), req.GetOptions())
+	if err != nil {
+		return nil, err
+	}
+	return &pb.CompactKeysResponse{Header: core.WriteHeader(result)}, nil
+}
+
+// AdvanceRevision raises the revision of the region.
+func (s *KeyService) AdvanceRevision(ctx context.Context, req *pb.AdvanceRevisionRequest) (*pb.AdvanceRevisionResponse, error) {
+	result, err := s.Keys.Space(core.CallFrom(ctx).Caller, "", "").Advance(ctx, req.GetRevision(), req.GetOptions())
+	if err != nil {
+		return nil, err
+	}
+	return &pb.AdvanceRevisionResponse{Header: core.WriteHeader(result)}, nil
+}
