@@ -203,6 +203,9 @@ func (c *change) leasesOf() (before, after record.LeaseKey) {
 	return before, after
 }
 
+// maxReleaseKeys bounds the keys of a lease that releases them, because its end rewrites their values.
+const maxReleaseKeys = 64
+
 // leasesFit reports whether every lease can still end in one revision after the planned changes.
 func (m *machine) leasesFit(r *record.Result) (bool, error) {
 	var added map[record.LeaseKey]int
@@ -227,6 +230,10 @@ func (m *machine) leasesFit(r *record.Result) (bool, error) {
 		}
 		if int(l.Keys)+added[k] > m.limits.rangeKeys {
 			refuse(r, record.StatusTooLarge, "a lease can have at most %d keys", m.limits.rangeKeys)
+			return false, nil
+		}
+		if l.Release && int(l.Keys)+added[k] > maxReleaseKeys {
+			refuse(r, record.StatusTooLarge, "a lease that releases its keys can have at most %d", maxReleaseKeys)
 			return false, nil
 		}
 	}

@@ -134,6 +134,9 @@ func mayRunAgain(r *record.Result, outcome byte) bool {
 
 // forgetRequests removes the oldest request ids while there are too many or they are too old. Age alone removes none
 // that would raise the horizon above the newest data revision, since no client could send a new request then.
+//
+// From LevelHardened, where leases make the clock advance, age removes none. An idle region forwards writes with an old
+// revision of their home, and a horizon that rose every ten minutes would reject all of them.
 func (m *machine) forgetRequests(t *requestTable) error {
 	for range forgetAtOnce {
 		m.key = record.AppendRequestAgeKey(m.key[:0], t.tenant, t.head.Next-t.head.Count)
@@ -145,7 +148,7 @@ func (m *machine) forgetRequests(t *requestTable) error {
 		if err != nil {
 			return err
 		}
-		old := m.head.Clock.Now-age.Time >= m.limits.requestNanos && age.Data <= m.head.Positions.Data
+		old := m.head.Level < record.LevelHardened && m.head.Clock.Now-age.Time >= m.limits.requestNanos && age.Data <= m.head.Positions.Data
 		if t.head.Count <= m.limits.requests && !old {
 			return nil
 		}
