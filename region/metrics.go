@@ -2,6 +2,7 @@ package region
 
 import (
 	"context"
+	"errors"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
@@ -73,7 +74,7 @@ func (r *Region) measure(m metric.Meter) error {
 		}
 		return nil
 	}, leaderless, up, full, free, reserve, level, version, members)
-	return err
+	return errors.Join(err, r.leases.Measure(m))
 }
 
 // hears reports whether a node gave a sign of life lately.

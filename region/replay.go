@@ -83,7 +83,7 @@ func (r Replay) Merge(ctx context.Context, dir string, w io.Writer) (err error) 
 		return err
 	}
 	if want := r.Moment.Revision; want != 0 && want != head.Revision {
-		return fault.New(fault.Invalid, "revision %d is part of a batch that was imported atomically from another region", want).WithHint("restore revision %d", head.Revision)
+		return fault.New(fault.Invalid, "revision %d was skipped, or is part of a batch that was imported atomically from another region", want).WithHint("restore revision %d", head.Revision)
 	}
 	head.Node, head.Version, head.Time = p.base.Node, p.base.Version, p.time.UTC()
 	_, err = writeBackup(w, &head, rows)

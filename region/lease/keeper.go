@@ -38,7 +38,8 @@ type Keeper struct {
 	node Node
 	log  *slog.Logger
 	// term is nil unless this node leads.
-	term atomic.Pointer[term]
+	term   atomic.Pointer[term]
+	counts counts
 
 	mu      sync.Mutex
 	queued  []*request
@@ -219,7 +220,7 @@ func (k *Keeper) Applied(changes []record.LeaseChange) {
 
 // Lead expires leases until ctx ends. The claim of the term must have been applied on this node.
 func (k *Keeper) Lead(ctx context.Context, number uint64) {
-	t := newTerm(k.node, k.log, number, ctx.Done())
+	t := newTerm(k, number, ctx.Done())
 	k.term.Store(t)
 	defer k.term.CompareAndSwap(t, nil)
 	if err := t.load(); err != nil {

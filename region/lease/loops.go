@@ -14,7 +14,7 @@ const (
 	// pace is how often the loops look for work while leases exist.
 	pace      = 100 * time.Millisecond
 	tickEvery = time.Second
-	// maxTick is at most the smallest slack, because a tick can include time from before a grant.
+	// maxTick is at most the smallest slack, because a tick can include time from before a grant or a renewal.
 	maxTick = record.MinLeaseSlack
 	// expireAtOnce bounds the expiries in flight, so that other writes get their turn.
 	expireAtOnce   = 256
@@ -57,33 +57,33 @@ func (t *term) keepTime(ctx context.Context) {
 		tick := record.Tick{Term: t.number, Sequence: t.clock.Sequence + 1, DeltaNanos: min(delta, maxTick)}
 		due, urgent := delta >= int64(tickEvery) && len(t.leases.byKey) > 0, t.urgent
 		t.mu.Unlock()
-		// An urgent renewal needs a current clock, or its deadline would not cover the keep-alive.
-		if (due || urgent) && t.tick(ctx, tick) {
-			t.renew(ctx)
+		if !due && !urgent {
+			continue
 		}
-		if due || urgent {
-			select { // at most ten rounds a second
-			case <-t.ended:
-			case <-time.After(pace):
-			}
+		if due {
+			t.tick(ctx, tick)
+		}
+		t.renew(ctx)
+		select { // at most ten rounds a second
+		case <-t.ended:
+		case <-time.After(pace):
 		}
 	}
 }
 
-// tick proposes a tick. It reports whether the clock has advanced, by this tick or by an earlier attempt.
-func (t *term) tick(ctx context.Context, tick record.Tick) bool {
+// tick proposes a tick, and notes whether the clock has advanced, by this tick or by an earlier attempt.
+func (t *term) tick(ctx context.Context, tick record.Tick) {
 	if _, err := t.propose(ctx, record.Op{Type: record.OpTick, Tick: &tick}); err != nil {
 		t.log.Debug("a tick of the state clock failed", "error", err)
 	}
 	clock, err := t.readClock()
 	if err != nil || clock.Term != t.number || clock.Sequence < tick.Sequence {
-		return false
+		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.clock = clock
 	t.restartTick()
-	return true
 }
 
 // renew writes new deadlines for the leases that need them. After a failure, the waiting keep-alives find
@@ -103,6 +103,7 @@ func (t *term) renew(ctx context.Context) {
 			t.log.Debug("a renewal of leases failed", "error", err)
 			return
 		}
+		t.counts.renewals.Add(int64(len(chunk)))
 	}
 }
 
@@ -111,10 +112,7 @@ func (t *term) expire(ctx context.Context) {
 	var due []*entry
 	for t.pause(t.wakeExpiry) {
 		for {
-			t.mu.Lock()
-			due = append(due, t.leases.takeDue(t.now(), expireAtOnce-len(due))...)
-			t.mu.Unlock()
-			if len(due) == 0 {
+			if due = t.takeDue(due); len(due) == 0 {
 				break
 			}
 			if due = t.revoke(ctx, due); len(due) > 0 {
@@ -122,6 +120,17 @@ func (t *term) expire(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// takeDue adds overdue leases to those whose expiry must be tried again.
+func (t *term) takeDue(failed []*entry) []*entry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	due := slices.Concat(failed, t.leases.takeDue(t.now(), expireAtOnce-len(failed)))
+	if t.proposing = len(due) > 0; t.proposing {
+		t.oldest = due[0].due
+	}
+	return due
 }
 
 // revoke proposes the expiry of leases together, and returns those that must be tried again.
@@ -137,9 +146,15 @@ func (t *term) revoke(ctx context.Context, due []*entry) (failed []*entry) {
 	}
 	proposals.Wait()
 	for i, err := range errs {
-		if err != nil && !fault.Is(err, fault.NotFound) {
+		if err == nil {
+			t.counts.expiries.Add(1)
+		} else if !fault.Is(err, fault.NotFound) {
 			failed = append(failed, due[i])
 		}
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	close(t.expired)
+	t.expired, t.proposing = make(chan struct{}), len(failed) > 0
 	return failed
 }

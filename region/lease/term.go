@@ -18,6 +18,7 @@ const maxGap = 500 * time.Millisecond
 type term struct {
 	node   Node
 	log    *slog.Logger
+	counts *counts
 	number uint64
 	ended  <-chan struct{}
 	// wakeClock and wakeExpiry tell the two loops that there is work.
@@ -40,12 +41,17 @@ type term struct {
 	renewals []*entry
 	urgent   bool
 	renewed  chan struct{}
+	// expired is closed and replaced after each round of expiries.
+	expired chan struct{}
+	// oldest is the due time of the oldest lease whose expiry is being proposed, if proposing is set.
+	oldest    int64
+	proposing bool
 }
 
-func newTerm(node Node, log *slog.Logger, number uint64, ended <-chan struct{}) *term {
+func newTerm(k *Keeper, number uint64, ended <-chan struct{}) *term {
 	return &term{
-		node: node, log: log, number: number, ended: ended, leases: table{byKey: map[record.LeaseKey]*entry{}},
-		wakeClock: make(chan struct{}, 1), wakeExpiry: make(chan struct{}, 1), renewed: make(chan struct{}),
+		node: k.node, log: k.log, counts: &k.counts, number: number, ended: ended, leases: table{byKey: map[record.LeaseKey]*entry{}},
+		wakeClock: make(chan struct{}, 1), wakeExpiry: make(chan struct{}, 1), renewed: make(chan struct{}), expired: make(chan struct{}),
 	}
 }
 
@@ -143,6 +149,9 @@ func (t *term) answer(ctx context.Context, leases []record.LeaseKey, renew bool)
 	for {
 		lives, written := t.report(leases, renew, arrived)
 		if written == nil {
+			if renew {
+				t.counts.answered(lives)
+			}
 			return lives, nil
 		}
 		wake(t.wakeClock)
@@ -170,14 +179,12 @@ func (t *term) arrive(leases []record.LeaseKey, renew bool) (stateTime int64, ok
 			t.leases.touch(e, now)
 		}
 	}
-	if len(t.leases.byKey) == 0 {
-		return t.clock.Now, true
-	}
-	return t.clock.Now + int64(time.Since(t.tickedAt)), true
+	return t.clock.Now + min(int64(time.Since(t.tickedAt)), maxTick), true
 }
 
-// report returns the lives of leases. If a stored deadline does not cover a keep-alive that arrived at a
-// time of the state clock, it also returns a channel that is closed after the next renewal.
+// report returns the lives of leases. If a keep-alive must wait for a write, it also returns a channel
+// that is closed after the next attempt. That is so if the stored deadline does not cover the state time
+// at which the keep-alive arrived, or if the lease is expiring: it is reported as gone only once it is.
 func (t *term) report(leases []record.LeaseKey, renew bool, arrived int64) (lives []Life, written <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -185,6 +192,9 @@ func (t *term) report(leases []record.LeaseKey, renew bool, arrived int64) (live
 	for i, k := range leases {
 		e := t.leases.live(k)
 		if e == nil {
+			if renew && t.leases.byKey[k] != nil {
+				written = t.expired
+			}
 			continue
 		}
 		if renew {

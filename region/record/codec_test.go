@@ -186,7 +186,7 @@ func TestAppendEntry_RefusesWhatNobodyWouldRead(t *testing.T) {
 		{"unknown operation in a transaction", oneOp(put(record.TxnOp{Type: 9})), fault.Invalid, "type 9"},
 		{"negative limit", oneOp(put(record.TxnOp{Type: record.TxnRange, Range: record.Range{Limit: -1}})), fault.Invalid, "limit"},
 		{"unknown alarm", oneOp(record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{Kind: 7}}), fault.Invalid, "alarm 7"},
-		{"unknown compare", oneOp(record.Op{Type: record.OpTxn, Txn: &record.Txn{Compare: []record.Compare{{Target: 6, Operator: 1}}}}), fault.Invalid, "target 6"},
+		{"unknown compare", oneOp(record.Op{Type: record.OpTxn, Txn: &record.Txn{Compare: []record.Compare{{Target: 7, Operator: 1}}}}), fault.Invalid, "target 7"},
 		{"long request id", oneOp(record.Op{Type: record.OpClaim, Claim: &record.Claim{}, RequestID: strings.Repeat("x", 65)}), fault.Invalid, "limit is 64"},
 	}
 	for _, tt := range tests {

@@ -108,11 +108,15 @@ func (b *batch) add(commits []record.Commit, size int) {
 	} else {
 		b.commits = append(b.commits, commits...)
 	}
+	values := 0 // these exceed the entry if it keeps stored values, as the release of a lease does
 	for i := range commits {
 		b.events += len(commits[i].Events)
 		b.bytes += int64(len(commits[i].Events)) * eventOverhead
+		for j := range commits[i].Events {
+			values += len(commits[i].Events[j].Record.Value)
+		}
 	}
-	b.bytes += int64(size) + int64(len(commits))*commitOverhead
+	b.bytes += int64(max(size, values)) + int64(len(commits))*commitOverhead
 }
 
 // commit writes the overlay as one batch, then updates the caches and publishes the state to readers and followers.
