@@ -52,7 +52,7 @@ func Identify(lists Lists, isRegion func(string) bool) func(ctx context.Context)
 		}
 	}
 	return func(ctx context.Context) (access.Principal, error) {
-		leaf := clientCertificate(ctx)
+		leaf := ClientCertificate(ctx)
 		if leaf == nil {
 			return access.Principal{}, nil
 		}
@@ -78,8 +78,8 @@ func Dev() func(ctx context.Context) (access.Principal, error) {
 	}
 }
 
-// clientCertificate returns the verified client certificate. It ignores an unverified one.
-func clientCertificate(ctx context.Context) *x509.Certificate {
+// ClientCertificate returns the verified client certificate. It ignores an unverified one.
+func ClientCertificate(ctx context.Context) *x509.Certificate {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
 		return nil

@@ -23,7 +23,7 @@ func WithBindings(listed func(context.Context) (access.Principal, error), policy
 	var cache atomic.Pointer[boundCertificates]
 	return func(ctx context.Context) (access.Principal, error) {
 		who, err := listed(ctx)
-		leaf := clientCertificate(ctx)
+		leaf := ClientCertificate(ctx)
 		if err != nil || leaf == nil || who.Role == access.RoleOperator || who.Role == access.RoleAuthenticator {
 			return who, err
 		}

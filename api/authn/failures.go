@@ -22,12 +22,13 @@ type Reason string
 const (
 	ReasonMissing   Reason = "missing"
 	ReasonURL       Reason = "url"
-	reasonMalformed Reason = "malformed"
-	reasonUnknown   Reason = "unknown"
+	ReasonMalformed Reason = "malformed"
+	ReasonUnknown   Reason = "unknown"
 	reasonExpired   Reason = "expired"
+	ReasonPassword  Reason = "password"
 	reasonJWT       Reason = "jwt"
-	reasonPlaintext Reason = "plaintext"
-	reasonLimited   Reason = "limited"
+	ReasonPlaintext Reason = "plaintext"
+	ReasonLimited   Reason = "limited"
 )
 
 func (r Reason) label() metric.AddOption {
@@ -40,12 +41,12 @@ type Failures struct{ counter metric.Int64Counter }
 // NewFailures creates the metric. All values that are created from one meter share it.
 func NewFailures(meter metric.Meter) (*Failures, error) {
 	counter, err := meter.Int64Counter("supercluster.authn.failures", metric.WithDescription(
-		"Failed authentications of API callers, by reason: missing, malformed, unknown, expired, jwt, plaintext, url, or limited after too many failures."))
+		"Failed authentications of API callers, by reason: missing, malformed, unknown, expired, jwt, password, plaintext, url, or limited after too many failures."))
 	if err != nil {
 		return nil, err
 	}
 	// A counter that first appears at 1 does not increase for Prometheus.
-	for _, reason := range []Reason{ReasonMissing, ReasonURL, reasonMalformed, reasonUnknown, reasonExpired, reasonJWT, reasonPlaintext, reasonLimited} {
+	for _, reason := range []Reason{ReasonMissing, ReasonURL, ReasonMalformed, ReasonUnknown, reasonExpired, reasonJWT, ReasonPassword, ReasonPlaintext, ReasonLimited} {
 		counter.Add(context.Background(), 0, reason.label())
 	}
 	return &Failures{counter}, nil

@@ -93,7 +93,7 @@ func TestTokens_OnlyAValidTokenLiftsTheLimits(t *testing.T) {
 			t.Errorf("valid token: error = %v after %d lifts", err, lifts)
 		}
 	}
-	l.wantFailures(t, map[Reason]int64{reasonMalformed: 1, reasonUnknown: 1, reasonExpired: 1})
+	l.wantFailures(t, map[Reason]int64{ReasonMalformed: 1, ReasonUnknown: 1, reasonExpired: 1})
 }
 
 func TestTokens_PlainTextOnlyOnLoopback(t *testing.T) {
@@ -104,7 +104,7 @@ func TestTokens_PlainTextOnlyOnLoopback(t *testing.T) {
 			t.Errorf("from %s: error = %v, want accepted = %t", ip, err, accepted)
 		}
 	}
-	l.wantFailures(t, map[Reason]int64{reasonPlaintext: 2})
+	l.wantFailures(t, map[Reason]int64{ReasonPlaintext: 2})
 }
 
 func TestTokens_FailuresAreLimitedPerAddress(t *testing.T) {
@@ -118,7 +118,7 @@ func TestTokens_FailuresAreLimitedPerAddress(t *testing.T) {
 		if !fault.Is(last, fault.Busy) || !strings.Contains(last.Error(), "not valid in this region") || l.catchUps != FailureBurst {
 			t.Errorf("error = %v after %d waits, want busy after %d", last, l.catchUps, FailureBurst)
 		}
-		l.wantFailures(t, map[Reason]int64{reasonUnknown: FailureBurst, reasonLimited: 3})
+		l.wantFailures(t, map[Reason]int64{ReasonUnknown: FailureBurst, ReasonLimited: 3})
 		if err := l.call(t, "192.0.2.1", secure, valid); err != nil {
 			t.Errorf("a valid token from the same address: %v", err)
 		}

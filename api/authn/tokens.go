@@ -75,13 +75,13 @@ func (t *Tokens) Or(withoutToken func(context.Context) (access.Principal, error)
 		token, err := Bearer(ctx)
 		switch {
 		case err != nil:
-			return access.Principal{}, t.reject(ctx, reasonMalformed, err)
+			return access.Principal{}, t.reject(ctx, ReasonMalformed, err)
 		case token == "":
 			return withoutToken(ctx)
 		}
 		client := clientOf(ctx)
 		if inPlainText(client) {
-			return access.Principal{}, t.reject(ctx, reasonPlaintext, fault.New(fault.Unauthenticated, "a token is accepted only over TLS or on loopback").
+			return access.Principal{}, t.reject(ctx, ReasonPlaintext, fault.New(fault.Unauthenticated, "a token is accepted only over TLS or on loopback").
 				WithHint("connect with TLS, and replace this token, because it was sent unencrypted"))
 		}
 		who, err := t.Authenticate(ctx, token)
@@ -127,7 +127,7 @@ func (t *Tokens) Authenticate(ctx context.Context, token string) (access.Princip
 		return who, err
 	}
 	if err := rbac.CheckToken(token); err != nil {
-		return access.Principal{}, t.reject(ctx, reasonMalformed, err)
+		return access.Principal{}, t.reject(ctx, ReasonMalformed, err)
 	}
 	return t.authenticateRecent(ctx, token)
 }
@@ -159,7 +159,7 @@ func (t *Tokens) accept(policy *rbac.Policy, stored *rbac.Token) (access.Princip
 	}
 	switch {
 	case who == nil:
-		return access.Principal{}, reasonUnknown, unknownToken()
+		return access.Principal{}, ReasonUnknown, unknownToken()
 	case who.Credential.Expires != 0 && time.Now().UnixNano() >= who.Credential.Expires:
 		return access.Principal{}, reasonExpired, fault.Wrap(fault.Unauthenticated, ExpiredToken{who.Name},
 			"the token of %q expired at %s", who.Name, stored.GetExpires().AsTime().Format(time.RFC3339)).
@@ -182,7 +182,7 @@ func (t *Tokens) charge(ctx context.Context, cause error) error {
 	if t.limits.allow(sourceOf(clientOf(ctx).Addr)) {
 		return nil
 	}
-	t.Failures.Count(ctx, reasonLimited)
+	t.Failures.Count(ctx, ReasonLimited)
 	return tooManyFailures(cause)
 }
 

@@ -66,7 +66,7 @@ func ServerOptions(config *tls.Config, public func(fullMethod string) bool, fail
 	return []grpc.ServerOption{
 		grpc.Creds(LimitUnauthenticated(credentials.NewTLS(config))),
 		grpc.InTapHandle(func(ctx context.Context, call *tap.Info) (context.Context, error) {
-			if len(call.Header[Authorization]) > 0 || clientCertificate(ctx) != nil || public(call.FullMethodName) {
+			if len(call.Header[Authorization]) > 0 || ClientCertificate(ctx) != nil || public(call.FullMethodName) {
 				return ctx, nil
 			}
 			failures.Count(ctx, ReasonMissing)

@@ -52,6 +52,9 @@ func (api *API) latest() *etcdserverpb.ResponseHeader {
 	return api.header(api.cfg.Region.Freshness().Positions.Data)
 }
 
+// Latest is the header of a response at this node's revision, for the services of other packages.
+func (api *API) Latest() *etcdserverpb.ResponseHeader { return api.latest() }
+
 // seesRegion reports whether the caller may see the state of the whole region.
 func seesRegion(ctx context.Context) bool {
 	return core.CallFrom(ctx).Principal.RegionWide(access.VerbGet, access.KindCluster)

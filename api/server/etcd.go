@@ -11,6 +11,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/etcd"
+	"supercluster/api/etcdauth"
 	"supercluster/api/keyspace"
 	"supercluster/internal/fault"
 )
@@ -18,7 +19,8 @@ import (
 // etcdListener is the state of the etcd listener. Its methods are not served on any other listener.
 type etcdListener struct {
 	methodTable
-	api *etcd.API
+	api  *etcd.API
+	auth *etcdauth.Authenticator
 	// stopping is closed when the listener begins to stop, which is before the native listeners do.
 	stopping chan struct{}
 }
@@ -36,6 +38,7 @@ func (s *Server) createEtcd() (err error) {
 	for _, svc := range e.api.Services() {
 		s.registerIn(&e.methodTable, svc)
 	}
+	s.createEtcdAuth()
 	return nil
 }
 

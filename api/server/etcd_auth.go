@@ -4,14 +4,23 @@ import (
 	"context"
 
 	"supercluster/api/core"
+	"supercluster/api/etcdauth"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
 
+// createEtcdAuth creates the authenticator of the etcd listener, and registers its Auth service.
+func (s *Server) createEtcdAuth() {
+	s.etcd.auth = etcdauth.New(etcdauth.Config{
+		Core: s.core, Views: s.cfg.Views, Native: s.cfg.Principal, Header: s.etcd.api.Latest, Failures: s.failures,
+	})
+	s.registerIn(&s.etcd.methodTable, s.etcd.auth.Service())
+}
+
 // etcdCaller authenticates a call on the etcd listener, and returns the namespace that its credential selects.
 func (s *Server) etcdCaller(ctx context.Context) (access.Principal, registry.NamespaceKey, error) {
-	p, err := s.cfg.Principal(ctx)
-	return p, registry.NamespaceOf("", ""), err
+	caller, err := s.etcd.auth.Authenticate(ctx)
+	return caller.Principal, caller.Namespace, err
 }
 
 // streamPrincipal authenticates the caller of an open stream again.

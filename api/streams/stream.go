@@ -184,7 +184,7 @@ func (s *Stream) checkPermissions(deadline time.Time) (reason, error) {
 			return denied, again.Decide(d.Request)
 		}
 	}
-	if omitted > 0 {
+	if omitted > 0 && !p.Retains(s.principal.Load()) {
 		return denied, fault.New(fault.Unavailable, "the roles of %q changed", p.Name).WithHint("open the stream again")
 	}
 	s.principal.Store(&again.Principal)

@@ -1,5 +1,6 @@
 // Package sweep removes access control records that have no effect: tokens that expired a while ago,
-// and the tokens, roles and bindings of deleted tenants. It also exports the metrics of tokens.
+// the tokens, roles and bindings of deleted tenants, and the etcd users and roles of deleted namespaces.
+// It also exports the metrics of tokens.
 //
 // Only the leader writes, and only if there is something to remove. Access never depends on a sweep:
 // an expired token and the records of a deleted tenant grant nothing while they are stored.
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"supercluster/api/core"
+	"supercluster/api/etcdauth"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -67,11 +69,11 @@ func Run(ctx context.Context, cfg Config) {
 func sweep(ctx context.Context, cfg Config) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for cfg.IsLeader() && collect(cfg.View().Policy(), rbac.NewTxn(), time.Now()) > 0 {
+	for cfg.IsLeader() && collect(cfg.View(), rbac.NewTxn(), time.Now()) > 0 {
 		removed := 0
 		caller := &core.Caller{Principal: access.Principal{Name: "sweep", Role: access.RoleOperator}, Began: time.Now()}
 		if _, err := cfg.Grants.Change(ctx, caller, nil, func(v *registry.View, txn *record.Txn) error {
-			if removed = collect(v.Policy(), txn, time.Now()); removed == 0 {
+			if removed = collect(v, txn, time.Now()); removed == 0 {
 				return errNothing
 			}
 			return nil
@@ -84,7 +86,8 @@ func sweep(ctx context.Context, cfg Config) error {
 }
 
 // collect adds the removal of one batch of records to a transaction, and returns their number.
-func collect(policy *rbac.Policy, txn *record.Txn, now time.Time) (count int) {
+func collect(v *registry.View, txn *record.Txn, now time.Time) (count int) {
+	policy := v.Policy()
 	for t := range policy.AllTokens() {
 		keep := keepTokens
 		if t.IsLogin() {
@@ -98,8 +101,8 @@ func collect(policy *rbac.Policy, txn *record.Txn, now time.Time) (count int) {
 			count++
 		}
 	}
-	// Tenant IDs are never reused, so these deletions need no comparison.
-	for _, key := range policy.Orphans() {
+	// The IDs of tenants and namespaces are never reused, so these deletions need no comparison.
+	for _, key := range append(policy.Orphans(), etcdauth.Orphans(v)...) {
 		if len(txn.Then) >= batchOps {
 			break
 		}

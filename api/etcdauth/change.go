@@ -1,0 +1,178 @@
+package etcdauth
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"supercluster/api/core"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/registry/rbac"
+	"supercluster/registry/valid"
+)
+
+// Limits of a namespace. With them, deleting a role that every user has fits into one transaction.
+const (
+	// MaxUsers and MaxRoles bound the users and the roles.
+	MaxUsers = 1000
+	MaxRoles = 1000
+	// MaxBytes bounds the stored size of all users and roles.
+	MaxBytes = 1 << 20
+	// MaxName bounds the name of a user or a role, in bytes.
+	MaxName = 255
+)
+
+// allow requires a verb on some users and roles, or without names on all of them.
+func allow(ctx context.Context, verb access.Verb, names ...string) error {
+	c := core.CallFrom(ctx)
+	r := access.Request{Verb: verb, Kind: access.KindEtcdUser, Tenant: c.Selected.Tenant, Namespace: c.Selected.Namespace, Match: access.MatchPrefix}
+	if len(names) == 0 {
+		return c.Decide(r)
+	}
+	for _, r.Name = range names {
+		r.Match = access.MatchName
+		if err := c.Decide(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// allowChange is allow for a change. Whoever can change users and roles can become root, so the caller must
+// already have every permission of root.
+func allowChange(ctx context.Context, verb access.Verb, names ...string) error {
+	c := core.CallFrom(ctx)
+	if err := allow(ctx, verb, names...); err != nil {
+		return err
+	}
+	if missing, lacks := c.Principal.Lacks(rootRules, c.Selected.Tenant, c.Selected.Namespace); lacks {
+		return c.Decide(missing)
+	}
+	return nil
+}
+
+func checkName(name string, empty error) error {
+	if name == "" {
+		return empty
+	}
+	if rbac.ContainsToken(name) {
+		return fault.Field("name", "must not contain an API token")
+	}
+	return valid.Line("name", name, MaxName)
+}
+
+// draft collects the writes of one change.
+type draft struct {
+	realm
+	txn *record.Txn
+	// growth is the change of the stored size.
+	growth int
+}
+
+func (d *draft) put(name string, v any) error {
+	value, err := json.Marshal(v)
+	if err != nil {
+		return fault.Wrap(fault.Internal, err, "cannot encode the etcd %s", name)
+	}
+	if d.growth += len(value) - len(d.setting(name).Value); !d.has(name) {
+		d.growth += len(d.prefix) + len(name)
+	}
+	d.txn.Then = append(d.txn.Then, record.TxnOp{Type: record.TxnPut, Key: rbac.SettingKey(d.prefix + name), Value: value})
+	return nil
+}
+
+// create adds a user or a role.
+func (d *draft) create(prefix, name string, v any, limit int, exists error) error {
+	if d.has(prefix + name) {
+		return exists
+	}
+	if len(slices.Collect(d.names(prefix))) >= limit {
+		return fault.New(fault.Exhausted, "a namespace can have at most %d etcd %ss", limit, prefix[:len(prefix)-1])
+	}
+	return d.put(prefix+name, v)
+}
+
+func (d *draft) remove(name string, missing error) error {
+	if !d.has(name) {
+		return missing
+	}
+	d.txn.Then = append(d.txn.Then, record.TxnOp{Type: record.TxnDelete, Key: rbac.SettingKey(d.prefix + name)})
+	return nil
+}
+
+// finish checks the size, and makes the transaction fail if another change has come between.
+func (d *draft) finish() error {
+	if size := d.growth; size > 0 {
+		for s := range d.policy.Settings(d.prefix) {
+			size += len(s.Name) + len(s.Value)
+		}
+		if size > MaxBytes {
+			return fault.New(fault.Exhausted, "the etcd users and roles of a namespace must not exceed %s", fault.Size(MaxBytes))
+		}
+	}
+	key := rbac.SettingKey(d.prefix + stateName)
+	rbac.Require(d.txn, key, d.stored)
+	d.txn.Then = append(d.txn.Then, record.TxnOp{Type: record.TxnPut, Key: key, Value: d.state()})
+	return nil
+}
+
+// maxAttempts bounds how often a change is built again after concurrent ones. Each conflict means that another
+// change has succeeded.
+const maxAttempts = 100
+
+// change commits a change of the selected namespace that the caller has been allowed.
+func (s service) change(ctx context.Context, build func(*draft) error) (_ *etcdserverpb.ResponseHeader, err error) {
+	c := core.CallFrom(ctx)
+	for range maxAttempts {
+		_, err = s.cfg.Core.Grants.Change(ctx, c.Caller, nil, func(v *registry.View, txn *record.Txn) error {
+			d := &draft{realm: realmOf(v, c.Selected), txn: txn}
+			if !d.exists() {
+				return errNoNamespace(c.Selected)
+			}
+			if err := s.stillAllowed(ctx); err != nil {
+				return err
+			}
+			d.changes++
+			if err := build(d); err != nil {
+				return err
+			}
+			return d.finish()
+		})
+		if !fault.Is(err, fault.Conflict) {
+			break
+		}
+	}
+	return s.cfg.Header(), err
+}
+
+// stillAllowed authenticates the caller again once this node has caught up. Otherwise, an administrator who
+// has just been removed through another node could add itself back.
+func (s service) stillAllowed(ctx context.Context) error {
+	in := core.CallFrom(ctx).Selected
+	now, err := s.Authenticator.Authenticate(ctx)
+	if err != nil {
+		return err
+	}
+	if missing, lacks := now.Principal.Lacks(rootRules, in.Tenant, in.Namespace); lacks {
+		return (&core.Caller{Principal: now.Principal}).Decide(missing)
+	}
+	return nil
+}
+
+func errNoNamespace(in registry.NamespaceKey) error {
+	return fault.New(fault.NotFound, "namespace %q does not exist in tenant %q", in.Namespace, in.Tenant)
+}
+
+// read returns the selected namespace with every acknowledged change.
+func (s service) read(ctx context.Context) (realm, error) {
+	r, err := s.latest(ctx, core.CallFrom(ctx).Selected)
+	if err == nil && !r.exists() {
+		err = errNoNamespace(r.name)
+	}
+	return r, err
+}

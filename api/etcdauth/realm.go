@@ -1,0 +1,147 @@
+package etcdauth
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"math"
+	"strconv"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/rbac"
+)
+
+// The name of a setting is settingPrefix, the IDs of the tenant and the namespace, and one of the others.
+const (
+	settingPrefix = rbac.SettingPrefix + "etcd/"
+	stateName     = "state"
+	userPrefix    = "user/"
+	rolePrefix    = "role/"
+)
+
+// root is the name of the user, and of the role, that may do everything in a namespace.
+const root = "root"
+
+// user is the stored form of a user.
+type user struct {
+	// Hash is the bcrypt hash of the password. It is empty if no password is valid.
+	Hash       []byte `json:"hash,omitempty"`
+	NoPassword bool   `json:"no_password,omitempty"`
+	// Key signs the user's tokens. It changes with the password.
+	Key []byte `json:"key"`
+	// Roles is sorted.
+	Roles []string `json:"roles,omitempty"`
+}
+
+// role is the stored form of a role.
+type role struct {
+	// Permissions is sorted by key and end.
+	Permissions []permission `json:"permissions,omitempty"`
+}
+
+// permission has a range as etcd encodes it: no End for one key, and a zero byte for no limit.
+type permission struct {
+	Type authpb.Permission_Type `json:"type"`
+	Key  []byte                 `json:"key"`
+	End  []byte                 `json:"end,omitempty"`
+}
+
+// realm is the users and roles of a namespace in one view.
+type realm struct {
+	name   registry.NamespaceKey
+	policy *rbac.Policy
+	// prefix starts the names of its settings. It is empty if the namespace does not exist.
+	prefix string
+	// stored is the revision of the state record, which every change writes.
+	stored uint64
+	// changes counts the changes. enabledAt is its value when authentication was enabled, or 0.
+	changes, enabledAt uint64
+}
+
+func realmOf(v *registry.View, name registry.NamespaceKey) realm {
+	r := realm{name: name, policy: v.Policy()}
+	tenant, namespace, exists := v.NamespaceIDs(name.Tenant, name.Namespace)
+	if !exists {
+		return r
+	}
+	text := append(make([]byte, 0, 64), settingPrefix...)
+	text = append(strconv.AppendUint(text, uint64(tenant), 16), '/')
+	text = append(strconv.AppendUint(text, uint64(namespace), 16), '/')
+	full := string(append(text, stateName...))
+	r.prefix = full[:len(text)]
+	switch state, found := r.policy.Setting(full); {
+	case !found:
+	case len(state.Value) < 16: // a damaged record must not disable authentication
+		r.stored, r.enabledAt = state.Revision, math.MaxUint64
+	default:
+		r.stored, r.changes, r.enabledAt = state.Revision, binary.BigEndian.Uint64(state.Value), binary.BigEndian.Uint64(state.Value[8:])
+	}
+	return r
+}
+
+func (r *realm) exists() bool { return r.prefix != "" }
+
+func (r *realm) enabled() bool { return r.enabledAt != 0 }
+
+func (r *realm) state() []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, r.changes), r.enabledAt)
+}
+
+// setting returns a record, whose revision is 0 if it does not exist.
+func (r *realm) setting(name string) rbac.Setting {
+	if !r.exists() {
+		return rbac.Setting{}
+	}
+	s, _ := r.policy.Setting(r.prefix + name)
+	return s
+}
+
+func (r *realm) has(name string) bool { return r.setting(name).Revision != 0 }
+
+// names lists the users or the roles, in order.
+func (r *realm) names(prefix string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for s := range r.policy.Settings(r.prefix + prefix) {
+			if !r.exists() || !yield(s.Name[len(r.prefix)+len(prefix):]) {
+				return
+			}
+		}
+	}
+}
+
+// load decodes a user or a role. It returns missing if there is none.
+func load[T user | role](r *realm, name string, missing error) (*T, error) {
+	s := r.setting(name)
+	if s.Revision == 0 {
+		return nil, missing
+	}
+	v := new(T)
+	if json.Unmarshal(s.Value, v) != nil { // the error could quote the record
+		return nil, fault.New(fault.Corrupt, "cannot decode the etcd %s", name).WithHint("delete it, and create it again")
+	}
+	return v, nil
+}
+
+func (r *realm) user(name string) (*user, error) { return load[user](r, userPrefix+name, errNoUser) }
+
+func (r *realm) role(name string) (*role, error) { return load[role](r, rolePrefix+name, errNoRole) }
+
+// Orphans lists the records of deleted namespaces. They have no effect, because IDs are never reused.
+func Orphans(v *registry.View) (keys []record.Key) {
+	for s := range v.Policy().Settings(settingPrefix) {
+		var tenant, namespace uint32
+		if _, err := fmt.Sscanf(strings.TrimPrefix(s.Name, settingPrefix), "%x/%x/", &tenant, &namespace); err != nil {
+			continue
+		}
+		if _, exists := v.NamespaceNamed(tenant, namespace); !exists {
+			keys = append(keys, rbac.SettingKey(s.Name))
+		}
+	}
+	return keys
+}
