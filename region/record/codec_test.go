@@ -153,7 +153,7 @@ func TestCodecs_BookkeepingRows(t *testing.T) {
 }
 
 func TestOutcome_PacksIntoOneByte(t *testing.T) {
-	for status := record.StatusOK; status <= record.StatusFenced; status++ {
+	for status := record.StatusOK; status <= record.StatusNoLease; status++ {
 		for _, moved := range []bool{false, true} {
 			for _, succeeded := range []bool{false, true} {
 				s, m, ok := record.SplitOutcome(record.Outcome(status, moved, succeeded))

@@ -99,8 +99,12 @@ func genRange() *rapid.Generator[record.Range] {
 	})
 }
 
-func genTxnOp() *rapid.Generator[record.TxnOp] {
+func genTxnOp(depth int) *rapid.Generator[record.TxnOp] {
 	return rapid.Custom(func(t *rapid.T) record.TxnOp {
+		if depth < 3 && rapid.IntRange(0, 9).Draw(t, "nested") == 9 {
+			txn := genBranches(depth+1).Draw(t, "txn")
+			return record.TxnOp{Type: record.TxnNested, Txn: &txn}
+		}
 		op := record.TxnOp{Type: record.TxnOpType(rapid.IntRange(1, 5).Draw(t, "type"))}
 		op.Previous = rapid.Bool().Draw(t, "previous")
 		switch op.Type {
@@ -120,24 +124,36 @@ func genTxnOp() *rapid.Generator[record.TxnOp] {
 
 func genTxn() *rapid.Generator[record.Txn] {
 	return rapid.Custom(func(t *rapid.T) record.Txn {
+		txn := genBranches(0).Draw(t, "branches")
+		txn.Shard, txn.Writer, txn.Trace = rapid.Uint32().Draw(t, "shard"), genWriter().Draw(t, "writer"), genTrace().Draw(t, "trace")
+		return txn
+	})
+}
+
+func genBranches(depth int) *rapid.Generator[record.Txn] {
+	return rapid.Custom(func(t *rapid.T) record.Txn {
 		list := func(name string) []record.TxnOp {
-			ops := rapid.SliceOfN(genTxnOp(), 0, 4).Draw(t, name)
+			ops := rapid.SliceOfN(genTxnOp(depth), 0, 4).Draw(t, name)
 			if len(ops) == 0 {
 				return nil
 			}
 			return ops
 		}
-		txn := record.Txn{
-			Shard: rapid.Uint32().Draw(t, "shard"), Then: list("then"), Else: list("else"),
-			Writer: genWriter().Draw(t, "writer"), Trace: genTrace().Draw(t, "trace"),
-		}
+		txn := record.Txn{Then: list("then"), Else: list("else")}
 		for range rapid.IntRange(0, 3).Draw(t, "compares") {
-			txn.Compare = append(txn.Compare, record.Compare{
+			c := record.Compare{
 				Key:      genKey().Draw(t, "key"),
 				Target:   record.CompareTarget(rapid.IntRange(1, 5).Draw(t, "target")),
 				Operator: record.CompareOperator(rapid.IntRange(1, 4).Draw(t, "operator")),
 				Number:   rapid.Uint64().Draw(t, "number"), Value: genBytes().Draw(t, "value"),
-			})
+			}
+			switch rapid.IntRange(0, 3).Draw(t, "form") {
+			case 2:
+				c.Ranged, c.To = true, genName().Draw(t, "to")
+			case 3:
+				c.Target, c.Operator = record.CompareLock, min(c.Operator, record.CompareNotEqual)
+			}
+			txn.Compare = append(txn.Compare, c)
 		}
 		return txn
 	})
@@ -146,7 +162,7 @@ func genTxn() *rapid.Generator[record.Txn] {
 func genOp() *rapid.Generator[record.Op] {
 	return rapid.Custom(func(t *rapid.T) record.Op {
 		op := record.Op{
-			Type: record.OpType(rapid.IntRange(1, int(record.OpSetQuota)).Draw(t, "type")), Tenant: rapid.Uint32().Draw(t, "tenant"),
+			Type: record.OpType(rapid.IntRange(1, int(record.OpAdvance)).Draw(t, "type")), Tenant: rapid.Uint32().Draw(t, "tenant"),
 			RequestID: genName().Draw(t, "request"), Seen: rapid.Uint64().Draw(t, "seen"),
 		}
 		u64 := func(name string) uint64 { return rapid.Uint64().Draw(t, name) }
@@ -182,6 +198,8 @@ func genOp() *rapid.Generator[record.Op] {
 				UID: genID().Draw(t, "uid"), Value: genBytes().Draw(t, "value"),
 				Writer: genWriter().Draw(t, "writer"), Trace: genTrace().Draw(t, "trace"),
 			}
+		case record.OpGrant, record.OpRevoke, record.OpRenew, record.OpCompactKeys, record.OpAdvance:
+			genKeyspaceOp(t, &op)
 		default:
 			genFeedOp(t, &op)
 		}
@@ -206,14 +224,14 @@ func genEntry() *rapid.Generator[record.Entry] {
 func genResult() *rapid.Generator[record.Result] {
 	return rapid.Custom(func(t *rapid.T) record.Result {
 		r := record.Result{
-			Status: record.Status(rapid.IntRange(0, int(record.StatusFenced)).Draw(t, "status")), Detail: genName().Draw(t, "detail"),
+			Status: record.Status(rapid.IntRange(0, int(record.StatusNoLease)).Draw(t, "status")), Detail: genName().Draw(t, "detail"),
 			Revision: rapid.Uint64().Draw(t, "revision"), Duplicate: rapid.Bool().Draw(t, "duplicate"),
 			ID: rapid.Uint32().Draw(t, "id"), Home: genID().Draw(t, "home"),
 		}
 		if !rapid.Bool().Draw(t, "has txn") {
 			return r
 		}
-		r.Txn = &record.TxnResult{Succeeded: rapid.Bool().Draw(t, "succeeded")}
+		r.Txn = &record.TxnResult{Succeeded: rapid.Bool().Draw(t, "succeeded"), Changed: rapid.Bool().Draw(t, "changed")}
 		for range rapid.IntRange(0, 3).Draw(t, "answers") {
 			a := record.TxnOpResult{Count: rapid.Uint64().Draw(t, "count"), More: rapid.Bool().Draw(t, "more")}
 			if records := rapid.SliceOfN(genRecord(), 0, 3).Draw(t, "records"); len(records) > 0 {

@@ -112,6 +112,9 @@ func TestGolden_Keys(t *testing.T) {
 		plain("counters", record.AppendCountersKey(nil, 2, 3)),
 		plain("alarm", record.AppendAlarmKey(nil, record.AlarmNoSpace, 3)),
 		plain("deleted", record.AppendDeletedKey(nil, 258, goldenKey)),
+		plain("lease", record.AppendLeaseKey(nil, goldenLease)),
+		plain("lease-key", record.AppendAttachedKey(nil, goldenLease, "a\x00b")),
+		plain("key-floor", record.AppendKeyFloorKey(nil, 2, 3)),
 	})
 }
 
@@ -151,6 +154,7 @@ func TestGolden_Rows(t *testing.T) {
 	request := record.Request{Order: 5, Revision: 300, Outcome: 0x80}
 	requests := record.RequestHead{Next: 6, Count: 2, Horizon: 299}
 	age := record.RequestAge{Time: 5e9, Data: 300, ID: "id-1"}
+	lease := record.Lease{LeaseKey: goldenLease, TTL: 10e9, Deadline: 25e9, Generation: 1000, Release: true, Keys: 2, Owner: "ada"}
 	lived := goldenOrigin
 	lived.Incarnation = 3
 	checkGolden(t, "rows.golden", []golden{
@@ -177,6 +181,8 @@ func TestGolden_Rows(t *testing.T) {
 		{name: "mark", bytes: record.Mark()},
 		row("counters-with-quota", record.AppendCounters(nil, &limited), limited, func(b []byte) (any, error) { return record.DecodeCounters(b) }),
 		row("quota", record.AppendQuota(nil, &limited.Quota), limited.Quota, func(b []byte) (any, error) { return record.DecodeQuota(b) }),
+		row("lease", record.AppendLease(nil, &lease), lease, func(b []byte) (any, error) { return record.DecodeLease(record.AppendLeaseKey(nil, goldenLease), b) }),
+		row("key-floor", record.AppendKeyFloor(nil, 300), uint64(300), func(b []byte) (any, error) { return record.DecodeKeyFloor(b) }),
 	})
 }
 
@@ -249,6 +255,9 @@ func TestGolden_Entries(t *testing.T) {
 	lines = append(lines, of(6, "set-quota", record.Op{Type: record.OpSetQuota, SetQuota: &record.SetQuota{
 		Tenant: "shop", Given: 0b100011, Quota: record.Quota{5, 1 << 30, 0, 0, 0, 300}, Writer: goldenWriter,
 	}}))
+	for _, o := range keyspaceOps() {
+		lines = append(lines, of(6, o.name, o.op))
+	}
 	checkGolden(t, "entries.golden", lines)
 }
 
@@ -276,6 +285,8 @@ func TestGolden_Results(t *testing.T) {
 		line("not-home", record.Result{Status: record.StatusNotHome, Detail: "elsewhere", Revision: 300}),
 		line("fenced", record.Result{Status: record.StatusFenced, Detail: "heals", Revision: 300}),
 		line("home", record.Result{Status: record.StatusNotHome, Detail: "elsewhere", Revision: 300, Home: [16]byte{2, 15: 1}}),
+		line("no-lease", record.Result{Status: record.StatusNoLease, Detail: "gone", Revision: 300}),
+		line("changed", record.Result{Revision: 300, Txn: &record.TxnResult{Changed: true}}),
 	})
 }
 

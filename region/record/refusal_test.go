@@ -15,13 +15,13 @@ func TestResult_EveryStatusHasAKind(t *testing.T) {
 		record.StatusFuture: fault.FutureRevision, record.StatusNoSpace: fault.Exhausted,
 		record.StatusIdempotencyExpired: fault.IdempotencyExpired, record.StatusStale: fault.OutcomeUnknown,
 		record.StatusQuota: fault.Exhausted, record.StatusDenied: fault.Denied, record.StatusNotHome: fault.NotHome,
-		record.StatusFenced: fault.Unavailable,
+		record.StatusFenced: fault.Unavailable, record.StatusNoLease: fault.NotFound,
 	}
 	op := record.Op{Type: record.OpTxn}
 	if err := (&record.Result{}).Fault(&op); err != nil {
 		t.Errorf("OK: %v", err)
 	}
-	for status := record.StatusInvalid; status <= record.StatusFenced; status++ {
+	for status := record.StatusInvalid; status <= record.StatusNoLease; status++ {
 		for _, detail := range []string{"", "the name is taken"} {
 			err := (&record.Result{Status: status, Detail: detail, Revision: 7}).Fault(&op)
 			e, ok := fault.As(err)

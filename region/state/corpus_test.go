@@ -41,6 +41,9 @@ func TestCorpus(t *testing.T) {
 		"level6-quota.txt":         func(t *testing.T) []record.Entry { return proposed(quotaHistory(t).kept) },
 		"level6-alarm.txt":         func(t *testing.T) []record.Entry { return proposed(alarmHistory(t).kept) },
 		"level6-alarm-imports.txt": func(t *testing.T) []record.Entry { return proposed(alarmImportHistory(t).kept) },
+		"level6-leases.txt":        func(t *testing.T) []record.Entry { return proposed(leaseHistory(t).kept) },
+		"level6-keys.txt":          func(t *testing.T) []record.Entry { return proposed(keyHistory(t).kept) },
+		"level6-keys-random.txt":   randomKeyEntries,
 	}
 	if *update {
 		for name, make := range recordings {

@@ -113,6 +113,11 @@ func everything(t *testing.T) *record.Entry {
 	} {
 		e.Ops = append(e.Ops, mustParse(t, line))
 	}
+	fenced := mustParse(t, "txn then put kv:b 1 lease=2")
+	fenced.Txn.Compare = []record.Compare{lockCompare("l", 1), {Key: key("kv:a"), Ranged: true, Target: record.CompareVersion, Operator: record.CompareGreater}}
+	fenced.Txn.Else = fenced.Txn.Then
+	e.Ops = append(e.Ops, quotaOp("default", record.LimitEntries, 100), mustParse(t, "claim 1 1"), grantOp(1, 5, false), grantOp(2, 5, true),
+		mustParse(t, "put kv:l/1 - lease=1"), fenced, renewOp(1, 1, 2), revokeOp(1), revokeOp(2), compactKeysOp(1, 48))
 	return e
 }
 
