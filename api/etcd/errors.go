@@ -42,6 +42,21 @@ var byKind = map[fault.Kind]error{
 	fault.Canceled:        rpctypes.ErrGRPCCanceled,
 }
 
+// tooMany reports whether an error is about a limit that etcd does not have, and that the text "request is
+// too large" would hide.
+func tooMany(err error) bool {
+	return errors.Is(err, keyspace.ErrTooMany) && fault.Is(err, fault.TooLarge)
+}
+
+// StreamToGRPC is ToGRPC for the end of a stream. Clients give up a watch or a keep-alive on the text "no
+// leader", so only streams that require a leader get it. On any other text with its code, they resume.
+func StreamToGRPC(err error) error {
+	if _, decided := errors.AsType[exact](err); !decided && status.Public(err).Kind == fault.Unavailable {
+		return grpcstatus.Error(codes.Unavailable, status.Public(err).Text())
+	}
+	return ToGRPC(err)
+}
+
 // ToGRPC converts an error to the one that etcd returns in the same situation, because clients compare the
 // text. An error that etcd does not have keeps its own code and message.
 func ToGRPC(err error) error {
@@ -53,7 +68,7 @@ func ToGRPC(err error) error {
 			return row.etcd
 		}
 	}
-	if etcdError, ok := byKind[status.Public(err).Kind]; ok {
+	if etcdError, ok := byKind[status.Public(err).Kind]; ok && !tooMany(err) {
 		return etcdError
 	}
 	converted := grpcstatus.Convert(status.ToGRPC(err))

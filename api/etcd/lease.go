@@ -146,7 +146,11 @@ func (s *leaseService) LeaseKeepAlive(stream etcdserverpb.Lease_LeaseKeepAliveSe
 func (s *leaseService) renew(ctx context.Context, ids []uint64, out *sender) error {
 	// A lease that is renewed existed at this revision. It might not exist at a later one.
 	header := s.api.header(s.api.cfg.Keys.Revision())
-	lives, err := s.api.space(ctx).KeepAlive(ctx, ids)
+	space := s.api.space(ctx)
+	if err := space.AllowRenewal(ctx, ids); err != nil {
+		return err
+	}
+	lives, err := space.KeepAlive(ctx, ids)
 	for i := 0; i < len(lives) && err == nil; i++ {
 		err = out.send(&etcdserverpb.LeaseKeepAliveResponse{Header: header, ID: int64(ids[i]), TTL: grantedSeconds(lives[i].TTL)})
 	}

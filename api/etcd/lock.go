@@ -107,7 +107,9 @@ func (api *API) acquire(ctx context.Context, c *keyspace.Claim) (holder *record.
 	position, held := queued.Find(c.Lease)
 	if !held {
 		err = api.asWatch(ctx, func() (err error) {
-			l, err = space.Await(ctx, queued, c.Lease)
+			waiting, stop := core.UntilStop(ctx, api.cfg.Stopping, nil)
+			defer stop()
+			l, err = space.Await(waiting, queued, c.Lease)
 			return err
 		})
 	}
@@ -123,5 +125,5 @@ func (api *API) acquire(ctx context.Context, c *keyspace.Claim) (holder *record.
 			api.cfg.Log.Warn("cannot withdraw a claim for a lock; it remains until its lease ends", "lease", record.LeaseHex(c.Lease), "error", failed)
 		}
 	}
-	return nil, 0, api.resumable(err)
+	return nil, 0, api.orStopped(err)
 }

@@ -12,7 +12,6 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 
 	"supercluster/api/core"
-	"supercluster/api/status"
 	"supercluster/internal/fault"
 )
 
@@ -66,21 +65,17 @@ func (api *API) serve(stream grpc.ServerStream, run func(context.Context, *sende
 	if out.closed = true; err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	return api.resumable(err)
+	return api.orStopped(err)
 }
 
-// resumable keeps the text "no leader" for streams that have asked for it, because clients give up on it.
-func (api *API) resumable(err error) error {
-	if _, decided := errors.AsType[exact](err); err == nil || decided {
-		return err
-	}
+// orStopped replaces the error of a wait that has ended because the node stops.
+func (api *API) orStopped(err error) error {
 	select {
 	case <-api.cfg.Stopping:
-		return errStopped
+		if errors.Is(err, context.Canceled) {
+			return errStopped
+		}
 	default:
-	}
-	if public := status.Public(err); public.Kind == fault.Unavailable {
-		return Reject(fault.Unavailable, grpcstatus.Error(codes.Unavailable, public.Text()))
 	}
 	return err
 }

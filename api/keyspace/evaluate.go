@@ -90,6 +90,9 @@ func (e *evaluation) putResult(p *Put) (result Result, err error) {
 		}
 	}
 	rec, _, err := state.Get(e.rows, e.key(p.Key), e.before+1)
+	if err == nil && rec.ModifyRevision != e.before+1 {
+		return Result{}, errRequestIDReused
+	}
 	e.put, e.changed = slices.Insert(e.put, e.putFrom(p.Key), rec), true
 	return Result{Revision: e.current(), Records: result.Records}, err
 }

@@ -27,8 +27,6 @@ type Config struct {
 	Core *core.Core
 	// Region is nil if the node serves no keys.
 	Region Region
-	// ReadTimeout is the deadline of reads that have none.
-	ReadTimeout time.Duration
 	// Stopping is closed when the node begins to stop. Watches and waits for locks end then.
 	Stopping <-chan struct{}
 }
@@ -68,6 +66,8 @@ var (
 	ErrDuplicateKey = errors.New("duplicate key")
 	// ErrNoSpace is a write beyond a storage quota or the disk.
 	ErrNoSpace = errors.New("no space")
+	// ErrTooMany is a request of an acceptable size that affects or returns too many keys.
+	ErrTooMany = errors.New("too many keys")
 )
 
 // Space is the keys of one namespace, as one caller sees them.
@@ -160,13 +160,10 @@ type snapshot struct {
 	release  func()
 }
 
-// pin returns the current state. Unless local is set, it includes every acknowledged write.
+// pin returns the current state. Unless local is set, it includes every acknowledged write. The
+// region bounds the wait for that.
 func (k *Keys) pin(ctx context.Context, at place, local bool) (*snapshot, error) {
 	if !local {
-		ctx, cancel := core.WithDefaultDeadline(ctx, k.cfg.ReadTimeout)
-		if cancel != nil {
-			defer cancel()
-		}
 		if _, err := k.cfg.Region.Linearize(ctx); err != nil {
 			return nil, err
 		}

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"math"
+	"slices"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -71,17 +72,49 @@ func (s Space) Revoke(ctx context.Context, id uint64, options *pb.WriteOptions) 
 	if err != nil {
 		return record.Result{}, err
 	}
-	if !s.caller.Current().Allows(s.Request(access.VerbDelete, Span{})) {
-		snap, err := s.keys.pin(ctx, at, false)
-		if err != nil {
-			return record.Result{}, err
-		}
-		_, err = s.attached(snap, id, access.VerbDelete)
-		if snap.release(); err != nil {
-			return record.Result{}, err
-		}
+	if err := s.allowAttached(ctx, at, access.VerbDelete, []uint64{id}, false); err != nil {
+		return record.Result{}, err
 	}
 	return s.propose(ctx, at, record.Op{Type: record.OpRevoke, Revoke: &record.Revoke{Lease: at.lease(id)}}, options)
+}
+
+// allowAttached requires a verb on each key of some leases.
+func (s Space) allowAttached(ctx context.Context, at place, verb access.Verb, ids []uint64, local bool) error {
+	if len(ids) == 0 || s.caller.Current().Allows(withMatch(s.Request(verb, One("")), access.MatchPrefix)) {
+		return nil
+	}
+	snap, err := s.keys.pin(ctx, at, local)
+	if err != nil {
+		return err
+	}
+	defer snap.release()
+	for i := 0; i < len(ids) && err == nil; i++ {
+		_, err = s.attached(snap, ids[i], verb)
+	}
+	return err
+}
+
+// allowAttach requires that the caller may write every key of the leases to which a transaction attaches
+// keys. Otherwise it could keep their owners from revoking them.
+func (s Space) allowAttach(ctx context.Context, at place, t *Txn) error {
+	var ids []uint64
+	t.any(func(op Op) bool {
+		if op.Put != nil && op.Put.Lease != 0 && !slices.Contains(ids, op.Put.Lease) {
+			ids = append(ids, op.Put.Lease)
+		}
+		return false
+	})
+	return s.allowAttached(ctx, at, access.VerbPut, ids, false)
+}
+
+// AllowRenewal requires that the caller may write every key of some leases, as etcd does for a keep-alive.
+// It does not wait for the leader, so it can miss a key that has just been attached.
+func (s Space) AllowRenewal(ctx context.Context, ids []uint64) error {
+	at, err := s.leasePlace(ctx, access.VerbHeartbeat)
+	if err != nil {
+		return err
+	}
+	return s.allowAttached(ctx, at, access.VerbPut, ids, true)
 }
 
 // attached returns the keys of a lease, and requires a verb on each. The error does not name the key.

@@ -105,6 +105,9 @@ func (s Space) Enqueue(ctx context.Context, c *Claim) (Lock, error) {
 	if err := s.keys.checkLease(ctx, at, c.Lease); err != nil {
 		return Lock{}, err
 	}
+	if err := s.allowAttached(ctx, at, access.VerbPut, []uint64{c.Lease}, true); err != nil {
+		return Lock{}, err
+	}
 	l, err := s.keys.lock(ctx, at, c.Name, true)
 	if err != nil {
 		return Lock{}, err

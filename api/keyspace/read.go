@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/api/core"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -94,10 +93,6 @@ func (s Space) Read(ctx context.Context, r *Read, local bool) (Result, error) {
 func (k *Keys) get(ctx context.Context, at place, r *Read, local bool) (Result, error) {
 	level := record.LevelLocal
 	if !local {
-		var cancel context.CancelFunc
-		if ctx, cancel = core.WithDefaultDeadline(ctx, k.cfg.ReadTimeout); cancel != nil {
-			defer cancel()
-		}
 		level = record.LevelLinearizable
 	}
 	rec, found, fresh, err := k.cfg.Region.Get(ctx, at.key(r.From), 0, level)
@@ -214,7 +209,7 @@ func (e *evaluation) read(r *Read) (Result, error) {
 		return Result{}, err
 	}
 	if s.bytes > e.room {
-		return Result{}, fault.New(fault.TooLarge, "the response would exceed %s", fault.Size(MaxResultBytes)).WithHint("read the keys in pages")
+		return Result{}, fault.Wrap(fault.TooLarge, ErrTooMany, "the response would exceed %s", fault.Size(MaxResultBytes)).WithHint("read the keys in pages")
 	}
 	s.trim()
 	e.room -= s.bytes

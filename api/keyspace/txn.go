@@ -1,7 +1,9 @@
 package keyspace
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -154,6 +156,9 @@ func (s Space) Txn(ctx context.Context, t *Txn, options *pb.WriteOptions, local 
 	if err != nil {
 		return Result{}, err
 	}
+	if err := s.allowAttach(ctx, at, t); err != nil {
+		return Result{}, err
+	}
 	return s.run(ctx, at, t, options, local)
 }
 
@@ -220,12 +225,17 @@ func (k *Keys) replay(at place, t *Txn, applied record.Result) (Result, error) {
 	}
 	defer snap.release()
 	e := evaluation{snapshot: snap, before: before(applied), applied: true, room: MaxResultBytes}
-	if err := state.Readable(snap.rows, record.ShardData, e.before); err != nil {
+	if err := cmp.Or(state.Readable(snap.rows, record.ShardData, e.before), state.Readable(snap.rows, record.ShardData, applied.Revision)); err != nil {
 		return Result{}, errResultsLost(applied, err)
 	}
 	result, err := e.txn(t)
-	if err != nil {
+	switch {
+	case errors.Is(err, errRequestIDReused):
+		return Result{}, err
+	case err != nil:
 		return Result{}, errResultsLost(applied, err)
+	case result.Revision != applied.Revision || result.Succeeded != applied.Txn.Succeeded:
+		return Result{}, errRequestIDReused
 	}
 	return result, nil
 }

@@ -68,6 +68,7 @@ type Event struct {
 	Converted [2]atomic.Value
 	once      sync.Once
 	before    *record.Record
+	beforeErr error
 }
 
 // Before returns the preceding version of the key, or nil. It is valid only in a message with Previous.
@@ -82,22 +83,27 @@ type watcher struct {
 	events []*Event
 	// active is set if the watcher has had events since the last round of progress messages.
 	active bool
+	// open is the watcher's last message, which takes further events while the stream is in the same round.
+	open struct {
+		round       uint64
+		index, size int
+	}
 }
 
 func (w *watcher) wants(e *record.Event) bool {
 	return e.Record.ModifyRevision >= w.next && (e.Type == record.EventPut && !w.NoPut || e.Type == record.EventDelete && !w.NoDelete)
 }
 
-func (w *watcher) flush(revision uint64) {
-	w.stream.push(Message{Type: Events, ID: w.ID, Revision: revision, Events: w.events, Previous: w.Previous, Fragment: w.Fragment})
-	w.events, w.active = nil, true
-}
+// weight is the share of a watcher in the limits on watches. It grows with the memory of its keys.
+func (w *Watch) weight() int { return 1 + (len(w.From)+len(w.To))/1024 }
 
 // Bounds of a stream. A client that stops reading holds at most one full queue, and one that is being sent.
 const (
 	// MaxWatchers bounds the watchers of one stream.
-	MaxWatchers    = 100_000
-	maxQueuedBytes = 4 << 20
+	MaxWatchers = 100_000
+	// WatchersPerWatch is how many watchers of a stream count as one watch of the caller and the tenant.
+	WatchersPerWatch = 100
+	maxQueuedBytes   = 4 << 20
 	// queuedOverhead is what a message counts in addition to its events.
 	queuedOverhead = 128
 )
@@ -111,12 +117,21 @@ type Stream struct {
 	stopping <-chan struct{}
 	wake     chan struct{}
 
+	// taken has messages that Next has taken from the queue but not yet returned.
+	taken []Message
+
 	// The hub's mutex guards these fields.
 	watchers map[int64]*watcher
 	// behind has the watchers that read from the store. The others are in the hub's index.
 	behind watchers
 	queue  []Message
-	queued int
+	// queued is the size of the queue, and replies that of its messages without events.
+	queued, replies int
+	// round changes whenever the queued messages can no longer take events.
+	round uint64
+	// weight is that of the watchers. counted releases the watches that they need beyond the first.
+	weight  int
+	counted []func()
 	// asked is the revision at which the client last asked for progress; 0 if that has been answered.
 	asked  uint64
 	ticker *time.Ticker
@@ -170,10 +185,14 @@ func (s *Stream) add(watch Watch) error {
 	case len(s.watchers) >= MaxWatchers:
 		return fault.New(fault.Exhausted, "a stream can have at most %d watchers", MaxWatchers)
 	}
+	if err := s.weigh(watch.weight()); err != nil {
+		return err
+	}
 	now := max(snap.revision, s.hub.revision)
 	s.push(Message{Type: Created, ID: watch.ID, Revision: now})
 	if watch.Start != 0 && watch.Start < floor {
 		s.push(Message{Type: Canceled, ID: watch.ID, Revision: now, Err: errCompacted(watch.Start, floor)})
+		s.lighten(watch.weight())
 		return nil
 	}
 	w := &watcher{Watch: watch, stream: s, next: watch.Start}
@@ -191,11 +210,34 @@ func (s *Stream) add(watch Watch) error {
 	return nil
 }
 
+// weigh counts more watchers against the limits. The owner of the stream has counted the first watch, and
+// streams without a caller belong to a call that has been counted.
+func (s *Stream) weigh(weight int) error {
+	for s.weight += weight; s.space.caller != nil && s.weight > WatchersPerWatch*(len(s.counted)+1); {
+		release, err := s.space.CountWatch()
+		if err != nil {
+			s.lighten(weight)
+			return err
+		}
+		s.counted = append(s.counted, release)
+	}
+	return nil
+}
+
+func (s *Stream) lighten(weight int) {
+	s.weight -= weight
+	for n := len(s.counted); n > 0 && s.weight <= WatchersPerWatch*n; n-- {
+		s.counted[n-1]()
+		s.counted = s.counted[:n-1]
+	}
+}
+
 // Reject queues the message for a watcher that could not be created.
 func (s *Stream) Reject(err error) {
+	now := s.hub.region.Freshness().Positions.Data
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
-	s.push(Message{Type: Rejected, ID: AllWatchers, Revision: s.hub.revision, Err: err})
+	s.push(Message{Type: Rejected, ID: AllWatchers, Revision: now, Err: err})
 }
 
 // Cancel ends a watcher, if it exists.
@@ -218,12 +260,12 @@ func (s *Stream) Has(id int64) bool {
 func (s *Stream) Flooded() bool {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
-	return len(s.queue) > 3*MaxWatchers
+	return s.replies > 3*MaxWatchers*queuedOverhead
 }
 
 func (s *Stream) cancel(w *watcher, why error) {
 	s.drop(w)
-	s.push(Message{Type: Canceled, ID: w.ID, Revision: s.hub.revision, Err: why})
+	s.push(Message{Type: Canceled, ID: w.ID, Revision: max(s.hub.revision, s.hub.region.Freshness().Positions.Data), Err: why})
 }
 
 func (s *Stream) drop(w *watcher) {
@@ -232,6 +274,7 @@ func (s *Stream) drop(w *watcher) {
 	}
 	delete(s.behind, w)
 	delete(s.watchers, w.ID)
+	s.lighten(w.weight())
 }
 
 // Close ends all watchers.
@@ -252,88 +295,4 @@ func (s *Stream) Close() {
 	if delete(h.streams, s); len(h.streams) == 0 {
 		h.stop()
 	}
-}
-
-func (s *Stream) full() bool { return s.queued >= maxQueuedBytes }
-
-func (s *Stream) push(m Message) {
-	s.queue, s.queued = append(s.queue, m), s.queued+queuedOverhead
-	for _, e := range m.Events {
-		s.queued += sizeOf(&e.Record)
-	}
-	s.signal()
-}
-
-func (s *Stream) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
-// fallBehind makes a current watcher read from the store, starting at a revision.
-func (s *Stream) fallBehind(w *watcher, revision uint64) {
-	s.hub.unindex(w)
-	w.next, s.behind[w] = max(w.next, revision), struct{}{}
-	s.signal()
-}
-
-// Next waits for messages, and returns them in order.
-func (s *Stream) Next(ctx context.Context) ([]Message, error) {
-	for {
-		s.hub.mu.Lock()
-		messages, behind := s.queue, len(s.behind) > 0
-		s.queue, s.queued = nil, 0
-		var tick <-chan time.Time
-		if s.ticker != nil {
-			tick = s.ticker.C
-		}
-		s.hub.mu.Unlock()
-		if behind {
-			// Reading in every round keeps a busy watcher from starving one that is behind.
-			if err := s.catchUp(); err != nil {
-				return nil, err
-			}
-			s.signal()
-		}
-		if len(messages) > 0 {
-			s.reportIfDue(tick)
-			return messages, s.addPrevious(messages)
-		}
-		select {
-		case <-s.wake:
-		case <-tick:
-			s.reportProgress()
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-s.stopping:
-			return nil, fault.New(fault.Unavailable, "the node is stopping").WithHint("connect to another node")
-		}
-	}
-}
-
-// addPrevious reads the preceding versions that messages need.
-func (s *Stream) addPrevious(messages []Message) (err error) {
-	var snap *snapshot
-	for i := range messages {
-		if !messages[i].Previous {
-			continue
-		}
-		if snap == nil {
-			if snap, err = pin(s.hub.region, s.at); err != nil {
-				return err
-			}
-			defer snap.release()
-		}
-		for _, e := range messages[i].Events {
-			e.once.Do(func() {
-				if rec, found, readErr := state.Previous(snap.rows, &e.Event); found {
-					e.before = &rec
-				} else if readErr != nil {
-					err = readErr
-				}
-			})
-		}
-	}
-	return err
 }

@@ -29,7 +29,7 @@ type hub struct {
 }
 
 func (h *hub) open(at place, stopping <-chan struct{}) *Stream {
-	s := &Stream{hub: h, at: at, stopping: stopping, wake: make(chan struct{}, 1), watchers: map[int64]*watcher{}, behind: watchers{}}
+	s := &Stream{hub: h, at: at, stopping: stopping, round: 1, wake: make(chan struct{}, 1), watchers: map[int64]*watcher{}, behind: watchers{}}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.streams) == 0 {

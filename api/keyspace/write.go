@@ -9,6 +9,8 @@ import (
 	"supercluster/registry/access"
 )
 
+var errRequestIDReused = fault.New(fault.Conflict, "the request ID was already used for another operation")
+
 // propose has the region apply an operation on behalf of the caller.
 func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.WriteOptions) (record.Result, error) {
 	w := s.keys.cfg.Core.Writes.Of(ctx, s.caller, options)
@@ -25,11 +27,13 @@ func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.
 	}
 	result, err := s.keys.cfg.Core.Writes.Apply(ctx, op)
 	if err == nil && op.Txn != nil && result.Txn == nil {
-		err = fault.New(fault.Conflict, "the request ID was already used for another operation")
+		err = errRequestIDReused
 	}
 	if cause := causeOf(&op, result.Status); cause != nil {
 		if f, ok := fault.As(err); ok {
-			return result, fault.Wrap(f.Kind, cause, "%s", f.Message)
+			caused := *f
+			caused.Err = cause
+			return result, &caused
 		}
 	}
 	return result, err
@@ -41,6 +45,8 @@ func causeOf(op *record.Op, status record.Status) error {
 		return ErrNoLease
 	case status == record.StatusNoSpace || status == record.StatusQuota:
 		return ErrNoSpace
+	case status == record.StatusTooLarge:
+		return ErrTooMany
 	case status == record.StatusExists && op.Grant != nil:
 		return ErrLeaseExists
 	case status == record.StatusNotFound && op.Txn != nil:

@@ -181,6 +181,9 @@ func (s *Server) finish(ctx context.Context, c *call, span trace.Span, err error
 
 // toGRPC converts an error for the clients of a method.
 func (r *row) toGRPC(err error, requestID string) error {
+	if r.etcd && r.stream {
+		return etcd.StreamToGRPC(err)
+	}
 	if r.etcd {
 		return etcd.ToGRPC(err)
 	}

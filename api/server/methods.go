@@ -14,7 +14,8 @@ type row struct {
 	// fullName is /package.Service/Method.
 	fullName string
 	// etcd is set for the methods of the etcd listener.
-	etcd bool
+	etcd   bool
+	stream bool
 }
 
 // externalServices has the rows of the services that other packages register with RegisterService.

@@ -60,6 +60,7 @@ func (s *Server) registerIn(t *methodTable, svc rpc.Service) {
 	wrapped.Streams = make([]grpc.StreamDesc, len(desc.Streams))
 	for i, d := range desc.Streams {
 		r, inner := s.addRow(t, svc, d.StreamName), d.Handler
+		r.stream = true
 		t.streams[r.fullName] = func(stream grpc.ServerStream) error { return inner(impl, stream) }
 		d.Handler = func(srv any, stream grpc.ServerStream) error {
 			return s.serveStream(r, stream, nil, func(stream grpc.ServerStream) error { return inner(srv, stream) })

@@ -227,7 +227,10 @@ func (s *Server) createAPIs() (err error) {
 		return err
 	}
 	store, _ := cfg.Region.(keyspace.Region)
-	s.keys = keyspace.New(keyspace.Config{Core: s.core, Region: store, ReadTimeout: cfg.Limits.ReadTimeout, Stopping: s.stopping})
+	s.keys = keyspace.New(keyspace.Config{Core: s.core, Region: store, Stopping: s.stopping})
+	if err := s.keys.Measure(cfg.Meter); err != nil {
+		return err
+	}
 	keys := kv.Parts{Core: s.core, Keys: s.keys}
 	s.native, err = native.New(native.Config{
 		Keys: &kv.KeyService{Parts: keys}, Leases: &kv.LeaseService{Parts: keys}, Locks: &kv.LockService{Parts: keys},
