@@ -32,6 +32,8 @@ var bugs = []bug{
 	{"import_early_ack", "./federation", "TestAges_OfWhatWasOnlyReceived", "stall-import"},
 	{"tombstone_early", "./region/state", "TestPurge_LeavesWhatWasNotCompacted", "trim"},
 	{"head_unsigned", "./federation/feed", "TestImporter_Refuses", "forge"},
+	{"lease_in_memory", "./region/lease", "TestKeeper_NeverExpiresEarly", "power-loss"},
+	{"lock_stale_token", "./region/state", "TestKeys", "isolate"},
 }
 
 // Scene looks for each seeded bug.

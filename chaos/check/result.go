@@ -57,6 +57,9 @@ func All(lines []history.Line, o Options) ([]Result, error) {
 	for _, region := range regions {
 		all = append(all, Linearizable(ops, region, o.Limit), Revisions(ops, region), Watches(lines, ops, region))
 	}
+	if keys := keyHistories(lines); len(keys) > 0 {
+		all = append(all, keys.leases(), keys.locks(), keys.watches())
+	}
 	if !o.Federated {
 		return all, nil
 	}

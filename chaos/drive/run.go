@@ -59,6 +59,7 @@ func (r *Run) phases(ctx context.Context, w World) error {
 		readers.Go(func() { one.run(watching) })
 	}
 	writers.Go(func() { r.clients(writing) })
+	writers.Go(func() { r.holders(writing) })
 	if !Pause(ctx, r.Plan.Phases.Warm.Duration()) {
 		return ctx.Err()
 	}
@@ -123,7 +124,11 @@ func (r *Run) final(ctx context.Context, w World) error {
 		if err != nil {
 			return fmt.Errorf("the last read of %s: %w", s.name, err)
 		}
-		_ = s.Shown(ctx, at)
+		keysAt, err := s.readKeys(ctx)
+		if err != nil {
+			return fmt.Errorf("the last read of the keys of %s: %w", s.name, err)
+		}
+		_ = s.Shown(ctx, max(at, keysAt))
 	}
 	return ctx.Err()
 }

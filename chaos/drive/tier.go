@@ -41,6 +41,7 @@ type Pace struct {
 	Follow    time.Duration // a watch on one server: that it goes on where it stopped is watched too
 	Resume    time.Duration // until it goes on
 	Calm      time.Duration // of writes after the last fault
+	TTL       time.Duration // of the shortest lease; others have two or three times as much
 }
 
 // World is everything of one run that a tier owns.

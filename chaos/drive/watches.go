@@ -13,7 +13,8 @@ import (
 type watcher struct {
 	site *Site
 	name string
-	turn int // which server is next
+	turn int  // which server is next
+	keys bool // it watches the kind kv instead
 
 	mu   sync.Mutex
 	life int // of the region, that at is of
@@ -29,6 +30,9 @@ func (r *Run) watch(ctx context.Context) error {
 		}
 		for n := range r.Plan.Workload.Watches {
 			r.watchers = append(r.watchers, &watcher{site: s, name: fmt.Sprintf("%s-w%d", s.name, n), turn: n, at: at})
+			if s.servesKeys() {
+				r.watchers = append(r.watchers, &watcher{site: s, name: fmt.Sprintf("%s-k%d", s.name, n), turn: n, at: at, keys: true})
+			}
 		}
 	}
 	return nil
@@ -50,7 +54,11 @@ func (w *watcher) follow(ctx context.Context, s Server) {
 	ctx, cancel := context.WithTimeout(ctx, w.site.run.tier.Pace.Follow)
 	defer cancel()
 	from, life := w.begin()
-	s.Follow(ctx, from, func(message history.Watch, at record.Positions) bool {
+	follow := s.Follow
+	if keys, ok := s.(KeyServer); ok && w.keys {
+		follow = keys.FollowKeys
+	}
+	follow(ctx, from, func(message history.Watch, at record.Positions) bool {
 		if !w.tell(s, life, message, at) {
 			return false
 		}
@@ -80,7 +88,11 @@ func (w *watcher) tell(s Server, life int, message history.Watch, at record.Posi
 	if life != w.site.life {
 		return false
 	}
-	w.site.run.Log.Add(history.Line{Type: history.Watched, Region: w.site.name, Node: s.Name(), Watch: &message})
+	kind := history.Watched
+	if w.keys {
+		kind = history.KeyWatched
+	}
+	w.site.run.Log.Add(history.Line{Type: kind, Region: w.site.name, Node: s.Name(), Watch: &message})
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.at.System, w.at.Data = max(w.at.System, at.System), max(w.at.Data, at.Data)

@@ -63,6 +63,7 @@ type Site struct {
 	Nodes int
 	Data  func(n int) string // the data folder of a node; nil: one in the folder of the group
 	Init  []string           // what makes its identity, in place of the server's program
+	Etcd  bool               // the nodes serve the etcd API
 	// Reach gives the address under which one node finds another, as in procs.Place.
 	Reach func(from, to int, address string) (string, error)
 }
@@ -98,7 +99,7 @@ func PlaceOf(w *wan.WAN, site string) procs.Place {
 
 func (f *Fleet) start(ctx context.Context, binary string, site Site) error {
 	place := PlaceOf(f.WAN, site.Name)
-	place.Data, place.Reach = site.Data, site.Reach
+	place.Data, place.Reach, place.Etcd = site.Data, site.Reach, site.Etcd
 	maker := append([]string{binary}, site.Init...)
 	if len(site.Init) > 0 {
 		maker = maker[1:]

@@ -27,12 +27,13 @@ type server struct {
 	site *site
 	name string
 	conn *grpc.ClientConn
+	etcd *grpc.ClientConn
 }
 
 // Serving gives all: a client does not know which of them run.
 func (s *site) Serving() (all []drive.Server) {
 	for n, conn := range s.Conns {
-		all = append(all, server{s, s.Nodes[n], conn})
+		all = append(all, server{s, s.Nodes[n], conn, s.etcd[n]})
 	}
 	return all
 }

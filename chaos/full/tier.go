@@ -41,7 +41,7 @@ func tier(p *programs) *drive.Tier {
 		Pace: drive.Pace{
 			Ask: askFor, KnowIn: 8 * time.Second, AskAgain: 100 * time.Millisecond,
 			RestLeast: 4 * time.Millisecond, RestMost: 15 * time.Millisecond,
-			Follow: 4 * time.Second, Resume: 50 * time.Millisecond, Calm: time.Second,
+			Follow: 4 * time.Second, Resume: 50 * time.Millisecond, Calm: time.Second, TTL: 2 * time.Second,
 		},
 		Around: p.around,
 		World:  p.world,

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"supercluster/chaos/clock"
 	"supercluster/chaos/disk"
 	"supercluster/chaos/drive"
@@ -46,6 +48,7 @@ type world struct {
 type site struct {
 	*fleet.Region
 	world *world
+	etcd  []*grpc.ClientConn // to the etcd API of each node
 }
 
 func (p *programs) world(run *drive.Run) (drive.World, error) {
@@ -89,7 +92,7 @@ func (w *world) Start(ctx context.Context) (err error) {
 	earlier := []string{"env", clock.Setting(-2 * skew), w.programs.wrong}
 	var all []fleet.Site
 	for _, r := range w.run.Plan.Regions {
-		s := fleet.Site{Name: r.Name, Nodes: len(r.Nodes), Init: earlier, Data: w.data(r.Name)}
+		s := fleet.Site{Name: r.Name, Nodes: len(r.Nodes), Init: earlier, Data: w.data(r.Name), Etcd: true}
 		if len(r.Nodes) > 1 {
 			w.lan = lan.New(w.inside(r.Name))
 			s.Reach = w.lan.Reach
@@ -100,7 +103,11 @@ func (w *world) Start(ctx context.Context) (err error) {
 		return err
 	}
 	for _, r := range w.fleet.Regions {
-		w.sites = append(w.sites, &site{Region: r, world: w})
+		s := &site{Region: r, world: w}
+		w.sites = append(w.sites, s)
+		if err := s.connectEtcd(); err != nil {
+			return err
+		}
 	}
 	return w.fleet.Join(ctx)
 }
@@ -132,6 +139,11 @@ func (w *world) inside(name string) lan.Config {
 
 // Close ends everything; nothing of it stays.
 func (w *world) Close() {
+	for _, s := range w.sites {
+		for _, conn := range s.etcd {
+			_ = conn.Close()
+		}
+	}
 	if w.fleet != nil {
 		w.fleet.Close()
 	}

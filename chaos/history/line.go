@@ -16,6 +16,10 @@ const (
 	Marked  Type = "mark"
 	Stated  Type = "state"
 	Lived   Type = "life"
+
+	Leased     Type = "lease"     // a call of a lease holder, with its outcome
+	KeyWatched Type = "key-watch" // a message of a watch of the kind kv
+	KeysRead   Type = "keys"      // the final keys of the kind kv, as a Watch with one change for each
 )
 
 // The marks of a run.
@@ -41,6 +45,7 @@ type Line struct {
 	Fault  *Fault  `json:"fault,omitempty"`
 	State  *State  `json:"state,omitempty"`
 	Life   *Life   `json:"life,omitempty"`
+	Lease  *Lease  `json:"lease,omitempty"`
 	Text   string  `json:"text,omitempty"` // the mark, or the error of fail and unknown
 }
 
@@ -129,6 +134,10 @@ type Change struct {
 	// Source is the region that made the change; empty when it is the one that is watched.
 	Source  string `json:"source,omitempty"`
 	Channel string `json:"channel,omitempty"` // of the source: changes of one channel come in order
+	// Created, Version and Lease are set for a put of the kind kv.
+	Created uint64 `json:"created,omitempty"`
+	Version uint64 `json:"version,omitempty"`
+	Lease   uint64 `json:"lease,omitempty"`
 }
 
 // Digest is what a region (of the line) has of a channel of a source, itself included.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"supercluster/chaos/check"
 	"supercluster/chaos/drive"
 	"supercluster/chaos/history"
 	"supercluster/chaos/schedule"
@@ -44,6 +45,11 @@ func TestRun(t *testing.T) {
 	for _, f := range r.Faults {
 		if !f.Effect {
 			t.Errorf("%s was not seen", f.What)
+		}
+	}
+	for _, name := range []string{"leases", "locks", "key watches"} {
+		if !slices.ContainsFunc(r.Checks, func(c check.Result) bool { return c.Name == name }) {
+			t.Errorf("the checker %q did not run", name)
 		}
 	}
 	if r.Checked < 100 {

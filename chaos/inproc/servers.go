@@ -141,6 +141,10 @@ func (s server) look(ctx context.Context, source, prefix string, level record.Le
 
 // Follow watches all records.
 func (s server) Follow(ctx context.Context, from record.Positions, tell drive.Tell) {
+	s.follow(ctx, from, tell, s.node.site.changes)
+}
+
+func (s server) follow(ctx context.Context, from record.Positions, tell drive.Tell, changesOf func(*record.Commit) []history.Change) {
 	select {
 	case <-s.life.region.Ready():
 	default:
@@ -155,7 +159,7 @@ func (s server) Follow(ctx context.Context, from record.Positions, tell drive.Te
 		}
 		for i := range commits {
 			c := &commits[i]
-			changes := s.node.site.changes(c)
+			changes := changesOf(c)
 			if len(changes) > 0 && !tell(history.Watch{Event: history.WatchEvent, Revision: c.Position.Revision, Changes: changes}, record.Positions{}) {
 				return errOver
 			}

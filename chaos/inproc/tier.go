@@ -26,7 +26,7 @@ func tier() *drive.Tier {
 		Pace: drive.Pace{
 			Ask: 400 * time.Millisecond, KnowIn: 800 * time.Millisecond, AskAgain: 10 * time.Millisecond,
 			RestLeast: 2 * time.Millisecond, RestMost: 9 * time.Millisecond,
-			Follow: 500 * time.Millisecond, Resume: 20 * time.Millisecond, Calm: 500 * time.Millisecond,
+			Follow: 500 * time.Millisecond, Resume: 20 * time.Millisecond, Calm: 500 * time.Millisecond, TTL: 500 * time.Millisecond,
 		},
 		World: newWorld,
 	}

@@ -19,6 +19,7 @@ type Region struct {
 	Servers []*Process
 	Nodes   []string // node names
 	GRPC    []string // gRPC addresses, in the order of Nodes
+	Etcd    []string // addresses of the etcd API, if the place has it
 	Folders []string // data folders
 	Configs []string // configuration files
 	Leader  string   // gRPC address of the node that led at the start
@@ -32,6 +33,8 @@ type Region struct {
 type Place struct {
 	Name     string // of the region; dc1 if empty
 	Identity string // folder of its identity; none if empty
+	// Etcd makes the nodes serve the etcd API.
+	Etcd bool
 	// Data gives the data folder of node n; nil: one in the folder of the group.
 	Data func(n int) string
 	// Reach gives the address under which node from finds node to, which listens on address; nil: that address.
@@ -80,7 +83,7 @@ func (p *Place) Connect(address string, n int) ([]*grpc.ClientConn, error) {
 func Dial(address string, n int) ([]*grpc.ClientConn, error) { return (&Place{}).Connect(address, n) }
 
 // portsPerNode is how many TCP listeners a server has.
-const portsPerNode = 6
+const portsPerNode = 7
 
 // StartRegion starts n `supercluster server` processes and waits until one of them leads and all answer.
 func (g *Group) StartRegion(ctx context.Context, binary string, n int) (*Region, error) {
@@ -178,6 +181,10 @@ func (r *Region) configure(i int, ports []int, members map[string]string) (path 
 	listen := map[string]string{}
 	for n, key := range []string{"raft", "grpc", "http", "dns", "probe", "admin"} {
 		listen[key] = loopback(ports[n])
+	}
+	if r.place.Etcd {
+		listen["etcd"] = loopback(ports[6])
+		r.Etcd = append(r.Etcd, listen["etcd"])
 	}
 	config := map[string]any{
 		"region": r.place.Name, "node": r.Nodes[i], "data-dir": r.Folders[i], "members": members, "listen": listen,
