@@ -1,0 +1,10 @@
+#!/usr/bin/env bash
+# Sends the same random requests to etcd and to SuperCluster, and compares responses, errors and events.
+# SUPERCLUSTER_ETCD_SEEDS sets the number of seeds. With -update, it also records etcd's responses for `make test`.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+if [ -z "${SUPERCLUSTER_ETCD:-}" ]; then
+	export SUPERCLUSTER_ETCD=$PWD/.tools/bench/etcd
+	(cd bench && go build -o "$SUPERCLUSTER_ETCD" ./peer/etcd)
+fi
+go test -count=1 -vet=off -ldflags=-w -timeout 60m ./api/server -run '^TestEtcdDifferential_Live$' "$@"
