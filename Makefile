@@ -58,6 +58,7 @@ clients-check: ## lint and type-check the Python, Node.js and Rust libraries
 test-full: test-all test-ui test-clients ## make test-all, test-ui and test-clients, then the long tests, every test under the race detector, all seeds, third-party servers, the packages and image (as root), the benchmark gate and chaos; run it before a release
 	tools/test.sh long
 	tools/third-party.sh
+	tools/etcd-differential.sh
 	$(MAKE) test-deploy
 	$(MAKE) bench BENCH=gate
 	$(MAKE) chaos

@@ -284,6 +284,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has reached a limit of the service graph, so suggested intentions may be incomplete"
           runbook: docs/traffic/service-graph.md#storage-and-limits
+  - name: supercluster-key-watchers
+    rules:
+      - alert: KeyWatchersBehind
+        expr: supercluster_kv_slow_watchers > 0
+        for: 10m
+        annotations:
+          summary: "{{ $labels.instance }} has had watchers of keys that are behind for 10 minutes"
+          runbook: docs/operations/runbook.md#watchers-of-keys-are-behind
   - name: supercluster-webhooks
     rules:
       - alert: WebhookFailing

@@ -329,6 +329,18 @@ tests:
           - {labels: '{alertname="ServiceGraphIncomplete"}', value: 1}
       - {eval_time: 70m, expr: *firing}
 
+  - name: watchers of keys are behind for twenty minutes
+    interval: 1m
+    input_series:
+      - {series: 'supercluster_kv_slow_watchers{job="dc1",instance="n1"}', values: '3x20 0x10'}
+    promql_expr_test:
+      - {eval_time: 9m, expr: *firing}
+      - eval_time: 12m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="KeyWatchersBehind"}', value: 1}
+      - {eval_time: 25m, expr: *firing}
+
   - name: the receiver of a webhook is down for twenty minutes, and is then told of a gap
     interval: 1m
     input_series:
