@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.opentelemetry.io/otel/metric"
@@ -13,7 +12,6 @@ import (
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
 	"supercluster/region"
-	"supercluster/region/record"
 )
 
 // MaxRequestBytes is etcd's default limit on the size of a request.
@@ -25,8 +23,6 @@ type Region interface {
 	Leadership() (self, leader, term uint64)
 	HistoryID() string
 	Nodes() []region.NodeStatus
-	Leaderless() time.Duration
-	Quota(tenant uint32) (record.Quota, record.Usage, error)
 	TransferLeadership(ctx context.Context, candidates []string) (tried bool, err error)
 }
 
@@ -46,7 +42,9 @@ type Config struct {
 type API struct {
 	cfg Config
 	// cluster caches the cluster ID.
-	cluster atomic.Uint64
+	cluster  atomic.Uint64
+	status   statusCache
+	rejected rejections
 }
 
 // New returns the API. It starts nothing.

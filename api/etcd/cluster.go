@@ -62,18 +62,18 @@ func seesRegion(ctx context.Context) bool {
 
 func (s clusterService) MemberList(ctx context.Context, req *etcdserverpb.MemberListRequest) (*etcdserverpb.MemberListResponse, error) {
 	if req.GetLinearizable() {
-		if _, err := s.api.cfg.Region.Linearize(ctx); err != nil {
+		if err := s.api.linearize(ctx); err != nil {
 			return nil, err
 		}
 	}
-	urls := map[string]string{}
+	urls := map[uint64]string{}
 	for _, n := range s.api.cfg.Views.View().Nodes() {
-		urls[n.GetName()] = n.GetEtcdAddress()
+		urls[n.GetReplica()] = n.GetEtcdAddress()
 	}
 	resp := &etcdserverpb.MemberListResponse{Header: s.api.header(0)}
 	for _, n := range s.api.cfg.Region.Nodes() {
 		m := &etcdserverpb.Member{ID: n.Replica, Name: n.Name, IsLearner: n.Role != roster.Voter}
-		if url := urls[n.Name]; url != "" {
+		if url := urls[n.Replica]; url != "" {
 			m.ClientURLs = []string{url}
 		}
 		if n.Raft != "" && seesRegion(ctx) {
@@ -91,17 +91,17 @@ func useInstead(command string) error {
 }
 
 func (clusterService) MemberAdd(context.Context, *etcdserverpb.MemberAddRequest) (*etcdserverpb.MemberAddResponse, error) {
-	return nil, useInstead("use `supercluster member add`")
+	return nil, useInstead("use `supercluster members add`")
 }
 
 func (clusterService) MemberRemove(context.Context, *etcdserverpb.MemberRemoveRequest) (*etcdserverpb.MemberRemoveResponse, error) {
-	return nil, useInstead("use `supercluster member remove`")
+	return nil, useInstead("use `supercluster members remove`")
 }
 
 func (clusterService) MemberUpdate(context.Context, *etcdserverpb.MemberUpdateRequest) (*etcdserverpb.MemberUpdateResponse, error) {
-	return nil, useInstead("use `supercluster member replace`")
+	return nil, useInstead("use `supercluster members replace`")
 }
 
 func (clusterService) MemberPromote(context.Context, *etcdserverpb.MemberPromoteRequest) (*etcdserverpb.MemberPromoteResponse, error) {
-	return nil, useInstead("use `supercluster member promote`")
+	return nil, useInstead("use `supercluster members promote`")
 }

@@ -2,48 +2,175 @@ package etcd
 
 import (
 	"context"
+	"encoding/binary"
+	"hash/crc32"
 	"log/slog"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"supercluster/api/core"
 	"supercluster/api/rpc"
+	"supercluster/internal/fault"
+	"supercluster/region"
 	"supercluster/region/record"
+	"supercluster/region/roster"
 	"supercluster/registry/access"
 )
 
 // Version is the release of etcd whose API is served. Clients enable features by it.
 const Version = "3.7.0"
 
+const (
+	// emptySize is the size of an empty namespace. It is not 0, because etcdctl divides by it.
+	emptySize = 4096
+	// maxHashes is the number of hashes that a node computes at a time. Further ones wait.
+	maxHashes = 2
+)
+
+// maintenanceService applies etcd's maintenance calls to the caller's namespace.
 type maintenanceService struct {
-	etcdserverpb.UnimplementedMaintenanceServer
-	api *API
+	etcdserverpb.UnsafeMaintenanceServer
+	api       *API
+	hashes    chan struct{}
+	snapshots *snapshotSlots
 }
 
 func (api *API) maintenanceService() rpc.Service {
-	read := func(name string, verb access.Verb, kind access.Thing) rpc.Method {
-		return rpc.Row(name, verb, kind, core.ClassRead, rpc.Small, slog.LevelDebug)
+	row := func(name string, verb access.Verb, kind access.Thing, class core.Class) rpc.Method {
+		return rpc.Row(name, verb, kind, class, rpc.Small, slog.LevelDebug)
 	}
-	admin := func(name string, kind access.Thing) rpc.Method {
-		return rpc.Row(name, access.VerbAdmin, kind, core.ClassWrite, rpc.Small, slog.LevelInfo)
+	return rpc.Service{
+		Desc: &etcdserverpb.Maintenance_ServiceDesc,
+		Impl: maintenanceService{api: api, hashes: make(chan struct{}, maxHashes), snapshots: &snapshotSlots{}},
+		Methods: []rpc.Method{
+			row("Status", access.VerbGet, access.KindSelf, core.ClassRead),
+			row("Alarm", access.VerbGet, access.KindSelf, core.ClassRead),
+			row("Hash", access.VerbAdmin, record.KindKV, core.ClassOpen),
+			row("HashKV", access.VerbAdmin, record.KindKV, core.ClassOpen),
+			row("Snapshot", access.VerbAdmin, record.KindKV, core.ClassOpen),
+			row("Defragment", access.VerbAdmin, record.KindKV, core.ClassWrite),
+			row("MoveLeader", access.VerbAdmin, access.KindCluster, core.ClassWrite),
+			row("Downgrade", access.VerbAdmin, access.KindCluster, core.ClassWrite),
+		},
 	}
-	return rpc.Service{Desc: &etcdserverpb.Maintenance_ServiceDesc, Impl: maintenanceService{api: api}, Methods: []rpc.Method{
-		read("Status", access.VerbGet, access.KindSelf),
-		read("Alarm", access.VerbGet, access.KindSelf),
-		read("Hash", access.VerbList, record.KindKV),
-		read("HashKV", access.VerbList, record.KindKV),
-		rpc.Row("Snapshot", access.VerbAdmin, record.KindKV, core.ClassOpen, rpc.Small, slog.LevelInfo),
-		admin("Defragment", record.KindKV),
-		admin("MoveLeader", access.KindCluster),
-		admin("Downgrade", access.KindCluster),
-	}}
 }
 
-func (s maintenanceService) Status(context.Context, *etcdserverpb.StatusRequest) (*etcdserverpb.StatusResponse, error) {
-	_, leader, term := s.api.cfg.Region.Leadership()
-	applied := s.api.cfg.Region.Status().Applied
-	return &etcdserverpb.StatusResponse{
-		Header: s.api.latest(), Version: Version, Leader: leader, RaftTerm: term, RaftIndex: applied, RaftAppliedIndex: applied,
-		DbSize: 4096, DbSizeInUse: 4096,
-	}, nil
+func (s maintenanceService) Status(ctx context.Context, _ *etcdserverpb.StatusRequest) (*etcdserverpb.StatusResponse, error) {
+	stored, quota, err := s.api.space(ctx).Size(ctx)
+	if err != nil {
+		return nil, err
+	}
+	self, leader, term := s.api.cfg.Region.Leadership()
+	applied, size := s.api.recentStatus().Applied, emptySize+int64(stored)
+	resp := &etcdserverpb.StatusResponse{
+		Header: s.api.latest(), Version: Version, StorageVersion: Version, Leader: leader, IsLearner: s.api.isLearner(self),
+		RaftTerm: term, RaftIndex: applied, RaftAppliedIndex: applied,
+		DbSize: size, DbSizeInUse: size, DbSizeQuota: int64(quota), DowngradeInfo: &etcdserverpb.DowngradeInfo{},
+	}
+	if leader == 0 {
+		resp.Errors = append(resp.Errors, rpctypes.ErrNoLeader.Error())
+	}
+	for _, alarm := range s.api.alarms(ctx) {
+		resp.Errors = append(resp.Errors, alarm.String())
+	}
+	return resp, nil
+}
+
+// isLearner reports whether a member has no vote.
+func (api *API) isLearner(id uint64) bool {
+	n, ok := api.member(id)
+	return ok && n.Role != roster.Voter
+}
+
+func (api *API) member(id uint64) (region.NodeStatus, bool) {
+	nodes := api.cfg.Region.Nodes()
+	if i := slices.IndexFunc(nodes, func(n region.NodeStatus) bool { return n.Replica == id }); i >= 0 {
+		return nodes[i], true
+	}
+	return region.NodeStatus{}, false
+}
+
+// HashKV hashes the live keys as of a revision. The result does not depend on the history, so nodes agree
+// regardless of how far each has purged it.
+func (s maintenanceService) HashKV(ctx context.Context, req *etcdserverpb.HashKVRequest) (*etcdserverpb.HashKVResponse, error) {
+	space := s.api.space(ctx)
+	if err := space.AllowExport(); err != nil {
+		return nil, err
+	}
+	select {
+	case s.hashes <- struct{}{}:
+		defer func() { <-s.hashes }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	export, err := space.Export(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	defer export.Close()
+	resp := &etcdserverpb.HashKVResponse{Header: s.api.header(export.Revision()), HashRevision: req.GetRevision(), CompactRevision: -1}
+	if resp.GetHashRevision() <= 0 {
+		resp.HashRevision = int64(export.Revision())
+	}
+	if floor, err := export.Floor(); err != nil {
+		return nil, err
+	} else if floor > 0 {
+		resp.CompactRevision = int64(floor)
+	}
+	table, head := crc32.MakeTable(crc32.Castagnoli), []byte(nil)
+	return resp, export.EachKey(ctx, uint64(resp.GetHashRevision()), func(rec *record.Record) error {
+		head = head[:0]
+		for _, n := range [...]uint64{rec.CreateRevision, rec.ModifyRevision, rec.Version, rec.Lease, uint64(len(rec.Key.Name)), uint64(len(rec.Value))} {
+			head = binary.BigEndian.AppendUint64(head, n)
+		}
+		head = append(head, rec.Key.Name...)
+		resp.Hash = crc32.Update(crc32.Update(resp.GetHash(), table, head), table, rec.Value)
+		return nil
+	})
+}
+
+func (s maintenanceService) Hash(ctx context.Context, _ *etcdserverpb.HashRequest) (*etcdserverpb.HashResponse, error) {
+	resp, err := s.HashKV(ctx, &etcdserverpb.HashKVRequest{})
+	return &etcdserverpb.HashResponse{Header: resp.GetHeader(), Hash: resp.GetHash()}, err
+}
+
+// Defragment has nothing to do, because the store reclaims space continuously.
+func (s maintenanceService) Defragment(ctx context.Context, _ *etcdserverpb.DefragmentRequest) (*etcdserverpb.DefragmentResponse, error) {
+	return &etcdserverpb.DefragmentResponse{}, s.api.space(ctx).AllowAdmin()
+}
+
+// administersRegion returns an error unless the caller may change what all tenants share.
+func administersRegion(ctx context.Context) error {
+	return core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster, Name: "members"})
+}
+
+func (s maintenanceService) MoveLeader(ctx context.Context, req *etcdserverpb.MoveLeaderRequest) (*etcdserverpb.MoveLeaderResponse, error) {
+	if err := administersRegion(ctx); err != nil {
+		return nil, err
+	}
+	switch self, leader, _ := s.api.cfg.Region.Leadership(); {
+	case self != leader:
+		return nil, Reject(fault.Conflict, rpctypes.ErrGRPCNotLeader)
+	case req.GetTargetID() == self:
+		return &etcdserverpb.MoveLeaderResponse{}, nil
+	}
+	badTarget := Reject(fault.Conflict, rpctypes.ErrGRPCBadLeaderTransferee)
+	target, ok := s.api.member(req.GetTargetID())
+	if !ok {
+		return nil, badTarget
+	}
+	tried, err := s.api.cfg.Region.TransferLeadership(ctx, []string{target.Name})
+	if err == nil && !tried {
+		return nil, badTarget
+	}
+	if _, leader, _ := s.api.cfg.Region.Leadership(); leader != target.Replica {
+		return nil, fault.Wrap(fault.Conflict, err, "node %s has not become the leader", target.Name)
+	}
+	return &etcdserverpb.MoveLeaderResponse{}, nil
+}
+
+func (maintenanceService) Downgrade(context.Context, *etcdserverpb.DowngradeRequest) (*etcdserverpb.DowngradeResponse, error) {
+	return nil, fault.New(fault.Unsupported, "the etcd API cannot downgrade a SuperCluster region: see docs/operations/upgrade.md")
 }

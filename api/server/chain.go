@@ -167,6 +167,9 @@ func (s *Server) finish(ctx context.Context, c *call, span trace.Span, err error
 		}
 		return nil
 	}
+	if c.row.etcd {
+		s.etcd.api.Failed(&c.Caller, err)
+	}
 	kind := kindOf(err)
 	s.metrics.record(ctx, c.row, &kind, elapsed)
 	if level := levelOf(kind); s.log.Enabled(ctx, level) {

@@ -64,6 +64,9 @@ const needsLeader = "supercluster.v1.ConfigService"
 type healthService struct {
 	grpc_health_v1.UnimplementedHealthServer
 	s *Server
+	// table and stopping are those of the listener.
+	table    *methodTable
+	stopping <-chan struct{}
 }
 
 func (h healthService) Check(_ context.Context, req *grpc_health_v1.HealthCheckRequest) (*grpc_health_v1.HealthCheckResponse, error) {
@@ -76,7 +79,7 @@ func (h healthService) Check(_ context.Context, req *grpc_health_v1.HealthCheckR
 func (h healthService) List(context.Context, *grpc_health_v1.HealthListRequest) (*grpc_health_v1.HealthListResponse, error) {
 	resp := &grpc_health_v1.HealthListResponse{Statuses: map[string]*grpc_health_v1.HealthCheckResponse{}}
 	resp.Statuses[""] = &grpc_health_v1.HealthCheckResponse{Status: h.status("")}
-	for name := range h.s.GetServiceInfo() {
+	for name := range h.table.GetServiceInfo() {
 		resp.Statuses[name] = &grpc_health_v1.HealthCheckResponse{Status: h.status(name)}
 	}
 	return resp, nil
@@ -101,7 +104,7 @@ func (h healthService) Watch(req *grpc_health_v1.HealthCheckRequest, stream grpc
 		case <-ticker.C:
 		case <-stream.Context().Done():
 			return stream.Context().Err()
-		case <-h.s.stopping:
+		case <-h.stopping:
 			return stream.Send(&grpc_health_v1.HealthCheckResponse{Status: grpc_health_v1.HealthCheckResponse_NOT_SERVING})
 		}
 	}
@@ -111,7 +114,7 @@ func (h healthService) knows(service string) bool {
 	if service == "" {
 		return true
 	}
-	_, ok := h.s.GetServiceInfo()[service]
+	_, ok := h.table.GetServiceInfo()[service]
 	return ok
 }
 

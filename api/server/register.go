@@ -89,9 +89,9 @@ func (t *methodTable) newServer(options []grpc.ServerOption) *grpc.Server {
 }
 
 // GetServiceInfo lists the registered services, for reflection.
-func (s *Server) GetServiceInfo() map[string]grpc.ServiceInfo {
-	all := make(map[string]grpc.ServiceInfo, len(s.services))
-	for _, one := range s.services {
+func (t *methodTable) GetServiceInfo() map[string]grpc.ServiceInfo {
+	all := make(map[string]grpc.ServiceInfo, len(t.services))
+	for _, one := range t.services {
 		info := grpc.ServiceInfo{Metadata: one.desc.Metadata}
 		for _, m := range one.desc.Methods {
 			info.Methods = append(info.Methods, grpc.MethodInfo{Name: m.MethodName})

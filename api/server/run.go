@@ -47,11 +47,15 @@ func (s *Server) Run(ctx context.Context, grpcListener, httpListener net.Listene
 // httpListener adds TLS and the connection limit, which all HTTP listeners share, to a listener.
 // adjust changes a copy of the node's TLS configuration.
 func (s *Server) httpListener(l net.Listener, adjust func(*tls.Config)) net.Listener {
-	l = &limitListener{Listener: l, most: int64(s.cfg.Limits.Connections), open: &s.httpConnections, log: s.log}
+	l = s.limitHTTP(l)
 	if s.cfg.TLS != nil {
 		return tls.NewListener(l, adjustedTLS(s.cfg.TLS, adjust))
 	}
 	return l
+}
+
+func (s *Server) limitHTTP(l net.Listener) net.Listener {
+	return &limitListener{Listener: l, most: int64(s.cfg.Limits.Connections), open: &s.httpConnections, log: s.log}
 }
 
 func (s *Server) newHTTPServer(handler http.Handler) *http.Server {
@@ -107,7 +111,7 @@ func drain(ctx context.Context, grpcServer *grpc.Server, httpServer *http.Server
 
 // servingEnded turns the errors that mean "closed on purpose" into none.
 func servingEnded(err error) error {
-	if err == nil || errors.Is(err, http.ErrServerClosed) || errors.Is(err, net.ErrClosed) {
+	if err == nil || errors.Is(err, http.ErrServerClosed) || errors.Is(err, net.ErrClosed) || errors.Is(err, grpc.ErrServerStopped) {
 		return nil
 	}
 	return fault.Wrap(fault.Unavailable, err, "an API listener failed: %v", err)

@@ -114,7 +114,7 @@ type Limits struct {
 	core.Limits
 	// BackupTimeout is how long a client may take for a whole backup: as long the state stays pinned.
 	BackupTimeout time.Duration
-	// Connections is how many the gRPC listener may have open, and how many the HTTP listeners together.
+	// Connections is how many the gRPC listener may have open, and how many the HTTP, Vault and etcd listeners together.
 	Connections int
 	// RequestTimeout is how long an HTTP request may take to arrive, its body included, and each 64 KiB of its answer to leave.
 	RequestTimeout time.Duration
@@ -158,7 +158,7 @@ type Server struct {
 	etcd    etcdListener
 	missing []string // registered methods without a row
 	http    http.Handler
-	// httpConnections counts the connections of the HTTP and the Vault listener.
+	// httpConnections counts the connections of the HTTP, Vault and etcd listeners.
 	httpConnections atomic.Int64
 	// stopping is closed when Run begins to stop: streams end then.
 	stopping chan struct{}
@@ -194,7 +194,7 @@ func New(cfg Config) (*Server, error) {
 	if err := s.createEtcd(); err != nil {
 		return nil, err
 	}
-	grpc_health_v1.RegisterHealthServer(s, healthService{s: s})
+	grpc_health_v1.RegisterHealthServer(s, healthService{s: s, table: &s.methodTable, stopping: s.stopping})
 	reflection.Register(s)
 	if s.validator, err = newValidator(s.services); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot compile the validation rules of the API")

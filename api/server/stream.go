@@ -49,6 +49,10 @@ func abort(stream grpc.ServerStream, cause error) {
 		_ = lines.control.SetWriteDeadline(time.Now().Add(abortGrace))
 		return
 	}
+	if call, ok := stream.(*etcdStream); ok {
+		call.Abort()
+		return
+	}
 	// The public API of gRPC ends a stream only when its handler returns, so a handler that blocks
 	// would need a second goroutine. TestStreams_BlockedHandlersEnd fails if this method goes away.
 	transport := grpc.ServerTransportStreamFromContext(stream.Context())

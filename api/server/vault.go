@@ -39,10 +39,14 @@ func (s *Server) RunVault(ctx context.Context, l net.Listener, sealed func(conte
 	return <-ended
 }
 
-// vaultTLS also accepts TLS 1.2, the newest version that older Vault clients have, but only with
-// forward secrecy and authenticated encryption.
 func vaultTLS(c *tls.Config) {
 	onlyHTTP1(c)
+	allowTLS12(c)
+}
+
+// allowTLS12 accepts the newest version that older clients of Vault and etcd have, but only with
+// forward secrecy and authenticated encryption.
+func allowTLS12(c *tls.Config) {
 	c.MinVersion = tls.VersionTLS12
 	c.CipherSuites = []uint16{
 		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,

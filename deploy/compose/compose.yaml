@@ -20,13 +20,13 @@ x-server: &server
 services:
   eu:
     <<: *server
-    ports: ["127.0.0.1:18500:8500", "127.0.0.1:18502:8502"]
+    ports: ["127.0.0.1:18500:8500", "127.0.0.1:18502:8502", "127.0.0.1:12379:2379"]
     volumes: ["./state/eu/etc:/etc/supercluster:ro,z", "./state/eu/data:/var/lib/supercluster:z"]
   us:
     <<: *server
-    ports: ["127.0.0.1:28500:8500", "127.0.0.1:28502:8502"]
+    ports: ["127.0.0.1:28500:8500", "127.0.0.1:28502:8502", "127.0.0.1:22379:2379"]
     volumes: ["./state/us/etc:/etc/supercluster:ro,z", "./state/us/data:/var/lib/supercluster:z"]
   ap:
     <<: *server
-    ports: ["127.0.0.1:38500:8500", "127.0.0.1:38502:8502"]
+    ports: ["127.0.0.1:38500:8500", "127.0.0.1:38502:8502", "127.0.0.1:32379:2379"]
     volumes: ["./state/ap/etc:/etc/supercluster:ro,z", "./state/ap/data:/var/lib/supercluster:z"]

@@ -17,7 +17,7 @@ region: $region
 node: n1
 data-dir: /var/lib/supercluster
 members: {n1: "127.0.0.1:8300"}
-listen: {http: ":8500", grpc: ":8502", dns: ":8600", federation: ":8302", probe: ":8303"}
+listen: {http: ":8500", grpc: ":8502", dns: ":8600", federation: ":8302", probe: ":8303", etcd: ":2379"}
 advertise: {http: "$region:8500", grpc: "$region:8502", federation: "$region:8302"}
 tls: {cert: /etc/supercluster/n1.pem, key: /etc/supercluster/n1.key, client-ca: /etc/supercluster/ca.pem}
 identity: {dir: /etc/supercluster/identity}

@@ -18,6 +18,7 @@ listen:
   http: 127.0.0.1:8500 # JSON API, /metrics, /readyz
   grpc: 127.0.0.1:8502 # command line, proxies
   dns: 127.0.0.1:8600
+  #etcd: 127.0.0.1:2379 # etcd v3 API; see docs/reference/etcd.md
 
 # With tls, every caller needs a certificate issued by client-ca, and its name determines the caller's role; see docs/guides/tls.md.
 #tls: {cert: /etc/supercluster/node.pem, key: /etc/supercluster/node.key, client-ca: /etc/supercluster/ca.pem}

@@ -16,6 +16,8 @@ keySecret: ""
 backupSecret: ""
 # Serves Vault's KV version 2 API on port 8200 of the service. Requires keySecret or a KMS.
 vaultAPI: false
+# Serves the etcd v3 API on port 2379 of the service and of each pod.
+etcdAPI: false
 
 federation:
   # Secret with the four files from `supercluster region init`. Set it at the first installation if the region might ever have peers.

@@ -3,6 +3,7 @@
 import functools
 import json
 import os
+import re
 import shlex
 import unittest
 
@@ -69,6 +70,8 @@ class Image(unittest.TestCase):
         # The budget must not count a pod that is cut off, and DNS must outlast the loss of the leader.
         self.assertNotIn("8200", sh(f"helm template sc {chart}", at))
         self.assertEqual(sh(f"helm template sc {chart},vaultAPI=true", at).count("8200"), 4)
+        self.assertNotIn("port: 2379", sh(f"helm template sc {chart}", at))
+        self.assertEqual(len(re.findall(r"\b2379\b", sh(f"helm template sc {chart},etcdAPI=true", at))), 4)
         self.assertIn('path: "/readyz",', sh(f"helm template sc {chart}", at))
         self.assertIn('path: "/readyz?local",', sh(f"helm template sc {chart},readiness=local", at))
         dns = next(d for d in yaml.safe_load_all((at / "sc.yaml").read_text()) if d["metadata"]["name"] == "sc-dns")

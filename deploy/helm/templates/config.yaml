@@ -7,7 +7,7 @@ members:
   {{- range until (int .Values.replicas) }}
   {{ $.Release.Name }}-{{ . }}: {{ $.Release.Name }}-{{ . }}.{{ include "supercluster.domain" $ }}:8300
   {{- end }}
-listen: {http: ":8500", grpc: ":8502", dns: ":8600", raft: ":8300", federation: ":8302", probe: ":8303"{{ if .Values.vaultAPI }}, vault: ":8200"{{ end }}}
+listen: {http: ":8500", grpc: ":8502", dns: ":8600", raft: ":8300", federation: ":8302", probe: ":8303"{{ if .Values.vaultAPI }}, vault: ":8200"{{ end }}{{ if .Values.etcdAPI }}, etcd: ":2379"{{ end }}}
 http: {hosts: [{{ .Release.Name | quote }}, {{ $service }}, {{ $service }}.svc, {{ $service }}.svc.{{ .Values.clusterDomain }}]}
 tls: {cert: /secrets/tls/tls.crt, key: /secrets/tls/tls.key, client-ca: /secrets/tls/ca.crt}
 {{- if .Values.federation.identitySecret }}

@@ -15,7 +15,7 @@ spec:
             matchLabels: {{ include "supercluster.labels" . }}
     {{- with .Values.networkPolicy.clients }}
     - from: {{ toJson . }}
-      ports: [{port: 8500}, {port: 8502}, {port: 8600}, {port: 8600, protocol: UDP}{{ if $.Values.vaultAPI }}, {port: 8200}{{ end }}]
+      ports: [{port: 8500}, {port: 8502}, {port: 8600}, {port: 8600, protocol: UDP}{{ if $.Values.vaultAPI }}, {port: 8200}{{ end }}{{ if $.Values.etcdAPI }}, {port: 2379}{{ end }}]
     {{- end }}
     {{- with .Values.networkPolicy.peers }}
     - from: {{ toJson . }}

@@ -27,6 +27,9 @@ spec:
     {{- if .Values.vaultAPI }}
     - {name: vault, port: 8200, appProtocol: https}
     {{- end }}
+    {{- if .Values.etcdAPI }}
+    - {name: etcd, port: 2379, appProtocol: tls}
+    {{- end }}
     - {name: grpc, port: 8502, appProtocol: tls}
     - {name: dns, port: 53, targetPort: dns, protocol: UDP}
     - {name: dns-tcp, port: 53, targetPort: dns-tcp}

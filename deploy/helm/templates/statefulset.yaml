@@ -83,6 +83,9 @@ spec:
             {{- if .Values.vaultAPI }}
             - {name: vault, containerPort: 8200}
             {{- end }}
+            {{- if .Values.etcdAPI }}
+            - {name: etcd, containerPort: 2379}
+            {{- end }}
           # The disruption budget counts ready pods, so by default a pod that cannot reach a leader is not ready.
           readinessProbe:
             httpGet: {path: "/readyz{{ if eq (.Values.readiness | default "leader") "local" }}?local{{ end }}", port: https, scheme: HTTPS}
