@@ -1,4 +1,4 @@
-// Command run measures SuperCluster against its peers: `run write read xds envoy traffic mesh guard waf client secrets start federation`, or some of them. It
+// Command run measures SuperCluster against its peers: `run write read etcd xds envoy traffic mesh guard waf client secrets start federation`, or some of them. It
 // prints a table and writes <out>/<name>.json. Every server, ours and the peers', is a process of its own on loopback; ours
 // and the peer are measured in alternating order in one run; floors are measured beside them.
 //
@@ -23,17 +23,18 @@ import (
 
 // options are the flags of every benchmark.
 type options struct {
-	binary  string        // ours
-	peers   string        // folder with the peers' binaries
-	out     string        // folder of the JSON files
-	profile string        // folder of the CPU profiles of `secrets`
-	round   time.Duration // length of one load round
-	servers int           // of a region; 0: each kind
-	mirror  bool
-	rate    int  // with servers: changes a second
-	rounds  int  // rounds of each side
-	quick   bool // few sizes and short rounds
-	gate    bool // fail on a missing row and a lost order
+	binary   string        // ours
+	peers    string        // folder with the peers' binaries
+	out      string        // folder of the JSON files
+	baseline string        // an earlier build of ours, for `etcd`
+	profile  string        // folder of the CPU profiles of `secrets`
+	round    time.Duration // length of one load round
+	servers  int           // of a region; 0: each kind
+	mirror   bool
+	rate     int  // with servers: changes a second
+	rounds   int  // rounds of each side
+	quick    bool // few sizes and short rounds
+	gate     bool // fail on a missing row and a lost order
 }
 
 // benchmark is one entry of the list.
@@ -48,6 +49,7 @@ func benchmarks() []benchmark {
 	return []benchmark{
 		{"write", "durable puts over gRPC, 128 B values, 10,000 keys, against etcd", benchWrite, writeRules},
 		{"read", "reads over gRPC, 128 B values, 10,000 keys, against etcd", benchRead, readRules},
+		{"etcd", "the etcd API with etcd's Go client, 256 callers, 128 B values, 10,000 keys, against etcd", benchEtcd, etcdRules},
 		{"xds", "one endpoint changes, until every client has it, against go-control-plane", benchXDS, xdsRules},
 		{"envoy", "one real Envoy under HTTP load: an endpoint change until its acknowledgement", benchEnvoy, envoyRules},
 		{"traffic", "requests through Envoy as we configure it, against the same job written by hand", benchTraffic, trafficRules},
@@ -74,6 +76,7 @@ func main() {
 	flag.BoolVar(&opt.mirror, "mirror", false, "federation with -servers: with make-mirror between etcd of as many servers")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
 	flag.StringVar(&opt.profile, "profile", "", "secrets: write CPU profiles of our server to this folder")
+	flag.StringVar(&opt.baseline, "baseline", "", "etcd: also compare native puts with this earlier build of the server")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -96,12 +99,12 @@ func runAll(ctx context.Context, opt options, names []string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(benchmarks(), func(b benchmark) bool { return b.name == name })
 		if i < 0 {
-			return fmt.Errorf("no benchmark %q; there are write, read, xds, envoy, traffic, mesh, guard, waf, client, secrets, start and federation", name)
+			return fmt.Errorf("no benchmark %q; there are write, read, etcd, xds, envoy, traffic, mesh, guard, waf, client, secrets, start and federation", name)
 		}
 		chosen = append(chosen, benchmarks()[i])
 	}
 	if len(chosen) == 0 {
-		return errors.New("name a benchmark: write, read, xds, envoy, traffic, mesh, guard, waf, client, secrets, start or federation")
+		return errors.New("name a benchmark: write, read, etcd, xds, envoy, traffic, mesh, guard, waf, client, secrets, start or federation")
 	}
 	var failed error
 	for _, b := range chosen {
