@@ -91,8 +91,9 @@ func (c *child) drain(deadline time.Time) {
 }
 
 // suspended handles Ctrl-Z, and terminal access from the background. The shell knows only the group
-// of the supervisor, so that group stops too, and resumes the command when it is continued.
-func (c *child) suspended(by syscall.Signal) {
+// of the supervisor, so that group stops too, and resumes the command when it is continued,
+// if resume allows that.
+func (c *child) suspended(by syscall.Signal, resume func() bool) {
 	if by == syscall.SIGSTOP || foreground() < 0 {
 		return // whoever stopped the command will continue it
 	}
@@ -101,6 +102,9 @@ func (c *child) suspended(by syscall.Signal) {
 		_ = syscall.Kill(0, syscall.SIGTSTP) // a process can always signal itself
 		// The stop is asynchronous, and does not happen at all without a shell that controls jobs.
 		time.Sleep(100 * time.Millisecond)
+	}
+	if !resume() {
+		return
 	}
 	if foreground() == syscall.Getpgrp() {
 		setForeground(c.pid)

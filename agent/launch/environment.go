@@ -1,8 +1,9 @@
 // Package launch starts a command with config entries and secrets in its environment.
 //
 // Exec replaces the current process. A Supervisor stays, and restarts the command when the entries
-// change. StartBackground leaves the supervision to its caller. All three take over the signals of the
-// process, so a process uses one of them, once. Errors name variables and entries, but never contain values.
+// change. A Leased command runs only while a lease lasts. StartBackground leaves the supervision to its
+// caller. All four take over the signals of the process, so a process uses one of them, once.
+// Errors name variables and entries, but never contain values.
 package launch
 
 import (

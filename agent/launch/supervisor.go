@@ -64,14 +64,8 @@ func (s *Supervisor) Run(ctx context.Context) (code int, err error) {
 	}
 	runtime.LockOSThread() // Linux kills the command when the thread that started it exits
 	defer runtime.UnlockOSThread()
-	if err := takeSignals(ctx); err != nil {
+	if s.signals, err = receiveForwarded(ctx); err != nil {
 		return 0, err
-	}
-	s.signals = make(chan os.Signal, 32)
-	for _, sig := range forwarded {
-		if sig != syscall.SIGHUP || !signal.Ignored(sig) { // keep the effect of nohup
-			signal.Notify(s.signals, sig)
-		}
 	}
 	defer signal.Stop(s.signals)
 	for {
@@ -83,15 +77,33 @@ func (s *Supervisor) Run(ctx context.Context) (code int, err error) {
 		for len(s.signals) > 0 { // they arrived while no command was running
 			s.terminating = terminates(<-s.signals) || s.terminating
 		}
-		switch {
-		case stopped && !s.terminating:
-			s.refresh()
-		case status.Signaled():
-			return exitSignalBase + int(status.Signal()), nil
-		default:
-			return status.ExitStatus(), nil
+		if !stopped || s.terminating {
+			return exitCode(status), nil
+		}
+		s.refresh()
+	}
+}
+
+// receiveForwarded takes over the signals that are passed on to a command.
+func receiveForwarded(ctx context.Context) (chan os.Signal, error) {
+	if err := takeSignals(ctx); err != nil {
+		return nil, err
+	}
+	signals := make(chan os.Signal, 32)
+	for _, sig := range forwarded {
+		if sig != syscall.SIGHUP || !signal.Ignored(sig) { // keep the effect of nohup
+			signal.Notify(signals, sig)
 		}
 	}
+	return signals, nil
+}
+
+// exitCode returns the exit code of a command as a shell reports it.
+func exitCode(status syscall.WaitStatus) int {
+	if status.Signaled() {
+		return exitSignalBase + int(status.Signal())
+	}
+	return status.ExitStatus()
 }
 
 func terminates(sig os.Signal) bool {
@@ -142,7 +154,7 @@ func (s *Supervisor) supervise(c *child) (status syscall.WaitStatus, stopped boo
 			c.signalGroup(syscall.SIGKILL)
 		case status = <-c.events:
 			if status.Stopped() {
-				c.suspended(status.StopSignal())
+				c.suspended(status.StopSignal(), func() bool { return true })
 				continue
 			}
 			if !stopped {

@@ -95,10 +95,27 @@ func (d Document) validate(p Prepared) error {
 	return nil
 }
 
+// CommandFor says which command handles keys, leases or locks, which are not resources. It returns "" for
+// other kinds.
+func CommandFor(kind string) string {
+	switch strings.TrimSuffix(strings.ToLower(kind), "s") {
+	case "kv", "key":
+		return "use `supercluster kv` to get, put, list and delete keys"
+	case "lease":
+		return "use `supercluster lease` to grant, list and revoke leases"
+	case "lock":
+		return "use `supercluster locks` to show locks, and `supercluster lock` to hold one"
+	}
+	return ""
+}
+
 func (d Document) unknownKind(kind string, at *yaml.Node) error {
 	known := registry.DocumentKinds(record.Kind.Name)
 	if kind == "" {
 		return d.fail(d.node, `"kind" is required: use one of %s`, strings.Join(known, ", "))
+	}
+	if hint := CommandFor(kind); hint != "" {
+		return d.fail(at, "the kind %s has no documents: %s", kind, hint)
 	}
 	// Short names are all near each other: a kind `zone` of a later version is no misspelling of `role`.
 	if near := config.Nearest(strings.ToLower(kind), known); near != "" && (len(near) > 4 || strings.EqualFold(near[:1], kind[:1])) {

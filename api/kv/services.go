@@ -3,6 +3,8 @@ package kv
 import (
 	"context"
 
+	"google.golang.org/grpc/metadata"
+
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/keyspace"
@@ -23,6 +25,8 @@ const (
 type Parts struct {
 	Core *core.Core
 	Keys *keyspace.Keys
+	// History returns the headers that identify the history of the region, which a restore changes.
+	History func() metadata.MD
 }
 
 // KeyService serves KVService.

@@ -34,8 +34,11 @@ func (s *KeyService) WatchKeys(req *pb.WatchKeysRequest, to grpc.ServerStreaming
 	}
 	return core.ServeWatch(ctx, s.Core.Watches, core.CallFrom(ctx).Caller, tenantOf(req), to, from,
 		func(ctx context.Context, send func(*pb.WatchKeysResponse) error) error {
-			for {
+			for first := true; ; first = false {
 				messages, err := stream.Next(ctx)
+				if err == nil && first {
+					err = s.confirm(to, messages)
+				}
 				if err == nil {
 					err = relay(messages, from, send)
 				}
@@ -44,6 +47,14 @@ func (s *KeyService) WatchKeys(req *pb.WatchKeysRequest, to grpc.ServerStreaming
 				}
 			}
 		})
+}
+
+// confirm sends the headers, unless the watch cannot start. Over HTTP, that error then has its own status.
+func (s *KeyService) confirm(to grpc.ServerStream, first []keyspace.Message) error {
+	if len(first) > 1 && first[1].Err != nil {
+		return first[1].Err
+	}
+	return to.SendHeader(s.History())
 }
 
 // relay sends the messages of a watcher that starts at a revision.
@@ -56,7 +67,6 @@ func relay(messages []keyspace.Message, from uint64, send func(*pb.WatchKeysResp
 			err = sendEvents(m, send)
 		case m.Type != keyspace.Created || from == 0:
 			err = send(&pb.WatchKeysResponse{Revision: m.Revision})
-		case i+1 < len(messages) && messages[i+1].Err != nil: // a watch that cannot start is not confirmed
 		case from <= m.Revision:
 			err = send(&pb.WatchKeysResponse{})
 		default:

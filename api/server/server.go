@@ -231,7 +231,7 @@ func (s *Server) createAPIs() (err error) {
 	if err := s.keys.Measure(cfg.Meter); err != nil {
 		return err
 	}
-	keys := kv.Parts{Core: s.core, Keys: s.keys}
+	keys := kv.Parts{Core: s.core, Keys: s.keys, History: s.historyHeader}
 	s.native, err = native.New(native.Config{
 		Keys: &kv.KeyService{Parts: keys}, Leases: &kv.LeaseService{Parts: keys}, Locks: &kv.LockService{Parts: keys},
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,

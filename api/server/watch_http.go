@@ -198,6 +198,14 @@ func (n *ndjson) SendHeader(md metadata.MD) error {
 	return nil
 }
 
+// historyHeader identifies the history that the revisions of a watch belong to.
+func (s *Server) historyHeader() metadata.MD {
+	if r, ok := s.cfg.Region.(interface{ HistoryID() string }); ok && r.HistoryID() != "" {
+		return metadata.Pairs(headerHistory, r.HistoryID())
+	}
+	return nil
+}
+
 // Metadata has no place in lines.
 func (n *ndjson) SetHeader(metadata.MD) error { return nil }
 func (n *ndjson) SetTrailer(metadata.MD)      {}

@@ -9,6 +9,7 @@ import (
 	"supercluster/cmd/supercluster/cli/featureflags"
 	"supercluster/cmd/supercluster/cli/federation"
 	"supercluster/cmd/supercluster/cli/importing"
+	"supercluster/cmd/supercluster/cli/keys"
 	"supercluster/cmd/supercluster/cli/mesh"
 	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/cmd/supercluster/cli/resource"
@@ -40,6 +41,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),
 			sidecar.RunCommand(a), sidecar.AgentCommand(a),
 		},
+		Keys: []*cobra.Command{keys.Command(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.LocksCommand(a)},
 		Access: []*cobra.Command{
 			signon.LoginCommand(a), signon.LogoutCommand(a), signon.IssuerCommand(a),
 			security.TokenCommand(a), security.WhoAmICommand(a),

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	supervision "supercluster/agent/launch"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
@@ -24,6 +25,7 @@ import (
 )
 
 func main() {
+	supervision.ServeWatchdog()
 	if workdir.Left() {
 		fmt.Fprintln(os.Stderr, "warning: this user cannot access the working directory; relative paths are resolved from /")
 	}

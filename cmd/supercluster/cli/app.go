@@ -58,7 +58,7 @@ type Flags struct {
 
 // Commands are the top-level commands, by their section in the help of the root command.
 type Commands struct {
-	Run, Registry, Resources, Config, Access, Operate []*cobra.Command
+	Run, Registry, Resources, Config, Keys, Access, Operate []*cobra.Command
 }
 
 // New returns the root command with the given commands, the commands of this package and the global
@@ -97,13 +97,15 @@ login, then the current context.
 	root.AddGroup(
 		&cobra.Group{ID: groupRun, Title: "Run a region:"}, &cobra.Group{ID: groupRegistry, Title: "Services and traffic:"},
 		&cobra.Group{ID: groupRecords, Title: "Resources of any kind:"},
-		&cobra.Group{ID: groupConfig, Title: "Configuration:"}, &cobra.Group{ID: groupAccess, Title: "Access control:"},
+		&cobra.Group{ID: groupConfig, Title: "Configuration:"}, &cobra.Group{ID: groupKeys, Title: "Keys, leases and locks:"},
+		&cobra.Group{ID: groupAccess, Title: "Access control:"},
 		&cobra.Group{ID: groupOperate, Title: "Operate:"},
 	)
 	add(root, groupRun, commands.Run...)
 	add(root, groupRegistry, commands.Registry...)
 	add(root, groupRecords, commands.Resources...)
 	add(root, groupConfig, commands.Config...)
+	add(root, groupKeys, commands.Keys...)
 	add(root, groupAccess, commands.Access...)
 	add(root, groupOperate, commands.Operate...)
 	add(root, groupOperate, a.contextCommand(), a.versionCommand(), manualCommand())
@@ -145,6 +147,7 @@ const (
 	groupRegistry = "registry"
 	groupRecords  = "records"
 	groupConfig   = "config"
+	groupKeys     = "keys"
 	groupAccess   = "access"
 	groupOperate  = "operate"
 )

@@ -73,7 +73,7 @@ var mayBeEmpty = []string{"message", "description", "output-text", "prefix", "zo
 
 // neverEmpty lists the flags whose empty value would drop a safeguard or name no file. For other
 // flags it gets a warning, because scripts pass variables that may be unset.
-var neverEmpty = []string{"request-id", "out", "file", "with", "chain"}
+var neverEmpty = []string{"request-id", "out", "file", "with", "chain", "lease", "end"}
 
 // checkValue checks the value of a flag that was given. A flag also takes 0 or the empty string if
 // its help says what that means ("0 is ...", "empty ...").

@@ -5,6 +5,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"supercluster/api/document"
+	"supercluster/internal/fault"
 )
 
 // Every command inherits the flags of the root, but not every command uses them. These tables say
@@ -15,7 +18,7 @@ var (
 		"get", "history", "diff", "apply", "lookup", "explain", "schema check", "backup create",
 		"config get", "config ls", "config history", "config diff", "service get", "service ls", "route ls", "tenant ls", "namespace ls",
 		"token list", "rbac roles", "flag list", "flag eval", "flag get", "flag history",
-		"secret get", "secret list", "secret history", "intention check", "intention list", "intention get",
+		"secret get", "secret list", "secret history", "intention check", "intention list", "intention get", "kv get", "kv list",
 	}
 	// localCommands ask no server.
 	localCommands = []string{
@@ -26,6 +29,7 @@ var (
 		"status", "members", "upgrade", "backup", "doctor", "support-bundle", "region", "tenant", "proxy ls", "proxy status",
 		"federation status", "federation links", "federation lag", "federation channels", "federation channel", "federation verify",
 		"federation import", "federation quarantine", "audit verify", "whoami", "login", "logout", "issuer", "mesh ca",
+		"kv advance-revision",
 	}
 	// tenantCommands are about a tenant as a whole.
 	tenantCommands = []string{"namespace", "placement ls", "auth", "token", "rbac roles", "secret keys", "secret rekey"}
@@ -50,6 +54,9 @@ func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 	kind := ""
 	if len(args) > 0 && inGroup(cmd, "get", "put", "delete", "history", "diff", "rollback") {
 		kind = KindName(args[0])
+	}
+	if hint := document.CommandFor(kind); hint != "" {
+		return fault.Field("kind", "%q is not a resource kind", kind).WithHint("%s", hint)
 	}
 	if err := a.useRegionWide(cmd, kind); err != nil {
 		return err

@@ -21,7 +21,7 @@ func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, s
 	var history string
 	opened := func(header metadata.MD) error {
 		o.Reset()
-		if err := sameHistory(&history, header); err != nil {
+		if err := SameHistory(&history, header); err != nil {
 			return err
 		}
 		resumed := running
@@ -52,9 +52,9 @@ func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, s
 	}
 }
 
-// sameHistory records the history id in the header of a watch, and fails if it has changed: the
+// SameHistory records the history id in the header of a watch, and fails if it has changed: the
 // revisions of a restored region do not continue those that the watch has seen.
-func sameHistory(known *string, header metadata.MD) error {
+func SameHistory(known *string, header metadata.MD) error {
 	id := strings.Join(header.Get("x-supercluster-history"), "")
 	if id == "" { // a server of an earlier version
 		return nil

@@ -145,8 +145,8 @@ func (a *App) DocumentText(data []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// printLine shows a message as one line of JSON, for streams; YAML documents are separated by ---.
-func (a *App) printLine(m proto.Message) error {
+// PrintLine shows a message as one line of JSON, for streams; YAML documents are separated by ---.
+func (a *App) PrintLine(m proto.Message) error {
 	data, err := APIJSON(m)
 	if err != nil {
 		return err

@@ -304,7 +304,7 @@ func (a *App) printEvents(w *pb.WatchResponse, wanted func(*pb.Event) bool, prog
 		return nil
 	}
 	if a.Flags.Output != OutputTable {
-		return a.printLine(w)
+		return a.PrintLine(w)
 	}
 	for _, e := range events {
 		name := e.GetName()

@@ -34,6 +34,8 @@ var guides = []struct {
 	{"feature-flags", "dev", []string{"TARGETING_MATCH  staff", `"value":true,"variant":"on"`, "payments fail"}},
 	{"firewall", "dev", []string{"detect: 200", "block: 403", "exception: 200"}},
 	{"https-gateway", "dev", []string{"\nhello from web\n", " https://shop.example:10443/\n"}},
+	{"keys", "dev", []string{"\npending\n", "deleted 1 key", "then ran", "aGVsbG8="}},
+	{"locks", "dev", []string{"running with token", "busy: exit code 5", "fenced off: exit code 5", "the limit is 2 holders", "key: workers/a"}},
 	{"rate-limiting", "dev", []string{"\n200 200 200 429", "x-ratelimit-limit: 3", "retry-after: "}},
 	{"regional-failover", "dev --regions 3", []string{"\nhello from dc2\n"}},
 	{"roles", "dev", []string{`allowed: binding "developers-edit"`, `denied: missing permission: put route "web"`, "registered cart/", "token:prometheus"}},

@@ -25,6 +25,7 @@ input by default) is JSON or YAML:
 
 The targets are modify_revision, create_revision (0 if the entry does not exist), version and value. The operators are
 =, !=, > and <. The target value is compared with the "value" field, and the other targets with "number".
+The target lock is true if "number" is the fencing token of a current holder of the lock "name"; see docs/guides/locks.md.
 If a comparison is false, the transaction runs "else"; this is not an error.`,
 		Example: `  supercluster txn swap.json
   echo '{"compare": [{"name": "lock", "target": "version", "number": 0}], "then": [{"put": {"name": "lock", "value": "me"}}]}' | supercluster txn`,
