@@ -29,7 +29,7 @@ type nativeKeys struct {
 }
 
 func TestNativeKeys(t *testing.T) {
-	h := realNode(t, func(c *Config) { c.Limits.Watches, c.Limits.SendTimeout = 2, 2*time.Second })
+	h := realNode(t, func(c *Config) { c.Limits.Watches, c.Limits.SendTimeout = 2, time.Second })
 	n := &nativeKeys{h, pb.NewKVServiceClient(h.conn), pb.NewLeaseServiceClient(h.conn), pb.NewLockServiceClient(h.conn)}
 	for _, c := range []struct {
 		name string

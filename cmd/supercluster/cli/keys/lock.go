@@ -138,29 +138,36 @@ func (l *locker) run(ctx context.Context, name string, args []string) error {
 }
 
 func (l *locker) acquire(ctx context.Context, c *client.Client, name string) (*client.Lock, error) {
-	queued := false
-	options := []client.LockOption{
-		client.LockTTL(l.ttl), client.Permits(int(l.limit)), client.LockValue([]byte(l.value)),
-		client.OnWait(func(state *pb.Lock) {
-			if !queued {
-				l.app.Remark("waiting for lock %q, which is held by %s", name, holdersText(state))
-			}
-			queued = true
-		}),
-	}
+	options := []client.LockOption{client.LockTTL(l.ttl), client.Permits(int(l.limit)), client.LockValue([]byte(l.value))}
 	if l.noWait {
 		return c.TryAcquire(ctx, name, options...)
 	}
-	if l.wait > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, l.wait)
-		defer cancel()
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	tooLong, queued := fault.New(fault.Conflict, "lock %q was not acquired within %s", name, l.wait), false
+	// --wait starts in the queue, so that a short one does not fail on a free lock.
+	timer := time.AfterFunc(l.wait+l.app.Flags.Timeout, func() { giveUp(tooLong) })
+	defer timer.Stop()
+	if l.wait == 0 {
+		timer.Stop()
 	}
-	lock, err := c.Acquire(ctx, name, options...)
-	if err != nil && queued && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return nil, fault.New(fault.Conflict, "lock %q was not acquired within %s", name, l.wait)
+	lock, err := c.Acquire(ctx, name, append(options, client.OnWait(func(state *pb.Lock) {
+		if queued {
+			return
+		}
+		if queued = true; l.wait > 0 {
+			timer.Reset(l.wait)
+		}
+		l.app.Remark("waiting for lock %q, which is held by %s", name, holdersText(state))
+	}))...)
+	switch {
+	case err == nil || !errors.Is(context.Cause(ctx), tooLong):
+		return lock, err
+	case queued:
+		return nil, tooLong
+	default:
+		return nil, fault.New(fault.Deadline, "cannot join the queue of lock %q: %s did not respond in time", name, c.Server())
 	}
-	return lock, err
 }
 
 func holdersText(state *pb.Lock) string {
