@@ -3,6 +3,7 @@ package keyspace
 import (
 	"context"
 	"errors"
+	"hash/maphash"
 	"time"
 
 	"supercluster/api/core"
@@ -33,13 +34,14 @@ type Config struct {
 
 // Keys is the keys, leases and locks of all namespaces.
 type Keys struct {
-	cfg Config
-	hub hub
+	cfg    Config
+	hub    hub
+	counts counts
 }
 
 // New returns the keys of a region. It starts nothing.
 func New(cfg Config) *Keys {
-	return &Keys{cfg: cfg, hub: hub{region: cfg.Region}}
+	return &Keys{cfg: cfg, hub: hub{region: cfg.Region}, counts: counts{seed: maphash.MakeSeed()}}
 }
 
 // Revision returns the revision that this node has reached.

@@ -86,6 +86,9 @@ func (s Space) Read(ctx context.Context, r *Read, local bool) (Result, error) {
 	}
 	defer snap.release()
 	e := evaluation{snapshot: snap, before: snap.revision, room: MaxResultBytes}
+	if r.paged() {
+		return s.keys.counts.page(&e, *r)
+	}
 	return e.read(r)
 }
 

@@ -315,6 +315,39 @@ func TestTxn_ResultsAcrossLeaderChanges(t *testing.T) {
 	}
 }
 
+// Readers of one span differ in their revisions and page sizes, while keys change between their pages.
+func TestRead_PagesCountWhatRemains(t *testing.T) {
+	t.Parallel()
+	n, random := startNodes(t, 1)[0], rand.New(rand.NewPCG(1, 2))
+	var readers []*Read
+	for step := range 120 {
+		op := put(strconv.Itoa(random.IntN(40)), "")
+		if random.IntN(4) == 0 {
+			op = Op{Delete: &Delete{Span: One(op.Put.Key)}}
+		}
+		revision := n.do(t, op)
+		if step%5 == 0 {
+			readers = append(readers, &Read{Span: Span{To: []string{"", "3"}[random.IntN(2)]}, Limit: 1 + random.IntN(3), Revision: revision * random.Uint64N(2)})
+		}
+		readers = slices.DeleteFunc(readers, func(r *Read) bool {
+			got := must(n.all.Read(t.Context(), r, true))
+			want := must(n.all.Txn(t.Context(), &Txn{Then: []Op{{Read: r}}}, nil, true)).Results[0]
+			if show(got) != show(want) {
+				t.Fatalf("%+v:\n got %s\nwant %s", r, show(got), show(want))
+			}
+			if got.More {
+				r.From = got.Records[r.Limit-1].Key.Name + "\x00"
+			}
+			return !got.More
+		})
+	}
+	first := must(n.all.Read(t.Context(), &Read{Limit: 1}, true))
+	next := spanAt{must(n.all.resolve(t.Context())), Span{From: first.Records[0].Key.Name + "\x00"}, first.Revision}
+	if keys, known := n.counts.get(next); !known || keys != first.Count-1 {
+		t.Errorf("the second page would count its %d keys again", first.Count-1)
+	}
+}
+
 func TestTxn_RangeDeleteLimit(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]

@@ -117,6 +117,8 @@ type Stream struct {
 	stopping <-chan struct{}
 	wake     chan struct{}
 
+	// doubtful is set when the namespace may have been deleted.
+	doubtful atomic.Bool
 	// taken has messages that Next has taken from the queue but not yet returned.
 	taken []Message
 
@@ -154,6 +156,7 @@ func (s Space) Stream(ctx context.Context) (*Stream, error) {
 	}
 	stream := s.keys.hub.open(at, s.keys.cfg.Stopping)
 	stream.space = s
+	stream.doubtful.Store(true) // the view can be older than the hub
 	return stream, nil
 }
 

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -62,7 +63,7 @@ func (h *hub) follow(ctx context.Context, from record.Positions) {
 		}
 		from = h.region.Freshness().Positions
 		h.mu.Lock()
-		if ctx.Err() == nil && from.Data > h.revision {
+		if h.doubtNamespaces(); ctx.Err() == nil && from.Data > h.revision {
 			h.skipTo(from.Data)
 		}
 		h.mu.Unlock()
@@ -84,11 +85,25 @@ func (h *hub) deliver(commits []record.Commit, revision uint64) {
 	for i := range commits {
 		if c := &commits[i]; c.Position.Shard == record.ShardData && c.Position.Revision > h.revision {
 			h.deliverCommit(c)
+		} else if c.Position.Shard == record.ShardSystem && slices.ContainsFunc(c.Events, deletesNamespace) {
+			h.doubtNamespaces()
 		}
 	}
 	h.revision = max(h.revision, revision)
 	for s := range h.pending {
 		s.answerProgress()
+	}
+}
+
+func deletesNamespace(e record.Event) bool {
+	return e.Type == record.EventDelete && e.Record.Key.Kind.Numbered()
+}
+
+// doubtNamespaces makes every stream check that its namespace still exists.
+func (h *hub) doubtNamespaces() {
+	for s := range h.streams {
+		s.doubtful.Store(true)
+		s.signal()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
@@ -61,6 +62,9 @@ func (s *Stream) fallBehind(w *watcher, revision uint64) {
 func (s *Stream) Next(ctx context.Context) ([]Message, error) {
 	for len(s.taken) == 0 {
 		behind, tick := s.take()
+		if err := s.checkNamespace(); err != nil {
+			return nil, err
+		}
 		if behind {
 			// Reading in every round keeps a busy watcher from starving one that is behind.
 			if err := s.catchUp(); err != nil {
@@ -90,6 +94,23 @@ func (s *Stream) Next(ctx context.Context) ([]Message, error) {
 	default:
 		return s.complete()
 	}
+}
+
+// checkNamespace ends a stream whose namespace has been deleted. A new one with the same name has other
+// IDs, so the watchers would miss its events without noticing.
+func (s *Stream) checkNamespace() error {
+	if !s.doubtful.Swap(false) {
+		return nil
+	}
+	rows, release, err := s.hub.region.Pin()
+	if err != nil {
+		return err
+	}
+	defer release()
+	if _, exists, err := rows.Get(record.AppendCountersKey(nil, s.at.tenant, s.at.namespace)); exists || err != nil {
+		return err
+	}
+	return fault.New(fault.NotFound, "the namespace of the watch has been deleted")
 }
 
 var errStopping = fault.New(fault.Unavailable, "the node is stopping").WithHint("connect to another node")

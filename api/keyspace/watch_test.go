@@ -269,6 +269,25 @@ func TestWatch_NoProgressBeforeAFutureStart(t *testing.T) {
 	}
 }
 
+func TestWatch_EndsWithItsNamespace(t *testing.T) {
+	t.Parallel()
+	n, ctx := startNodes(t, 1)[0], within(t)
+	tenancy := func(what record.OpType) {
+		must(n.region.Propose(ctx, record.Op{Type: what, Tenancy: &record.Tenancy{Tenant: "default", Namespace: "gone"}}))
+	}
+	tenancy(record.OpCreateNamespace)
+	other, stream := n.follow(t, Watch{Span: One("k")}), must(n.Space(n.all.caller, "", "gone").Stream(ctx))
+	defer stream.Close()
+	must(0, stream.Add(Watch{Span: One("k")}))
+	must(stream.Next(ctx))
+	tenancy(record.OpDeleteNamespace)
+	tenancy(record.OpCreateNamespace)
+	if _, err := stream.Next(ctx); !fault.Is(err, fault.NotFound) {
+		t.Errorf("the stream ended with %v", err)
+	}
+	other.readTo(t, n.do(t, put("k", "")))
+}
+
 func TestWatch_WatchersCountAsWatches(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
