@@ -47,6 +47,12 @@ groups:
         annotations:
           summary: "The disk of a node of {{ $labels.job }} is full: the region rejects writes that add data"
           runbook: docs/operations/runbook.md#disk-full
+      - alert: LeasesOverdue
+        expr: max by (job) (supercluster_lease_overdue_seconds) > 10
+        for: 2m
+        annotations:
+          summary: "Leases of {{ $labels.job }} expire {{ $value | humanizeDuration }} late; their keys and locks remain until then"
+          runbook: docs/operations/runbook.md#leases-overdue
       - alert: CertificateExpires # within a fifth of its lifetime, capped at 14 days
         expr: supercluster_certificate_expiry_seconds - time() < clamp_max(supercluster_certificate_lifetime_seconds / 5, 14 * 86400)
         for: 5m

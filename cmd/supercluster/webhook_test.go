@@ -69,7 +69,7 @@ func webhookDocument(name, url, fields string) string {
 const withSecret = "secret: " + testreceiver.Secret
 
 func TestWebhooks(t *testing.T) {
-	d, _ := startRegions(t, 2, nil)
+	d, regions := startRegions(t, 2, nil)
 	dc1 := d.all[0].config
 	at := func(t *testing.T, region int) webhookCLI {
 		return webhookCLI{t, []string{"--server", d.all[region].config.Listen.GRPC}}
@@ -78,6 +78,7 @@ func TestWebhooks(t *testing.T) {
 	t.Run("secrets", func(t *testing.T) { testWebhookSecrets(at(t, 0), dc1.Listen.GRPC) })
 	t.Run("permissions", func(t *testing.T) { testWebhookPermissions(at(t, 0)) })
 	t.Run("regions", func(t *testing.T) { testWebhookRegions(at(t, 0), at(t, 1)) })
+	t.Run("advance", func(t *testing.T) { testAdvance(t, d, regions) })
 	files := 0
 	err := filepath.WalkDir(dc1.DataDir, func(path string, entry fs.DirEntry, _ error) error {
 		if entry != nil && entry.Type().IsRegular() {

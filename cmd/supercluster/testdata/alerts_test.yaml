@@ -109,6 +109,17 @@ tests:
           - {labels: '{alertname="DiskFills"}', value: 1}
           - {labels: '{alertname="DiskFull"}', value: 1}
       - {eval_time: 45m, expr: *firing}
+  - name: expiries of leases are late for a moment, and later for minutes
+    interval: 1m
+    input_series:
+      - {series: 'supercluster_lease_overdue_seconds{job="dc1",instance="n1"}', values: '0 30 0 0 30+60x5 0x5'}
+    promql_expr_test:
+      - {eval_time: 2m, expr: *firing}
+      - eval_time: 8m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="LeasesOverdue"}', value: 1}
+      - {eval_time: 12m, expr: *firing}
   - name: a certificate of 90 days comes into its last 14, one of a day into its last fifth; new files do not fit together
     interval: 1m
     input_series:
