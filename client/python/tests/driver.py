@@ -6,10 +6,11 @@ It reads one JSON command per line, and writes one JSON response or event per li
 
 import asyncio
 import base64
-import inspect
 import json
 import sys
 import threading
+
+from driver_locks import LockCommands, settle
 
 from supercluster import AsyncClient, Client, SuperClusterError
 
@@ -44,19 +45,14 @@ def revealed(secret):
     return {"version": secret.version, "fields": fields}
 
 
-async def settle(result):
-    return await result if inspect.isawaitable(result) else result
-
-
-class Driver:
+class Driver(LockCommands):
     """Each public method runs one op. Those that open a handle respond from its first callback."""
 
     RESPONDED = object()
 
     def __init__(self, client_class):
+        super().__init__(emit)
         self._class = client_class
-        self._client = None
-        self._handles = {}
         self._renderers = {}
 
     async def run(self):

@@ -5,20 +5,24 @@
 {'max': 5}
 """
 
+from ._lock_watch import Holder
 from .async_client import AsyncClient
 from .client import Client
 from .discovery import Endpoint, Service
-from .entries import StoredEntry
+from .entries import Fence, StoredEntry
 from .errors import (
     BusyError,
     CacheError,
     CallbackError,
+    CanceledError,
     ClosedError,
     ConflictError,
+    DeadlineError,
     DecodeError,
     DeniedError,
     ExistsError,
     InvalidError,
+    LostError,
     NotFoundError,
     OutcomeUnknownError,
     SealedError,
@@ -30,7 +34,10 @@ from .errors import (
 )
 from .flags import Evaluation, Flags
 from .handle import Handle, Status
+from .keys import KeyValue
 from .layers import LayeredHandle
+from .lease import Lease
+from .lock import Leadership, Lock
 from .registration import Registration
 from .secret import Secret
 from .secret_handle import SecretHandle
@@ -40,18 +47,27 @@ __all__ = [
     "BusyError",
     "CacheError",
     "CallbackError",
+    "CanceledError",
     "Client",
     "ClosedError",
     "ConflictError",
+    "DeadlineError",
     "DecodeError",
     "DeniedError",
     "Endpoint",
     "Evaluation",
     "ExistsError",
+    "Fence",
     "Flags",
     "Handle",
+    "Holder",
     "InvalidError",
+    "KeyValue",
     "LayeredHandle",
+    "Leadership",
+    "Lease",
+    "Lock",
+    "LostError",
     "NotFoundError",
     "OutcomeUnknownError",
     "Registration",

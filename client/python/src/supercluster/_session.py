@@ -6,11 +6,13 @@ import ssl
 import time
 from collections.abc import Callable, Sequence
 from typing import Any
+from urllib.parse import urlencode
 
 from . import _process
 from ._callbacks import Callbacks, log_error
 from ._credentials import TLS, FilePath, token_source
 from ._decode import Decoder
+from ._lock_watch import Holder, LockWatch, holders, lock_path
 from ._subscriptions import Subscriptions
 from ._target import Selector, Target
 from ._transport import Transport, check_timeout
@@ -20,7 +22,9 @@ from .entries import Entries
 from .errors import ClosedError, NotFoundError, SuperClusterError
 from .flags import Flags, decode_definition
 from .handle import Handle
+from .keys import Keys
 from .layers import LayeredHandle, LayersView
+from .lease import Leases
 from .registration import InstanceOptions, Registration
 from .secret import Secrets
 from .secret_handle import SecretHandle
@@ -43,6 +47,8 @@ class Session:
         self.subscriptions = Subscriptions(transport, callbacks, scope, cache_file)
         self.entries = Entries(transport, scope)
         self.secrets = Secrets(transport, scope)
+        self.keys = Keys(transport, scope)
+        self.leases = Leases(transport, scope, callbacks)
         self.lookups: dict[ServiceKey, Handle[Service]] = {}
         self.flag_sets: dict[str, Flags] = {}
         self._transport = transport
@@ -119,14 +125,31 @@ class Session:
             self._transport, self._scope, report, active, service, address, port, options
         )
 
+    def leader(self, name: str, timeout: float | None) -> Holder | None:
+        path = f"{lock_path('locks', name)}?{urlencode(self._scope)}"
+        found = self._transport.call(
+            "GET", path, None, lambda connection: holders(connection.read()), timeout=timeout
+        )
+        return found[0] if found else None
+
+    def watch_lock(self, name: str) -> LockWatch:
+        return LockWatch(self._transport, self._scope, name)
+
     def close(self, timeout: float | None = None) -> None:
-        """Close everything, and then raise the first error of a deregistration."""
+        """Close everything, and then raise the first error of a revocation or deregistration."""
         if self.subscriptions.closed:
             return
         deadline = time.monotonic() + (timeout or self._transport.timeout)
         errors = []
         try:
+            self.leases.closed = True
             self.subscriptions.close()
+            for lease in self.leases.active.copy():
+                try:
+                    lease.revoke(timeout=max(deadline - time.monotonic(), 0.05))
+                except SuperClusterError as error:
+                    error.message = f"cannot revoke lease {lease.id:x}: {error.message}"
+                    errors.append(error)
             for registration in self._registrations.copy():
                 try:
                     registration.close(timeout=max(deadline - time.monotonic(), 0.05))
@@ -148,6 +171,7 @@ class Session:
         self.callbacks.after_fork()
         self._transport.after_fork()
         self._registrations.clear()
+        self.leases.active.clear()
         if self.subscriptions.closed:
             self._transport.close()
         else:

@@ -34,6 +34,11 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_after_fork)
 
 
+def start_thread(name: str, run: Callable[[], object]) -> None:
+    """Start a thread for work that can last for any time, and so must not occupy the pool."""
+    threading.Thread(target=run, name=f"supercluster-{name}", daemon=True).start()
+
+
 async def in_thread(
     call: Callable[[], T], *, undo: Callable[[T], object] | None = None, finish: bool = False
 ) -> T:

@@ -29,6 +29,9 @@ T = TypeVar("T")
 _MAX_IDLE = 8
 _MIN_ATTEMPT = 0.5
 
+PATIENCE = 2.0
+"""The seconds that a server initially has to respond to a call about a lease."""
+
 # These kinds prove that the region looked up the request ID, so an earlier attempt had no effect.
 _CONCLUSIVE = frozenset(
     {"invalid", "not-found", "exists", "conflict", "too-large", "exhausted", "not-home"}
@@ -90,6 +93,15 @@ class Transport:
         self._active: set[Connection] = set()
         weakref.finalize(self, _close_all, self._idle).atexit = False
 
+    @property
+    def closed(self) -> bool:
+        return self._closed.is_set()
+
+    def leave(self, index: int) -> None:
+        """Move on from a server that has failed, unless another call already has."""
+        if self.current == index:
+            self.current = (index + 1) % len(self.servers)
+
     def token(self) -> str:
         return self._token() if self._token else ""
 
@@ -126,11 +138,13 @@ class Transport:
         timeout: float | None = None,
         request_id: str = "",
         last_round: Callable[[], bool] = lambda: False,
+        patience: float | None = None,
     ) -> T:
         """Send a request that is safe to repeat until it succeeds or the timeout expires.
 
         A write passes the ``request_id`` that is in its body or path. After all servers have
-        failed, ``last_round`` decides whether to give up.
+        failed, ``last_round`` decides whether to give up. With ``patience``, a server has that many
+        seconds to respond, doubled after each round of timeouts, and the pauses are short.
         """
         timeout = self.timeout if timeout is None else check_timeout(timeout)
         deadline, count = time.monotonic() + timeout, len(self.servers)
@@ -139,7 +153,7 @@ class Transport:
         unknown: SuperClusterError | None = None
         sealed: SealedError | None = None
         recovering = False
-        index, failures, handshakes = self.current, 0, 0
+        index, failures, handshakes, slow = self.current, 0, 0, 0
         connection = None
         while not self._closed.is_set():
             token = self.token()
@@ -147,7 +161,10 @@ class Transport:
             connection = self.connect(server) if connection else self._pooled(server)
             reused, answered = connection.used, False
             # A server that hangs must leave time for the others.
-            limit = min(deadline - time.monotonic(), max(timeout / count, _MIN_ATTEMPT))
+            share = max(timeout / count, _MIN_ATTEMPT)
+            if patience:
+                share = patience * 2 ** min(slow // count, 3)
+            limit = min(deadline - time.monotonic(), share)
             try:
                 connection.send(method, path, data, token, max(limit, 0.01))
                 result = read(connection)
@@ -164,6 +181,7 @@ class Transport:
             if lost and reused and not isinstance(error.__cause__, TimeoutError):
                 continue  # The server closed the connection while it was idle.
             failures += 1
+            slow += isinstance(error.__cause__, TimeoutError)
             handshakes += isinstance(error, HandshakeError)
             sealed = error if isinstance(error, SealedError) else sealed
             recovering |= not lost and error.retryable and error is not sealed
@@ -175,7 +193,9 @@ class Transport:
                 if (sealed and not recovering) or last_round():
                     break
                 recovering = False
-                pause = max(min(backoff(failures // count), 1.0), error.retry_after)
+                pause = max(
+                    min(backoff(failures // count), 0.2 if patience else 1.0), error.retry_after
+                )
                 self._closed.wait(min(pause, deadline - time.monotonic()))
             if time.monotonic() >= deadline or (cancel and cancel.is_set()):
                 break

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
+from ._async_coordination import AsyncCoordination
 from ._decode import Decoder
-from ._session import BaseClient
 from ._threads import in_thread
 from ._views import MISSING
 from .discovery import Service
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class AsyncClient(BaseClient):
+class AsyncClient(AsyncCoordination):
     """The methods of Client as coroutines.
 
     Network and file I/O run on other threads, so they never block the event loop, and values and
@@ -33,10 +33,6 @@ class AsyncClient(BaseClient):
     """
 
     _in_loop = True
-
-    async def _run(self, call: Callable[[], T], undo: Callable[[T], object] | None = None) -> T:
-        self._session.callbacks.use_running_loop()
-        return await in_thread(call, undo=undo)
 
     @overload
     async def watch(

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
+from ._coordination import Coordination
 from ._decode import Decoder
-from ._session import BaseClient
 from ._views import MISSING
 from .discovery import Service
 from .entries import Format, StoredEntry, WriteOptions
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class Client(BaseClient):
+class Client(Coordination):
     """A client of one region. Any number of threads can share it, and it survives ``fork``.
 
     Its handles keep working when the client itself is no longer referenced. A program does not
@@ -321,9 +321,9 @@ class Client(BaseClient):
         return self._session.entries.delete(name, options)
 
     def close(self) -> None:
-        """Deregister the instances, write the cache file, and close all handles and connections.
+        """Revoke the leases, deregister the instances, write the cache file, and close the rest.
 
-        If an instance cannot be deregistered, the error is raised after everything is closed.
+        If a lease or an instance cannot be removed, the error is raised after everything is closed.
         """
         self._session.close()
 

@@ -6,13 +6,13 @@ import base64
 import json
 import uuid
 from dataclasses import dataclass
-from typing import Any, Literal, TypedDict
+from typing import Any, Literal, NamedTuple, TypedDict
 from urllib.parse import quote, urlencode
 
 from ._connection import Connection
 from ._target import Entry
 from ._transport import Transport
-from .errors import InvalidError, TooLargeError
+from .errors import ConflictError, InvalidError, NotFoundError, TooLargeError
 from .layers import encodable
 
 Format = Literal["json", "yaml", "toml", "text"]
@@ -20,11 +20,20 @@ Format = Literal["json", "yaml", "toml", "text"]
 _MAX_VALUE = 1 << 20
 
 
+class Fence(NamedTuple):
+    """The name of a lock, and the fencing token of one of its holders."""
+
+    lock: str
+    token: int
+
+
 class WriteOptions(TypedDict, total=False):
     """The optional arguments of ``put`` and ``delete``."""
 
     expect_revision: int
     """Fails with ConflictError unless the entry has this ``revision``, as from ``get_entry``."""
+    fence: Fence
+    """Fails with ConflictError unless the token holds the lock, as from ``Lock.fence``."""
     message: str
     """The reason for the change, which the history shows."""
     request_id: str
@@ -49,11 +58,13 @@ def record_path(collection: str, name: str) -> str:
     return f"/api/v1/{collection}/{quote(name)}"
 
 
-def _options(options: WriteOptions) -> dict[str, str]:
+def write_options(options: WriteOptions) -> dict[str, str]:
     if unknown := options.keys() - WriteOptions.__annotations__.keys():
         raise TypeError(f"got an unexpected keyword argument {min(unknown)!r}")
     if options.get("expect_revision", 1) < 1:
         raise InvalidError("expect_revision must be positive", hint="or pass create_only=True")
+    if not isinstance(options.get("fence", Fence("", 0)), Fence):
+        raise TypeError("fence must be a Fence, such as lock.fence")
     request_id = options.get("request_id") or uuid.uuid4().hex
     return {"request_id": request_id, "message": options.get("message", "")}
 
@@ -122,8 +133,10 @@ class Entries:
         data, format = _encode(value, format)
         if len(data) > _MAX_VALUE:
             raise TooLargeError(f"the value of {name} has {len(data):,} bytes; the limit is 1 MiB")
-        write = _options(options)
+        write = write_options(options)
         config = {"value": base64.b64encode(data).decode(), "format": f"FORMAT_{format.upper()}"}
+        if "fence" in options:
+            return self._fenced("put", {"name": name, **config}, create_only, options)
         body = {
             "config": {**self._scope, **config},
             "create_only": create_only,
@@ -133,11 +146,39 @@ class Entries:
         return self._write("PUT", record_path("config", name), body, write["request_id"], options)
 
     def delete(self, name: str, options: WriteOptions) -> int:
-        write = _options(options)
+        write = write_options(options)
+        if "fence" in options:
+            return self._fenced("delete", {"name": name}, False, options)
         query = {**self._scope, "expect_revision": str(options.get("expect_revision", 0))}
         query.update({f"options.{key}": value for key, value in write.items()})
         path = f"{record_path('config', name)}?{urlencode(query)}"
         return self._write("DELETE", path, None, write["request_id"], options)
+
+    def _fenced(
+        self, verb: str, operation: dict[str, str], create_only: bool, options: WriteOptions
+    ) -> int:
+        write, name, (lock, token) = write_options(options), operation["name"], options["fence"]
+        conditions = [(lock, "TARGET_LOCK", token)]
+        if "expect_revision" in options:
+            conditions.append((name, "TARGET_MODIFY_REVISION", options["expect_revision"]))
+        if create_only:
+            conditions.append((name, "TARGET_CREATE_REVISION", 0))
+        compare = [{"name": n, "target": t, "number": str(number)} for n, t, number in conditions]
+        body = {**self._scope, "compare": compare, "then": [{verb: operation}], "options": write}
+
+        def read(connection: Connection) -> int:
+            response = connection.read()
+            if not response.get("succeeded"):
+                other = ", or the entry is at another revision" if len(compare) > 1 else ""
+                raise ConflictError(f"token {token} does not hold lock {lock!r}{other}")
+            if verb == "delete" and not int(response["results"][0].get("deleted", 0)):
+                raise NotFoundError(f"config {name!r} does not exist")
+            return int(response["header"]["revision"])
+
+        timeout, request_id = options.get("timeout"), write["request_id"]
+        return self._transport.call(
+            "POST", "/api/v1/txn", body, read, timeout=timeout, request_id=request_id
+        )
 
     def _write(
         self,

@@ -64,7 +64,7 @@ class ExistsError(SuperClusterError):
 
 
 class ConflictError(SuperClusterError):
-    """The entry is not at the expected revision."""
+    """The entry is not at the expected revision, or a fencing token is no longer valid."""
 
     kind = "conflict"
 
@@ -103,6 +103,24 @@ class UnsupportedError(SuperClusterError):
     """The server does not support the operation."""
 
     kind = "unsupported"
+
+
+class DeadlineError(SuperClusterError, TimeoutError):
+    """The time to wait for a lock, or the time limit of the server, has passed."""
+
+    kind = "deadline"
+
+
+class CanceledError(SuperClusterError):
+    """The request was canceled."""
+
+    kind = "canceled"
+
+
+class LostError(SuperClusterError):
+    """The program can no longer rely on a lease or a lock."""
+
+    kind = "lost"
 
 
 class DecodeError(SuperClusterError, ValueError):
