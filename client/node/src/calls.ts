@@ -9,6 +9,7 @@ import { SILENCE_MS, type Exchange, type Transport } from "./transport.js";
 
 const FIRST_RESPONSE_MS = 2000;
 const MAX_RESPONSE_MS = 30_000;
+const SHORT_PAUSE_MS = 200;
 const MAX_RESPONSE_BYTES = 16 << 20;
 
 /** After these errors, an earlier attempt with the same request ID is known not to have been applied. */
@@ -24,6 +25,8 @@ export interface CallOptions {
 interface Limits extends CallOptions {
   /** Lets the process exit during the call. */
   background?: boolean;
+  /** The time that each server initially has to respond. It also keeps the pauses between rounds short. */
+  patienceMs?: number;
 }
 
 export interface Call<T> extends Limits {
@@ -96,13 +99,18 @@ export class Calls {
     let recovering = false;
     let uncertain = false;
     let handshakeFailures = 0;
+    let slow = 0;
     for (let index = this.transport.preferred, failures = 0; !signal.aborted; index = this.transport.next(index)) {
       const round = Math.floor(failures / count);
       let sent = false;
+      // A server that hangs must leave time for the others.
+      const patience = call.patienceMs ?? (count === 1 ? SILENCE_MS : Math.min(FIRST_RESPONSE_MS, timeoutMs / count));
+      const responseMs = Math.min(
+        patience * 2 ** (call.patienceMs ? Math.floor(slow / count) : round),
+        MAX_RESPONSE_MS,
+      );
+      const started = performance.now();
       try {
-        // A server that hangs must leave time for the others.
-        const patience = count === 1 ? SILENCE_MS : Math.min(FIRST_RESPONSE_MS, timeoutMs / count);
-        const responseMs = Math.min(patience * 2 ** round, MAX_RESPONSE_MS);
         const result = await this.#attempt(call, index, { signal, responseMs, onSent: () => (sent = true) });
         this.transport.preferred = index;
         return result;
@@ -111,6 +119,7 @@ export class Calls {
         uncertain ||= sent && (signal.aborted || (error.retryable && error.kind !== "busy" && !isRefusal(error)));
         if (signal.aborted) break;
         last = error;
+        if (performance.now() - started > responseMs * 0.9) slow++;
         if (error.kind === "sealed") sealed = error;
         else recovering ||= isRefusal(error);
         // TLS can be misconfigured on only some of the servers.
@@ -123,7 +132,8 @@ export class Calls {
       if (sealed && !recovering) break;
       recovering = false;
       call.onRound?.(last);
-      await pause(Math.max(backoffMs(round), Math.min(last.retryAfterMs ?? 0, timeoutMs)), signal);
+      const backoff = Math.min(backoffMs(round), call.patienceMs ? SHORT_PAUSE_MS : Infinity);
+      await pause(Math.max(backoff, Math.min(last.retryAfterMs ?? 0, timeoutMs)), signal);
     }
     if (sealed && last?.retryable) last = sealed;
     const reason = signal.aborted ? abortError(signal) : undefined;
@@ -158,8 +168,8 @@ function isRefusal(error: SuperClusterError): boolean {
   return error.fromServer === true && error.kind !== "outcome-unknown";
 }
 
-function limits({ signal, timeoutMs, background }: Limits): Limits {
-  return { signal, timeoutMs, background };
+function limits({ signal, timeoutMs, background, patienceMs }: Limits): Limits {
+  return { signal, timeoutMs, background, patienceMs };
 }
 
 function encode(method: string, path: string, fields: PlainObject): Pick<Call<unknown>, "method" | "path" | "body"> {

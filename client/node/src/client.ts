@@ -5,6 +5,7 @@ import { checkDuration, checkFunction, checkOptions, checkString } from "./argum
 import type { Binding } from "./binding.js";
 import { CacheFile } from "./cache.js";
 import { Calls, type CallOptions } from "./calls.js";
+import { claim, type CampaignOptions, type LockOptions } from "./claim.js";
 import { deleteEntry, getEntry, putEntry } from "./config.js";
 import type { ConfigEntry, GetOptions, PutOptions, WriteOptions } from "./config.js";
 import { tokenSource, type TlsOptions, type TokenFunction } from "./credentials.js";
@@ -16,7 +17,11 @@ import { Fetcher } from "./fetch.js";
 import type { Flag } from "./flag.js";
 import { Flags, decodeFlag } from "./flags.js";
 import { deepCopy, deepFreeze, type Json } from "./json.js";
+import { deleteKey, getKey, listKeys, putKey, type Bytes, type KeyValue, type PutKeyOptions } from "./keys.js";
 import { LayeredHandle, LayersProjection, type Layers } from "./layers.js";
+import { Leases, type Lease } from "./lease.js";
+import { lockPath, observeLeader, parseHolders, type Holder } from "./lock-watch.js";
+import { Leadership, Lock } from "./lock.js";
 import { PrefixHandle, PrefixProjection } from "./prefix.js";
 import { Registration, type Instance } from "./registration.js";
 import { SecretHandle, SecretProjection, type WatchSecretOptions } from "./secret-handle.js";
@@ -28,6 +33,7 @@ import { Subscriptions } from "./subscriptions.js";
 import { Transport } from "./transport.js";
 
 const CALL_OPTIONS = ["signal", "timeoutMs"] as const;
+const LOCK_OPTIONS = [...CALL_OPTIONS, "ttlMs", "permits", "value"] as const;
 const DECODE_OPTIONS = [...CALL_OPTIONS, "decode", "largeIntegers"] as const;
 
 export interface ClientOptions {
@@ -63,6 +69,7 @@ export interface HttpOptions extends ServiceOptions {
 export class Client {
   readonly #report: Report;
   readonly #calls: Calls;
+  readonly #leases: Leases;
   readonly #cache: CacheFile | undefined;
   readonly #subscriptions: Subscriptions;
   readonly #flags = new SharedHandles((binding: Binding<ReadonlyMap<string, Flag>>) => new Flags(binding));
@@ -86,6 +93,7 @@ export class Client {
     const transport = new Transport(servers, options.tls, tokenSource(options.token, options.tokenFile));
     this.#report = reporter(onError);
     this.#calls = new Calls(transport, scope, checkDuration("timeoutMs", timeoutMs), this.#closed.signal);
+    this.#leases = new Leases(this.#calls, this.#report);
     if (cacheFile !== undefined) {
       this.#cache = new CacheFile(checkString("cacheFile", cacheFile, 1, 4096), scope, this.#report);
     }
@@ -230,7 +238,66 @@ export class Client {
     return deleteEntry(this.#calls, name, options);
   }
 
-  /** Closes all handles, deregisters all instances and saves the cache file. Failures go to `onError`. */
+  /** Reads a key. It fails with `not-found` if the key does not exist. */
+  getKey(key: Bytes, options: CallOptions = {}): Promise<KeyValue> {
+    return getKey(this.#calls, key, options);
+  }
+
+  /** Yields the keys with a prefix at one revision, in byte order. It reads one page at a time. */
+  listKeys(prefix: Bytes = "", options: CallOptions = {}): AsyncGenerator<KeyValue, void> {
+    return listKeys(this.#calls, prefix, options);
+  }
+
+  /** Writes a key, and returns the revision of the write. */
+  putKey(key: Bytes, value: Bytes, options: PutKeyOptions = {}): Promise<number> {
+    return putKey(this.#calls, key, value, options);
+  }
+
+  /** Deletes a key, and returns whether it existed. */
+  deleteKey(key: Bytes, options: WriteOptions = {}): Promise<boolean> {
+    return deleteKey(this.#calls, key, options);
+  }
+
+  /** Creates a lease with a TTL of at least 1 s, and keeps it alive. The options limit only the creation. */
+  async grant(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
+    checkOptions(options, CALL_OPTIONS);
+    return this.#leases.grant(ttlMs, options);
+  }
+
+  /** Waits for a lock, in the order of the requests. It keeps its position when a server fails. */
+  async acquire(name: string, options: LockOptions = {}): Promise<Lock> {
+    checkOptions(options, LOCK_OPTIONS);
+    return (await this.#claim(Lock, name, true, options)) as Lock;
+  }
+
+  /** Acquires a lock, or returns `undefined` if others hold it. */
+  async tryAcquire(name: string, options: LockOptions = {}): Promise<Lock | undefined> {
+    checkOptions(options, LOCK_OPTIONS);
+    return this.#claim(Lock, name, false, options);
+  }
+
+  /** Waits like `acquire` until the program leads an election. Observers then see `value`. */
+  async campaign(name: string, value: Bytes, options: CampaignOptions = {}): Promise<Leadership> {
+    checkOptions(options, [...CALL_OPTIONS, "ttlMs"]);
+    return (await this.#claim(Leadership, name, true, { ...options, value })) as Leadership;
+  }
+
+  /** Returns the leader of an election, if it has one. */
+  async leader(name: string, options: CallOptions = {}): Promise<Holder | undefined> {
+    checkOptions(options, CALL_OPTIONS);
+    return parseHolders(await this.#calls.json("GET", lockPath("locks", name), this.#calls.scope, options))[0];
+  }
+
+  /**
+   * Yields the leader of an election, and again whenever the leader or its value changes. It can skip states, waits
+   * while no server is reachable, and ends when the signal aborts or the client is closed.
+   */
+  observe(name: string, options: { signal?: AbortSignal } = {}): AsyncGenerator<Holder | undefined, void> {
+    checkOptions(options, ["signal"]);
+    return observeLeader(this.#calls, checkString("the name", name, 1, 512), [options.signal, this.#closed.signal]);
+  }
+
+  /** Closes handles, revokes leases, deregisters instances and saves the cache file. Failures go to `onError`. */
   close(): Promise<void> {
     return (this.#closing ??= this.#close());
   }
@@ -243,9 +310,14 @@ export class Client {
     this.#subscriptions.close();
     const failed = (error: unknown) => this.#report(toError(error, "internal", "cannot deregister"));
     const deregistered = Array.from(this.#registrations, (registration) => registration.close().catch(failed));
-    await Promise.all([...deregistered, this.#cache?.close()]);
+    await Promise.all([...deregistered, this.#leases.close(), this.#cache?.close()]);
     this.#closed.abort(closed());
     this.#calls.transport.close();
+  }
+
+  async #claim(kind: typeof Lock, name: string, wait: boolean, options: LockOptions): Promise<Lock | undefined> {
+    const held = await claim(this.#leases, name, wait, options);
+    return held && new kind(this.#calls, held.lease, name, held.token);
   }
 
   #bindService(name: string, options: CallOptions & ServiceOptions): Promise<Binding<Service>> {

@@ -2,12 +2,13 @@
 import { checkOptions, checkString } from "./arguments.js";
 import type { CallOptions, Calls } from "./calls.js";
 import { decodeError, entryDecoder, type EntryOptions } from "./decode.js";
-import { invalid, toError } from "./errors.js";
+import { SuperClusterError, invalid, toError } from "./errors.js";
+import { comparisons, expected, type Fence } from "./fence.js";
 import { encodeJson, parseQuietly, type PlainObject } from "./json.js";
-import { asInteger, asObject, asString } from "./protocol.js";
+import { asInteger, asList, asObject, asString } from "./protocol.js";
 
 const FORMATS = ["json", "yaml", "toml", "text"] as const;
-const WRITE_OPTIONS = ["signal", "timeoutMs", "expectRevision", "message", "requestId"] as const;
+export const WRITE_OPTIONS = ["signal", "timeoutMs", "expectRevision", "fence", "message", "requestId"] as const;
 
 export type Format = (typeof FORMATS)[number];
 
@@ -25,6 +26,8 @@ export interface GetOptions<T> extends CallOptions, EntryOptions<T> {}
 export interface WriteOptions extends CallOptions {
   /** Fails with `conflict` unless the entry is at this revision. */
   expectRevision?: number;
+  /** Fails with `conflict` unless the token holds the lock, as from `Lock.fence`. */
+  fence?: Fence;
   /** The reason for the change, for the history. */
   message?: string;
   /** Identifies the write, so that it is applied at most once. Default: a random ID. */
@@ -34,7 +37,7 @@ export interface WriteOptions extends CallOptions {
 export interface PutOptions extends WriteOptions {
   /** States that the value is a string in this format. Without it, the value is encoded as JSON. */
   format?: Format;
-  /** Fails with `exists` if the entry exists. */
+  /** Fails with `exists` if the entry exists, or with `conflict` if `fence` is set too. */
   createOnly?: boolean;
 }
 
@@ -68,14 +71,32 @@ export async function putEntry(calls: Calls, name: string, value: unknown, optio
     value: Buffer.from(encodeValue(value, options.format)).toString("base64"),
     format: `FORMAT_${(options.format ?? "json").toUpperCase()}`,
   };
+  if (options.fence !== undefined) {
+    return writeFenced(calls, name, { put: { name, value: config.value, format: config.format } }, options);
+  }
   const fields = { config, expect_revision: expected(options), create_only: options.createOnly };
   return revisionOf(await calls.write("PUT", recordPath("config", name), fields, options));
 }
 
 export async function deleteEntry(calls: Calls, name: string, options: WriteOptions): Promise<number> {
   checkOptions(options, WRITE_OPTIONS);
+  if (options.fence !== undefined) return writeFenced(calls, name, { delete: { name } }, options);
   const fields = { ...calls.scope, expect_revision: expected(options) };
   return revisionOf(await calls.write("DELETE", recordPath("config", name), fields, options));
+}
+
+async function writeFenced(calls: Calls, name: string, operation: PlainObject, options: PutOptions): Promise<number> {
+  const compare = comparisons(name, options);
+  const response = await calls.write("POST", "/api/v1/txn", { ...calls.scope, compare, then: [operation] }, options);
+  if (response.succeeded !== true) {
+    const other = compare.length > 1 ? ", or the entry is at another revision" : "";
+    const message = `token ${options.fence?.token} does not hold lock "${options.fence?.lock}"${other}`;
+    throw new SuperClusterError("conflict", message);
+  }
+  if (operation.delete && asInteger(asObject(asList(response.results)[0]).deleted) === 0) {
+    throw new SuperClusterError("not-found", `config "${name}" does not exist`);
+  }
+  return revisionOf(response);
 }
 
 function encodeValue(value: unknown, format: Format | undefined): string {
@@ -90,13 +111,7 @@ function encodeValue(value: unknown, format: Format | undefined): string {
   }
 }
 
-function expected({ expectRevision }: WriteOptions): string | undefined {
-  if (expectRevision === undefined) return undefined;
-  if (Number.isSafeInteger(expectRevision) && expectRevision > 0) return String(expectRevision);
-  throw invalid("expectRevision must be a positive integer", "to require that the entry is new, set createOnly");
-}
-
-function revisionOf(response: PlainObject): number {
+export function revisionOf(response: PlainObject): number {
   return asInteger(asObject(response.header ?? {}).revision);
 }
 

@@ -25,6 +25,7 @@ export type ErrorKind =
   | "decode"
   | "callback"
   | "cache"
+  | "lost"
   | "closed";
 
 export interface ErrorDetails {
@@ -85,6 +86,10 @@ export function toError(thrown: unknown, kind: ErrorKind, context: string): Supe
 
 export function wrap(cause: unknown, kind: ErrorKind, context: string): SuperClusterError {
   return new SuperClusterError(kind, `${context}: ${describe(cause)}`, { cause });
+}
+
+export function isKind(thrown: unknown, kind: ErrorKind): boolean {
+  return thrown instanceof SuperClusterError && thrown.kind === kind;
 }
 
 export function invalid(message: string, hint?: string): SuperClusterError {

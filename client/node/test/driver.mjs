@@ -39,6 +39,25 @@ function follow(name, handle, show = identity) {
   return show(handle.get());
 }
 
+const held = new Map();
+const leadersValue = (leader) => leader?.value.toString() ?? "none";
+const changed = (handle, value) => print({ event: "change", handle, value });
+const bytes = (text) => Buffer.from(text, "base64");
+const conditions = ({ lock, token, revision }) => ({ fence: lock && { lock, token }, expectRevision: revision });
+
+/** Waits for a lock in the background, and prints the token or the kind of the error as an event. */
+function contend({ handle, ttl_ms, timeout_ms }, start) {
+  const cancel = new AbortController();
+  handles.set(handle, { handle: { close: () => cancel.abort() } });
+  const acquired = (lock) => {
+    held.set(handle, lock);
+    changed(handle, lock.token);
+    lock.signal.addEventListener("abort", () => lock.error.kind === "lost" && changed(handle, "lost"));
+  };
+  const options = { signal: cancel.signal, ttlMs: ttl_ms, timeoutMs: timeout_ms };
+  start(options).then(acquired, (error) => changed(handle, error.kind));
+}
+
 const operations = {
   connect({ servers, tenant, namespace, token_file, ca_file, cache_file }) {
     client = new Client(servers, {
@@ -78,6 +97,38 @@ const operations = {
   async register({ handle, service, instance, address, port, ttl_ms }) {
     handles.set(handle, { handle: await client.register({ service, id: instance, address, port, ttlMs: ttl_ms }) });
   },
+  async grant({ handle, ttl_ms }) {
+    held.set(handle, await client.grant(ttl_ms));
+    return String(held.get(handle).id);
+  },
+  acquire: (c) => contend(c, (options) => client.acquire(c.name, { ...options, permits: c.permits })),
+  campaign: (c) => contend(c, (options) => client.campaign(c.name, c.value, options)),
+  async try_acquire({ handle, name, permits }) {
+    held.set(handle, await client.tryAcquire(name, { permits }));
+    return held.get(handle)?.token ?? 0;
+  },
+  held: ({ handle }) => !held.get(handle).error,
+  release: ({ handle }) => held.get(handle)[Symbol.asyncDispose](),
+  proclaim: ({ handle, value }) => held.get(handle).proclaim(value),
+  leader: async ({ name }) => leadersValue(await client.leader(name)),
+  observe({ handle, name }) {
+    void (async () => {
+      for await (const leader of client.observe(name)) changed(handle, leadersValue(leader));
+    })();
+  },
+  key_put: (c) => client.putKey(bytes(c.key), bytes(c.data), { ...conditions(c), lease: c.lease && BigInt(c.lease) }),
+  key_delete: (c) => client.deleteKey(bytes(c.key), conditions(c)),
+  async key_get({ key }) {
+    const { value, revision, lease } = await client.getKey(bytes(key));
+    return { data: value.toString("base64"), revision, lease: String(lease) };
+  },
+  async key_list({ key }) {
+    const keys = [];
+    for await (const kv of client.listKeys(bytes(key))) keys.push(kv.key.toString("base64"));
+    return keys;
+  },
+  fenced_put: (c) => client.put(c.name, c.value, conditions(c)),
+  fenced_delete: (c) => client.delete(c.name, conditions(c)),
   close: ({ handle }) => handles.get(handle).handle.close(),
 };
 

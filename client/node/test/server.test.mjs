@@ -164,3 +164,32 @@ test("empty layers and keys set nothing", async (t) => {
 test("https to a plain port has a hint", async (t) => {
   await assert.rejects(connect(t, region.url.replace("http:", "https:")).get("a"), { hint: /use http:/ });
 });
+
+test("more tasks than pooled connections exclude each other", async (t) => {
+  const client = connect(t, region.url);
+  const tokens = [];
+  const work = async () => {
+    const lock = await client.acquire("crowded", { ttlMs: 600_000 });
+    tokens.push(lock.token);
+    await client.putKey("owner", String(lock.token), { fence: lock.fence });
+    assert.equal(tokens.at(-1), lock.token);
+    await lock.release();
+  };
+  await Promise.all(Array.from({ length: 70 }, work));
+  assert.ok(tokens.length === 70 && tokens.every((token, i) => i === 0 || token > tokens[i - 1]));
+});
+
+test("bad requests for locks leave nothing behind", async (t) => {
+  const client = connect(t, region.url);
+  for (const options of [{ ttlMs: 999 }, { permits: 0 }, { ttl: 5 }]) {
+    await assert.rejects(client.acquire("bad", options), { kind: "invalid" });
+  }
+  await assert.rejects(client.acquire("bad", { value: "x".repeat(2049) }), { kind: "too-large" });
+  await assert.rejects(client.acquire("bad", { signal: AbortSignal.abort() }), { kind: "canceled" });
+  await assert.rejects(client.putKey("bad/key", "", { lease: 5 }), { kind: "invalid" });
+  await assert.rejects(client.put("bad", 1, { fence: null }), { kind: "invalid" });
+  const leadership = await client.campaign("bad", "a");
+  await leadership.resign();
+  await assert.rejects(leadership.proclaim("b"), { kind: "conflict" });
+  assert.equal((await client.listKeys("bad/").next()).done, true);
+});
