@@ -2,11 +2,13 @@
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
 use arc_swap::ArcSwap;
 
 use crate::flags::Definition;
 use crate::handle::Subscription;
+use crate::lease::Keeper;
 use crate::register::Heartbeat;
 use crate::subscriptions::Core;
 use crate::sync::lock;
@@ -30,6 +32,8 @@ pub(crate) struct Shared {
     pub flags: Memo<Map<Definition>>,
     /// Absent once the client is closing.
     pub registrations: Mutex<Option<Vec<Arc<Heartbeat>>>>,
+    /// Absent once the client is closing.
+    pub leases: Mutex<Option<Vec<Arc<Keeper>>>>,
 }
 
 impl Client {
@@ -45,15 +49,16 @@ impl Client {
 
     pub(crate) fn from_core(core: Arc<Core>) -> Self {
         let (services, flags) = (Memo(ArcSwap::default()), Memo(ArcSwap::default()));
-        let registrations = Mutex::new(Some(Vec::new()));
-        Self { shared: Arc::new(Shared { core, services, flags, registrations }) }
+        let (registrations, leases) = (Mutex::new(Some(Vec::new())), Mutex::new(Some(Vec::new())));
+        Self { shared: Arc::new(Shared { core, services, flags, registrations, leases }) }
     }
 
     pub(crate) fn core(&self) -> &Arc<Core> {
         &self.shared.core
     }
 
-    /// Deregisters all instances, saves the cache file and stops the background threads.
+    /// Revokes all leases, deregisters all instances, saves the cache file and stops the
+    /// background threads.
     ///
     /// Handles keep their last values, and later calls fail with
     /// [`Closed`](crate::ErrorKind::Closed). The client is closed even if this returns an error.
@@ -66,7 +71,10 @@ impl Shared {
     fn close(&self) -> Result<()> {
         // The lock makes a concurrent call wait until the instances are deregistered.
         let mut registrations = lock(&self.registrations);
-        let results: Vec<_> = registrations.take().iter().flatten().map(|r| r.stop()).collect();
+        let (leases, start) = (lock(&self.leases).take(), Instant::now());
+        let left = || self.core.transport.timeout.saturating_sub(start.elapsed());
+        let mut results: Vec<_> = leases.iter().flatten().map(|lease| lease.revoke(left())).collect();
+        results.extend(registrations.take().iter().flatten().map(|r| r.stop()));
         drop(registrations);
         let closed = self.core.close();
         results.into_iter().chain([closed]).collect()

@@ -55,6 +55,18 @@ pub enum Expect {
     Revision(u64),
 }
 
+impl Expect {
+    /// Returns the revision that is required, which is 0 for a missing entry.
+    pub(crate) fn revision(self) -> Result<Option<u64>> {
+        match self {
+            Self::Any => Ok(None),
+            Self::Missing => Ok(Some(0)),
+            Self::Revision(0) => Err(Error::invalid("the expected revision cannot be 0")),
+            Self::Revision(revision) => Ok(Some(revision)),
+        }
+    }
+}
+
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Revision {
@@ -89,6 +101,18 @@ pub(crate) fn path(collection: &str, name: &str) -> Result<String> {
     Ok(format!("{collection}/{}", name.split('/').map(escape).collect::<Vec<_>>().join("/")))
 }
 
+pub(crate) fn to_json<T: Serialize + ?Sized>(name: &str, value: &T) -> Result<String> {
+    serde_json::to_string(value).map_err(|e| Error::invalid(format!("cannot serialize the value of {name}: {e}")))
+}
+
+pub(crate) fn check_size(name: &str, text: &str) -> Result<()> {
+    if text.len() > MAX_VALUE {
+        let message = format!("the value of {name} has {} bytes; the limit is 1 MiB", text.len());
+        return Err(Error::new(ErrorKind::TooLarge, message));
+    }
+    Ok(())
+}
+
 impl Client {
     /// Reads an entry from a server and decodes it like [`watch`](Self::watch).
     pub fn get<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
@@ -117,28 +141,22 @@ impl Client {
 
     /// Stores a value as JSON and returns the revision of the write. Retries apply it only once.
     pub fn put<T: Serialize + ?Sized>(&self, name: &str, value: &T) -> Result<u64> {
-        let text = serde_json::to_string(value);
-        let text = text.map_err(|e| Error::invalid(format!("cannot serialize the value of {name}: {e}")))?;
-        self.put_entry(name, &text, Format::Json, Expect::Any)
+        self.put_entry(name, &to_json(name, value)?, Format::Json, Expect::Any)
     }
 
     /// Stores text of up to 1 MiB if the condition holds, and returns the revision of the write.
     pub fn put_entry(&self, name: &str, text: &str, format: Format, expect: Expect) -> Result<u64> {
-        if text.len() > MAX_VALUE {
-            let message = format!("the value of {name} has {} bytes; the limit is 1 MiB", text.len());
-            return Err(Error::new(ErrorKind::TooLarge, message));
-        }
+        check_size(name, text)?;
         let core = self.core();
         let value = STANDARD.encode(text);
         let mut body = json!({
             "config": {"tenant": core.tenant, "namespace": core.namespace, "value": value, "format": format},
             "options": {"request_id": random::id()?},
         });
-        match expect {
-            Expect::Any => {}
-            Expect::Missing => body["create_only"] = true.into(),
-            Expect::Revision(0) => return Err(Error::invalid("the expected revision cannot be 0")),
-            Expect::Revision(revision) => body["expect_revision"] = revision.to_string().into(),
+        match expect.revision()? {
+            None => {}
+            Some(0) => body["create_only"] = true.into(),
+            Some(revision) => body["expect_revision"] = revision.to_string().into(),
         }
         let written: Written = core.transport.call(&Call::new(Method::PUT, path("config", name)?, Some(body)))?;
         Ok(written.header.revision)

@@ -62,7 +62,7 @@ kinds! {
     Corrupt = "corrupt",
     /// The request was canceled.
     Canceled = "canceled",
-    /// The server's timeout expired. Nothing was changed.
+    /// The server's timeout, or the time to wait for a lock, expired. Nothing was changed.
     Deadline = "deadline",
     /// The client did not keep up with the stream.
     SlowConsumer = "slow-consumer",
@@ -76,6 +76,8 @@ kinds! {
     Callback = "callback",
     /// The cache file cannot be read or written.
     Cache = "cache",
+    /// The program can no longer rely on a lease or a lock.
+    Lost = "lost",
     /// The client or the handle is closed.
     Closed = "closed",
     /// A kind that a later server release added.

@@ -18,6 +18,10 @@ pub(crate) struct Monitor<T> {
 }
 
 impl<T> Monitor<T> {
+    pub fn new(value: T) -> Self {
+        Self { value: Mutex::new(value), changed: Condvar::new() }
+    }
+
     pub fn lock(&self) -> MutexGuard<'_, T> {
         lock(&self.value)
     }

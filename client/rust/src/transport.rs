@@ -120,6 +120,11 @@ impl Transport {
         self.connections.close();
     }
 
+    /// Sleeps, and fails as soon as the client is closed.
+    pub fn pause(&self, pause: Duration) -> Result<()> {
+        if *self.closed.wait(pause, |closed| *closed) { Err(Error::closed()) } else { Ok(()) }
+    }
+
     /// Makes one attempt. `stall` limits each read and write, and `total` the whole exchange.
     pub fn send(
         &self,

@@ -7,6 +7,7 @@ mod discovery;
 mod fake;
 mod flags;
 mod layers;
+mod leases;
 mod secrets;
 mod security;
 mod server;

@@ -1,6 +1,8 @@
 //! Lets the scenario suite in `client/scenario` control a client. It reads one JSON command per
 //! line from stdin, and writes responses and events as JSON lines to stdout.
 
+mod locks;
+
 use std::collections::HashMap;
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -52,6 +54,7 @@ struct Driver {
     readers: HashMap<String, Box<dyn Fn() -> Value>>,
     layers: HashMap<String, Layered<Value>>,
     registrations: HashMap<String, Registration>,
+    locks: locks::Locks,
 }
 
 impl Driver {
@@ -91,10 +94,11 @@ impl Driver {
             "close" => {
                 self.readers.remove(&key);
                 self.layers.remove(&key);
+                self.locks.waits.remove(&key).inspect(|wait| wait.cancel());
                 self.registrations.remove(&key).map(Registration::close).transpose()?;
                 Value::Null
             }
-            other => return Err(invalid(format!("unknown op {other:?}"))),
+            _ => self.locks.run(&client, command)?,
         }))
     }
 
