@@ -36,7 +36,7 @@ func (c *Client) Campaign(ctx context.Context, name string, value []byte, opts .
 // Proclaim replaces the value that observers see. It returns [ErrConflict] if the leadership has ended.
 func (l *Leadership) Proclaim(ctx context.Context, value []byte) error {
 	if len(value) > maxLockValue {
-		return fault.Field("value", "must have at most %d bytes", maxLockValue)
+		return fault.New(fault.TooLarge, "the value must have at most %d bytes", maxLockValue)
 	}
 	if err := l.Err(); err != nil {
 		return fault.Wrap(fault.Conflict, err, "no longer the leader of %q", l.name)

@@ -83,16 +83,7 @@ func (f fleet) whilePaused(t *testing.T, run func()) {
 // rejects checks that a command fails with an error of the given kind.
 func (f fleet) rejects(t *testing.T, kind string, command object) {
 	t.Helper()
-	f.each(t, func(d *driver) error {
-		err := d.call(command, nil)
-		if err == nil {
-			return fmt.Errorf("%s succeeded, want %s", encode(command), kind)
-		}
-		if got := (*failure)(nil); !errors.As(err, &got) || got.Kind != kind {
-			return fmt.Errorf("want %s: %w", kind, err)
-		}
-		return nil
-	})
+	f.each(t, func(d *driver) error { return d.fails(kind, command) })
 }
 
 func (f fleet) forgetReports() {

@@ -33,6 +33,13 @@ type command struct {
 	TokenFile                                  string `json:"token_file"`
 	CAFile                                     string `json:"ca_file"`
 	CacheFile                                  string `json:"cache_file"`
+
+	Lock            string
+	Key, Data       []byte
+	Token, Revision uint64
+	Permits         int
+	Lease           int64 `json:"lease,string"`
+	Timeout         int64 `json:"timeout_ms"`
 }
 
 // goDriver executes commands with the public API of package client.
@@ -40,6 +47,7 @@ type goDriver struct {
 	client  *client.Client
 	flags   *client.FlagSet
 	handles map[string]goHandle
+	held    sync.Map // leases and leaderships, by handle
 
 	mu  sync.Mutex
 	out *json.Encoder
@@ -126,7 +134,7 @@ func (g *goDriver) execute(ctx context.Context, c *command) (any, error) {
 		defer delete(g.handles, c.Handle)
 		return nil, g.handles[c.Handle].close(ctx)
 	default:
-		return nil, fmt.Errorf("unknown command %q", c.Op)
+		return g.coordinate(ctx, c)
 	}
 }
 

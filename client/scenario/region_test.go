@@ -31,11 +31,13 @@ kind: role
 name: application
 rules:
   - {verbs: [get, list, watch], kinds: [config], names: ["app/*"]}
-  - {verbs: [put], kinds: [config], names: ["app/out/*"]}
+  - {verbs: [put, delete], kinds: [config], names: ["app/out/*"]}
   - {verbs: [get, list, watch], kinds: [flag]}
   - {verbs: [discover], kinds: [service]}
   - {verbs: [put, delete, heartbeat], kinds: [instance], names: ["worker/*"]}
   - {verbs: [reveal], kinds: [secret], names: ["app/*"]}
+  - {verbs: [get, list, put, delete], kinds: [kv], names: ["app/*"]}
+  - {verbs: [create, heartbeat, delete], kinds: [lease]}
 ---
 kind: binding
 name: application
