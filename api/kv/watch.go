@@ -81,18 +81,22 @@ func relay(messages []keyspace.Message, from uint64, send func(*pb.WatchKeysResp
 func sendEvents(m *keyspace.Message, send func(*pb.WatchKeysResponse) error) error {
 	var (
 		events []*pb.KeyEvent
-		size   int
+		// size is that of the events, and own that of those of the latest revision.
+		size, own int
 	)
 	for i, e := range m.Events {
 		event := eventOf(e, m.Previous)
 		n, revision := proto.Size(event), e.Record.ModifyRevision
-		if size+n > maxResponse || size >= pageBytes && revision > m.Events[i-1].Record.ModifyRevision {
+		if i > 0 && revision > m.Events[i-1].Record.ModifyRevision {
+			own = 0
+		}
+		if own+n > maxResponse || own == 0 && size >= pageBytes {
 			if err := send(&pb.WatchKeysResponse{Revision: revision - 1, Events: events}); err != nil {
 				return err
 			}
-			events, size = nil, 0
+			events, size, own = nil, 0, 0
 		}
-		events, size = append(events, event), size+n
+		events, size, own = append(events, event), size+n, own+n
 	}
 	return send(&pb.WatchKeysResponse{Revision: m.Revision, Events: events})
 }

@@ -12,6 +12,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/diagnosis"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/kv"
 	"supercluster/api/sso"
 	"supercluster/federation/adoption"
 	"supercluster/internal/fault"
@@ -35,10 +36,8 @@ type Config struct {
 	Workloads  pb.WorkloadServiceServer
 	Intentions pb.IntentionServiceServer
 	Graph      pb.GraphServiceServer
-	// These serve keys, leases and locks.
-	Keys   pb.KVServiceServer
-	Leases pb.LeaseServiceServer
-	Locks  pb.LockServiceServer
+	// Keys serves keys, leases and locks.
+	Keys kv.Parts
 	// MeshProblem returns the reason why the region cannot issue workload identities, or nil.
 	MeshProblem func(ctx context.Context) error
 	// Replicas knows why a secret does not reach its regions. It may be nil.

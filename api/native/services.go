@@ -21,12 +21,12 @@ func (api *API) Services() []rpc.Service {
 	for i, d := range services {
 		all[i] = rpc.Service{Desc: d.desc, Impl: d.impl(api), HTTP: d.http, Methods: slices.Clone(d.methods)}
 	}
-	return all
+	return append(all, api.cfg.Keys.Services()...)
 }
 
-// services is the only list of the native services. The gRPC server, the HTTP gateway, request
-// validation, metrics and authorization are all derived from it. Each RPC needs a row, which is
-// checked before the request is decoded. Its handler authorizes again for the specific resource.
+// services lists the native services other than those of package kv. The gRPC server, the HTTP gateway,
+// request validation, metrics and authorization are all derived from the list. Each RPC needs a row,
+// which is checked before the request is decoded. Its handler authorizes again for the specific resource.
 var services = []struct {
 	desc    *grpc.ServiceDesc
 	impl    func(*API) any
@@ -228,45 +228,6 @@ var services = []struct {
 		http: rpc.Gateway(pb.RegisterIntentionServiceHandlerClient, pb.NewIntentionServiceClient),
 		methods: []rpc.Method{
 			rpc.Row("CheckIntention", access.VerbList, record.KindIntention, core.ClassRead, rpc.Medium, slog.LevelDebug),
-		},
-	},
-	{
-		desc: &pb.KVService_ServiceDesc,
-		impl: func(api *API) any { return api.cfg.Keys },
-		http: rpc.Gateway(pb.RegisterKVServiceHandlerClient, pb.NewKVServiceClient),
-		methods: []rpc.Method{
-			rpc.Row("GetKey", access.VerbGet, record.KindKV, core.ClassRead, rpc.Keys, slog.LevelDebug),
-			rpc.Row("ListKeys", access.VerbList, record.KindKV, core.ClassRead, rpc.Batch, slog.LevelDebug),
-			rpc.Row("PutKey", access.VerbPut, record.KindKV, core.ClassWrite, rpc.Keys, slog.LevelDebug),
-			rpc.Row("DeleteKeys", access.VerbDelete, record.KindKV, core.ClassWrite, rpc.Keys, slog.LevelDebug),
-			rpc.Row("TxnKeys", access.VerbPut, record.KindKV, core.ClassWrite, rpc.Keys, slog.LevelDebug).Or(access.VerbDelete).AlsoOn(access.VerbGet, record.KindKV),
-			rpc.Row("WatchKeys", access.VerbWatch, record.KindKV, core.ClassOpen, rpc.Medium, slog.LevelDebug),
-			rpc.Row("CompactKeys", access.VerbAdmin, record.KindKV, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("AdvanceRevision", access.VerbAdmin, access.KindCluster, core.ClassWrite, rpc.Small, slog.LevelInfo),
-		},
-	},
-	{
-		desc: &pb.LeaseService_ServiceDesc,
-		impl: func(api *API) any { return api.cfg.Leases },
-		http: rpc.Gateway(pb.RegisterLeaseServiceHandlerClient, pb.NewLeaseServiceClient),
-		methods: []rpc.Method{
-			rpc.Row("GrantLease", access.VerbCreate, access.KindLease, core.ClassWrite, rpc.Small, slog.LevelDebug),
-			rpc.Row("RevokeLease", access.VerbDelete, access.KindLease, core.ClassWrite, rpc.Small, slog.LevelDebug),
-			rpc.Row("KeepAliveLeases", access.VerbHeartbeat, access.KindLease, core.ClassRead, rpc.Medium, slog.LevelDebug),
-			rpc.Row("GetLease", access.VerbGet, access.KindLease, core.ClassRead, rpc.Small, slog.LevelDebug),
-			rpc.Row("ListLeases", access.VerbList, access.KindLease, core.ClassRead, rpc.Small, slog.LevelDebug),
-		},
-	},
-	{
-		desc: &pb.LockService_ServiceDesc,
-		impl: func(api *API) any { return api.cfg.Locks },
-		http: rpc.Gateway(pb.RegisterLockServiceHandlerClient, pb.NewLockServiceClient),
-		methods: []rpc.Method{
-			rpc.Row("AcquireLock", access.VerbPut, record.KindKV, core.ClassWrite, rpc.Small, slog.LevelDebug),
-			rpc.Row("ReleaseLock", access.VerbDelete, record.KindKV, core.ClassWrite, rpc.Small, slog.LevelDebug),
-			rpc.Row("GetLock", access.VerbList, record.KindKV, core.ClassRead, rpc.Small, slog.LevelDebug),
-			rpc.Row("ListLocks", access.VerbList, record.KindKV, core.ClassRead, rpc.Small, slog.LevelDebug),
-			rpc.Row("WatchLock", access.VerbList, record.KindKV, core.ClassOpen, rpc.Small, slog.LevelDebug),
 		},
 	},
 	{

@@ -186,6 +186,20 @@ func (n *nativeKeys) fence(t *testing.T) {
 	wantFault(t, err, fault.Invalid, "compare[0].target")
 }
 
+// The check of a token tells who holds a lock, so it requires the permission to read that lock.
+func TestTxn_LockRequiresItsKeys(t *testing.T) {
+	w := newWorld(t)
+	w.write(t, `{"role":{"tenant":"shop","name":"job","rules":[{"verbs":["get","put"],"kinds":["config"]},{"verbs":["list"],"kinds":["kv"],"names":["job/*"]}]}}`)
+	w.grant(t, "job", shop, "job", "")
+	for lock, denied := range map[string]bool{"job": false, "jobs": true} {
+		req := fencedConfig(lock, 5, "a")
+		req.Tenant = shop
+		if _, err := w.config.Txn(w.as(t.Context(), "job"), req); fault.Is(fromGRPC(err), fault.Denied) != denied {
+			t.Errorf("lock %q: %v", lock, err)
+		}
+	}
+}
+
 func TestForward_NotWithALock(t *testing.T) {
 	a, _, x, _ := pair(t)
 	_, err := a.config.Txn(t.Context(), fencedConfig("job", 5, "dc2/a"))

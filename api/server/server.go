@@ -233,7 +233,7 @@ func (s *Server) createAPIs() (err error) {
 	}
 	keys := kv.Parts{Core: s.core, Keys: s.keys, History: s.historyHeader}
 	s.native, err = native.New(native.Config{
-		Keys: &kv.KeyService{Parts: keys}, Leases: &kv.LeaseService{Parts: keys}, Locks: &kv.LockService{Parts: keys},
+		Keys: keys,
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
 		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Webhooks: cfg.Webhooks, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,

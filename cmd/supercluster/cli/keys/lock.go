@@ -128,7 +128,7 @@ func (l *locker) run(ctx context.Context, name string, args []string) error {
 		command := launch.Leased{Args: args, Env: environment(lock), Lease: lock.Lease(), Margin: l.ttl / 10, KillTimeout: l.killTimeout}
 		code, err := command.Run(ctx)
 		if lost := (*launch.LostError)(nil); errors.As(err, &lost) {
-			return cli.ExitCode{Code: exitLost, Err: fault.New(fault.Conflict, "the command was stopped: %s", cli.ErrorText(lost.Err))}
+			return cli.ExitCode{Code: exitLost, Err: fault.New(fault.Conflict, "the command was stopped: %s", lossText(lost.Err))}
 		}
 		if err != nil || code == 0 {
 			return err
@@ -181,12 +181,28 @@ func holdersText(state *pb.Lock) string {
 	}
 }
 
+// lossText omits the details of the last keep-alive if no server could answer it.
+func lossText(err error) string {
+	if fault.Is(err, fault.Unavailable) {
+		return briefly(err)
+	}
+	return cli.ErrorText(err)
+}
+
+// briefly returns the message of an error without its hint, which assumes a call that the user can repeat.
+func briefly(err error) string {
+	if e, ok := fault.As(err); ok {
+		return e.Message
+	}
+	return cli.ErrorText(err)
+}
+
 // release tries until the lease may have expired anyway.
 func (l *locker) release(ctx context.Context, lock *client.Lock) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(time.Until(lock.Lease().Expiry()), time.Second))
 	defer cancel()
 	if err := lock.Release(ctx); err != nil {
-		l.app.Remark("warning: lock %q stays held until its lease expires: %s", lock.Name(), cli.ErrorText(err))
+		l.app.Remark("warning: lock %q may stay held until its lease expires: %s", lock.Name(), briefly(err))
 	}
 }
 
