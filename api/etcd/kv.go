@@ -66,8 +66,31 @@ func (s *kvService) RangeStream(req *etcdserverpb.RangeRequest, stream etcdserve
 		return err
 	}
 	return s.api.serve(stream, func(ctx context.Context, out *sender) error {
+		if req.GetSortTarget() != etcdserverpb.RangeRequest_KEY {
+			return s.sendSorted(ctx, req, out)
+		}
 		return s.sendRange(ctx, req, out)
 	})
+}
+
+// sendSorted serves a sort target without an order, which etcd accepts in a stream. Sorting requires all keys at once.
+func (s *kvService) sendSorted(ctx context.Context, req *etcdserverpb.RangeRequest, out *sender) error {
+	resp, err := s.Range(ctx, req)
+	if err != nil {
+		return err
+	}
+	chunk, size := &etcdserverpb.RangeResponse{}, 0
+	for _, kv := range resp.GetKvs() {
+		if size >= rangeChunkBytes {
+			if err := out.send(&etcdserverpb.RangeStreamResponse{RangeResponse: chunk}); err != nil {
+				return err
+			}
+			chunk, size = &etcdserverpb.RangeResponse{}, 0
+		}
+		chunk.Kvs, size = append(chunk.Kvs, kv), size+len(kv.GetKey())+len(kv.GetValue())
+	}
+	resp.Kvs = chunk.GetKvs()
+	return out.send(&etcdserverpb.RangeStreamResponse{RangeResponse: resp})
 }
 
 // sendRange sends the keys of one revision in chunks. Only the last chunk has a header and a count.
@@ -116,7 +139,8 @@ func checkRangeStream(req *etcdserverpb.RangeRequest) error {
 	switch err := checkRange(req); {
 	case err != nil:
 		return err
-	case req.GetSortTarget() != etcdserverpb.RangeRequest_KEY || req.GetSortOrder() == etcdserverpb.RangeRequest_DESCEND:
+	case req.GetSortOrder() == etcdserverpb.RangeRequest_DESCEND,
+		req.GetSortOrder() == etcdserverpb.RangeRequest_ASCEND && req.GetSortTarget() != etcdserverpb.RangeRequest_KEY:
 		return Reject(fault.Unsupported, grpcstatus.Error(codes.Unimplemented, "RangeStream does not support custom sort orders"))
 	case filtersRevisions(req):
 		return Reject(fault.Unsupported, grpcstatus.Error(codes.Unimplemented, "RangeStream does not support revision filters"))
