@@ -9,7 +9,7 @@ FROM  ?= 1
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo build quick test test-all test-full test-ui test-clients clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
+.PHONY: help run demo build quick test test-all test-full test-etcd test-ui test-clients clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -59,9 +59,13 @@ test-full: test-all test-ui test-clients ## make test-all, test-ui and test-clie
 	tools/test.sh long
 	tools/third-party.sh
 	tools/etcd-differential.sh
+	$(MAKE) test-etcd
 	$(MAKE) test-deploy
 	$(MAKE) bench BENCH=gate
 	$(MAKE) chaos
+
+test-etcd: build ## run etcd's own tests/common against bin/supercluster
+	cd conformance/etcd && go vet ./... && SUPERCLUSTER_BINARY=$(CURDIR)/bin/supercluster go test -count=1 -timeout 30m -v .
 
 race: ## run the tests of one package tree with the race detector: make race PKGS=./region/...
 	go test -race -count=1 -timeout 600s $(PKGS)
