@@ -30,6 +30,8 @@ type Caller struct {
 	Latest func() *access.Principal
 	// Selected is the namespace that the credential selects, in APIs whose requests name none.
 	Selected registry.NamespaceKey
+	// Effects are recorded by the goroutine of a unary call, if the node has an audit log.
+	Effects []Effect
 
 	charged atomic.Bool
 	trail   trail

@@ -80,7 +80,7 @@ func (s Space) Revoke(ctx context.Context, id uint64, options *pb.WriteOptions) 
 
 // allowAttached requires a verb on each key of some leases.
 func (s Space) allowAttached(ctx context.Context, at place, verb access.Verb, ids []uint64, local bool) error {
-	if len(ids) == 0 || s.caller.Current().Allows(withMatch(s.Request(verb, One("")), access.MatchPrefix)) {
+	if len(ids) == 0 || s.unrestricted(verb) {
 		return nil
 	}
 	snap, err := s.keys.pin(ctx, at, local)
@@ -167,6 +167,10 @@ func (s Space) Lease(ctx context.Context, id uint64, names bool) (Lease, uint64,
 	l := Lease{Lease: stored, Remaining: lives[0].Remaining}
 	if names {
 		l.Names, err = s.attached(snap, id, access.VerbGet)
+	} else if !s.unrestricted(access.VerbGet) {
+		if _, hidden := s.attached(snap, id, access.VerbGet); hidden != nil {
+			l.Keys = 0
+		}
 	}
 	return l, snap.revision, err
 }
@@ -182,7 +186,7 @@ func (s Space) Leases(ctx context.Context, from uint64, limit int) ([]Lease, uin
 	if err != nil {
 		return nil, 0, err
 	}
-	stored, err := state.Leases(snap.rows, at.lease(from), limit)
+	stored, err := s.visibleLeases(snap, from, limit)
 	if snap.release(); err != nil {
 		return nil, 0, err
 	}

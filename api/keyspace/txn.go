@@ -132,6 +132,9 @@ func (s Space) authorize(t *Txn) (err error) {
 				err = s.allowRead(op.Read.Span)
 			case op.Put != nil:
 				err = s.allowWrite(access.VerbPut, One(op.Put.Key), op.Put.Previous)
+				if err == nil && op.Put.Lease != 0 { // the end of the lease deletes the key
+					err = s.allow(access.VerbDelete, One(op.Put.Key))
+				}
 			default:
 				err = s.allowWrite(access.VerbDelete, op.Delete.Span, op.Delete.Previous)
 			}
@@ -185,7 +188,9 @@ func (s Space) run(ctx context.Context, at place, t *Txn, options *pb.WriteOptio
 	if !ok {
 		result, err = s.keys.replay(at, t, applied)
 	}
-	result.Duplicate = applied.Duplicate
+	if result.Duplicate = applied.Duplicate; err == nil {
+		s.recordTxn(t, &result)
+	}
 	return result, err
 }
 

@@ -29,6 +29,9 @@ func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.
 	if err == nil && op.Txn != nil && result.Txn == nil {
 		err = errRequestIDReused
 	}
+	if err == nil {
+		s.recordOp(&op, &result)
+	}
 	if cause := causeOf(&op, result.Status); cause != nil {
 		if f, ok := fault.As(err); ok {
 			caused := *f

@@ -14,6 +14,7 @@ import (
 	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/keyaudit"
 	"supercluster/api/mesh"
 	"supercluster/audit"
 	"supercluster/internal/fault"
@@ -50,9 +51,16 @@ func (r *row) changes() bool {
 	return r.Class == core.ClassWrite || r.Verb == access.VerbAdmin || r.Verb == access.VerbCreate || r.Verb == access.VerbAssume
 }
 
+// changes is row.changes, except for the methods whose requests decide whether they only read.
+func (c *call) changes() bool {
+	intent := keyaudit.IntentOf(c.shared.Request)
+	return intent > keyaudit.Reads || intent == keyaudit.Unknown && c.row.changes()
+}
+
 // sessionVerbs has the verbs of the methods whose rows do not describe what they do.
 var sessionVerbs = map[string]string{
 	"LoginService/Login": audit.VerbLogin, "LoginService/FinishBrowserLogin": audit.VerbLogin, "LoginService/Logout": audit.VerbLogout,
+	"Auth/Authenticate": audit.VerbLogin,
 }
 
 // routine reports whether a method is called so often that only its denials are recorded: health
@@ -66,7 +74,7 @@ func (r *row) shortName() string { return r.fullName[strings.LastIndexByte(r.ful
 
 // reserveAudit rejects a write or an administrative call that the audit log has no room for.
 func (s *Server) reserveAudit(ctx context.Context, c *call) error {
-	if s.cfg.Audit.Log == nil || !c.row.changes() {
+	if s.cfg.Audit.Log == nil || !c.changes() {
 		return nil
 	}
 	priority := audit.Ordinary
@@ -86,6 +94,9 @@ func essential(c *call) bool {
 		puts := func(op *pb.TxnOp) bool { return op.GetPut() != nil }
 		return !slices.ContainsFunc(txn.GetThen(), puts) && !slices.ContainsFunc(txn.GetElse(), puts)
 	}
+	if intent := keyaudit.IntentOf(c.shared.Request); intent != keyaudit.Unknown {
+		return intent == keyaudit.Removes
+	}
 	return c.row.Verb == access.VerbDelete || c.row.Verb == access.VerbAdmin || c.row.Verb == access.VerbAssume || c.row.Public || c.row.Kind == access.KindSelf
 }
 
@@ -95,7 +106,7 @@ func (s *Server) auditStream(ctx context.Context, c *call) error {
 		return nil
 	}
 	c.audited.stream, c.audited.opened = true, s.cfg.Views.View().At().System
-	if err := s.reserveAudit(ctx, c); err != nil || !s.auditsSuccess(c.row) {
+	if err := s.reserveAudit(ctx, c); err != nil || !s.auditsSuccess(c) {
 		return err
 	}
 	e := s.auditEntry(ctx, c)
@@ -105,18 +116,21 @@ func (s *Server) auditStream(ctx context.Context, c *call) error {
 	return nil
 }
 
-func (s *Server) auditsSuccess(r *row) bool { return r.changes() || s.cfg.Audit.Reads && !r.routine() }
+func (s *Server) auditsSuccess(c *call) bool {
+	return c.changes() || s.cfg.Audit.Reads && !c.row.routine()
+}
 
 // auditCall records the end of a call.
 func (s *Server) auditCall(ctx context.Context, c *call, err error) {
 	log := s.cfg.Audit.Log
-	if log == nil || isProbe(err) || err == nil && (s.auditDocuments(ctx, c) || !s.auditsSuccess(c.row) || followsItself(c)) {
-		return
+	if log != nil && len(c.Effects) > 0 {
+		s.auditEffects(ctx, c)
 	}
-	if err == nil && c.audited.recorded {
+	if log == nil || isProbe(err) || err == nil && (c.audited.recorded || s.auditDocuments(ctx, c) || !s.auditsSuccess(c) || followsItself(c)) {
 		return
 	}
 	decided, omitted := c.Decided()
+	decided = keyaudit.Printable(decided)
 	kind, denied, anonymous := fault.Internal, false, !c.row.Public && !c.Principal.Authenticated()
 	if err != nil {
 		kind = kindOf(err)
@@ -124,7 +138,7 @@ func (s *Server) auditCall(ctx context.Context, c *call, err error) {
 		denied = kind == fault.Denied || kind == fault.Unauthenticated ||
 			kind == fault.Busy && (anonymous || len(decided) > 0 && !decided[len(decided)-1].Allowed)
 	}
-	if !denied && (anonymous || !s.auditsSuccess(c.row)) {
+	if !denied && (anonymous || !s.auditsSuccess(c)) {
 		return
 	}
 	e := s.auditEntry(ctx, c)
@@ -134,7 +148,7 @@ func (s *Server) auditCall(ctx context.Context, c *call, err error) {
 	switch {
 	case denied || err != nil && (len(decided) == 0 || kind == fault.Busy || kind == fault.Exhausted):
 		s.auditFailure(c, &e, decided, err)
-	case c.row.changes() || log.AllowRead(&e):
+	case c.changes() || log.AllowRead(&e):
 		if omitted > 0 {
 			e.Reason = fmt.Sprintf("%d more resources are not listed", omitted)
 		}
@@ -209,6 +223,9 @@ func describeResult(c *call, e *audit.Entry, decided []core.Decided) []core.Deci
 			e.Reason = change
 		}
 	}
+	if detail := keyaudit.Detail(c.shared.Request); detail != "" {
+		e.Reason = detail
+	}
 	switch resp := c.audited.response.(type) {
 	case *pb.TxnResponse:
 		req, _ := c.shared.Request.(*pb.TxnRequest)
@@ -258,7 +275,7 @@ func (s *Server) auditRequests(c *call, e *audit.Entry, decided []core.Decided) 
 		s.recordCall(c, &one)
 		return
 	}
-	writes := c.row.changes() && slices.ContainsFunc(decided, func(d core.Decided) bool { return d.Allowed && !reads(d.Verb) })
+	writes := c.changes() && slices.ContainsFunc(decided, func(d core.Decided) bool { return d.Allowed && !reads(d.Verb) })
 	for _, g := range groupRequests(c, decided) {
 		if !writes || !reads(g.Verb) || s.cfg.Audit.Reads {
 			s.describeRequest(c, e, &g.Decided)

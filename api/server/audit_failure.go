@@ -8,6 +8,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
+	"supercluster/api/keyaudit"
 	"supercluster/api/status"
 	"supercluster/audit"
 	"supercluster/internal/fault"
@@ -59,7 +60,7 @@ func (s *Server) auditPartialDenial(ctx context.Context, c *call, err error) {
 	}
 	e := s.auditEntry(ctx, c)
 	e.Outcome, e.Denied = kindOf(err).String(), true
-	s.auditFailure(c, &e, decided, err)
+	s.auditFailure(c, &e, keyaudit.Printable(decided), err)
 }
 
 // lastRequest returns the request that was denied, or else the last one that was allowed. It returns

@@ -92,6 +92,9 @@ func urlTarget(r *http.Request, params map[string]string) func() target {
 }
 
 func (s *Server) describeTarget(c *call, e *audit.Entry, t target) {
+	if c.row.etcd {
+		t.tenant, t.namespace = c.Selected.Tenant, c.Selected.Namespace
+	}
 	if c.row.Kind == nil || c.row.Kind == access.KindConfig {
 		e.Kind = cmp.Or(t.kind, e.Kind)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/keyaudit"
 	"supercluster/audit"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
@@ -24,6 +25,17 @@ func (s *Server) recordCall(c *call, e *audit.Entry) {
 	}
 	s.cfg.Audit.Log.Record(e)
 	e.Reason = reason
+}
+
+// auditEffects records what a call has done to keys and leases, even if it failed afterwards.
+func (s *Server) auditEffects(ctx context.Context, c *call) {
+	e := s.auditEntry(ctx, c)
+	for _, g := range keyaudit.Groups(c.Effects) {
+		e.Verb, e.Kind, e.Tenant, e.Namespace = string(g.Verb), g.Kind.Name(), g.Tenant, g.Namespace
+		e.TenantUID, e.Names, e.Revision, e.Reason = s.auditTenant(c, g.Tenant, true), g.Names, g.Revision, g.Reason()
+		s.recordCall(c, &e)
+	}
+	c.audited.recorded = true
 }
 
 // isProbe reports whether a call only asked where a write would go. The write itself is another call.

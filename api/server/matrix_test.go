@@ -34,7 +34,7 @@ import (
 // decisions with a golden file. No caller learns anything about a tenant other than its own.
 func TestMatrix(t *testing.T) {
 	w := newWorld(t)
-	calls := w.callsOf(t, samples)
+	calls := w.callsOf(t, samples, false)
 	lines := make([]string, len(calls))
 	for _, writes := range []bool{false, true} {
 		for i, c := range calls {
@@ -44,12 +44,25 @@ func TestMatrix(t *testing.T) {
 		}
 	}
 	w.wantAuditIsolated(t)
-	header := fmt.Sprintf("%-66s", "method")
+	wantMatrix(t, "testdata/permissions.txt", nil, lines)
+}
+
+// callerNames returns the columns of a matrix.
+func callerNames(further []string) (names []string) {
 	for _, caller := range matrixCallers {
-		header += fmt.Sprintf(" %-9s", caller.name)
+		names = append(names, caller.name)
+	}
+	return append(names, further...)
+}
+
+// wantMatrix compares the lines of a matrix with its golden file.
+func wantMatrix(t *testing.T, golden string, furtherCallers, lines []string) {
+	t.Helper()
+	header := fmt.Sprintf("%-66s", "method")
+	for _, caller := range callerNames(furtherCallers) {
+		header += fmt.Sprintf(" %-9s", caller)
 	}
 	got := strings.TrimSpace(header) + "\n" + strings.Join(lines, "\n") + "\n"
-	const golden = "testdata/permissions.txt"
 	if *update {
 		if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
@@ -92,7 +105,8 @@ type matrixCall struct {
 }
 
 // callsOf finds the method of each sample. It fails the test if a method has no row or no sample.
-func (w *world) callsOf(t *testing.T, all []sample) []matrixCall {
+// onKeys selects the methods of TestMatrix_Keys instead of all others.
+func (w *world) callsOf(t *testing.T, all []sample, onKeys bool) []matrixCall {
 	t.Helper()
 	if err := w.checkTable(); err != nil {
 		t.Fatal(err)
@@ -102,7 +116,7 @@ func (w *world) callsOf(t *testing.T, all []sample) []matrixCall {
 		calls[i] = w.callOf(t, s)
 	}
 	for _, r := range w.declaredRows() {
-		if !slices.ContainsFunc(calls, func(c matrixCall) bool { return c.row != nil && c.row.fullName == r.fullName }) {
+		if r.onKeys() == onKeys && !slices.ContainsFunc(calls, func(c matrixCall) bool { return c.row != nil && c.row.fullName == r.fullName }) {
 			t.Errorf("%s has no sample request: add a line to matrix_samples_test.go", r.fullName)
 		}
 	}
@@ -245,7 +259,7 @@ func (w *world) overGRPC(ctx context.Context, t *testing.T, method, request stri
 	}
 	desc := found.(protoreflect.MethodDescriptor)
 	in, out := parsed(t, dynamicpb.NewMessage(desc.Input()), request), dynamicpb.NewMessage(desc.Output())
-	if err := w.exchange(ctx, desc, method, in, out); err != nil {
+	if err := exchangeOnce(ctx, w.conn, desc, method, in, out); err != nil {
 		e, _ := fault.As(fromGRPC(err))
 		return outcome{e.Kind.String(), fmt.Sprint(e.Kind, " ", e.Field, " ", e.Message, " ", e.Hint)}
 	}
@@ -261,9 +275,9 @@ func (w *world) overGRPC(ctx context.Context, t *testing.T, method, request stri
 	return outcome{text: string(wire)}
 }
 
-// exchange sends one message to a method of any type and receives one.
-func (w *world) exchange(ctx context.Context, desc protoreflect.MethodDescriptor, method string, in, out proto.Message) error {
-	stream, err := w.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method)
+// exchangeOnce sends one message to a method of any type and receives one.
+func exchangeOnce(ctx context.Context, conn *grpc.ClientConn, desc protoreflect.MethodDescriptor, method string, in, out proto.Message) error {
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method)
 	if err != nil {
 		return err
 	}
@@ -350,7 +364,13 @@ func httpForm(t *testing.T, route, request string) (method, path, body string) {
 	}
 	query := url.Values{}
 	for name, value := range fields {
-		query.Set(name, fmt.Sprint(value))
+		nested, ok := value.(map[string]any)
+		for inner, value := range nested {
+			query.Set(name+"."+inner, fmt.Sprint(value))
+		}
+		if !ok {
+			query.Set(name, fmt.Sprint(value))
+		}
 	}
 	return method, path + "?" + query.Encode(), ""
 }

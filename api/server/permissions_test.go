@@ -257,7 +257,8 @@ func TestPermissions_AreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range withADS(t).declaredRows() {
+	s := withADS(t)
+	for _, r := range append(s.declaredRows(), s.etcdRows()...) {
 		service, _, _ := strings.Cut(r.fullName[strings.LastIndexByte(r.fullName, '.')+1:], "/")
 		line := regexp.MustCompile(`(?m)^\| ` + service + ` \|[^|]*\x60` + r.Name + `\x60[^|]*\|(.*)$`).FindSubmatch(page)
 		want := "`" + string(r.Verb) + " KIND"

@@ -1,0 +1,18 @@
+package core
+
+import "supercluster/registry/access"
+
+// Effect is something that a call has done to keys or leases. Unlike the requests that the call was allowed,
+// its effects leave out the branches of a transaction that did not run.
+type Effect struct {
+	access.Request
+	Revision uint64
+	// Note explains the effect. It must not contain a value.
+	Note string
+}
+
+// Audited reports whether the node has an audit log, which is the only use of effects.
+func (c *Core) Audited() bool {
+	_, disabled := c.Audit.(NoAudit)
+	return !disabled
+}
