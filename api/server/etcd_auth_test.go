@@ -27,6 +27,7 @@ import (
 	"supercluster/api/etcd"
 	"supercluster/api/etcdauth"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
@@ -406,6 +407,7 @@ func (w *authWorld) escalation(t *testing.T) {
 	failsWith(t, rpctypes.ErrInvalidAuthToken)(w.etcdAs(t, strings.Replace(token, "guarded", "neighbour", 1)).Get(ctx, "a"))
 	failsWith(t, "the token is malformed")(pb.NewKVServiceClient(w.conn).GetKey(
 		metadata.AppendToOutgoingContext(ctx, authn.Authorization, "Bearer "+token), &pb.GetKeyRequest{Tenant: shop, Namespace: "guarded", Key: []byte("a")}))
+	failsWith(t, "only in their own region")(w.Forwarded(ctx, &federation.ForwardedCall{Method: pb.KVService_GetKey_FullMethodName, Role: "operator"}))
 	root, _, err := w.etcdCaller(metadata.NewIncomingContext(ctx, metadata.Pairs("token", token)))
 	mustEtcd(t)(root, err)
 	for _, kind := range access.Grantable() {

@@ -10,9 +10,11 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/federation"
 	"supercluster/internal/fault"
+	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
 
@@ -32,10 +34,18 @@ func (s *Server) Forwarded(ctx context.Context, f *federation.ForwardedCall) ([]
 	return answer, err
 }
 
+// onKeys reports whether a method concerns keys or leases.
+func (r *row) onKeys() bool {
+	return r.Kind == access.KindKV || r.Kind == access.KindLease || r.fullName == pb.KVService_AdvanceRevision_FullMethodName
+}
+
 func (s *Server) serveForwarded(ctx context.Context, f *federation.ForwardedCall) ([]byte, error) {
 	u, ok := s.unaries[f.Method]
 	if !ok { // the calling region matches the start of this message
 		return nil, fault.New(fault.Unsupported, "there is no method %s in region %q", f.Method, s.cfg.RegionName)
+	}
+	if u.row.onKeys() {
+		return nil, fault.New(fault.Unsupported, "keys and leases are available only in their own region")
 	}
 	p, err := s.peers.Principal(ctx, f)
 	if err != nil {

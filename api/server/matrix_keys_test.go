@@ -51,11 +51,6 @@ func newKeyWorld(t *testing.T, withoutToken func(policy func() *rbac.Policy) pri
 	return w
 }
 
-// onKeys reports whether a method requires a node that serves keys.
-func (r *row) onKeys() bool {
-	return r.Kind == access.KindKV || r.Kind == access.KindLease || r.fullName == pb.KVService_AdvanceRevision_FullMethodName
-}
-
 // etcdRows returns the rows of the etcd listener, in order.
 func (s *Server) etcdRows() (all []row) {
 	for _, r := range s.etcd.rows {
