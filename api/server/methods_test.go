@@ -245,7 +245,8 @@ func TestMethods_UseTheVerbsOfKinds(t *testing.T) {
 		verbs := map[access.Verb]bool{}
 		for _, r := range rows {
 			forAll := strings.HasPrefix(r.fullName, "/supercluster.v1.ResourceService/")
-			if r.Verb != access.VerbWatch && (!forAll && r.Kind == k || forAll && slices.Contains(registry.ResourceKinds(), k.Name())) {
+			// Keys have their own watch. The other kinds share one, which their rows do not list.
+			if (r.Verb != access.VerbWatch || k == record.KindKV) && (!forAll && r.Kind == k || forAll && slices.Contains(registry.ResourceKinds(), k.Name())) {
 				verbs[r.Verb] = true
 			}
 		}
