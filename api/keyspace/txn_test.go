@@ -316,6 +316,7 @@ func TestTxn_ResultsAcrossLeaderChanges(t *testing.T) {
 }
 
 // Readers of one span differ in their revisions and page sizes, while keys change between their pages.
+// Kubernetes relies on the count: https://github.com/etcd-io/etcd/pull/13060.
 func TestRead_PagesCountWhatRemains(t *testing.T) {
 	t.Parallel()
 	n, random := startNodes(t, 1)[0], rand.New(rand.NewPCG(1, 2))
