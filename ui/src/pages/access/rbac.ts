@@ -50,7 +50,7 @@ export const listBindings = async (): Promise<Binding[]> =>
 /** Returns the kinds that a rule can name. */
 export async function listKinds(): Promise<string[]> {
   const { kinds } = await api.get<ListKindsResponse>("/kinds");
-  return [...new Set([...kinds.map(({ name }) => name), ...builtIn.systemKinds, "instance"])].sort();
+  return [...new Set([...kinds.map(({ name }) => name), ...builtIn.systemKinds, "instance", "kv"])].sort();
 }
 
 /** Returns the URL of a role or a binding in the generic editor. */

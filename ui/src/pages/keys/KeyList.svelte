@@ -1,0 +1,97 @@
+<script lang="ts">
+  import { api } from "../../api/http";
+  import { query } from "../../api/query.svelte";
+  import type { ListKeysResponse } from "../../api/types";
+  import Card from "../../components/Card.svelte";
+  import { cli, scopeFlags } from "../../components/cli";
+  import Empty from "../../components/Empty.svelte";
+  import Load from "../../components/Load.svelte";
+  import Name from "../../components/Name.svelte";
+  import Table from "../../components/Table.svelte";
+  import { route, scope, setParams } from "../../shell/router.svelte";
+  import { fromBase64, fromHex, fromText, label, prefixEnd, toBase64, toHex } from "./bytes";
+  import { keyHref, mayUse } from "./change";
+  import LeaseLink from "./LeaseLink.svelte";
+  import Pager from "./Pager.svelte";
+  import WriteButton from "./WriteButton.svelte";
+
+  const pageSize = 100;
+  const prefix = $derived(route.param("prefix"));
+  const hex = $derived(route.has("hex"));
+
+  // A page starts at a key. The page tokens of the API would keep showing an old revision.
+  async function read(): Promise<ListKeysResponse> {
+    const start = hex ? fromHex(prefix) : fromText(prefix);
+    const [from, end] = [route.param("page"), prefixEnd(start)];
+    const range = from
+      ? { "range.key": toBase64(fromHex(from)), "range.end": end && toBase64(end), "range.from_key": !end }
+      : { "range.key": toBase64(start), "range.prefix": true };
+    return api.get("/kv/keys", { ...scope, ...range, keys_only: true, page_size: pageSize });
+  }
+  const keys = query(read, { poll: 2000 });
+
+  const after = ({ kvs, next_page_token }: ListKeysResponse): string =>
+    next_page_token && kvs.length ? `${toHex(fromBase64(kvs[kvs.length - 1].key))}00` : "";
+</script>
+
+<div class="row">
+  <input
+    type="search"
+    aria-label="Key prefix"
+    placeholder="Key prefix"
+    spellcheck="false"
+    value={prefix}
+    oninput={(event) => setParams({ prefix: event.currentTarget.value, page: "" })}
+  />
+  <label class="row">
+    <input
+      type="checkbox"
+      checked={hex}
+      onchange={(event) => setParams({ hex: event.currentTarget.checked, page: "" })}
+    />
+    Prefix is hex
+  </label>
+  {#if mayUse("put", fromText(hex ? "" : prefix), { prefix: true })}
+    <span class="end"><WriteButton prefix={hex ? "" : prefix} /></span>
+  {/if}
+</div>
+<Load query={keys}>
+  {#snippet children(page)}
+    <Card flush>
+      <Table
+        label="Keys"
+        columns={["Key", ">Version", ">Created", ">Modified", "Lease"]}
+        rows={page.kvs}
+        key={(kv) => kv.key}
+      >
+        {#snippet cells(kv)}
+          {@const key = fromBase64(kv.key)}
+          <td class="key"><a class="mono" href={keyHref(key)}><Name value={label(key)} /></a></td>
+          <td class="number">{kv.version}</td>
+          <td class="number">{kv.create_revision}</td>
+          <td class="number">{kv.modify_revision}</td>
+          <td><LeaseLink id={kv.lease} /></td>
+        {/snippet}
+        {#snippet empty()}
+          {#if route.param("page")}
+            <Empty title="There are no more keys" />
+          {:else if prefix}
+            <Empty title="No key has this prefix">Change or clear the prefix.</Empty>
+          {:else}
+            <Empty title="This namespace has no keys" command={cli("kv", "put", "greeting", "hello", scopeFlags())} />
+          {/if}
+        {/snippet}
+      </Table>
+    </Card>
+    <Pager next={after(page)} />
+  {/snippet}
+</Load>
+
+<style>
+  .end {
+    margin-left: auto;
+  }
+  .key {
+    min-width: 200px;
+  }
+</style>
