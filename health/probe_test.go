@@ -489,7 +489,7 @@ func TestAddressFilter_Permit(t *testing.T) {
 		local: func(a netip.Addr) bool { return a.IsLoopback() || a.String() == "10.1.1.1" || a.String() == "fd00::5" },
 		nodes: func() []*pb.Node {
 			return []*pb.Node{
-				{Name: "n2", HttpAddress: "127.0.0.1:18500", GrpcAddress: "localhost:18502", RaftAddress: "n2.example:8300"},
+				{Name: "n2", HttpAddress: "127.0.0.1:18500", GrpcAddress: "localhost:18502", RaftAddress: "n2.example:8300", EtcdAddress: "https://10.1.1.2:2379"},
 				{Name: "n3", HttpAddress: "[fd00::6]:8500", FederationAddress: "10.1.1.3:8302", ProbeAddress: ":8303", VaultAddress: "10.1.1.3:8200"},
 			}
 		},
@@ -501,6 +501,7 @@ func TestAddressFilter_Permit(t *testing.T) {
 		address       string
 		refusal       string // empty: none
 	}{
+		{strict, https, "10.1.1.2:2379", "belongs to node n2"},
 		{strict, http, "169.254.169.254:80", "it is link-local"},
 		{strict, tcp, "169.254.169.254:80", "it is link-local"},
 		{strict, grpc, "[fe80::1%lo]:80", "it is link-local"},

@@ -142,7 +142,7 @@ func (s *maintenanceScene) testSnapshot(t *testing.T) {
 		puts = append(puts, clientv3.OpPut(fmt.Sprintf("saved/\xff%d", i), strings.Repeat("v", 10*i), clientv3.WithLease(lease)))
 	}
 	succeeds(s.c.Txn(ctx).Then(puts...).Commit())(t)
-	succeeds(s.c.Delete(ctx, "saved/\xff7"))(t) // the revision is now above that of every key
+	succeeds(s.c.Delete(ctx, "saved/\xff7"))(t) // the revision is now above that of every key (etcd-io/etcd#17780)
 	s.asShop(func() { succeeds(s.c.Put(ctx, "saved/of another tenant", ""))(t) })
 	live := succeeds(s.c.Get(ctx, "", clientv3.WithPrefix()))(t)
 	want := map[string]*mvccpb.KeyValue{}

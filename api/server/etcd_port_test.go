@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -220,7 +221,7 @@ func testEtcdJSONStreams(t *testing.T, h *etcdHarness, web jsonClient) {
 	}
 	wantLine(t, renewals, `"ID":"10"}}`)
 
-	h.stopEtcd()
+	h.stopEtcd() // streams must not end silently (dims/etcd3-gateway#13)
 	wantLine(t, events, `{"error":{"code":14,"message":"etcdserver: server stopped"}}`)
 	wantLine(t, renewals, `{"error":{"code":14,`)
 }
@@ -249,7 +250,7 @@ func TestEtcdPort_TLS(t *testing.T) {
 		if _, err := admin.Put(t.Context(), "a", "b"); err != nil {
 			t.Fatal(err)
 		}
-		// This client offers h2 as well, and has a certificate with a name, which etcd's gateway rejects.
+		// This client offers h2 as well, and has a certificate with a name, which etcd's gateway rejects (patroni/patroni#3071).
 		web := h.jsonClient(t, client(version, ca.Issue(testca.Names("patroni"))))
 		web.want(t, "POST /v3/kv/range", `{"key":"YQ=="}`, 200, `"value":"Yg=="`, "Host", "etcd.example")
 		web.want(t, "POST /v3/kv/put", `{"key":"YQ=="}`, 403, "web pages", "Origin", h.endpoint)
@@ -289,10 +290,53 @@ func testEtcdPasswordOverTLS(t *testing.T, h *etcdHarness, admin *clientv3.Clien
 	}
 	web := h.jsonClient(t, config)
 	_, token, _ := strings.Cut(web.want(t, "POST /v3/auth/authenticate", `{"name":"root","password":"secret"}`, 200, `"token"`), `"token":"`)
+	token = strings.TrimSuffix(token, `"}`)
 	for _, header := range []string{"Authorization", "Grpc-Metadata-Token"} {
-		resp := web.open(t, "POST /v3/kv/range", strings.NewReader(`{"key":"YQ=="}`), header, strings.TrimSuffix(token, `"}`))
+		resp := web.open(t, "POST /v3/kv/range", strings.NewReader(`{"key":"YQ=="}`), header, token)
 		if _ = resp.Body.Close(); resp.StatusCode != http.StatusOK || resp.Close {
 			t.Errorf("with the header %s: status %d, connection closed: %v", header, resp.StatusCode, resp.Close)
 		}
+	}
+	testEtcdManyJSONWatches(t, web, token)
+}
+
+// A gateway such as APISIX holds hundreds of watches, each on a connection of its own (etcd-io/etcd#14077).
+func testEtcdManyJSONWatches(t *testing.T, web jsonClient, token string) {
+	var watches []*bufio.Reader
+	for range authn.MaxUnauthenticated + 10 {
+		resp := web.open(t, "POST /v3/watch", strings.NewReader(`{"create_request":{"key":"bWFueQ=="}}`), "Authorization", token)
+		t.Cleanup(func() { _ = resp.Body.Close() })
+		watches = append(watches, bufio.NewReader(resp.Body))
+		wantLine(t, watches[len(watches)-1], `"created":true`)
+	}
+	web.want(t, "POST /v3/kv/put", `{"key":"bWFueQ=="}`, 200, "", "Authorization", token)
+	for _, events := range watches {
+		wantLine(t, events, `"events"`)
+	}
+}
+
+func TestEtcdPort_JSONWatcherThatStopsReading(t *testing.T) {
+	t.Parallel()
+	h := etcdNode(t, func(c *Config) { c.Limits.Watches, c.Limits.SendTimeout = 1, 200*time.Millisecond })
+	web, c := h.jsonClient(t, nil), h.etcdClient(t)
+	watch := func() (*http.Response, bool) {
+		resp := web.open(t, "POST /v3/watch", strings.NewReader(`{"create_request":{"key":"YQ=="}}`))
+		line, _ := bufio.NewReader(resp.Body).ReadString('\n')
+		return resp, resp.StatusCode == http.StatusOK && strings.HasSuffix(line, `"created":true}}`+"\n")
+	}
+	stalled, created := watch()
+	defer stalled.Body.Close()
+	if !created {
+		t.Fatal("the first watch was not created")
+	}
+	for puts := 0; ; puts++ { // the only slot is free again once the server has given up
+		resp, created := watch()
+		if _ = resp.Body.Close(); created && puts > 0 {
+			return
+		}
+		if created || puts == 500 {
+			t.Fatalf("after %d puts, a second watch was created: %v", puts, created)
+		}
+		succeeds(c.Put(t.Context(), "a", strings.Repeat("v", 512<<10)))(t)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/internal/tlsfiles"
 )
 
 func TestCompatPorts_DevAddress(t *testing.T) {
@@ -58,5 +59,24 @@ func TestCompatPorts_AddressInUse(t *testing.T) {
 		if d.opened(&c, p); !strings.Contains(d.lines(c, ""), taken.Addr().String()+" is in use") || compatExports(c) != "" {
 			t.Errorf("the banner has %q and %q", d.lines(c, ""), compatExports(c))
 		}
+	}
+}
+
+func TestCompatPorts_EtcdURL(t *testing.T) {
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	p := &process{}
+	if got := p.etcdURL(); got != "" {
+		t.Errorf("without a listener: %q", got)
+	}
+	if p.listeners.compat[etcdAPI] = l; p.etcdURL() != "http://"+l.Addr().String() {
+		t.Errorf("by default: %q", p.etcdURL())
+	}
+	p.config.Advertise.Etcd, p.tlsFiles = "etcd.example:443", &tlsfiles.Identity{}
+	if got := p.etcdURL(); got != "https://etcd.example:443" {
+		t.Errorf("with TLS and advertise.etcd: %q", got)
 	}
 }

@@ -254,6 +254,8 @@ func TestCheck(t *testing.T) {
 		{"a part of an identity", func(s *Server) { s.Identity = Identity{"", "r", "f", "", "c"} }, "identity.ca-key: is required (identity.region, "},
 		{"a folder and a file", func(s *Server) { s.Identity = Identity{Dir: "d", FeedKey: "f"} }, "identity.feed-key: cannot be used with identity.dir"},
 		{"half of TLS", func(s *Server) { s.TLS.Cert = "c"; s.TLS.Key = "k" }, "tls.client-ca: is required"},
+		{"etcd advertised but not served", func(s *Server) { s.Advertise.Etcd = "etcd.example:2379" }, "advertise.etcd: requires listen.etcd"},
+		{"etcd outside loopback", func(s *Server) { s.Listen.Etcd = ":2379" }, "listen.etcd"},
 		{"unspecified to advertise", func(s *Server) {
 			s.TLS, s.Listen.GRPC = TLS{"c", "k", "a"}, "0.0.0.0:8502"
 		}, "advertise.grpc: 0.0.0.0:8502 is not an address that clients can connect to"},
