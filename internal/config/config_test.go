@@ -318,13 +318,13 @@ func TestEffective(t *testing.T) {
 		raft   string
 		want   Advertise
 	}{
-		{"nothing set", func(*Server) {}, "127.0.0.1:8300", Advertise{"127.0.0.1:8500", "127.0.0.1:8502", "127.0.0.1:8302", "127.0.0.1:8303"}},
+		{"nothing set", func(*Server) {}, "127.0.0.1:8300", Advertise{"127.0.0.1:8500", "127.0.0.1:8502", "127.0.0.1:8302", "127.0.0.1:8303", ""}},
 		{"all set", func(s *Server) {
-			s.Listen.Raft, s.Advertise = "127.0.0.2:1", Advertise{"a:1", "b:2", "c:3", "d:4"}
-		}, "127.0.0.2:1", Advertise{"a:1", "b:2", "c:3", "d:4"}},
+			s.Listen.Raft, s.Advertise = "127.0.0.2:1", Advertise{"a:1", "b:2", "c:3", "d:4", ""}
+		}, "127.0.0.2:1", Advertise{"a:1", "b:2", "c:3", "d:4", ""}},
 		{"a probe listener everywhere", func(s *Server) {
 			s.Listen.Probe, s.Advertise.Federation = "0.0.0.0:9", "c:3"
-		}, "127.0.0.1:8300", Advertise{"127.0.0.1:8500", "127.0.0.1:8502", "c:3", "c:9"}},
+		}, "127.0.0.1:8300", Advertise{"127.0.0.1:8500", "127.0.0.1:8502", "c:3", "c:9", ""}},
 		{"not complete", func(s *Server) { *s = Server{} }, "", Advertise{}},
 	} {
 		s := valid()

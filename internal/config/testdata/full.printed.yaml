@@ -19,11 +19,13 @@ listen:
   probe: 127.0.0.1:8303
   admin: 127.0.0.1:8505
   vault: ""
+  etcd: ""
 advertise:
   http: n2.example.org:8500
   grpc: n2.example.org:8502
   federation: 127.0.0.1:8302
   probe: ""
+  etcd: ""
 identity:
   dir: ""
   region: region.yaml
