@@ -9,7 +9,7 @@ FROM  ?= 1
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo build quick test test-all test-full test-etcd test-ui test-clients clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
+.PHONY: help run demo build quick test test-all test-full test-etcd test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -32,7 +32,7 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 # LEAN=0 restores the last three, to reuse the packages that `make lint` or a plain `go test` has compiled.
 # INLINED keeps inlining in the standard library, and where a test counts allocations that depend on it.
 INLINED := std supercluster/client/flags
-TESTS := test test-all test-ui test-clients
+TESTS := test test-all test-ui test-clients test-programs
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
@@ -52,12 +52,14 @@ test-ui: tools build ## test the web UI in Chromium; SHORT=1 skips the tests tha
 test-clients: tools build ## test the Python, Node.js and Rust libraries and their packages, then run the scenarios against all four clients
 	tools/clients.sh test
 
+test-programs: build ## test the etcd API with kube-apiserver, Patroni, etcdctl, Traefik and etcd clients (requires micromamba); SHORT=1 runs the short form
+	tools/third-party.sh $(if $(SHORT),short,full)
+
 clients-check: ## lint and type-check the Python, Node.js and Rust libraries
 	tools/clients.sh lint
 
-test-full: test-all test-ui test-clients ## make test-all, test-ui and test-clients, then the long tests, every test under the race detector, all seeds, third-party servers, the packages and image (as root), the benchmark gate and chaos; run it before a release
+test-full: test-all test-ui test-clients test-programs ## make test-all, test-ui, test-clients and test-programs, then the long tests, every test under the race detector, all seeds, the packages and image (as root), the benchmark gate and chaos; run it before a release
 	tools/test.sh long
-	tools/third-party.sh
 	tools/etcd-differential.sh
 	$(MAKE) test-etcd
 	$(MAKE) test-deploy

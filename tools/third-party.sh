@@ -1,16 +1,68 @@
 #!/usr/bin/env bash
-# Runs the tests against large third-party servers: single sign-on with kube-apiserver. The servers
-# are installed from conda-forge into .tools/third-party, which requires micromamba.
+# Tests the server with unmodified third-party programs, which it installs into .tools/third-party.
+#
+#   tools/third-party.sh install  installs kube-apiserver, etcdctl, Traefik, Patroni, PostgreSQL and the etcd clients for Python and Node.js
+#   tools/third-party.sh short    also runs the short form of their tests against bin/supercluster
+#   tools/third-party.sh          runs the full form, with the current etcdctl as well, and single sign-on with kube-apiserver
+#
+# Further arguments go to `go test`: tools/third-party.sh short -run TestThirdParty_Etcd/Patroni
 set -euo pipefail
 cd "$(dirname "$0")/.."
 to=${SUPERCLUSTER_THIRD_PARTY:-$PWD/.tools/third-party}
+export SUPERCLUSTER_THIRD_PARTY=$to SUPERCLUSTER_BINARY=${SUPERCLUSTER_BINARY:-$PWD/bin/supercluster}
+export PATH="$PWD/.tools/bin:$PATH" SUPERCLUSTER_REQUIRE_CLIENTS=1
+umask 022
 
-if [ ! -x "$to/bin/kube-apiserver" ] || [ ! -x "$to/bin/etcd" ]; then
-  if ! command -v micromamba >/dev/null; then
-    echo "MISSING CLIENT: micromamba. Install it, or put kube-apiserver and etcd into $to/bin." >&2
-    exit 1
-  fi
-  micromamba create -y -q -p "$to" --override-channels -c conda-forge kubernetes-server=1.34.3 etcd
-fi
+# once NAME COMMAND... runs an installation, unless the same command has succeeded before.
+once() {
+	local name=$1 stamp=$to/installed/${1//[^A-Za-z]/-}
+	shift
+	[ "$(cat "$stamp" 2>/dev/null)" != "$*" ] || return 0
+	if ! "$@" >"$stamp.log" 2>&1; then
+		tail -n 20 "$stamp.log" >&2
+		echo "MISSING CLIENT: $name. Run '$*', then 'tools/third-party.sh install'." >&2
+		return 1
+	fi
+	echo "$*" >"$stamp"
+}
 
-SUPERCLUSTER_THIRD_PARTY=$to go test -count=1 -vet=off -ldflags=-w -v -run '^TestThirdParty' ./cmd/supercluster
+# PostgreSQL refuses to run as root, so for root the tests run Patroni as nobody. That user may be unable to enter the
+# checkout or the home directory, so the environment uses the system's Python, and is in /opt if necessary.
+python_environment() {
+	if [ "$(id -u)" = 0 ] && [ ! -e "$to/python" ] && ! setpriv --reuid 65534 --regid 65534 --clear-groups test -x "$to"; then
+		mkdir -p /opt/supercluster-patroni && ln -sfn /opt/supercluster-patroni "$to/python"
+	fi
+	once Python /usr/bin/python3 -m venv --without-pip "$(realpath "$to/python")"
+}
+
+install() {
+	mkdir -p "$to/installed"
+	once "kube-apiserver, etcdctl and Traefik" micromamba create -y -q -p "$to/servers" --override-channels -c conda-forge \
+		kubernetes-server=1.34.3 etcd=3.4.16 traefik=3.7.1
+	tools/install.sh --postgres
+	python_environment
+	once "Patroni and the Python clients" python3 -m pip --python "$(realpath "$to/python")/bin/python" install --quiet --no-compile \
+		--disable-pip-version-check 'patroni[etcd3]==4.1.5' psycopg2-binary==2.9.11 aetcd==1.0.0 etcd3gw==2.7.0 grpcio==1.85.1
+	# This compiles only the modules that are used, which Patroni cannot do when it runs as another user.
+	once "Patroni's modules" "$to/python/bin/python" -c 'import patroni.api, patroni.config, patroni.dcs.etcd3, patroni.ha'
+	once "the Node.js client" npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$to/node" etcd3@1.1.2
+}
+
+run() { go test -count=1 -vet=off -ldflags=-w -timeout 1200s -v -run '^TestThirdParty' "$@"; }
+
+form=${1:-full}
+shift || true
+case "$form" in
+install) install ;;
+short)
+	install
+	run ./internal/dev/programs -short "$@"
+	;;
+full)
+	install
+	# conda-forge has only etcdctl 3.4, and compiling the current one takes too long for the short form.
+	go -C bench build -ldflags=-w -o "$to/go/" ./peer/etcdctl
+	run -p 1 ./internal/dev/programs ./cmd/supercluster "$@"
+	;;
+*) echo "usage: tools/third-party.sh [install|short|full] [FLAG...]" >&2 && exit 2 ;;
+esac

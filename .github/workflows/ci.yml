@@ -28,7 +28,7 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 20
-      - uses: mamba-org/setup-micromamba@v2 # installs MinIO for the backup tests
+      - uses: mamba-org/setup-micromamba@v2 # for MinIO, Vault, kube-apiserver, etcdctl and Traefik
         with:
           init-shell: none
       # Network namespaces and Debian packages require root.

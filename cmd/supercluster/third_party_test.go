@@ -27,7 +27,7 @@ type kubernetes struct {
 
 // startKubernetes runs etcd and kube-apiserver from the directory that tools/third-party.sh installs.
 func startKubernetes(t *testing.T, term *terminal) *kubernetes {
-	bin := filepath.Join(os.Getenv("SUPERCLUSTER_THIRD_PARTY"), "bin")
+	bin := filepath.Join(os.Getenv("SUPERCLUSTER_THIRD_PARTY"), "servers", "bin")
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

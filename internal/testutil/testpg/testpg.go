@@ -24,8 +24,8 @@ import (
 // Superuser is the role that Query uses.
 const Superuser = "postgres"
 
-// nobody is the user and group of the server if the test runs as root, which PostgreSQL refuses.
-const nobody = 65534
+// Nobody is the user and group of the server if the test runs as root, which PostgreSQL refuses.
+const Nobody = 65534
 
 // Server is a server on a loopback port. It offers TLS, and logs every statement.
 type Server struct {
@@ -37,9 +37,9 @@ type Server struct {
 	dir string
 }
 
-// programs returns the directory with initdb and postgres. It skips the test if there is none, or
+// Programs returns the directory with initdb and postgres. It skips the test if there is none, or
 // fails it if SUPERCLUSTER_REQUIRE_CLIENTS is set.
-func programs(t testing.TB) string {
+func Programs(t testing.TB) string {
 	t.Helper()
 	candidates, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // Debian does not put it on PATH
 	if path, err := exec.LookPath("initdb"); err == nil {
@@ -63,7 +63,7 @@ func programs(t testing.TB) string {
 // Start runs a server until the test ends. Every role but the superuser needs a password.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	bin := programs(t)
+	bin := Programs(t)
 	dir, err := os.MkdirTemp("", "supercluster-pg-") // other users cannot enter t.TempDir
 	s := &Server{t: t, dir: dir}
 	s.check(err)
@@ -103,8 +103,8 @@ func Start(t testing.TB) *Server {
 func (s *Server) unprivileged() *syscall.SysProcAttr {
 	attributes := &syscall.SysProcAttr{Pdeathsig: syscall.SIGQUIT}
 	if os.Geteuid() == 0 {
-		attributes.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
-		s.check(filepath.WalkDir(s.dir, func(path string, _ fs.DirEntry, _ error) error { return os.Chown(path, nobody, nobody) }))
+		attributes.Credential = &syscall.Credential{Uid: Nobody, Gid: Nobody}
+		s.check(filepath.WalkDir(s.dir, func(path string, _ fs.DirEntry, _ error) error { return os.Chown(path, Nobody, Nobody) }))
 	}
 	return attributes
 }

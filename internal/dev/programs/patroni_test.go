@@ -1,0 +1,244 @@
+package programs
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/testpg"
+)
+
+const (
+	patroniScope = "/service/shop/"
+	patroniTTL   = 20 * time.Second // the lowest that Patroni accepts
+)
+
+// patroni is one member of a Patroni cluster.
+type patroni struct {
+	*session
+	name, address string
+	process       *procs.Process
+}
+
+func testPatroni(s *session) {
+	a, b := startPatroni(s, false)
+	for outage := range outageCount() {
+		tenure := a.awaitLeader()
+		s.loseLeader()
+		a.changeSetting(b, 5+outage)
+		a.replicate(b, 1+outage)
+		if a.awaitLeader() != tenure {
+			s.Fatal("the primary lost its leader key when the region lost a node")
+		}
+	}
+	a.checkNeverDemoted()
+
+	// A primary that shuts down deletes the leader key.
+	a.process.Stop()
+	b.awaitLeader()
+	b.await("select count(*) from orders", fmt.Sprint(1+outageCount()))
+	b.await("insert into orders values (100) on conflict do nothing; select 1", "1")
+	if testing.Short() {
+		return
+	}
+
+	// A primary that crashes keeps it until its lease expires.
+	a.launch()
+	b.replicate(a, 101)
+	b.crash()
+	crashed := time.Now()
+	a.awaitLeader()
+	if waited := time.Since(crashed); waited < patroniTTL/2 {
+		s.Fatalf("the replica took over after %v, although the lease has a TTL of %v", waited, patroniTTL)
+	}
+	a.await("insert into orders values (102) on conflict do nothing; select count(*) from orders where id >= 100", "3")
+}
+
+// testPatroniFailsafe checks the errors of a node that has no majority. Patroni enters its failsafe mode only after errors that it
+// recognizes, and demotes the primary after any other (patroni/patroni#3572 and #3403).
+func testPatroniFailsafe(s *session) {
+	a, b := startPatroni(s, true)
+	s.eventually("both members in the failsafe key", func(ctx context.Context) error {
+		res, err := s.etcd.Get(ctx, patroniScope+"failsafe")
+		if err != nil {
+			return err
+		}
+		return same(len(res.Kvs) == 1 && strings.Contains(string(res.Kvs[0].Value), `"b"`), true)
+	})
+	tenure, survivor := a.awaitLeader(), int(s.region.leader.Load())
+	lost := []int{(survivor + 1) % nodeCount, (survivor + 2) % nodeCount}
+	for _, node := range lost {
+		s.check(s.region.servers[node].Kill())
+	}
+	since := time.Now()
+	s.eventually("the failsafe mode to outlast the lease", func(context.Context) error {
+		a.checkNeverDemoted()
+		return same(strings.Contains(a.log(), "failsafe mode is enabled") && time.Since(since) > patroniTTL, true)
+	})
+	a.replicate(b, 1)
+	for _, node := range lost {
+		s.check(s.region.start(node))
+	}
+	a.changeSetting(b, 5)
+	s.check(same(a.awaitLeader(), tenure))
+	a.checkNeverDemoted()
+}
+
+// startPatroni returns a primary and its replica.
+func startPatroni(s *session, failsafe bool) (a, b *patroni) {
+	a, b = newPatroni(s, "a", failsafe), newPatroni(s, "b", failsafe)
+	a.launch()
+	a.awaitLeader()
+	b.launch()
+	a.await("create table if not exists orders (id int primary key); select 1", "1")
+	a.replicate(b, 0)
+	return a, b
+}
+
+func (p *patroni) log() string {
+	text, err := os.ReadFile(p.process.Log)
+	p.check(err)
+	return string(text)
+}
+
+func (p *patroni) checkNeverDemoted() {
+	p.Helper()
+	if log := p.log(); strings.Contains(strings.ToLower(log), "demot") {
+		p.Fatalf("the primary was demoted:\n%s", log)
+	}
+}
+
+func newPatroni(s *session, name string, failsafe bool) *patroni {
+	addresses := freeAddresses(s.T, 2)
+	p := &patroni{session: s, name: name, address: addresses[0]}
+	text, err := json.Marshal(object{
+		"scope": "shop", "name": name, "restapi": object{"listen": addresses[1], "connect_address": addresses[1]},
+		// Patroni knows only the node that is killed first, so it must find the others in the member list.
+		"etcd3": object{
+			"hosts": []string{s.region.etcd[s.region.leader.Load()]}, "protocol": "https",
+			"cacert": s.path("ca.pem"), "cert": s.path("client.pem"), "key": s.path("client.key"),
+		},
+		"bootstrap": object{
+			"dcs":    object{"ttl": int(patroniTTL.Seconds()), "loop_wait": 1, "retry_timeout": 9, "failsafe_mode": failsafe},
+			"initdb": []any{"no-sync", object{"encoding": "UTF8"}},
+		},
+		"postgresql": object{
+			"listen": p.address, "connect_address": p.address, "data_dir": s.path(name), "bin_dir": testpg.Programs(s), "pgpass": s.path(name + ".pgpass"),
+			"authentication": object{"superuser": object{"username": testpg.Superuser}, "replication": object{"username": "replicator"}},
+			"pg_hba":         []string{"host all all 127.0.0.1/32 trust", "host replication all 127.0.0.1/32 trust"},
+			"parameters":     object{"fsync": "off", "shared_buffers": "16MB", "unix_socket_directories": ""},
+			"basebackup":     []any{"no-sync", object{"checkpoint": "fast"}},
+		},
+		"watchdog": object{"mode": "off"},
+	})
+	s.check(err)
+	s.check(os.WriteFile(s.path(name+".yaml"), text, 0o600))
+	return p
+}
+
+// launch starts Patroni, as nobody if the test runs as root.
+func (p *patroni) launch() {
+	args := []string{"env", "LC_ALL=C", "HOME=" + p.group.Dir}
+	if os.Geteuid() == 0 {
+		id := fmt.Sprint(testpg.Nobody)
+		args = append(args, "setpriv", "--reuid", id, "--regid", id, "--clear-groups", "--pdeathsig", "TERM")
+		for _, name := range []string{".", "ca.pem", "client.pem", "client.key", p.name + ".yaml"} {
+			p.check(os.Chown(p.path(name), testpg.Nobody, testpg.Nobody))
+		}
+	}
+	program, err := filepath.EvalSymlinks(p.installed("python/bin/patroni"))
+	p.check(err)
+	p.process = p.start("patroni-"+p.name, append(args, program, p.name+".yaml")...)
+	p.Cleanup(p.crash)
+}
+
+// crash ends Patroni and PostgreSQL, which Patroni starts in a session of its own.
+func (p *patroni) crash() {
+	p.check(p.process.Kill())
+	file := p.path(p.name + "/postmaster.pid")
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	line, _, _ := strings.Cut(string(text), "\n")
+	if pid, _ := strconv.Atoi(line); pid <= 0 || syscall.Kill(pid, syscall.SIGQUIT) != nil {
+		return
+	}
+	p.eventually("PostgreSQL to exit", func(context.Context) error {
+		_, err := os.Stat(file)
+		return same(errors.Is(err, fs.ErrNotExist), true)
+	})
+}
+
+// awaitLeader waits until the member has the leader key, and returns the revision at which it got it.
+func (p *patroni) awaitLeader() (since int64) {
+	p.Helper()
+	p.eventually(p.name+" to lead", func(ctx context.Context) error {
+		res, err := p.etcd.Get(ctx, patroniScope+"leader")
+		if err != nil {
+			return err
+		}
+		if len(res.Kvs) == 0 || res.Kvs[0].Lease == 0 {
+			return errors.New("there is no leader key with a lease")
+		}
+		since = res.Kvs[0].CreateRevision
+		return same(string(res.Kvs[0].Value), p.name)
+	}, p.process)
+	return since
+}
+
+// await repeats statements until they return a value.
+func (p *patroni) await(sql, want string) {
+	p.Helper()
+	p.eventually(p.name+": "+sql, func(ctx context.Context) error {
+		conn, err := pgconn.Connect(ctx, "postgres://"+testpg.Superuser+"@"+p.address+"/postgres?sslmode=disable")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = conn.Close(ctx) }()
+		rows, err := testpg.Column(ctx, conn, sql)
+		if err != nil {
+			return err
+		}
+		return same(strings.Join(rows, " "), want)
+	}, p.process)
+}
+
+func (p *patroni) replicate(replica *patroni, id int) {
+	p.Helper()
+	p.await(fmt.Sprintf("insert into orders values (%d) on conflict do nothing; select 1", id), "1")
+	replica.await(fmt.Sprintf("select pg_is_in_recovery() from orders where id = %d", id), "t")
+}
+
+// changeSetting edits the dynamic configuration, which both members learn from their watches.
+func (p *patroni) changeSetting(replica *patroni, megabytes int) {
+	value := fmt.Sprint(megabytes, "MB")
+	p.eventually("the configuration", func(ctx context.Context) error {
+		res, err := p.etcd.Get(ctx, patroniScope+"config")
+		if err != nil {
+			return err
+		}
+		var config object
+		p.check(same(len(res.Kvs), 1))
+		p.check(json.Unmarshal(res.Kvs[0].Value, &config))
+		config["postgresql"] = object{"parameters": object{"work_mem": value}}
+		text, err := json.Marshal(config)
+		p.check(err)
+		_, err = p.etcd.Put(ctx, patroniScope+"config", string(text))
+		return err
+	})
+	p.await("show work_mem", value)
+	replica.await("show work_mem", value)
+}
