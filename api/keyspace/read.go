@@ -80,7 +80,7 @@ func (s Space) Read(ctx context.Context, r *Read, local bool) (Result, error) {
 	if r.Single() && r.Revision == 0 {
 		return s.keys.get(ctx, at, r, local)
 	}
-	snap, err := s.keys.pin(ctx, at, local)
+	snap, err := s.keys.pin(ctx, at, local && !s.keys.behind(r))
 	if err != nil {
 		return Result{}, err
 	}
@@ -91,6 +91,10 @@ func (s Space) Read(ctx context.Context, r *Read, local bool) (Result, error) {
 	}
 	return e.read(r)
 }
+
+// behind reports whether a read, which may be nil, asks for a revision that this node has not reached. The client may
+// have it from another node, so even a local read must catch up before it reports a future revision.
+func (k *Keys) behind(r *Read) bool { return r != nil && r.Revision > 0 && r.Revision > k.Revision() }
 
 // get reads the latest version of one key, from the store's cache if it is there.
 func (k *Keys) get(ctx context.Context, at place, r *Read, local bool) (Result, error) {

@@ -170,7 +170,7 @@ func (s Space) run(ctx context.Context, at place, t *Txn, options *pb.WriteOptio
 	writes := t.Writes()
 	// A read of a revision that is not available must fail before anything is written.
 	if !writes || t.any(func(op Op) bool { return op.Read != nil && (op.Read.Revision != 0 || op.Read.Negative != 0) }) {
-		snap, err := s.keys.pin(ctx, at, local && !writes)
+		snap, err := s.keys.pin(ctx, at, local && !writes && !t.any(func(op Op) bool { return s.keys.behind(op.Read) }))
 		if err != nil {
 			return Result{}, err
 		}

@@ -13,6 +13,7 @@ import (
 
 func testGoClient(s *session) {
 	testTransfers(s)
+	testLaggingNodes(s)
 	testExpiry(s)
 
 	// A mutex, an election and a watch outlive the leader of the region.
@@ -94,6 +95,21 @@ func testTransfers(s *session) {
 		s.check(err)
 		s.check(same(len(res.Kvs), 1))
 		s.check(same(string(res.Kvs[0].Value), strconv.Itoa(want)))
+	}
+}
+
+// testLaggingNodes checks that every node serves a serializable read of a revision that another node has just returned. Software
+// transactions depend on it, because the client balances their reads over the nodes.
+func testLaggingNodes(s *session) {
+	for i := range 40 {
+		put, err := s.etcd.Put(s.ctx(), "fresh", strconv.Itoa(i))
+		s.check(err)
+		get := clientv3.OpGet("fresh", clientv3.WithRev(put.Header.Revision), clientv3.WithSerializable())
+		if i%2 == 1 {
+			get = clientv3.OpTxn(nil, []clientv3.Op{get}, nil)
+		}
+		_, err = s.etcd.Do(s.ctx(), get)
+		s.check(err)
 	}
 }
 
