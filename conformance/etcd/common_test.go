@@ -107,7 +107,7 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-var timedOut = regexp.MustCompile(`.*(test timed out after|context deadline exceeded).*`)
+var timedOut = regexp.MustCompile(`.*(test timed out after|context deadline exceeded|not ready in time).*`)
 
 // run runs one test in a process of its own, so that a panic does not affect the others.
 func run(t *testing.T, binary, dir, name string) ([]byte, error) {
