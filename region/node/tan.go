@@ -50,6 +50,7 @@ type tanLog struct {
 	raftio.ILogDB
 	dirs    []string
 	durable durable
+	recent  recentReads
 	// parting is the other one of two voters, if it was leaving when this replica started; else 0.
 	parting uint64
 
@@ -86,6 +87,7 @@ func (l *tanLog) SaveRaftState(updates []pb.Update, worker uint64) error {
 	err := l.ILogDB.SaveRaftState(updates, worker)
 	for i := 0; err == nil && i < len(updates); i++ {
 		l.durable.saved(&updates[i])
+		l.recent.saved(&updates[i])
 	}
 	for _, i := range restore {
 		updates[i].State = pb.State{}
@@ -151,11 +153,21 @@ func (l *tanLog) last(replica, snapshot uint64) (uint64, error) {
 // Dragonboat takes for entries that did not fit.
 func (l *tanLog) IterateEntries(entries []pb.Entry, size, shard, replica, low, high, maxSize uint64) ([]pb.Entry, uint64, error) {
 	part, most := high, maxSize
-	if maxSize > 0 && maxSize < math.MaxUint64 {
+	bounded := maxSize > 0 && maxSize < math.MaxUint64
+	if bounded {
 		part, most = min(high, low+readEntries), min(maxSize, readBytes)
 	}
-	before := len(entries)
-	entries, size, err := l.ILogDB.IterateEntries(entries, size, shard, replica, low, part, most)
+	before, start := len(entries), readStart{shard, replica, low, most}
+	repeatable := bounded && before == 0 && size == 0
+	var err error
+	if r, found := l.recent.find(start, high); found && repeatable {
+		entries, size = append(entries, r.entries...), r.size
+	} else {
+		entries, size, err = l.ILogDB.IterateEntries(entries, size, shard, replica, low, part, most)
+		if err == nil && repeatable && len(entries) > 0 {
+			l.recent.add(logRead{start, entries, size})
+		}
+	}
 	l.stopOn(err, "cannot read the Raft log")
 	l.durable.read(entries)
 	if err == nil && len(entries) > before && entries[len(entries)-1].Index+1 < high {
@@ -177,6 +189,7 @@ func (l *tanLog) ImportSnapshot(snapshot pb.Snapshot, replica uint64) error {
 }
 
 func (l *tanLog) forget(shard, replica uint64) {
+	l.recent.replaced(0)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.states, raftio.NodeInfo{ShardID: shard, ReplicaID: replica})
