@@ -32,7 +32,7 @@ var bugs = []bug{
 	{"import_early_ack", "./federation", "TestAges_OfWhatWasOnlyReceived", "stall-import"},
 	{"tombstone_early", "./region/state", "TestPurge_LeavesWhatWasNotCompacted", "trim"},
 	{"head_unsigned", "./federation/feed", "TestImporter_Refuses", "forge"},
-	{"lease_in_memory", "./region/lease", "TestKeeper_NeverExpiresEarly", "power-loss"},
+	{"lease_not_extended", "./region/lease", "TestKeeper_NeverExpiresEarly", "isolate"},
 	{"lock_stale_token", "./region/state", "TestKeys", "isolate"},
 }
 
