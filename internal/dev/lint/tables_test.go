@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -37,8 +38,8 @@ func rpcs(t *testing.T) []string {
 	return all
 }
 
-// servicesFile lists the services of the native API with their authorization rows.
-const servicesFile = "api/native/services.go"
+// servicesFiles list the services of the native API with their authorization rows.
+var servicesFiles = []string{"api/native/services.go", "api/kv/rows.go"}
 
 // Every RPC has exactly one authorization row, and every row belongs to an RPC. The test reads the
 // proto files, so it also finds a service that is not registered at all.
@@ -50,14 +51,14 @@ func TestTables_EveryRPCHasARow(t *testing.T) {
 		hasKind := ok && (strings.HasPrefix(fields[1], "Kind") || fields[1] == "nil") // nil: it depends on the request
 		switch {
 		case !ok:
-			t.Errorf("%s has no row in %s", rpc, servicesFile)
+			t.Errorf("%s has no row in %s", rpc, servicesFiles)
 		case !strings.HasPrefix(fields[0], "Verb") || !hasKind || !strings.HasPrefix(fields[2], "Class"):
 			t.Errorf("the row of %s has %v, want a verb, a kind and a quota class", rpc, fields)
 		}
 		delete(rows, rpc)
 	}
 	for rpc := range rows {
-		t.Errorf("%s has a row in %s, but no proto file declares it", rpc, servicesFile)
+		t.Errorf("%s has a row in %s, but no proto file declares it", rpc, servicesFiles)
 	}
 }
 
@@ -67,7 +68,7 @@ func authorizationRows(t *testing.T, tr *tree) map[string][]string {
 	t.Helper()
 	rows, service := map[string][]string{}, ""
 	for _, f := range tr.files {
-		if f.path != servicesFile {
+		if !slices.Contains(servicesFiles, f.path) {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
