@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -88,6 +89,9 @@ func (c *Caller) denial(reason string) error {
 type Decided struct {
 	access.Request
 	Allowed bool
+	// Shortened is set if a name of the request was too long to record in full. The request can then be
+	// described, but not decided again.
+	Shortened bool
 }
 
 // Decided returns the requests of the call so far, in order, and the number of those that it omits
@@ -99,27 +103,45 @@ func (c *Caller) Decided() (requests []Decided, omitted int) {
 	return c.trail.all, c.trail.omitted
 }
 
-// maxDecided bounds the allowed requests that a call records, and separately the denied ones.
-const maxDecided = 2048
+const (
+	// maxDecided bounds the allowed requests that a call records, and separately the denied ones.
+	// maxDecidedBytes does so for the size of their names.
+	maxDecided      = 2048
+	maxDecidedBytes = 512 << 10
+	// maxDecidedName is the length at which a recorded name is cut.
+	maxDecidedName = 1024
+)
 
 type trail struct {
 	mu      sync.Mutex
 	all     []Decided
 	first   [1]Decided // backs all, so that most calls allocate nothing
+	bytes   int
 	omitted int
 }
 
 func (t *trail) add(d Decided) {
+	size := 0
+	for _, name := range [...]*string{&d.Tenant, &d.Namespace, &d.Name, &d.End} {
+		if len(*name) > maxDecidedName {
+			*name, d.Shortened = strings.Clone((*name)[:maxDecidedName]), true
+		}
+		size += len(*name)
+	}
+	shares := 2
+	if d.Allowed {
+		shares = 1
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch n := len(t.all); {
 	case n == 0:
-		t.all = append(t.first[:0], d)
+		t.all, t.bytes = append(t.first[:0], d), size
 	case slices.Contains(t.all[max(0, n-8):], d):
-	case n >= 2*maxDecided || n >= maxDecided && d.Allowed:
+	case n >= shares*maxDecided || t.bytes+size > shares*maxDecidedBytes:
 		t.omitted++
 	default:
-		t.all = append(t.all, d)
+		t.all, t.bytes = append(t.all, d), t.bytes+size
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
 	"supercluster/internal/fault"
+	"supercluster/region/lease"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )
@@ -25,6 +26,8 @@ const (
 	maxTTL = record.MaxLeaseTTL / int64(time.Second)
 	// keepAliveBatch bounds the keep-alives of a stream that share one message to the leader.
 	keepAliveBatch = 1024
+	// maxUnanswered is the number of keep-alives in progress at which a stream stops reading more.
+	maxUnanswered = 8 * keepAliveBatch
 )
 
 type leaseService struct {
@@ -128,36 +131,73 @@ func (s *leaseService) LeaseKeepAlive(stream etcdserverpb.Lease_LeaseKeepAliveSe
 	return s.api.serve(stream, func(ctx context.Context, out *sender) error {
 		in := &keepAlives{ids: make(chan uint64, keepAliveBatch)}
 		go in.receive(ctx, stream)
-		for {
-			ids, err := in.next(ctx)
-			if err == nil {
-				err = s.renew(ctx, ids, out)
-			}
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			if err != nil {
-				return err
-			}
+		if err := s.keepAlive(ctx, in, out); !errors.Is(err, io.EOF) {
+			return err
 		}
+		return nil
 	})
 }
 
-func (s *leaseService) renew(ctx context.Context, ids []uint64, out *sender) error {
-	// A lease that is renewed existed at this revision. It might not exist at a later one.
-	header := s.api.header(s.api.cfg.Keys.Revision())
-	space := s.api.space(ctx)
-	if err := space.AllowRenewal(ctx, ids); err != nil {
-		return err
+// renewal is keep-alives of a stream that have not been answered yet.
+type renewal struct {
+	*lease.Renewal
+	ids    []uint64
+	header *etcdserverpb.ResponseHeader
+}
+
+// keepAlive starts each keep-alive when it arrives, so that a slow one does not keep later ones from the
+// leader. It answers those that have started before it returns the error that ends the stream.
+func (s *leaseService) keepAlive(ctx context.Context, in *keepAlives, out *sender) (end error) {
+	var started []renewal
+	for unanswered := 0; end == nil || len(started) > 0; {
+		var arrived <-chan uint64
+		if end == nil && unanswered < maxUnanswered {
+			arrived = in.ids
+		}
+		var done <-chan struct{}
+		if len(started) > 0 {
+			done = started[0].Done()
+		}
+		select {
+		case first, open := <-arrived:
+			var r renewal
+			if !open {
+				end = in.err
+			} else if r, end = s.renew(ctx, in.after(first)); end == nil {
+				started, unanswered = append(started, r), unanswered+len(r.ids)
+			}
+		case <-done:
+			if err := started[0].answer(out); err != nil {
+				return err
+			}
+			unanswered -= len(started[0].ids)
+			started[0], started = renewal{}, started[1:]
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
-	lives, err := space.KeepAlive(ctx, ids)
+	return end
+}
+
+func (s *leaseService) renew(ctx context.Context, ids []uint64) (r renewal, err error) {
+	// A lease that is renewed existed at this revision. It might not exist at a later one.
+	r = renewal{ids: ids, header: s.api.header(s.api.cfg.Keys.Revision())}
+	space := s.api.space(ctx)
+	if err = space.AllowRenewal(ctx, ids); err == nil {
+		r.Renewal, err = space.Renew(ctx, ids)
+	}
+	return r, err
+}
+
+func (r *renewal) answer(out *sender) error {
+	lives, err := r.Wait()
 	for i := 0; i < len(lives) && err == nil; i++ {
-		err = out.send(&etcdserverpb.LeaseKeepAliveResponse{Header: header, ID: int64(ids[i]), TTL: grantedSeconds(lives[i].TTL)})
+		err = out.send(&etcdserverpb.LeaseKeepAliveResponse{Header: r.header, ID: int64(r.ids[i]), TTL: grantedSeconds(lives[i].TTL)})
 	}
 	return err
 }
 
-// keepAlives collects the requests that arrive on a stream while earlier ones are being renewed.
+// keepAlives collects the requests that arrive on a stream while its handler is busy.
 type keepAlives struct {
 	ids chan uint64
 	// err is set before ids is closed.
@@ -180,19 +220,11 @@ func (k *keepAlives) receive(ctx context.Context, stream etcdserverpb.Lease_Leas
 	}
 }
 
-// next waits for a request, and returns all that have arrived.
-func (k *keepAlives) next(ctx context.Context) ([]uint64, error) {
-	select {
-	case first, open := <-k.ids:
-		if !open {
-			return nil, k.err
-		}
-		ids := []uint64{first}
-		for range len(k.ids) {
-			ids = append(ids, <-k.ids)
-		}
-		return ids, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+// after returns a request that has been received, and all that have arrived since.
+func (k *keepAlives) after(first uint64) []uint64 {
+	ids := []uint64{first}
+	for range len(k.ids) {
+		ids = append(ids, <-k.ids)
 	}
+	return ids
 }

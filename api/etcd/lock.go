@@ -83,16 +83,20 @@ func (api *API) onKey(ctx context.Context, key []byte, t *keyspace.Txn) (keyspac
 }
 
 // acquire waits until a claim holds its lock, and returns its key and a revision at which it did. A
-// claim that fails leaves the queue, so that no client holds a lock without knowing it.
+// claim that fails leaves the queue. If it already holds the lock, it does so only if the call has granted
+// the lease. Otherwise the client may have repeated the call on another node, and be using the lock.
 func (api *API) acquire(ctx context.Context, c *keyspace.Claim) (holder *record.Record, revision uint64, err error) {
 	if err := api.accept(ctx, nil); err != nil {
 		return nil, 0, err
 	}
-	space := api.space(ctx)
-	if c.Lease == 0 {
+	space, ownLease := api.space(ctx), c.Lease == 0
+	if ownLease {
 		if c.Lease, _, err = space.Grant(ctx, 0, sessionTTL, false, nil); err != nil {
 			return nil, 0, err
 		}
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, 0, err
 	}
 	// The writes must have an outcome even if the client leaves. The region bounds their time.
 	detached := context.WithoutCancel(ctx)
@@ -113,7 +117,7 @@ func (api *API) acquire(ctx context.Context, c *keyspace.Claim) (holder *record.
 			return err
 		})
 	}
-	if err == nil && (!held || queued.Joined) {
+	if err == nil && ownLease {
 		err = ctx.Err()
 	}
 	if err == nil {
@@ -121,7 +125,13 @@ func (api *API) acquire(ctx context.Context, c *keyspace.Claim) (holder *record.
 		return &l.Queue[position], l.Revision, nil
 	}
 	if position >= 0 && !errors.Is(err, keyspace.ErrLeftQueue) {
-		if _, failed := space.Dequeue(detached, c.Name, c.Lease, queued.Queue[position].CreateRevision); failed != nil {
+		var failed error
+		if ownLease {
+			_, failed = space.Dequeue(detached, c.Name, c.Lease, queued.Queue[position].CreateRevision)
+		} else {
+			failed = space.Withdraw(detached, c.Name, &queued.Queue[position])
+		}
+		if failed != nil {
 			api.cfg.Log.Warn("cannot withdraw a claim for a lock; it remains until its lease ends", "lease", record.LeaseHex(c.Lease), "error", failed)
 		}
 	}

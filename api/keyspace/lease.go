@@ -130,6 +130,15 @@ func (s Space) attached(snap *snapshot, id uint64, verb access.Verb) ([]string, 
 
 // KeepAlive renews at most lease.MaxBatch leases. A lease that does not exist has the zero Life.
 func (s Space) KeepAlive(ctx context.Context, ids []uint64) ([]lease.Life, error) {
+	r, err := s.Renew(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	return r.Wait()
+}
+
+// Renew starts a KeepAlive, and does not wait for it.
+func (s Space) Renew(ctx context.Context, ids []uint64) (*lease.Renewal, error) {
 	at, err := s.leasePlace(ctx, access.VerbHeartbeat)
 	if err != nil {
 		return nil, err
@@ -138,7 +147,7 @@ func (s Space) KeepAlive(ctx context.Context, ids []uint64) ([]lease.Life, error
 	for i, id := range ids {
 		keys[i] = at.lease(id)
 	}
-	return s.keys.cfg.Region.Leases().KeepAlive(ctx, keys)
+	return s.keys.cfg.Region.Leases().Renew(ctx, keys)
 }
 
 // Lease returns one lease and the current revision. With names, it includes the attached keys, which the

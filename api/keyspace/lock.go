@@ -36,8 +36,6 @@ type Lock struct {
 	Name     string
 	Queue    state.Queue
 	Revision uint64
-	// Joined is set by Enqueue if the lease was not in the queue before.
-	Joined bool
 }
 
 // Find returns the position of a lease in the queue, or -1, and whether it holds the lock.
@@ -126,9 +124,7 @@ func (s Space) Enqueue(ctx context.Context, c *Claim) (Lock, error) {
 	if _, err := s.run(ctx, at, &Txn{Then: []Op{{Put: put}}}, nil, false); err != nil {
 		return Lock{}, err
 	}
-	l, err = s.keys.lock(ctx, at, c.Name, true)
-	l.Joined = i < 0
-	return l, err
+	return s.keys.lock(ctx, at, c.Name, true)
 }
 
 // checkLease catches up with the region, and returns an error unless a lease can hold a lock.
@@ -233,4 +229,18 @@ func (s Space) Dequeue(ctx context.Context, name string, lease, token uint64) (R
 		result.Count = result.Results[0].Count
 	}
 	return result, err
+}
+
+// Withdraw removes a waiter from the queue of a lock. It leaves a contender that has become a holder alone,
+// because a repeated call, possibly on another node, may already have told the client so.
+func (s Space) Withdraw(ctx context.Context, name string, waiter *record.Record) error {
+	key, token := One(waiter.Key.Name), int64(waiter.CreateRevision)
+	_, err := s.Txn(ctx, &Txn{
+		If: []Compare{
+			{Span: key, Target: record.CompareCreateRevision, Operator: record.CompareEqual, Number: token},
+			{Span: One(name), Target: record.CompareLock, Operator: record.CompareNotEqual, Number: token},
+		},
+		Then: []Op{{Delete: &Delete{Span: key}}},
+	}, nil, false)
+	return err
 }

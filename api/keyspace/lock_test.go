@@ -73,7 +73,7 @@ func TestLock_Queue(t *testing.T) {
 		t.Errorf("a claim with other permits: %v", err)
 	}
 	again := must(n.all.Enqueue(ctx, &Claim{Name: "s", Lease: leases[1], Permits: 2, Value: []byte("new")}))
-	if position, holds := again.Find(leases[1]); position != 1 || !holds || again.Joined {
+	if position, holds := again.Find(leases[1]); position != 1 || !holds {
 		t.Errorf("a repeated claim has position %d", position)
 	}
 	nested := must(n.all.Enqueue(ctx, &Claim{Name: "s/nested", Lease: leases[4]}))
@@ -124,5 +124,22 @@ func TestObserve_ReportsEachValueOfEachLeader(t *testing.T) {
 	})
 	if !errors.Is(err, enough) || seen != "a1 a2 b2 b3 " {
 		t.Errorf("saw %q, %v", seen, err)
+	}
+}
+
+// A call that was abandoned as a waiter ends after its retry has acquired the lock.
+func TestLock_WithdrawLeavesAHolderAlone(t *testing.T) {
+	t.Parallel()
+	n, ctx := startNodes(t, 1)[0], within(t)
+	for _, name := range []string{"l", ""} {
+		var l Lock
+		for range 3 {
+			l = must(n.all.Enqueue(ctx, &Claim{Name: name, Lease: n.grant(t)}))
+		}
+		must(n.all.Dequeue(ctx, name, l.Queue[0].Lease, 0))
+		must(0, errors.Join(n.all.Withdraw(ctx, name, &l.Queue[1]), n.all.Withdraw(ctx, name, &l.Queue[2])))
+		if q := must(n.all.Lock(ctx, name)).Queue; len(q) != 1 || q[0].Lease != l.Queue[1].Lease {
+			t.Errorf("the queue of %q is %v", name, q)
+		}
 	}
 }

@@ -79,8 +79,6 @@ type watcher struct {
 	stream *Stream
 	// next is the first revision that the watcher may still need.
 	next uint64
-	// events are collected for the next message.
-	events []*Event
 	// active is set if the watcher has had events since the last round of progress messages.
 	active bool
 	// open is the watcher's last message, which takes further events while the stream is in the same round.
@@ -88,10 +86,6 @@ type watcher struct {
 		round       uint64
 		index, size int
 	}
-}
-
-func (w *watcher) wants(e *record.Event) bool {
-	return e.Record.ModifyRevision >= w.next && (e.Type == record.EventPut && !w.NoPut || e.Type == record.EventDelete && !w.NoDelete)
 }
 
 // weight is the share of a watcher in the limits on watches. It grows with the memory of its keys.

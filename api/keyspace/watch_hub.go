@@ -26,7 +26,8 @@ type hub struct {
 	// revision is the last one that has been delivered.
 	revision uint64
 	stop     context.CancelFunc
-	touched  []*watcher
+	// touched has the indexes that have collected events of the commit that is being delivered.
+	touched []*index
 }
 
 func (h *hub) open(at place, stopping <-chan struct{}) *Stream {
@@ -49,11 +50,7 @@ func (h *hub) open(at place, stopping <-chan struct{}) *Stream {
 func (h *hub) follow(ctx context.Context, from record.Positions) {
 	for {
 		_ = h.region.Follow(ctx, from, 0, func(commits []record.Commit, at record.Positions) error {
-			h.mu.Lock()
-			defer h.mu.Unlock()
-			if ctx.Err() == nil { // otherwise another follower may have started
-				h.deliver(commits, at.Data)
-			}
+			h.deliver(ctx, commits, at.Data)
 			return nil
 		})
 		select {
@@ -81,13 +78,25 @@ func (h *hub) skipTo(revision uint64) {
 	h.revision = revision
 }
 
-func (h *hub) deliver(commits []record.Commit, revision uint64) {
+// deliver holds the mutex for one commit at a time. It stops when ctx ends, because another follower may
+// then have started.
+func (h *hub) deliver(ctx context.Context, commits []record.Commit, revision uint64) {
 	for i := range commits {
-		if c := &commits[i]; c.Position.Shard == record.ShardData && c.Position.Revision > h.revision {
+		h.mu.Lock()
+		switch c := &commits[i]; {
+		case ctx.Err() != nil:
+		case c.Position.Shard == record.ShardData && c.Position.Revision > h.revision:
 			h.deliverCommit(c)
-		} else if c.Position.Shard == record.ShardSystem && slices.ContainsFunc(c.Events, deletesNamespace) {
+			h.revision = c.Position.Revision
+		case c.Position.Shard == record.ShardSystem && slices.ContainsFunc(c.Events, deletesNamespace):
 			h.doubtNamespaces()
 		}
+		h.mu.Unlock()
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if ctx.Err() != nil {
+		return
 	}
 	h.revision = max(h.revision, revision)
 	for s := range h.pending {
@@ -107,39 +116,50 @@ func (h *hub) doubtNamespaces() {
 	}
 }
 
-// deliverCommit queues the events of one revision, as one message for each watcher. A watcher whose stream
-// has no room falls behind, and later reads the revision from the store.
+// deliverCommit queues the events of one revision, as one message for each watcher.
 func (h *hub) deliverCommit(c *record.Commit) {
-	revision := c.Position.Revision
 	for i := range c.Events {
 		k := &c.Events[i].Record.Key
 		x := h.indexes[place{k.Tenant, k.Namespace}]
-		if k.Kind != record.KindKV || x == nil {
+		if k.Kind != record.KindKV || x == nil || x.overflows() {
 			continue
 		}
-		var shared *Event
-		x.each(k.Name, func(w *watcher) {
-			if !w.wants(&c.Events[i]) {
-				return
-			}
-			if shared == nil {
-				shared = &Event{Event: c.Events[i]}
-			}
-			if w.events = append(w.events, shared); len(w.events) == 1 {
-				h.touched = append(h.touched, w)
-			}
-		})
-	}
-	for _, w := range h.touched {
-		if w.stream.full() {
-			w.events = nil
-			w.stream.fallBehind(w, revision)
-		} else {
-			w.flush(revision)
+		first := x.collected == 0
+		if x.collect(&c.Events[i]); first && x.collected > 0 {
+			h.touched = append(h.touched, x)
 		}
+	}
+	for _, x := range h.touched {
+		deliverCollected(x, c.Position.Revision)
+		x.reset()
 	}
 	clear(h.touched)
 	h.touched = h.touched[:0]
+}
+
+// deliverCollected queues the events of one revision in one namespace. A watcher whose stream has no room
+// falls behind, and later reads the revision from the store. If the revision was too much work to collect,
+// all of them do, so that their own streams do that work without the mutex.
+func deliverCollected(x *index, revision uint64) {
+	if x.overflows() {
+		for _, w := range x.all() {
+			if w.next <= revision {
+				w.stream.fallBehind(w, revision)
+			}
+		}
+		return
+	}
+	for _, g := range x.touched {
+		for w := range g.watchers {
+			switch r := g.eventsOf(w); {
+			case len(r.events) == 0:
+			case w.stream.full():
+				w.stream.fallBehind(w, revision)
+			default:
+				w.flush(r)
+			}
+		}
+	}
 }
 
 func (h *hub) index(w *watcher) {

@@ -25,23 +25,20 @@ func (s *Stream) push(m Message) {
 	s.signal()
 }
 
-// flush queues the events that have been collected, which end at a revision. While the client has not
-// taken the watcher's last message, it adds them to that, because the cost of sending is mostly per message.
-func (w *watcher) flush(revision uint64) {
-	s, size := w.stream, 0
-	for _, e := range w.events {
-		size += sizeOf(&e.Record)
-	}
+// flush queues events, which other watchers may share. While the client has not taken the watcher's last
+// message, it adds them to that, because the cost of sending is mostly per message.
+func (w *watcher) flush(r run) {
+	s, size, revision := w.stream, r.size, r.events[len(r.events)-1].Record.ModifyRevision
 	if s.queued += size; w.open.round == s.round && w.open.size+size <= mergedBytes {
 		m := &s.queue[w.open.index]
-		m.Events, m.Revision, w.open.size = append(m.Events, w.events...), revision, w.open.size+size
+		m.Events, m.Revision, w.open.size = append(m.Events, r.events...), revision, w.open.size+size
 	} else {
 		w.open.round, w.open.index, w.open.size = s.round, len(s.queue), size
-		s.queue = append(s.queue, Message{Type: Events, ID: w.ID, Revision: revision, Events: w.events, Previous: w.Previous, Fragment: w.Fragment})
+		s.queue = append(s.queue, Message{Type: Events, ID: w.ID, Revision: revision, Events: r.events, Previous: w.Previous, Fragment: w.Fragment})
 		s.queued += queuedOverhead
 		s.signal()
 	}
-	w.events, w.active = nil, true
+	w.active = true
 }
 
 func (s *Stream) signal() {

@@ -63,20 +63,11 @@ func await(ctx context.Context, space keyspace.Space, l keyspace.Lock, lease uin
 	return l, err
 }
 
-// leave removes a waiter from the queue, and returns the state afterwards. It leaves a contender that has become
-// a holder alone, because a repeated call may already have told the client so.
+// leave withdraws a waiter, and returns the state afterwards.
 func leave(ctx context.Context, space keyspace.Space, name string, waiter *record.Record) (keyspace.Lock, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queueTimeout)
 	defer cancel()
-	key, token := keyspace.One(waiter.Key.Name), int64(waiter.CreateRevision)
-	_, err := space.Txn(ctx, &keyspace.Txn{
-		If: []keyspace.Compare{
-			{Span: key, Target: record.CompareCreateRevision, Operator: record.CompareEqual, Number: token},
-			{Span: keyspace.One(name), Target: record.CompareLock, Operator: record.CompareNotEqual, Number: token},
-		},
-		Then: []keyspace.Op{{Delete: &keyspace.Delete{Span: key}}},
-	}, nil, false)
-	if err != nil {
+	if err := space.Withdraw(ctx, name, waiter); err != nil {
 		return keyspace.Lock{}, err
 	}
 	return space.Lock(ctx, name)

@@ -180,7 +180,9 @@ func (s *Stream) checkPermissions(deadline time.Time) (reason, error) {
 	decided, omitted := s.call.Caller.Decided()
 	rule := s.call.Rule.Request(&p)
 	for _, d := range append(slices.Clip(decided), core.Decided{Request: rule, Allowed: true}) {
-		if d.Allowed && !p.Allows(d.Request) {
+		if d.Allowed && d.Shortened {
+			omitted++
+		} else if d.Allowed && !p.Allows(d.Request) {
 			return denied, again.Decide(d.Request)
 		}
 	}

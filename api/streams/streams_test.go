@@ -205,6 +205,26 @@ func TestGuard_EndsOnlyStreamsThatLoseAccess(t *testing.T) {
 	}
 }
 
+// The trail has only the start of a long name, so the loss of any permission ends the stream.
+func TestGuard_ShortenedName(t *testing.T) {
+	run(t, func(t *testing.T, n *node) {
+		n.role("w*")
+		n.bind("ci", "web")
+		s := n.watch(n.token("ci", 0))
+		r := core.On(access.VerbWatch, access.KindConfig, "shop", "prod", strings.Repeat("w", 1<<20))
+		if !s.call.Caller.Require(r).Allow {
+			t.Fatal("the long name is denied")
+		}
+		n.role("*")
+		if pass(time.Second); s.Context().Err() != nil {
+			t.Fatalf("a wider role ended the stream: %v", s.Err())
+		}
+		n.role("web/*")
+		pass(2 * tick)
+		wantEnded(t, s, fault.Unavailable, "changed")
+	})
+}
+
 func TestGuard_DeletedTenantAndInit(t *testing.T) {
 	run(t, func(t *testing.T, n *node) {
 		n.bind("ci", "reader")

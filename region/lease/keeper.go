@@ -41,26 +41,17 @@ type Keeper struct {
 	term   atomic.Pointer[term]
 	counts counts
 
-	mu      sync.Mutex
-	queued  []*request
-	waiting int // leases in queued
-	sending bool
-}
-
-// request is the keep-alives of one caller.
-type request struct {
-	ctx    context.Context
-	leases []record.LeaseKey
-	lives  []Life
-	err    error
-	done   chan struct{}
+	mu     sync.Mutex
+	queued []*Renewal
+	// waiting counts the leases in queued, and waitingOf those of each tenant.
+	waiting   int
+	waitingOf map[uint32]int
+	// announced is the number of renewals at the start of queued of which the leader has been told.
+	announced           int
+	sending, announcing bool
 }
 
 const (
-	// MaxBatch bounds the leases of one call.
-	MaxBatch = 10_000
-	// maxWaiting bounds the keep-alives that wait for the leader on one node.
-	maxWaiting = 200_000
 	// patience is how long a call looks for a leader that answers it.
 	patience       = 5 * time.Second
 	attemptTimeout = 2 * time.Second
@@ -68,64 +59,8 @@ const (
 )
 
 // New returns a keeper. It starts nothing.
-func New(node Node, log *slog.Logger) *Keeper { return &Keeper{node: node, log: log} }
-
-// KeepAlive renews leases. Each lease that still exists lives for at least its TTL from the time of the
-// call. Concurrent calls share one message to the leader.
-func (k *Keeper) KeepAlive(ctx context.Context, leases []record.LeaseKey) ([]Life, error) {
-	if len(leases) > MaxBatch {
-		return nil, fault.New(fault.TooLarge, "a request renews %d leases; the limit is %d", len(leases), MaxBatch)
-	}
-	r := &request{ctx: ctx, leases: leases, done: make(chan struct{})}
-	k.mu.Lock()
-	if k.waiting+len(leases) > maxWaiting {
-		k.mu.Unlock()
-		return nil, fault.New(fault.Busy, "too many keep-alives are waiting for the leader").WithRetryAfter(retryPause)
-	}
-	k.queued, k.waiting = append(k.queued, r), k.waiting+len(leases)
-	if !k.sending {
-		k.sending = true
-		go k.send(context.WithoutCancel(ctx))
-	}
-	k.mu.Unlock()
-	select {
-	case <-r.done:
-		return r.lives, r.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// send delivers queued keep-alives until there are none.
-func (k *Keeper) send(ctx context.Context) {
-	for {
-		batch, leases := k.take()
-		if len(batch) == 0 {
-			return
-		}
-		lives, err := k.ask(ctx, askRenew, leases)
-		for _, r := range batch {
-			if r.err = err; err == nil {
-				r.lives, lives = lives[:len(r.leases):len(r.leases)], lives[len(r.leases):]
-			}
-			close(r.done)
-		}
-	}
-}
-
-// take removes the next batch from the queue. It drops the requests whose callers have left.
-func (k *Keeper) take() (batch []*request, leases []record.LeaseKey) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for len(k.queued) > 0 && len(leases)+len(k.queued[0].leases) <= MaxBatch {
-		r := k.queued[0]
-		k.queued[0], k.queued, k.waiting = nil, k.queued[1:], k.waiting-len(r.leases)
-		if r.ctx.Err() == nil {
-			batch, leases = append(batch, r), append(leases, r.leases...)
-		}
-	}
-	k.sending = len(batch) > 0
-	return batch, leases
+func New(node Node, log *slog.Logger) *Keeper {
+	return &Keeper{node: node, log: log, waitingOf: map[uint32]int{}}
 }
 
 // Inspect returns the remaining time of at most MaxBatch leases, without renewing them.
@@ -137,6 +72,8 @@ func (k *Keeper) Inspect(ctx context.Context, leases []record.LeaseKey) ([]Life,
 const (
 	askRenew   = 1
 	askInspect = 2
+	// askAnnounce moves due times, but promises nothing. Its response is empty.
+	askAnnounce = 3
 )
 
 // lifeSize is the size of one Life in the leader's response.
@@ -148,6 +85,8 @@ func (k *Keeper) ask(ctx context.Context, what byte, leases []record.LeaseKey) (
 	for {
 		response, err := k.attempt(ctx, payload)
 		switch {
+		case err == nil && what == askAnnounce:
+			return nil, nil
 		case err == nil && len(response) == lifeSize*len(leases):
 			lives := make([]Life, len(leases))
 			for i := range lives {
@@ -192,7 +131,7 @@ var errNotLeading = fault.New(fault.Unavailable, "this node does not lead the re
 
 // Handle answers noderpc.Leases on the leader.
 func (k *Keeper) Handle(ctx context.Context, _ string, payload []byte) ([]byte, error) {
-	if len(payload) == 0 || payload[0] != askRenew && payload[0] != askInspect {
+	if len(payload) == 0 || payload[0] < askRenew || payload[0] > askAnnounce {
 		return nil, fault.New(fault.Unsupported, "unknown request about leases")
 	}
 	leases, err := record.DecodeLeaseKeys(payload[1:])
@@ -202,6 +141,12 @@ func (k *Keeper) Handle(ctx context.Context, _ string, payload []byte) ([]byte, 
 	t := k.term.Load()
 	if t == nil {
 		return nil, errNotLeading
+	}
+	if payload[0] == askAnnounce {
+		if _, ok := t.arrive(leases, true); !ok {
+			return nil, errNotLeading
+		}
+		return nil, nil
 	}
 	lives, err := t.answer(ctx, leases, payload[0] == askRenew)
 	response := make([]byte, 0, lifeSize*len(lives))

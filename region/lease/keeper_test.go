@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -152,15 +151,15 @@ func (r *region) disturb(random *rand.Rand, until time.Time) {
 func TestKeeper_FormerLeaderHasNoEffect(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRegion(t)
-		r.grant(1, 3*time.Second)
+		r.grant(1, time.Second) // due before the former leader's clock stops
 		r.nodes[0].cut()
 		r.elect(1)
-		for range 10 {
-			time.Sleep(time.Second)
+		for range 20 {
+			time.Sleep(time.Second / 2)
 			r.mustKeep(2, 1)
 		}
 		r.nodes[0].heal()
-		time.Sleep(time.Second)
+		time.Sleep(time.Second / 2)
 		if r.count(record.OpRevoke) == 0 {
 			t.Fatal("the former leader did not try to expire the lease")
 		}
@@ -334,19 +333,6 @@ func TestKeeper_RejectsBadRequests(t *testing.T) {
 			if _, err := leader.Handle(t.Context(), "1", []byte(payload)); !fault.Is(err, want) {
 				t.Errorf("%q: %v, want %v", payload, err, want)
 			}
-		}
-		leader.cut()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		batch, results := make([]record.LeaseKey, MaxBatch), make(chan error, maxWaiting/MaxBatch+2)
-		for range cap(results) {
-			go func() {
-				_, err := leader.KeepAlive(ctx, batch)
-				results <- err
-			}()
-		}
-		if err := <-results; !fault.Is(err, fault.Busy) {
-			t.Errorf("a full queue: %v", err)
 		}
 	})
 }

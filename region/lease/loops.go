@@ -56,6 +56,9 @@ func (t *term) keepTime(ctx context.Context) {
 		delta := t.now() - t.ticked
 		tick := record.Tick{Term: t.number, Sequence: t.clock.Sequence + 1, DeltaNanos: min(delta, maxTick)}
 		due, urgent := delta >= int64(tickEvery) && len(t.leases.byKey) > 0, t.urgent
+		if due && t.ticking.IsZero() {
+			t.ticking = t.read
+		}
 		t.mu.Unlock()
 		if !due && !urgent {
 			continue

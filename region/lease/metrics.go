@@ -29,11 +29,15 @@ func (c *counts) answered(lives []Life) {
 }
 
 // backlog returns the number of leases, and for how long the oldest expiry has been waiting for the log.
+// That includes the time for which the leader's clock has stood still, because no lease expires meanwhile.
 func (t *term) backlog() (leases int, overdue time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.proposing {
 		overdue = time.Duration(t.now() - t.oldest)
+	}
+	if len(t.leases.byKey) > 0 {
+		overdue += t.stalled(time.Now())
 	}
 	return len(t.leases.byKey), overdue
 }

@@ -14,6 +14,10 @@ import (
 // could not answer keep-alives, so the pause must not count against leases.
 const maxGap = 500 * time.Millisecond
 
+// maxStall is for how long the leader's clock runs while a tick or a keep-alive waits for the log. Clients
+// get no acknowledgements during a stall, and many send no further keep-alive until they do.
+const maxStall = 500 * time.Millisecond
+
 // term is the state of a leader for one Raft term. It is dropped when the term ends.
 type term struct {
 	node   Node
@@ -31,6 +35,10 @@ type term struct {
 	// elapsed is the leader's clock, as of the reading at read.
 	elapsed int64
 	read    time.Time
+	// ticking is when the tick that has not been applied yet was first proposed. confirming is since when
+	// the keep-alives that confirms counts have waited without any read ending. Each is zero if nothing waits.
+	ticking, confirming time.Time
+	confirms            int
 	// clock is the state clock. tickedAt and ticked are the real time and the leader's clock from which
 	// the next tick counts.
 	clock    record.Clock
@@ -65,12 +73,45 @@ func wake(loop chan struct{}) {
 // now reads the leader's clock. The caller holds mu.
 func (t *term) now() int64 {
 	at := time.Now()
-	t.elapsed, t.read = t.elapsed+int64(min(at.Sub(t.read), maxGap)), at
+	passed := max(at.Sub(t.read)-t.stalled(at), 0)
+	t.elapsed, t.read = t.elapsed+int64(min(passed, maxGap)), at
 	return t.elapsed
 }
 
+// stalled returns for how long the leader's clock has stood still at a time. The caller holds mu.
+func (t *term) stalled(at time.Time) (d time.Duration) {
+	for _, since := range [...]time.Time{t.ticking, t.confirming} {
+		if !since.IsZero() {
+			d = max(d, at.Sub(since)-maxStall)
+		}
+	}
+	return d
+}
+
 // restartTick makes the next tick count from now. The caller holds mu.
-func (t *term) restartTick() { t.ticked, t.tickedAt = t.now(), time.Now() }
+func (t *term) restartTick() {
+	t.ticked = t.now()
+	t.tickedAt, t.ticking = time.Now(), time.Time{}
+}
+
+// confirm performs the linearizable read for a keep-alive.
+func (t *term) confirm(ctx context.Context) error {
+	t.mu.Lock()
+	if t.confirms++; t.confirms == 1 {
+		t.confirming = time.Now()
+	}
+	t.mu.Unlock()
+	_, err := t.node.Linearize(ctx)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.now() // settles the time up to here
+	if t.confirms--; t.confirms == 0 {
+		t.confirming = time.Time{}
+	} else if err == nil {
+		t.confirming = t.read
+	}
+	return err
+}
 
 // load reads the stored leases. Each is due at its stored deadline, which covers every keep-alive that
 // an earlier leader has acknowledged.
@@ -138,7 +179,13 @@ func (t *term) answer(ctx context.Context, leases []record.LeaseKey, renew bool)
 	if !ok {
 		return nil, errNotLeading
 	}
-	if _, err := t.node.Linearize(ctx); err != nil {
+	var err error
+	if renew {
+		err = t.confirm(ctx)
+	} else {
+		_, err = t.node.Linearize(ctx)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if clock, err := t.readClock(); err != nil {
