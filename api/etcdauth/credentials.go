@@ -108,6 +108,16 @@ func tokenOf(ctx context.Context) (token string, sent bool) {
 	return values[0], true
 }
 
+// Presented returns what a call presents as an API token, for the audit log. It may be any text.
+func Presented(ctx context.Context, request any) string {
+	if login, ok := request.(*etcdserverpb.AuthenticateRequest); ok {
+		return asToken(login.GetPassword())
+	}
+	token, _ := tokenOf(ctx)
+	_, secret, _ := split(token)
+	return secret
+}
+
 // isNative reports whether a text is meant to be a token of the native API.
 func isNative(text string) bool {
 	return strings.HasPrefix(text, rbac.TokenPrefix) || strings.HasPrefix(text, "eyJ") && strings.Count(text, ".") == 2
@@ -130,7 +140,7 @@ func (a *Authenticator) byNativeToken(ctx context.Context, in registry.Namespace
 	if in != unselected {
 		return Caller{p, in}, mayEnter(&p, in)
 	}
-	in, err = granted(&p)
+	in, err = granted(&p, false)
 	return Caller{p, cmp.Or(in, home(&p))}, err
 }
 
@@ -168,36 +178,33 @@ func (a *Authenticator) byCertificate(ctx context.Context, in registry.Namespace
 		return Caller{}, err
 	}
 	in = cmp.Or(in, own)
-	user := a.commonNameUser(leaf, cmp.Or(own, defaultNamespace))
+	user, userIn := a.commonNameUser(leaf, cmp.Or(own, defaultNamespace))
 	if in == unselected {
-		if in, err = granted(p); err != nil {
+		if in, err = claimed(p, user); err != nil {
 			return Caller{}, err
 		}
-		if in != unselected && user.Namespace != unselected && in != user.Namespace {
-			return Caller{}, errAmbiguous(in, user.Namespace)
-		}
-		if in = cmp.Or(in, user.Namespace); in == unselected && p.Authenticated() {
+		if in == unselected && p.Authenticated() {
 			return Caller{*p, home(p)}, nil
 		}
 	}
 	in = cmp.Or(in, defaultNamespace)
-	if err = mayEnter(p, in); err != nil && user.Namespace == in {
-		return user, nil
+	if err = mayEnter(p, in); err != nil && userIn == in {
+		return Caller{user.principal, in}, nil
 	}
 	return Caller{*p, in}, err
 }
 
-// commonNameUser returns the user that the common name of a certificate identifies, or the zero Caller.
-func (a *Authenticator) commonNameUser(leaf *x509.Certificate, fallback registry.NamespaceKey) Caller {
+// commonNameUser returns the user that the common name of a certificate identifies, if any, and its namespace.
+func (a *Authenticator) commonNameUser(leaf *x509.Certificate, fallback registry.NamespaceKey) (*account, registry.NamespaceKey) {
 	in, name, ok := split(leaf.Subject.CommonName)
 	if !ok {
-		return Caller{}
+		return nil, unselected
 	}
 	r := realmOf(a.cfg.Views.View(), cmp.Or(in, fallback))
 	if found := a.accounts.get(&r, name); found != nil && found.NoPassword {
-		return Caller{found.principal, r.name}
+		return found, r.name
 	}
-	return Caller{}
+	return nil, unselected
 }
 
 // rereadTimeout bounds the wait for a user that another node may just have created.

@@ -1,9 +1,12 @@
 package etcdauth
 
 import (
+	"errors"
+
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"supercluster/api/etcd"
+	"supercluster/api/status"
 	"supercluster/internal/fault"
 )
 
@@ -29,6 +32,11 @@ var (
 	errInvalidToken = unauthenticated(rpctypes.ErrGRPCInvalidAuthToken, "the etcd token is not valid: its user, password or namespace has changed")
 	errLoginFailed  = unauthenticated(rpctypes.ErrGRPCAuthFailed, "invalid user name or password")
 )
+
+// rejectedToken is errLoginFailed for an API token, with the reason for the logs.
+func rejectedToken(cause error) error {
+	return fault.Wrap(fault.Unauthenticated, errors.Join(errLoginFailed, cause), "%s", status.Public(cause).Message)
+}
 
 // unauthenticated returns one of etcd's errors with a message of our own for the logs.
 func unauthenticated(etcdError error, message string) error {

@@ -21,10 +21,11 @@ func asToken(password string) string {
 func (s service) Authenticate(ctx context.Context, req *etcdserverpb.AuthenticateRequest) (*etcdserverpb.AuthenticateResponse, error) {
 	ctx = withBearer(ctx, "") // clients also send the token that they want to replace
 	caller, token, err := s.login(ctx, req.GetName(), req.GetPassword())
+	call := core.CallFrom(ctx)
 	if err != nil {
+		call.Selected, _, _ = split(req.GetName()) // for the audit log
 		return nil, err
 	}
-	call := core.CallFrom(ctx)
 	call.Principal, call.Selected = caller.Principal, caller.Namespace // for the audit log
 	return &etcdserverpb.AuthenticateResponse{Header: s.cfg.Header(), Token: token}, nil
 }
@@ -38,7 +39,7 @@ func (a *Authenticator) login(ctx context.Context, qualified, password string) (
 	if token := asToken(password); isNative(token) {
 		caller, err := a.byNativeToken(ctx, in, token)
 		if fault.Is(err, fault.Unauthenticated) {
-			err = errLoginFailed
+			err = rejectedToken(err)
 		}
 		return caller, join(caller.Namespace, token), err
 	}
@@ -46,17 +47,18 @@ func (a *Authenticator) login(ctx context.Context, qualified, password string) (
 		a.cfg.Failures.Count(ctx, authn.ReasonPlaintext)
 		return Caller{}, "", errLoginFailed
 	}
-	r, err := a.loginRealm(ctx, in, name)
+	r, err := a.loginRealm(ctx, in)
 	if err != nil {
 		return Caller{}, "", err
 	}
 	if !r.enabled() {
 		// As in etcd, the password is not checked. A client takes errNotEnabled for success and sends no token
 		// afterwards, which is only right if its connection alone leads to the same namespace.
-		if caller, err := a.byConnection(ctx, r.name); err == nil && in == unselected {
-			return Caller{}, "", errNotEnabled
-		} else if err == nil {
-			return caller, join(in, ""), nil
+		if caller, err := a.byConnection(ctx, r.name); err == nil {
+			if alone, err := a.byConnection(ctx, unselected); in == unselected && err == nil && alone.Namespace == r.name {
+				return Caller{}, "", errNotEnabled
+			}
+			return caller, join(r.name, ""), nil
 		}
 	}
 	found := a.accounts.get(&r, name)
@@ -67,22 +69,13 @@ func (a *Authenticator) login(ctx context.Context, qualified, password string) (
 	return Caller{found.principal, r.name}, join(r.name, found.token), nil
 }
 
-// loginRealm returns the realm of a user. If its name specifies none, that is the one that the certificate selects.
-func (a *Authenticator) loginRealm(ctx context.Context, in registry.NamespaceKey, name string) (realm, error) {
-	r, err := a.latest(ctx, cmp.Or(in, defaultNamespace))
-	leaf := authn.ClientCertificate(ctx)
-	if err != nil || in != unselected || leaf == nil {
-		return r, err
-	}
-	if in, err = named(leaf); in == unselected && err == nil {
-		var caller Caller
-		if caller, err = a.byConnection(ctx, unselected); !fault.Is(err, fault.Invalid) {
-			in, err = cmp.Or(caller.Namespace, defaultNamespace), nil
-		}
-		// Any tenant can bind a certificate, which must not divert a user of the default namespace.
-		if err == nil && in != defaultNamespace && a.accounts.get(&r, name) != nil {
-			err = errAmbiguous(defaultNamespace, in)
+// loginRealm returns the realm of a user. If its name specifies none, that is the one that the certificate
+// names, or the default. The certificate's bindings do not count, because any tenant can add one.
+func (a *Authenticator) loginRealm(ctx context.Context, in registry.NamespaceKey) (_ realm, err error) {
+	if in == unselected {
+		if in, err = named(authn.ClientCertificate(ctx)); err != nil {
+			return realm{}, err
 		}
 	}
-	return realmOf(a.cfg.Views.View(), in), err
+	return a.latest(ctx, cmp.Or(in, defaultNamespace))
 }

@@ -33,6 +33,8 @@ type user struct {
 	// Hash is the bcrypt hash of the password. It is empty if no password is valid.
 	Hash       []byte `json:"hash,omitempty"`
 	NoPassword bool   `json:"no_password,omitempty"`
+	// RegionWide is set if an administrator of the whole region has created the user without a password.
+	RegionWide bool `json:"region_wide,omitempty"`
 	// Key signs the user's tokens. It changes with the password.
 	Key []byte `json:"key"`
 	// Roles is sorted.

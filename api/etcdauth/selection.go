@@ -38,7 +38,8 @@ func join(in registry.NamespaceKey, rest string) string {
 // selectorSuffix ends the DNS name NAMESPACE.TENANT.etcd.internal, by which a certificate selects a namespace.
 const selectorSuffix = ".etcd.internal"
 
-// named returns the namespace that a certificate names, if any. leaf may be nil.
+// named returns the namespace that a certificate names, if any: in a DNS name, or else in a common name
+// TENANT/NAMESPACE/NAME. leaf may be nil.
 func named(leaf *x509.Certificate) (in registry.NamespaceKey, err error) {
 	if leaf == nil {
 		return unselected, nil
@@ -51,21 +52,23 @@ func named(leaf *x509.Certificate) (in registry.NamespaceKey, err error) {
 		}
 		found := registry.NamespaceKey{Tenant: tenant, Namespace: namespace}
 		if in != unselected && in != found {
-			return unselected, errAmbiguous(in, found)
+			return unselected, errAmbiguous
 		}
 		in = found
 	}
-	return in, nil
+	common, _, _ := split(leaf.Subject.CommonName)
+	return cmp.Or(in, common), nil
 }
 
 // granted returns the only namespace in which a principal has permissions on keys. A permission in a whole
 // tenant or region stands for its default namespace, so that creating a namespace never changes the result.
-func granted(p *access.Principal) (in registry.NamespaceKey, err error) {
+// With regionOnly, the bindings of tenants do not count.
+func granted(p *access.Principal, regionOnly bool) (in registry.NamespaceKey, err error) {
 	if p.Role >= access.RoleReader {
 		in = registry.NamespaceOf(p.Tenant, p.Namespace)
 	}
 	for _, s := range p.Rights.Sources() {
-		if !s.Rules.Covers(access.KindKV) {
+		if !s.Rules.Covers(access.KindKV) || regionOnly && s.Tenant != access.AllTenants {
 			continue
 		}
 		for i := range max(len(s.Namespaces), 1) {
@@ -77,7 +80,7 @@ func granted(p *access.Principal) (in registry.NamespaceKey, err error) {
 				found.Namespace = s.Namespaces[i]
 			}
 			if in != unselected && in != found {
-				return unselected, errAmbiguous(in, found)
+				return unselected, errAmbiguous
 			}
 			in = found
 		}
@@ -94,10 +97,29 @@ func home(p *access.Principal) registry.NamespaceKey {
 	return registry.NamespaceOf(tenant, p.Namespace)
 }
 
-func errAmbiguous(a, b registry.NamespaceKey) error {
-	return fault.New(fault.Invalid, "the credential matches more than one namespace, such as %s/%s and %s/%s: "+
-		"select one with the user name TENANT/NAMESPACE/NAME, or with one DNS name NAMESPACE.TENANT%s in the certificate",
-		a.Tenant, a.Namespace, b.Tenant, b.Namespace, selectorSuffix)
+// errAmbiguous names no namespace, because it may be that of another tenant.
+var errAmbiguous = fault.New(fault.Invalid, "the credential matches more than one namespace: "+
+	"select one with the user name TENANT/NAMESPACE/NAME, or with one DNS name NAMESPACE.TENANT%s in the certificate", selectorSuffix)
+
+// claimed returns the namespace of a certificate that names none. user is the user of the default namespace
+// that has its common name, or nil.
+//
+// Any tenant can bind any certificate, so what the region's administrators have set up takes precedence.
+// Among tenants, nothing shows which one owns the certificate. Choosing one would let it receive the keys of
+// another, so several claims are an error.
+func claimed(p *access.Principal, user *account) (registry.NamespaceKey, error) {
+	in, err := granted(p, true)
+	if err == nil && in == unselected && (user == nil || !user.RegionWide) {
+		in, err = granted(p, false)
+	}
+	switch {
+	case err != nil || user == nil:
+		return in, err
+	case in != unselected && in != defaultNamespace:
+		return unselected, errAmbiguous
+	default:
+		return defaultNamespace, nil
+	}
 }
 
 // mayEnter rejects a principal that names a namespace in which it has no permission. Otherwise, the calls

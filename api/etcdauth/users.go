@@ -33,6 +33,8 @@ func (s service) UserAdd(ctx context.Context, req *etcdserverpb.AuthUserAddReque
 		u.Hash, err = s.newHash(ctx, core.CallFrom(ctx).Selected.Tenant, req.GetPassword(), req.GetHashedPassword())
 	case req.GetPassword() != "" || req.GetHashedPassword() != "":
 		err = errHasNoPassword
+	default:
+		u.RegionWide = core.CallFrom(ctx).Principal.Administers(access.AllTenants)
 	}
 	if err != nil {
 		return nil, err

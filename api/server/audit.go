@@ -13,6 +13,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
+	"supercluster/api/etcdauth"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/keyaudit"
 	"supercluster/api/mesh"
@@ -194,7 +195,11 @@ func (s *Server) auditEntry(ctx context.Context, c *call) audit.Entry {
 	}
 	if e.Actor == "" && !c.Forwarded() {
 		// The accessor of a revoked or expired token shows who still tries to use it.
-		if token, _ := authn.Bearer(ctx); token != "" && rbac.CheckToken(token) == nil {
+		token, _ := authn.Bearer(ctx)
+		if c.row.etcd {
+			token = etcdauth.Presented(ctx, c.shared.Request)
+		}
+		if token != "" && rbac.CheckToken(token) == nil {
 			e.Accessor = rbac.Accessor(token)
 		}
 	}

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
 	"supercluster/api/keyaudit"
+	"supercluster/api/keyspace"
 	"supercluster/api/status"
 	"supercluster/audit"
 	"supercluster/internal/fault"
@@ -36,8 +38,9 @@ func (s *Server) auditFailure(c *call, e *audit.Entry, decided []core.Decided, e
 	} else {
 		s.describeTarget(c, e, targetOf(c.shared.Request))
 	}
-	if e.Denied { // other errors may quote a value
-		e.Reason = status.Public(err).Message
+	// Other errors may quote a value.
+	if reason := status.Public(err).Message; e.Denied || errors.Is(err, keyspace.ErrNoSpace) || strings.HasPrefix(reason, "quota exceeded for tenant") {
+		e.Reason = reason
 	}
 	// The reason may name another tenant if the call concerned several, or if a service of another
 	// package denied it without recording the request.

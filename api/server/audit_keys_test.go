@@ -14,6 +14,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/audit"
+	"supercluster/registry/rbac"
 )
 
 // keyAudit returns a reader of the entries that a node records from now on.
@@ -45,7 +46,7 @@ func TestAudit_Keys(t *testing.T) {
 	}
 	web := w.as(t, "shop/app/web")
 	failsWith(t, rpctypes.ErrAuthFailed)(w.login(t, "shop/app/web", "private guess"))
-	want(byUser+"login token shop/app shop/app/web"+ok, "etcd login token / shop/app/web denied unauthenticated")
+	want(byUser+"login token shop/app shop/app/web"+ok, "etcd login token shop/app shop/app/web denied unauthenticated")
 
 	put, err := web.Put(ctx, "web/\xff\n", "private value")
 	must(put, err)
@@ -75,7 +76,21 @@ func TestAudit_Keys(t *testing.T) {
 	must(keys.TxnKeys(ctx, parsed(t, &pb.TxnKeysRequest{}, withBytes(`{"txn":{"then":[{"put":{"key":<a>,"value":<private value>}}],"else":[{"put":{"key":<b>}}]}}`))))
 	must(keys.CompactKeys(ctx, &pb.CompactKeysRequest{Revision: 2}))
 	want("loopback grpc put kv default/default a"+ok, "loopback grpc admin kv default/default *"+ok)
-	if text := fmt.Sprint(all); strings.Contains(text, "private") || strings.Contains(text, etcdPassword) {
+
+	must(pb.NewQuotaServiceClient(w.conn).SetTenantQuota(ctx, parsed(t, &pb.SetTenantQuotaRequest{}, `{"tenant":"shop","max_entries":1}`)))
+	w.grant(t, "gone", shop, "editor", "app")
+	must(handlers[pb.RBACServiceServer](w.Server).RevokeToken(devContext(t), &pb.RevokeTokenRequest{Tenant: shop, Name: "gone"}))
+	h.next()
+	failsWith(t, rpctypes.ErrNoSpace)(web.Put(ctx, "web/more", "private value"))
+	if e := want(byUser + "put kv shop/app web/more allowed exhausted")[0]; !strings.Contains(e.GetReason(), "max-entries is 1") {
+		t.Errorf("%v", e)
+	}
+	failsWith(t, rpctypes.ErrAuthFailed)(w.login(t, "shop/app/any", w.tokens["gone"]))
+	failsWith(t, rpctypes.ErrInvalidAuthToken)(w.etcdAs(t, "shop/app/"+w.tokens["gone"]).Get(ctx, "a"))
+	if entries = h.next(); len(entries) < 2 || slices.ContainsFunc(entries, func(e *pb.AuditEntry) bool { return e.GetAccessor() != rbac.Accessor(w.tokens["gone"]) }) {
+		t.Errorf("a revoked token: %v", entries)
+	}
+	if text := fmt.Sprint(all, entries); strings.Contains(text, w.tokens["gone"]) || strings.Contains(text, "private") || strings.Contains(text, etcdPassword) {
 		t.Errorf("the log has a value or a password: %s", text)
 	}
 }

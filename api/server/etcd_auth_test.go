@@ -137,6 +137,7 @@ func TestEtcdAuth(t *testing.T) {
 		{"bad input", w.badInput},
 		{"failed logins", w.failedLogins},
 		{"concurrent changes", w.concurrentChanges},
+		{"bindings of another tenant", w.foreignBindings}, // it enables authentication in default/default
 	} {
 		t.Run(test.name, test.run)
 	}
@@ -171,14 +172,14 @@ func (w *authWorld) certificates(t *testing.T) {
 		"both": ambiguous, "pair": ambiguous, "one two": ambiguous, "both prod.shop.etcd.internal prod.rival.etcd.internal": ambiguous,
 		"both prod.shop.etcd.internal": "in shop/prod", "one prod.rival.etcd.internal": denied, "stranger": denied,
 		"app names.shop.etcd.internal": "shop/names/etcd:app in shop/names", "shop/names/app": "shop/names/etcd:app in shop/names",
-		"app": denied, "shop/names/with-password": denied, "shop/names/app one": ambiguous,
+		"app": denied, "shop/names/with-password": denied, "shop/names/app one": "shop/names/etcd:app in shop/names",
 	} {
 		p, in, err := w.etcdCaller(presenting(t.Context(), strings.Fields(names)...))
 		got := fmt.Sprintf("%s in %s/%s", p.Name, in.Tenant, in.Namespace)
 		if err != nil {
 			got = etcd.ToGRPC(err).Error()
 		}
-		if !strings.Contains(got, want) {
+		if !strings.Contains(got, want) || want == ambiguous && strings.Contains(got, rival) {
 			t.Errorf("%s: got %s, want %s", names, got, want)
 		}
 	}
