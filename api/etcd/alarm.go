@@ -2,8 +2,6 @@ package etcd
 
 import (
 	"context"
-	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -11,19 +9,13 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"supercluster/api/core"
-	"supercluster/api/keyspace"
 	"supercluster/internal/fault"
 	"supercluster/region"
 	"supercluster/region/record"
-	"supercluster/registry"
 )
 
-const (
-	// statusAge is for how long the status of the region is reused. Reading it is slow, and /health is public.
-	statusAge = 250 * time.Millisecond
-	// rejectionAge is for how long a write that was rejected for lack of space shows as an alarm.
-	rejectionAge = time.Minute
-)
+// statusAge is for how long the status of the region is reused. Reading it is slow, and /health is public.
+const statusAge = 250 * time.Millisecond
 
 // statusCache holds a recent status of the region.
 type statusCache struct {
@@ -42,43 +34,6 @@ func (api *API) recentStatus() region.Status {
 	return c.status
 }
 
-// rejections holds the time at which this node last rejected a write of each namespace for lack of space.
-type rejections struct {
-	mu   sync.Mutex
-	last map[registry.NamespaceKey]time.Time
-}
-
-func (r *rejections) add(namespace registry.NamespaceKey, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.last == nil {
-		r.last = map[registry.NamespaceKey]time.Time{}
-	}
-	if _, known := r.last[namespace]; !known {
-		maps.DeleteFunc(r.last, func(_ registry.NamespaceKey, at time.Time) bool { return now.Sub(at) >= rejectionAge })
-	}
-	r.last[namespace] = now
-}
-
-func (r *rejections) has(namespace registry.NamespaceKey, now time.Time) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return now.Sub(r.last[namespace]) < rejectionAge
-}
-
-func (r *rejections) remove(namespace registry.NamespaceKey) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.last, namespace)
-}
-
-// Failed tells the API of a call that has failed. If it lacked space, its namespace gets the alarm NOSPACE.
-func (api *API) Failed(caller *core.Caller, err error) {
-	if errors.Is(err, keyspace.ErrNoSpace) {
-		api.rejected.add(caller.Selected, time.Now())
-	}
-}
-
 // lowDisks returns the members whose disks keep the region from growing.
 func (api *API) lowDisks() (members []uint64) {
 	for _, a := range api.recentStatus().Alarms {
@@ -89,23 +44,27 @@ func (api *API) lowDisks() (members []uint64) {
 	return members
 }
 
-// alarms returns the alarms that concern the caller: those of disks, or else that of its namespace.
-func (api *API) alarms(ctx context.Context) (alarms []*etcdserverpb.AlarmMember) {
+// alarms returns the alarms that concern the caller: those of disks, or else that of its namespace, for
+// which it also returns the reason.
+func (api *API) alarms(ctx context.Context) (alarms []*etcdserverpb.AlarmMember, reason string) {
 	members := api.lowDisks()
-	if len(members) == 0 && api.rejected.has(core.CallFrom(ctx).Selected, time.Now()) && api.space(ctx).Uses() {
+	if len(members) == 0 {
+		reason = api.quotaAlarm(ctx)
+	}
+	if reason != "" {
 		self, _, _ := api.cfg.Region.Leadership()
 		members = append(members, self)
 	}
 	for _, id := range members {
 		alarms = append(alarms, &etcdserverpb.AlarmMember{MemberID: id, Alarm: etcdserverpb.AlarmType_NOSPACE})
 	}
-	return alarms
+	return alarms, reason
 }
 
 func (s maintenanceService) Alarm(ctx context.Context, req *etcdserverpb.AlarmRequest) (*etcdserverpb.AlarmResponse, error) {
 	resp := &etcdserverpb.AlarmResponse{Header: s.api.latest()}
 	if req.GetAlarm() == etcdserverpb.AlarmType_NONE || req.GetAlarm() == etcdserverpb.AlarmType_NOSPACE {
-		resp.Alarms = s.api.alarms(ctx)
+		resp.Alarms, _ = s.api.alarms(ctx)
 	}
 	if req.GetAction() == etcdserverpb.AlarmRequest_GET {
 		return resp, nil

@@ -58,22 +58,26 @@ func (api *API) maintenanceService() rpc.Service {
 }
 
 func (s maintenanceService) Status(ctx context.Context, _ *etcdserverpb.StatusRequest) (*etcdserverpb.StatusResponse, error) {
-	stored, quota, err := s.api.space(ctx).Size(ctx)
+	size, quota, err := s.api.size(ctx)
 	if err != nil {
 		return nil, err
 	}
 	self, leader, term := s.api.cfg.Region.Leadership()
-	applied, size := s.api.recentStatus().Applied, emptySize+int64(stored)
+	applied := s.api.recentStatus().Applied
 	resp := &etcdserverpb.StatusResponse{
 		Header: s.api.latest(), Version: Version, StorageVersion: Version, Leader: leader, IsLearner: s.api.isLearner(self),
 		RaftTerm: term, RaftIndex: applied, RaftAppliedIndex: applied,
-		DbSize: size, DbSizeInUse: size, DbSizeQuota: int64(quota), DowngradeInfo: &etcdserverpb.DowngradeInfo{},
+		DbSize: int64(size), DbSizeInUse: int64(size), DbSizeQuota: int64(quota), DowngradeInfo: &etcdserverpb.DowngradeInfo{},
 	}
 	if leader == 0 {
 		resp.Errors = append(resp.Errors, rpctypes.ErrNoLeader.Error())
 	}
-	for _, alarm := range s.api.alarms(ctx) {
+	alarms, reason := s.api.alarms(ctx)
+	for _, alarm := range alarms {
 		resp.Errors = append(resp.Errors, alarm.String())
+	}
+	if reason != "" {
+		resp.Errors = append(resp.Errors, reason)
 	}
 	return resp, nil
 }

@@ -29,11 +29,12 @@ func TestSnapshotSlots(t *testing.T) {
 func TestRejections_Expire(t *testing.T) {
 	var r rejections
 	a, b, now := registry.NamespaceOf("a", ""), registry.NamespaceOf("b", ""), time.Now()
-	r.add(a, now)
-	if !r.has(a, now.Add(rejectionAge-1)) || r.has(a, now.Add(rejectionAge)) || r.has(b, now) {
+	has := func(in registry.NamespaceKey, at time.Time) bool { _, ok := r.get(in, at); return ok }
+	r.add(a, rejection{at: now})
+	if !has(a, now.Add(rejectionAge-1)) || has(a, now.Add(rejectionAge)) || has(b, now) {
 		t.Error("a rejection must show for its time, and only in its namespace")
 	}
-	if r.add(b, now.Add(rejectionAge)); len(r.last) != 1 {
+	if r.add(b, rejection{at: now.Add(rejectionAge)}); len(r.last) != 1 {
 		t.Errorf("expired rejections are kept: %v", r.last)
 	}
 }

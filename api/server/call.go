@@ -48,6 +48,8 @@ type httpCall struct {
 	etcd bool
 	// unauthenticated, if set, rejects every call of the request.
 	unauthenticated error
+	// identified is set once the caller of the etcd gateway is authenticated.
+	identified bool
 }
 
 // newCall starts a call. h is nil for gRPC.

@@ -105,7 +105,9 @@ func (s *Server) authenticate(ctx context.Context, c *call) error {
 		if err != nil {
 			return err
 		}
-		c.Principal, c.Selected = p, selected
+		if c.Principal, c.Selected = p, selected; c.http != nil {
+			c.http.identified = true
+		}
 	case c.Forwarded():
 		c.Principal = *c.http.forwarded
 	default:

@@ -8,7 +8,10 @@ import (
 	"net/http"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/authn"
@@ -71,14 +74,32 @@ func (h *etcdHandler) ServeHTTP(conn http.ResponseWriter, r *http.Request) {
 	row := h.s.etcd.rows[route.Method]
 	if route.Streams() { // its handler bounds each write
 		stream := &etcdStream{Call: gateway.NewCall(conn, r, route, row.MaxBytes), ctx: ctx}
-		stream.End(h.s.serveStream(row, stream, call, h.s.etcd.streams[route.Method]), h.s.cfg.Limits.SendTimeout)
+		err := h.s.serveStream(row, stream, call, h.s.etcd.streams[route.Method])
+		if err != nil && call.identified {
+			stream.Discard()
+		}
+		stream.End(err, h.s.cfg.Limits.SendTimeout)
 		return
 	}
-	unary := gateway.NewCall(w, r, route, row.MaxBytes)
-	resp, err := h.s.serveUnary(ctx, h.s.etcd.unaries[route.Method], func(e *envelope) error { return receiveJSON(unary, e) }, call)
+	unary, size := gateway.NewCall(w, r, route, row.MaxBytes), 0
+	resp, err := h.s.serveUnary(ctx, h.s.etcd.unaries[route.Method], func(e *envelope) error {
+		err := receiveJSON(unary, e)
+		size = e.size
+		return err
+	}, call)
+	if err != nil && call.identified {
+		unary.Discard()
+	}
+	// A method with a lower limit stops reading before it is known whether the message is this large.
+	if size > maxEtcdMessage && row.MaxBytes >= etcd.MaxRequestBytes && errors.Is(err, rpctypes.ErrGRPCRequestTooLarge) {
+		err = errEtcdMessageSize
+	}
 	message, _ := resp.(proto.Message)
 	unary.Respond(message, err)
 }
+
+// errEtcdMessageSize is gRPC's rejection of a message, which etcd's gateway passes on.
+var errEtcdMessageSize = grpcstatus.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d)", maxEtcdMessage)
 
 // accept makes the checks that need no body, and returns the context of the call. Its error is for the client.
 func (h *etcdHandler) accept(ctx context.Context, r *http.Request, method, requestID string) (context.Context, error) {

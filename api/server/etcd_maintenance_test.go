@@ -200,9 +200,27 @@ func (s *maintenanceScene) testAlarm(t *testing.T) {
 			t.Errorf("cleared %v, and %d are left", cleared, alarms())
 		}
 	})
+	s.asShop(func() { s.testRoomAgain(t) })
 	raise := &etcdserverpb.AlarmRequest{Action: etcdserverpb.AlarmRequest_ACTIVATE, Alarm: etcdserverpb.AlarmType_NOSPACE}
 	if _, err := s.raw.Alarm(ctx, raise); err == nil {
 		t.Error("a client has raised an alarm")
+	}
+}
+
+// testRoomAgain requires a quota of 4096 bytes.
+func (s *maintenanceScene) testRoomAgain(t *testing.T) {
+	ctx, value := t.Context(), strings.Repeat("v", 3000)
+	for range 5 {
+		succeeds(s.c.Put(ctx, "first", value))(t)
+	}
+	failsWith(t, rpctypes.ErrNoSpace)(s.c.Put(ctx, "second", value))
+	status := succeeds(s.raw.Status(ctx, &etcdserverpb.StatusRequest{}))(t)
+	if size := status.GetDbSize(); size < 3000 || size > status.GetDbSizeQuota() || !strings.Contains(fmt.Sprint(status.GetErrors()), "max-bytes is 4096") {
+		t.Errorf("near the quota: %v", status)
+	}
+	succeeds(s.c.Delete(ctx, "first"))(t)
+	if alarms := succeeds(s.c.AlarmList(ctx))(t).Alarms; len(alarms) > 0 {
+		t.Errorf("with room again: %v", alarms)
 	}
 }
 

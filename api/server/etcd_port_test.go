@@ -158,6 +158,14 @@ func testEtcdRequestSizes(t *testing.T, h *etcdHarness, web jsonClient) {
 	}
 	web.want(t, "POST /v3/kv/put", `{"key":"YQ==","value":"`+base64Of(strings.Repeat("v", 1_800_000))+`"}`, 400, "etcdserver: request is too large")
 	web.want(t, "POST /v3/lease/grant", `{"TTL":5`+strings.Repeat(" ", 100_000)+`}`, 400, "etcdserver: request is too large")
+	web.want(t, "POST /v3/kv/put", `{"key":"YQ==","value":"`+base64Of(strings.Repeat("v", 2_200_000))+`"}`, 429, `"code":8`)
+
+	// Like Python's requests, this client sends the whole body before it reads.
+	conn := succeeds(new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(h.endpoint, "http://")))(t)
+	defer conn.Close()
+	body := `{"key":"YQ==","value":"` + strings.Repeat("dnZ2", 5<<20) + `"}`
+	succeeds(fmt.Fprintf(conn, "POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(body), body))(t)
+	wantLine(t, bufio.NewReader(conn), " 429 ")
 }
 
 // Clients such as Patroni parse each chunk by itself.

@@ -172,6 +172,22 @@ func (c *Call) Receive(m proto.Message) error {
 	}
 }
 
+// maxDiscarded is the most that Discard reads.
+const maxDiscarded = 64 << 20
+
+// Discard reads the rest of a request that has failed. Many clients send the whole body before they read
+// the response, and would otherwise see only a closed connection. The server's read timeout applies.
+func (c *Call) Discard() {
+	if c.duplex() || c.r.ContentLength > maxDiscarded {
+		return
+	}
+	c.reading.Lock()
+	defer c.reading.Unlock()
+	if c.decoder == nil {
+		_, _ = io.CopyN(io.Discard, c.r.Body, maxDiscarded) // net/http closes the connection if anything remains
+	}
+}
+
 // openBody prepares the decoder. Unless the call is duplex it reads the whole body, because only then does
 // net/http notice a client that leaves, and stop applying its timeout for reading.
 func (c *Call) openBody() error {
