@@ -121,6 +121,8 @@ func testImportSnapshot(r importRegion) {
 		t.Errorf("prefix: %+v", got)
 	}
 	r.wantOrder("/app/changed", "/app/again", "/app/empty")
+	r.expect(0, "", "lease grant 3600 --id a1 -n prefix")
+	r.rejects("even those outside --prefix", from+" --prefix /lock/")
 }
 
 func testImportRejected(r importRegion) {
@@ -128,6 +130,10 @@ func testImportRejected(r importRegion) {
 	importOK(0, os.WriteFile(cut, importOK(os.ReadFile(importFixture))[:40960], 0o600))
 	r.rejects("truncated", "--snapshot "+cut)
 	r.rejects("no source", "")
+	r.rejects("so there is nothing to copy", from+" --prefix /typo/")
+	if got := r.imports(-1, from+" --prefix /typo/ --verify"); got.Verified {
+		r.t.Errorf("an empty source is verified: %+v", got)
+	}
 	r.rejects("running cluster", from+" --follow")
 	r.rejects("only compares", from+" --verify --mirror")
 	r.rejects("must not contain the password", "--etcd-endpoints "+r.etcd+" --etcd-user root:CANARY")
@@ -135,7 +141,7 @@ func testImportRejected(r importRegion) {
 	r.rejects("does not exist", "--etcd-endpoints "+r.etcd+" --etcd-user root --etcd-password-file CANARY")
 
 	r.namespace = "default"
-	r.rejects("the source is the namespace", "--etcd-endpoints "+r.etcd)
+	r.rejects("the source is the namespace", "--follow --etcd-endpoints "+r.etcd)
 	r.expect(0, "", "tenant create small")
 	r.expect(0, "", "tenant quota small --max-entries 50")
 	r.rejects("quota of 50", from+" -t small")

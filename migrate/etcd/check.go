@@ -66,8 +66,11 @@ func (im *importer) check(ctx context.Context) error {
 		return fault.New(fault.Invalid, "etcd has no keys to copy, so the import would only delete the %d keys here", p.Extra).
 			WithHint("check the source and --prefix; to delete keys, use `supercluster kv delete`")
 	}
+	if p.Keys == 0 && !im.Follow {
+		return im.errEmpty("copy")
+	}
 	if p.Keys == 0 {
-		r.warn("etcd has no keys to copy; check --prefix, and note that keys of etcd's v2 API are not read")
+		im.Notice("%s yet; waiting for changes", im.noKeys())
 	}
 	if uint64(p.revision) > record.MaxRevision-uint64(im.Margin) {
 		return fault.New(fault.Invalid, "the revision of etcd, %d, is too high: a region can be raised to at most %d", p.revision, uint64(record.MaxRevision))
@@ -80,6 +83,19 @@ func (im *importer) check(ctx context.Context) error {
 		p.addedEntries++ // the marker
 	}
 	return im.checkQuota(ctx, p)
+}
+
+func (im *importer) noKeys() string {
+	if im.Prefix == "" {
+		return "etcd has no keys"
+	}
+	return "etcd has no keys with the prefix " + quote([]byte(im.Prefix))
+}
+
+// errEmpty is the error for a source without keys, which is usually a mistake.
+func (im *importer) errEmpty(action string) error {
+	return fault.New(fault.NotFound, "%s, so there is nothing to %s", im.noKeys(), action).
+		WithHint("check the source and --prefix; keys of etcd's v2 API are not read")
 }
 
 func (im *importer) checkQuota(ctx context.Context, p *pass) error {

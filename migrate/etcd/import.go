@@ -228,8 +228,11 @@ func (p *pass) equal() bool { return p.sourceSum == p.hereSum && len(p.examples)
 func (im *importer) conclude(p *pass) error {
 	r := im.report
 	r.SourceRevision, r.Contents, r.Mismatches = p.revision, p.Contents, append(r.Mismatches, p.examples...)
-	if r.SourceDigest, r.Digest, r.Verified = p.sourceSum.String(), p.hereSum.String(), p.equal(); r.Verified {
+	if r.SourceDigest, r.Digest, r.Verified = p.sourceSum.String(), p.hereSum.String(), p.equal() && p.Keys > 0; r.Verified {
 		return nil
+	}
+	if p.equal() {
+		return im.errEmpty("verify")
 	}
 	return fault.New(fault.Conflict, "verification failed: the keys here differ from those of etcd at revision %d", p.revision).
 		WithHint("check whether clients write to either side; --mirror replaces the keys here with those of etcd")

@@ -226,7 +226,8 @@ func (p *pass) compareLease(id int64, ttl, here time.Duration) error {
 		p.differs(&p.Changed, "lease "+record.LeaseHex(uint64(id)), "another TTL")
 	case !p.replace || p.Prefix != "":
 		return fault.New(fault.Conflict, "lease %s exists here with a TTL of %v, but has %v in etcd", record.LeaseHex(uint64(id)), here, ttl).
-			WithHint("revoke it with `supercluster lease revoke`, or import into another namespace")
+			WithHint("import into another namespace; `supercluster lease revoke` would delete all keys of the lease here, even those outside --prefix, "+
+				"so check them first with `supercluster lease get %s --keys`", record.LeaseHex(uint64(id)))
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ type Report struct {
 	Differences
 	// Follow is nil unless the import has followed the cluster.
 	Follow *FollowReport `json:"follow"`
-	// Verified is true if both sides have the same keys, values and leases.
+	// Verified is true if both sides have the same keys, values and leases, and there is at least one key.
 	Verified bool `json:"verified"`
 	// SourceDigest and Digest cover the name, value and lease ID of each key.
 	SourceDigest string `json:"source_digest"`

@@ -60,6 +60,8 @@ func etcdTable(r *etcd.Report) *cli.Table {
 		t.Note("the revision of the region is %d", r.Revision)
 	case r.Digest == "":
 		t.Note("not verified")
+	case r.Keys == 0:
+		t.Note("failed: etcd has no keys to compare")
 	default:
 		t.Note("not verified: the digest is %s in etcd, and %s here", r.SourceDigest, r.Digest)
 	}
