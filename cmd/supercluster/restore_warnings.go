@@ -28,16 +28,20 @@ var inspectedKinds = []record.Kind{
 type inspectedRows struct {
 	rows *rowstate.Memory
 	last record.Key
+	// hasKeys is set if the backup has keys or leases.
+	hasKeys bool
 }
 
 func newInspectedRows() *inspectedRows { return &inspectedRows{rows: rowstate.NewMemory()} }
 
 // add takes the rows of a backup in their order, in which the newest version of a record is first.
 func (r *inspectedRows) add(key, value []byte) error {
+	r.hasKeys = r.hasKeys || len(key) > 0 && key[0] == record.SpaceLeases
 	if len(key) == 0 || key[0] != record.SpaceVersions {
 		return nil
 	}
 	k, _, err := record.DecodeVersionKey(key)
+	r.hasKeys = r.hasKeys || k.Kind == record.KindKV
 	if err != nil || k == r.last || !slices.Contains(inspectedKinds, k.Kind) {
 		return err
 	}
@@ -75,6 +79,11 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 	if grantsAccess {
 		all = append(all, fmt.Sprintf("tokens, roles and bindings are restored as of %s, so any that were revoked or removed later are valid again; "+
 			"review `supercluster token list` and the bindings before clients can reach the region", h.Time.UTC().Format(time.RFC3339)))
+	}
+	if r.hasKeys {
+		all = append(all, "the backup has keys or leases, whose revisions and fencing tokens will repeat; before clients can reach the region, stop those that "+
+			"hold locks, run `supercluster kv advance-revision --by 1000000000`, and then `supercluster kv compact --current -t TENANT -n NAMESPACE` "+
+			"for each namespace with keys; see docs/operations/backup.md")
 	}
 	if hasWebhooks && !c.Webhooks.Paused {
 		all = append(all, "the restored webhooks will send events to their receivers, starting with a gap event; for a drill, set webhooks.paused on every node")

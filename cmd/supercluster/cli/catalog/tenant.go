@@ -129,6 +129,7 @@ func namespaceListCommand(a *cli.App) *cobra.Command {
 func namespaceDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete an empty namespace", Example: "  supercluster namespace delete staging -t shop", Args: cli.Args(1, 1),
+		Long: "Delete an empty namespace. Keys and leases count as contents. Its etcd users and roles do not, and are deleted with it.",
 	}
 	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -20,7 +20,8 @@ func Command(a *cli.App) *cobra.Command {
 	cmd.Long = `Read and write keys, which are also those of the etcd API.
 
 Keys and values are arbitrary bytes. They belong to a namespace and stay in their region. With --hex, they are hex in
-arguments and tables. In JSON and YAML output, they are base64. See docs/guides/keys.md.`
+arguments and tables. In JSON and YAML output, they are base64. Each region is the home of its own keys, even in
+a federated namespace, so --level home reads the local region. See docs/guides/keys.md.`
 	return cmd
 }
 
