@@ -8,12 +8,17 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"supercluster/api/keyspace"
 	"supercluster/internal/fault"
 )
 
 // MaxTxnOps is etcd's default limit on each list of a transaction. A nested transaction has what the
 // longest list of its parent leaves.
 const MaxTxnOps = 128
+
+// maxTxnItems bounds the comparisons of a transaction and all nested ones together, and likewise their
+// operations. etcd has no such limit.
+const maxTxnItems = 4096
 
 var (
 	errEmptyKey      = Reject(fault.Invalid, rpctypes.ErrGRPCEmptyKey)
@@ -57,6 +62,10 @@ func checkTxn(t *etcdserverpb.TxnRequest) error {
 	if err := checkShape(t, MaxTxnOps); err != nil {
 		return err
 	}
+	if comparisons, ops := countItems(t); max(comparisons, ops) > maxTxnItems {
+		return fault.Wrap(fault.TooLarge, keyspace.ErrTooMany, "the transaction has %d comparisons and %d operations, including nested ones; the limit is %d of each",
+			comparisons, ops, maxTxnItems)
+	}
 	for _, list := range [2][]*etcdserverpb.RequestOp{t.GetSuccess(), t.GetFailure()} {
 		if len(list) == 0 || len(list) == 1 && list[0].GetRequestTxn() == nil {
 			continue
@@ -66,6 +75,18 @@ func checkTxn(t *etcdserverpb.TxnRequest) error {
 		}
 	}
 	return nil
+}
+
+func countItems(t *etcdserverpb.TxnRequest) (comparisons, ops int) {
+	comparisons = len(t.GetCompare())
+	for _, list := range [2][]*etcdserverpb.RequestOp{t.GetSuccess(), t.GetFailure()} {
+		ops += len(list)
+		for _, op := range list {
+			c, o := countItems(op.GetRequestTxn())
+			comparisons, ops = comparisons+c, ops+o
+		}
+	}
+	return comparisons, ops
 }
 
 func checkShape(t *etcdserverpb.TxnRequest, room int) (err error) {

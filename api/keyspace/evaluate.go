@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 
@@ -13,7 +14,9 @@ import (
 // evaluation computes the results of a transaction from the stored revisions. A key changes at most once
 // in a transaction, so each step sees every key either as it was before or as it is afterwards.
 type evaluation struct {
-	*snapshot
+	snapshot
+	// meter is the rows of the snapshot.
+	meter state.Meter
 	// before is the revision that the transaction started from. Its changes, if any, have the next one.
 	before uint64
 	// dry skips the writes, for a transaction that has not been applied.
@@ -25,7 +28,30 @@ type evaluation struct {
 
 	changed bool
 	put     []record.Record // the keys that have been written so far, in order
-	deleted []Span
+	deleted []Span          // in the order of their first keys
+}
+
+// maxExaminedRows bounds the rows that one evaluation reads, as counted by state.Meter. It exceeds the limit
+// for writes, because an evaluation delays no other request.
+const maxExaminedRows = 10 * record.MaxExaminedRows
+
+// changesPerRow is the number of a transaction's own changes that a read passes in the time of one stored row.
+const changesPerRow = 32
+
+// evaluate begins an evaluation from a revision. It fails once ctx has ended.
+func (s *snapshot) evaluate(ctx context.Context, before uint64) *evaluation {
+	e := &evaluation{snapshot: *s, meter: state.Meter{Reader: s.rows, Interrupt: ctx.Err}, before: before, room: MaxResultBytes}
+	e.rows = &e.meter
+	return e
+}
+
+// endStep ends a comparison or an operation, and returns an error if the evaluation must stop.
+func (e *evaluation) endStep() error {
+	if e.meter.EndStep() > maxExaminedRows {
+		return fault.Wrap(fault.TooLarge, ErrTooMany, "the transaction examines more than %d stored versions of keys, apart from its %d largest ranges",
+			maxExaminedRows, record.FreeScans).WithHint("use fewer or smaller ranges")
+	}
+	return e.meter.Interrupt()
 }
 
 func (e *evaluation) current() uint64 {
@@ -39,7 +65,8 @@ func (e *evaluation) txn(t *Txn) (result Result, err error) {
 	result.Succeeded = true
 	for i := 0; i < len(t.If) && result.Succeeded; i++ {
 		c := t.If[i].stored(e.place)
-		if result.Succeeded, err = state.Holds(e.rows, &c, e.before); err != nil {
+		result.Succeeded, err = state.Holds(e.rows, &c, e.before)
+		if err := cmp.Or(err, e.endStep()); err != nil {
 			return Result{}, err
 		}
 	}
@@ -59,7 +86,7 @@ func (e *evaluation) txn(t *Txn) (result Result, err error) {
 		default:
 			result.Results[i], err = e.deleteResult(op.Delete)
 		}
-		if err != nil {
+		if err := cmp.Or(err, e.endStep()); err != nil {
 			return Result{}, err
 		}
 	}
@@ -100,7 +127,8 @@ func (e *evaluation) putResult(p *Put) (result Result, err error) {
 func (e *evaluation) deleteResult(d *Delete) (Result, error) {
 	result, err := e.read(&Read{Span: d.Span, CountOnly: !d.Previous})
 	if result.Count > 0 {
-		e.deleted, e.changed = append(e.deleted, d.Span), true
+		i, _ := slices.BinarySearchFunc(e.deleted, d.From, func(s Span, from string) int { return strings.Compare(s.From, from) })
+		e.deleted, e.changed = slices.Insert(e.deleted, i, d.Span), true
 	}
 	result.Revision = e.current()
 	return result, err
@@ -114,13 +142,17 @@ func (e *evaluation) putFrom(key string) int {
 
 // each calls fn with the keys of a span as the transaction sees them now, in order, until fn returns false.
 func (e *evaluation) each(span Span, fn func(*record.Record) bool) error {
-	put, more := e.put[e.putFrom(span.From):], true
+	e.meter.Add((len(e.put) + len(e.deleted)) / changesPerRow)
+	put, deleted, more := e.put[e.putFrom(span.From):], e.deleted, true
 	err := state.EachRecord(e.rows, e.key(span.From).Until(span.To), e.before, func(rec *record.Record) bool {
 		replaced := false
 		for ; more && len(put) > 0 && put[0].Key.Name <= rec.Key.Name; put = put[1:] {
 			replaced, more = put[0].Key.Name == rec.Key.Name, fn(&put[0])
 		}
-		if more && !replaced && !slices.ContainsFunc(e.deleted, func(s Span) bool { return s.Contains(rec.Key.Name) }) {
+		for len(deleted) > 0 && deleted[0].To != "" && deleted[0].To <= rec.Key.Name {
+			deleted = deleted[1:]
+		}
+		if more && !replaced && (len(deleted) == 0 || rec.Key.Name < deleted[0].From) {
 			more = fn(rec)
 		}
 		return more

@@ -80,14 +80,29 @@ func (s Space) Locks(ctx context.Context, prefix, after string, limit int) (lock
 		return nil, false, 0, err
 	}
 	defer snap.release()
-	names, err := state.Locks(snap.rows, snap.tenant, snap.namespace)
-	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name+"/", prefix) || name <= after })
+	names, err := snap.lockNames(prefix, after, limit+1)
 	for i := 0; err == nil && i < min(limit, len(names)); i++ {
 		l := Lock{Name: names[i], Revision: snap.revision}
 		l.Queue, err = state.ReadQueue(snap.rows, snap.key(l.Name), 0)
 		locks = append(locks, l)
 	}
 	return locks, len(names) > limit, snap.revision, err
+}
+
+// lockNames returns the first limit locks after a name whose keys have a prefix. Those of the prefix `a/` include the lock `a`.
+func (s *snapshot) lockNames(prefix, after string, limit int) (names []string, err error) {
+	spans := []Span{Prefix(prefix)}
+	if name, ok := strings.CutSuffix(prefix, "/"); ok {
+		spans = []Span{One(name), Prefix(prefix)}
+	}
+	for _, span := range spans {
+		found, err := state.Locks(s.rows, s.key(max(span.From, after+"\x00")).Until(span.To), limit-len(names))
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, found...)
+	}
+	return names, nil
 }
 
 // Enqueue adds a lease to the queue of a lock. A lease that is already there keeps its position, and its

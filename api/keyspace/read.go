@@ -85,9 +85,9 @@ func (s Space) Read(ctx context.Context, r *Read, local bool) (Result, error) {
 		return Result{}, err
 	}
 	defer snap.release()
-	e := evaluation{snapshot: snap, before: snap.revision, room: MaxResultBytes}
+	e := snap.evaluate(ctx, snap.revision)
 	if r.paged() {
-		return s.keys.counts.page(&e, *r)
+		return s.keys.counts.page(e, *r)
 	}
 	return e.read(r)
 }

@@ -174,7 +174,8 @@ func (s Space) run(ctx context.Context, at place, t *Txn, options *pb.WriteOptio
 		if err != nil {
 			return Result{}, err
 		}
-		e := evaluation{snapshot: snap, before: snap.revision, dry: true, room: MaxResultBytes}
+		e := snap.evaluate(ctx, snap.revision)
+		e.dry = true
 		result, err := e.txn(t)
 		if snap.release(); err != nil || !writes {
 			return result, err
@@ -186,10 +187,12 @@ func (s Space) run(ctx context.Context, at place, t *Txn, options *pb.WriteOptio
 	}
 	result, ok := plainResult(t, applied)
 	if !ok {
-		result, err = s.keys.replay(at, t, applied)
+		result, err = s.keys.replay(ctx, at, t, applied)
 	}
 	if result.Duplicate = applied.Duplicate; err == nil {
 		s.recordTxn(t, &result)
+	} else if !applied.Duplicate { // the writes have happened, although their results are lost
+		s.recordTxn(t, &Result{Revision: applied.Revision, Succeeded: applied.Txn.Succeeded})
 	}
 	return result, err
 }
@@ -223,13 +226,14 @@ func before(applied record.Result) uint64 {
 }
 
 // replay computes the results of a transaction that has been applied on this node.
-func (k *Keys) replay(at place, t *Txn, applied record.Result) (Result, error) {
+func (k *Keys) replay(ctx context.Context, at place, t *Txn, applied record.Result) (Result, error) {
 	snap, err := pin(k.cfg.Region, at)
 	if err != nil {
 		return Result{}, errResultsLost(applied, err)
 	}
 	defer snap.release()
-	e := evaluation{snapshot: snap, before: before(applied), applied: true, room: MaxResultBytes}
+	e := snap.evaluate(ctx, before(applied))
+	e.applied = true
 	if err := cmp.Or(state.Readable(snap.rows, record.ShardData, e.before), state.Readable(snap.rows, record.ShardData, applied.Revision)); err != nil {
 		return Result{}, errResultsLost(applied, err)
 	}

@@ -6,6 +6,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/region/state"
 	"supercluster/registry/access"
 )
 
@@ -29,6 +30,9 @@ func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.
 	if err == nil && op.Txn != nil && result.Txn == nil {
 		err = errRequestIDReused
 	}
+	if err == nil && op.Txn == nil && op.RequestID != "" && result.Duplicate {
+		err = s.keys.confirm(at, &op, result)
+	}
 	if err == nil {
 		s.recordOp(&op, &result)
 	}
@@ -40,6 +44,35 @@ func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.
 		}
 	}
 	return result, err
+}
+
+// confirm returns an error unless an operation that was reported as a duplicate is in effect. The region
+// remembers request IDs, but not the operations that used them.
+func (k *Keys) confirm(at place, op *record.Op, result record.Result) error {
+	snap, err := pin(k.cfg.Region, at)
+	if err != nil {
+		return err
+	}
+	defer snap.release()
+	switch {
+	case op.Grant != nil:
+		l, found, err := state.ReadLease(snap.rows, op.Grant.Lease)
+		if err != nil || found && l.TTL == op.Grant.TTL && l.Release == op.Grant.Release {
+			return err
+		}
+		return fault.New(fault.Conflict, "the request ID was already used for another operation, or for a lease that has ended").WithHint("use a new request ID")
+	case op.Revoke != nil:
+		if _, found, err := state.ReadLease(snap.rows, op.Revoke.Lease); err != nil || !found {
+			return err
+		}
+	case op.CompactKeys != nil:
+		if floor, err := state.KeyFloor(snap.rows, at.tenant, at.namespace); err != nil || floor >= op.CompactKeys.Revision {
+			return err
+		}
+	case op.Advance != nil && result.Revision >= op.Advance.Revision:
+		return nil
+	}
+	return errRequestIDReused
 }
 
 func causeOf(op *record.Op, status record.Status) error {

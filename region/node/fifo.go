@@ -78,15 +78,44 @@ const (
 	maxReadCost = readCost * record.MaxReadBytes / (1 << 20)
 )
 
-// opSize is what an operation takes of maxGroupBytes: at least its encoded size, and the cost of what it returns. That cost
-// never makes an operation too large for the log.
+// opSize is what an operation takes of maxGroupBytes: at least its encoded size, and the cost of what it returns and
+// scans. That cost never makes an operation too large for the log.
 func opSize(op *record.Op) int {
 	size := encodedSize(op)
 	if op.Txn == nil || size >= record.MaxEntryBytes {
 		return size
 	}
 	cost := max(costOfReads(op.Txn.Then), costOfReads(op.Txn.Else)) // one of them runs
+	if op.Txn.Extended() {
+		cost += min(heavySteps(op.Txn)*heavyStepCost, maxGroupBytes)
+	}
 	return min(size+cost, record.MaxEntryBytes)
+}
+
+// heavyStepCost is what an operation's size grows by for each heavy step. A group therefore has few of them, or a single
+// transaction, whose work the state machine limits. No transaction is rejected because of the others in its group.
+const heavyStepCost = maxGroupBytes / 16
+
+// heavySteps counts the steps of a transaction whose work depends on the stored keys and not on the size of the request.
+func heavySteps(t *record.Txn) (n int) {
+	for i := range t.Compare {
+		if c := &t.Compare[i]; c.Ranged || c.Target == record.CompareLock {
+			n++
+		}
+	}
+	return n + max(heavyOps(t.Then), heavyOps(t.Else))
+}
+
+func heavyOps(list []record.TxnOp) (n int) {
+	for i := range list {
+		switch op := &list[i]; {
+		case op.Type == record.TxnNested:
+			n += heavySteps(op.Txn)
+		case op.Type == record.TxnDeleteRange || op.Type == record.TxnRange || op.IgnoreValue:
+			n++
+		}
+	}
+	return n
 }
 
 // costOfReads is the cost of the records that a list of operations returns.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,6 +19,8 @@ func TestOpSize_CountsWhatIsRead(t *testing.T) {
 		many[i] = get
 	}
 	rng := func(r record.Range) record.TxnOp { return record.TxnOp{Type: record.TxnRange, Range: r} }
+	wipe := record.TxnOp{Type: record.TxnDeleteRange, Range: record.Range{Kind: record.KindKV}}
+	scans := &record.Txn{Compare: []record.Compare{{Ranged: true}, {Target: record.CompareLock}, {}}, Else: []record.TxnOp{wipe}}
 	either := txn(get)
 	either.Txn.Else = []record.TxnOp{get, get}
 	for _, tt := range []struct {
@@ -35,6 +38,10 @@ func TestOpSize_CountsWhatIsRead(t *testing.T) {
 		{"delete of a range", txn(record.TxnOp{Type: record.TxnDeleteRange}), 0},
 		{"delete of a range with previous", txn(record.TxnOp{Type: record.TxnDeleteRange, Previous: true}), maxReadCost},
 		{"more than a transaction answers", txn(many...), maxReadCost},
+		{"delete of a range of keys", txn(wipe), heavyStepCost},
+		{"put that keeps a value", txn(record.TxnOp{Type: record.TxnPut, Key: record.KVKey(1, 1, "k"), IgnoreValue: true}), heavyStepCost},
+		{"nested comparisons", txn(record.TxnOp{Type: record.TxnNested, Txn: scans}), 3 * heavyStepCost},
+		{"more scans than a group has", txn(slices.Repeat([]record.TxnOp{wipe}, 17)...), maxGroupBytes},
 		{"one list runs", either, 2 * readCost},
 		{"another operation", &record.Op{Type: record.OpTick, Tick: &record.Tick{}}, 0},
 	} {

@@ -113,6 +113,7 @@ func TestGolden_Keys(t *testing.T) {
 		plain("alarm", record.AppendAlarmKey(nil, record.AlarmNoSpace, 3)),
 		plain("deleted", record.AppendDeletedKey(nil, 258, goldenKey)),
 		plain("lease", record.AppendLeaseKey(nil, goldenLease)),
+		plain("contender-key", record.AppendContenderKey(nil, record.KVKey(1, 2, "a\x00b"), 7)),
 		plain("lease-key", record.AppendAttachedKey(nil, goldenLease, "a\x00b")),
 		plain("key-floor", record.AppendKeyFloorKey(nil, 2, 3)),
 	})
@@ -154,7 +155,7 @@ func TestGolden_Rows(t *testing.T) {
 	request := record.Request{Order: 5, Revision: 300, Outcome: 0x80}
 	requests := record.RequestHead{Next: 6, Count: 2, Horizon: 299}
 	age := record.RequestAge{Time: 5e9, Data: 300, ID: "id-1"}
-	lease := record.Lease{LeaseKey: goldenLease, TTL: 10e9, Deadline: 25e9, Generation: 1000, Release: true, Keys: 2, Owner: "ada"}
+	lease := record.Lease{LeaseKey: goldenLease, TTL: 10e9, Deadline: 25e9, Generation: 1000, Release: true, Keys: 2, NameBytes: 7, Owner: "ada"}
 	lived := goldenOrigin
 	lived.Incarnation = 3
 	checkGolden(t, "rows.golden", []golden{

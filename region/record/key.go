@@ -30,6 +30,7 @@ const (
 	SpaceDeleted      Space = 16 // deleted records with a history, by tenant and age
 	SpaceRegions      Space = 17 // regions, their aliases, tenant links and import selectors
 	SpaceFederated    Space = 18 // federated namespaces and their placements
+	SpaceLocks        Space = 19 // the contenders for each lock
 
 	// SpaceLocal and above are local to a node: they are in no snapshot and no hash, and Apply never uses them.
 	SpaceLocal Space = 0xf0

@@ -15,6 +15,12 @@ const (
 	MaxLeaseSlack = int64(600e9)
 	// MaxRenewals bounds the leases of one Renew.
 	MaxRenewals = 20_000
+	// MaxLeaseNameBytes bounds the names of a lease's keys together, which its end holds in memory.
+	MaxLeaseNameBytes = 4 << 20
+	// MaxReleaseKeys and MaxReleaseValue bound the keys of a lease that releases them, and the size of each value,
+	// because its end rewrites them.
+	MaxReleaseKeys  = 64
+	MaxReleaseValue = 256 << 10
 )
 
 // LeaseKey identifies a lease. Clients may choose IDs, so each namespace has its own.
@@ -37,6 +43,8 @@ type Lease struct {
 	Release bool
 	// Keys is the number of attached keys.
 	Keys uint64
+	// NameBytes is the total length of their names.
+	NameBytes uint64
 	// Owner is the caller that was granted the lease, for display only.
 	Owner string
 }
@@ -84,7 +92,8 @@ func AppendLeaseKey(dst []byte, k LeaseKey) []byte {
 // AppendLease appends the value of a lease's row.
 func AppendLease(dst []byte, l *Lease) []byte {
 	dst = binary.AppendVarint(binary.AppendVarint(append(dst, rowFormat, flag(l.Release, 1)), l.TTL), l.Deadline)
-	return appendString(binary.AppendUvarint(binary.AppendUvarint(dst, l.Generation), l.Keys), l.Owner)
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, l.Generation), l.Keys)
+	return appendString(binary.AppendUvarint(dst, l.NameBytes), l.Owner)
 }
 
 const leaseKeySize = 1 + 4 + 4 + 8
@@ -104,7 +113,7 @@ func DecodeLease(key, value []byte) (Lease, error) {
 	}
 	l := Lease{
 		LeaseKey: decodeLeaseKey(key), Release: c.uint8() != 0, TTL: c.int64(), Deadline: c.int64(),
-		Generation: c.uint64(), Keys: c.uint64(), Owner: c.string(),
+		Generation: c.uint64(), Keys: c.uint64(), NameBytes: c.uint64(), Owner: c.string(),
 	}
 	return l, c.endOf("lease", len(value))
 }
@@ -126,4 +135,27 @@ func DecodeAttachedKey(b []byte) (k LeaseKey, name string, err error) {
 		return LeaseKey{}, "", errCorrupt("not the key of a lease attachment")
 	}
 	return decodeLeaseKey(b), string(b[leaseKeySize:]), nil
+}
+
+// AppendContenderKey appends the key of the row that lists a lease as a contender for a lock. Its value is Mark.
+// The rows are in the order of the locks' names.
+func AppendContenderKey(dst []byte, lock Key, lease uint64) []byte {
+	return binary.BigEndian.AppendUint64(AppendKey(append(dst, SpaceLocks), lock), lease)
+}
+
+// ContenderBounds returns the bounds of the rows of the contenders for the locks in a range.
+func ContenderBounds(locks Range) (from, to []byte) {
+	from, to = RangeBounds(locks)
+	from[0], to[0] = SpaceLocks, SpaceLocks
+	return from, to
+}
+
+// DecodeContenderKey reads the key of a contender's row.
+func DecodeContenderKey(b []byte) (lock Key, lease uint64, err error) {
+	if len(b) > 0 && b[0] == SpaceLocks {
+		if lock, rest, err := DecodeKey(b[1:]); err == nil && len(rest) == 8 {
+			return lock, binary.BigEndian.Uint64(rest), nil
+		}
+	}
+	return Key{}, 0, errCorrupt("not the key of a contender")
 }

@@ -22,6 +22,13 @@ const (
 	MaxImportBytes = 4 << 20
 	// MaxRangeKeys bounds the records that one range delete, or one range inside a transaction, touches.
 	MaxRangeKeys = 10_000
+	// MaxExaminedRows bounds the rows that an extended transaction reads, apart from those of its FreeScans most
+	// expensive steps. A row counts once more for each RowBytes of its size.
+	MaxExaminedRows = 200_000
+	FreeScans       = 4
+	RowBytes        = 4 << 10
+	// MaxChangedBytes bounds the names and new values of the records that an extended transaction changes.
+	MaxChangedBytes = 16 << 20
 	// MaxReadBytes bounds the results of one transaction, MaxEntryReadBytes those of a whole entry, since every
 	// replica holds them in memory.
 	MaxReadBytes      = 4 << 20

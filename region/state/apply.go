@@ -60,7 +60,7 @@ func usualLimits(w Without) limits {
 }
 
 func apply(s *Scratch, kv KV, index uint64, e *record.Entry, l limits) (Outcome, error) {
-	m := &machine{kv: kv, entry: e, limits: l}
+	m := &machine{kv: kv, meter: Meter{Reader: kv}, entry: e, limits: l}
 	m.borrow(s)
 	defer m.giveBack()
 	if err := m.begin(index); err != nil {
@@ -96,7 +96,8 @@ type machine struct {
 	tallies  []tally
 	requests []requestTable
 	plan     plan
-	answered int // bytes of records returned by the operations so far
+	meter    Meter // reads kv on behalf of the current transaction
+	answered int   // bytes of records returned by the operations so far
 
 	// Buffers that each operation reuses. Those in scratch are reused by later entries too.
 	scratch            *Scratch

@@ -80,7 +80,7 @@ func (w *replica) onlyHoldersPassTheFence(t *testing.T) {
 	holders("s", 3, 4)
 	w.take(t, revokeOp(11), revokeOp(12))
 	holders("s", 5) // the last one disagrees about the permits
-	if locks, err := state.Locks(w.kv, 1, 1); err != nil || !slices.Equal(locks, []string{"l", "l/inner", "s"}) {
+	if locks, err := state.Locks(w.kv, key("kv:").Until(""), 9); err != nil || !slices.Equal(locks, []string{"l", "l/inner", "s"}) {
 		t.Errorf("the locks are %q: %v", locks, err)
 	}
 }

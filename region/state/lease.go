@@ -203,41 +203,55 @@ func (c *change) leasesOf() (before, after record.LeaseKey) {
 	return before, after
 }
 
-// maxReleaseKeys bounds the keys of a lease that releases them, because its end rewrites their values.
-const maxReleaseKeys = 64
+// leaseGrowth is what the planned changes add to a lease.
+type leaseGrowth struct {
+	keys, nameBytes int
+	largestValue    int
+}
 
-// leasesFit reports whether every lease can still end in one revision after the planned changes.
+// leasesFit reports whether every lease can still end in one revision after the planned changes. The end of a
+// lease therefore needs no limit, and is never rejected.
 func (m *machine) leasesFit(r *record.Result) (bool, error) {
-	var added map[record.LeaseKey]int
+	var growth map[record.LeaseKey]leaseGrowth
 	var grown []record.LeaseKey
 	for i := range m.plan.changes {
-		before, after := m.plan.changes[i].leasesOf()
-		if before == after {
+		c := &m.plan.changes[i]
+		before, after := c.leasesOf()
+		if before == after && (after.ID == 0 || len(c.record.Value) <= record.MaxReleaseValue) {
 			continue
 		}
-		if added == nil {
-			added = map[record.LeaseKey]int{}
+		if growth == nil {
+			growth = map[record.LeaseKey]leaseGrowth{}
 		}
-		added[before]--
-		if added[after]++; after.ID != 0 {
+		g, name := growth[before], len(c.record.Key.Name)
+		growth[before] = leaseGrowth{g.keys - 1, g.nameBytes - name, g.largestValue}
+		g = growth[after]
+		growth[after] = leaseGrowth{g.keys + 1, g.nameBytes + name, max(g.largestValue, len(c.record.Value))}
+		if after.ID != 0 {
 			grown = append(grown, after)
 		}
 	}
 	for _, k := range grown {
 		l, _, err := ReadLease(m.kv, k)
-		if err != nil {
+		if err != nil || !m.leaseFits(&l, growth[k], r) {
 			return false, err
-		}
-		if int(l.Keys)+added[k] > m.limits.rangeKeys {
-			refuse(r, record.StatusTooLarge, "a lease can have at most %d keys", m.limits.rangeKeys)
-			return false, nil
-		}
-		if l.Release && int(l.Keys)+added[k] > maxReleaseKeys {
-			refuse(r, record.StatusTooLarge, "a lease that releases its keys can have at most %d", maxReleaseKeys)
-			return false, nil
 		}
 	}
 	return true, nil
+}
+
+func (m *machine) leaseFits(l *record.Lease, g leaseGrowth, r *record.Result) bool {
+	switch keys := int(l.Keys) + g.keys; {
+	case keys > m.limits.rangeKeys:
+		refuse(r, record.StatusTooLarge, "a lease can have at most %d keys", m.limits.rangeKeys)
+	case int(l.NameBytes)+g.nameBytes > record.MaxLeaseNameBytes:
+		refuse(r, record.StatusTooLarge, "the names of a lease's keys can have at most %d bytes in total", record.MaxLeaseNameBytes)
+	case l.Release && keys > record.MaxReleaseKeys:
+		refuse(r, record.StatusTooLarge, "a lease that releases its keys can have at most %d", record.MaxReleaseKeys)
+	case l.Release && g.largestValue > record.MaxReleaseValue:
+		refuse(r, record.StatusTooLarge, "a lease that releases its keys can have values of at most %d bytes", record.MaxReleaseValue)
+	}
+	return r.Status == record.StatusOK
 }
 
 // reattach moves a changed key from its former lease to its new one.
@@ -246,31 +260,42 @@ func (m *machine) reattach(c *change) error {
 	if before == after {
 		return nil
 	}
-	if before.ID != 0 {
-		m.key = record.AppendAttachedKey(m.key[:0], before, c.record.Key.Name)
-		if err := m.kv.Delete(m.key); err != nil {
-			return err
-		}
-		if err := m.countKeys(before, ^uint64(0)); err != nil {
-			return err
-		}
-	}
-	if after.ID == 0 {
-		return nil
-	}
-	m.key = record.AppendAttachedKey(m.key[:0], after, c.record.Key.Name)
-	if err := m.kv.Set(m.key, record.Mark()); err != nil {
+	if err := m.setAttached(before, c.record.Key, false); err != nil {
 		return err
 	}
-	return m.countKeys(after, 1)
+	return m.setAttached(after, c.record.Key, true)
 }
 
-// countKeys adds to the number of a lease's keys, unless the lease has just ended.
-func (m *machine) countKeys(k record.LeaseKey, n uint64) error {
-	l, found, err := ReadLease(m.kv, k)
-	if err != nil || !found {
+// setAttached adds a key to a lease or removes it, and does the same in the lock for which the key contends.
+func (m *machine) setAttached(lease record.LeaseKey, k record.Key, attached bool) error {
+	if lease.ID == 0 {
+		return nil
+	}
+	m.key = record.AppendAttachedKey(m.key[:0], lease, k.Name)
+	if err := m.setMark(m.key, attached); err != nil {
 		return err
 	}
-	l.Keys += n
+	if lock, contends := record.LockOf(k.Name, lease.ID); contends {
+		m.key = record.AppendContenderKey(m.key[:0], record.KVKey(k.Tenant, k.Namespace, lock), lease.ID)
+		if err := m.setMark(m.key, attached); err != nil {
+			return err
+		}
+	}
+	l, found, err := ReadLease(m.kv, lease)
+	if err != nil || !found { // the lease has just ended
+		return err
+	}
+	if name := uint64(len(k.Name)); attached {
+		l.Keys, l.NameBytes = l.Keys+1, l.NameBytes+name
+	} else {
+		l.Keys, l.NameBytes = l.Keys-1, l.NameBytes-name
+	}
 	return m.setLease(&l)
+}
+
+func (m *machine) setMark(key []byte, present bool) error {
+	if present {
+		return m.kv.Set(key, record.Mark())
+	}
+	return m.kv.Delete(key)
 }

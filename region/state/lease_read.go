@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"slices"
 
 	"supercluster/region/record"
 )
@@ -69,57 +68,4 @@ func LeaseKeys(r Reader, k record.LeaseKey) (names []string, err error) {
 		return err
 	})
 	return names, err
-}
-
-// Locks reads the names of the locks of a namespace that have contenders, in order.
-func Locks(r Reader, tenant, namespace uint32) (locks []string, err error) {
-	from := record.AppendAttachedPrefix(nil, tenant, namespace)
-	err = scan(r, from, record.PrefixSuccessor(bytes.Clone(from)), func(key, _ []byte) error {
-		lease, name, err := record.DecodeAttachedKey(key)
-		if lock, ok := record.LockOf(name, lease.ID); ok {
-			locks = append(locks, lock)
-		}
-		return err
-	})
-	slices.Sort(locks)
-	return slices.Compact(locks), err
-}
-
-// Queue is the contenders for a lock, in the order of their arrival. The create revision of a contender
-// is its fencing token.
-type Queue []record.Record
-
-// ReadQueue reads the contenders for the lock that a key names, as of a revision; 0 is the newest. It
-// skips other keys under the name, such as those of nested locks.
-func ReadQueue(r Reader, lock record.Key, revision uint64) (q Queue, err error) {
-	if err := checkRevision(r, lock.Shard, revision); err != nil {
-		return nil, err
-	}
-	first := lock
-	first.Name += "/"
-	err = eachLive(r, first.Until(record.PrefixEnd(first.Name)), revision, func(key, row []byte) (bool, error) {
-		head, err := record.DecodeVersionHead(row)
-		if err != nil || head.Lease == 0 {
-			return true, err
-		}
-		k, at, err := record.DecodeVersionKey(key)
-		if err != nil || k.Name != record.LockKey(lock.Name, head.Lease) {
-			return true, err
-		}
-		rec, err := ownedRecord(k, at, row)
-		q = append(q, rec)
-		return true, err
-	})
-	slices.SortStableFunc(q, func(a, b record.Record) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) })
-	return q, err
-}
-
-// Holders returns the contenders that hold the lock: the oldest ones, up to their number of permits. A
-// contender that disagrees about that number holds the lock only once it is the oldest.
-func (q Queue) Holders() Queue {
-	n := 0
-	for n < len(q) && uint64(n) < q[0].Permits() && q[n].Permits() == q[0].Permits() {
-		n++
-	}
-	return q[:n]
 }

@@ -13,6 +13,8 @@ type plan struct {
 	changes  []change
 	index    map[record.Key]int // index in changes; only used for many changes
 	removed  int                // records removed by ranges
+	bytes    int                // names and values of the changes
+	extended bool               // the transaction is extended, so endStep limits it
 	answered int                // bytes of records returned
 	home     [16]byte           // home region of imported changes; zero for local ones
 	homeAt   record.Position
@@ -50,7 +52,7 @@ func (m *machine) newest(k record.Key) (v version, row []byte, err error) {
 	m.from = record.AppendVersionPrefix(m.from[:0], k)
 	m.to = append(m.to[:0], m.from...)
 	m.to[len(m.to)-1]++ // the last byte ends the name, so this is the first possible key of the next record
-	key, row, found, err := m.kv.First(m.from, m.to)
+	key, row, found, err := m.meter.First(m.from, m.to)
 	if err != nil || !found {
 		return version{}, nil, err
 	}
@@ -67,11 +69,12 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	}
 	m.beginPlan(t.Shard, t.Writer, t.Trace, op.RequestID)
 	m.cleared = m.cleared[:0]
+	m.plan.extended, m.meter = t.Extended(), Meter{Reader: m.kv}
 	if err := m.prefetchTxn(t); err != nil {
 		return err
 	}
-	holds, list, err := m.branch(t)
-	if err != nil || (nests(t.Then) || nests(t.Else)) && !validSelection(list, r) {
+	holds, list, err := m.branch(t, r)
+	if err != nil || r.Status != record.StatusOK || (nests(t.Then) || nests(t.Else)) && !validSelection(list, r) {
 		return err
 	}
 	if ok, err := m.writable(list, r); err != nil || !ok {
@@ -79,7 +82,7 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	}
 	answers := m.answers(len(list))
 	for i := range list {
-		if err := m.planOp(&list[i], &answers[i], r); err != nil || r.Status != record.StatusOK {
+		if err := m.planOp(&list[i], &answers[i], r); err != nil || !m.endStep(r) {
 			return err
 		}
 	}
@@ -95,7 +98,7 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	if cap(m.txnResults) == len(m.txnResults) {
 		m.txnResults = make([]record.TxnResult, 0, len(m.entry.Ops))
 	}
-	m.txnResults = append(m.txnResults, record.TxnResult{Succeeded: holds, Changed: len(m.plan.changes) > 0 && t.Extended(), Ops: answers})
+	m.txnResults = append(m.txnResults, record.TxnResult{Succeeded: holds, Changed: len(m.plan.changes) > 0 && m.plan.extended, Ops: answers})
 	r.Txn = &m.txnResults[len(m.txnResults)-1]
 	m.answered += m.plan.answered
 	if err := m.commit(); err != nil {
@@ -176,7 +179,7 @@ func (m *machine) planPut(op *record.TxnOp, a *record.TxnOpResult, r *record.Res
 		}
 		c.record.Attributes.Flags = old.Attributes.Flags
 	}
-	if before.live() {
+	if before.live() && !joinsQueue(op, &before) {
 		c.record.CreateRevision, c.record.Version = before.head.CreateRevision, before.head.Version+1
 	}
 	if m.history(op.Key.Kind) {
@@ -234,6 +237,7 @@ const manyChanges = 16
 func (m *machine) addChange(c change) {
 	p := &m.plan
 	p.changes = append(p.changes, c)
+	p.bytes += len(c.record.Key.Name) + len(c.record.Value)
 	switch {
 	case p.index != nil:
 		p.index[c.record.Key] = len(p.changes) - 1

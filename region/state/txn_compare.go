@@ -8,29 +8,43 @@ import (
 
 // branch evaluates the comparisons of a transaction and returns the operations to run, with nested
 // transactions replaced by theirs. All comparisons see the state before the transaction.
-func (m *machine) branch(t *record.Txn) (holds bool, list []record.TxnOp, err error) {
-	if holds, err = m.compareAll(t.Compare); err != nil {
-		return false, nil, err
+func (m *machine) branch(t *record.Txn, r *record.Result) (holds bool, list []record.TxnOp, err error) {
+	if holds, list, err = m.choose(t, r); err == nil && nests(list) {
+		list, err = m.flatten(nil, list, r)
 	}
-	if list = t.Then; !holds {
-		list = t.Else
+	return holds, list, err
+}
+
+// choose returns the list that the comparisons of a transaction select; none if they exceed a limit.
+func (m *machine) choose(t *record.Txn, r *record.Result) (bool, []record.TxnOp, error) {
+	for i := range t.Compare {
+		holds, err := m.compareOne(&t.Compare[i])
+		if err != nil || !m.endStep(r) {
+			return false, nil, err
+		}
+		if !holds {
+			return false, t.Else, nil
+		}
 	}
-	if !nests(list) {
-		return holds, list, nil
-	}
-	var flat []record.TxnOp
-	for i := range list {
+	return true, t.Then, nil
+}
+
+// flatten appends the operations that a list selects to flat.
+func (m *machine) flatten(flat, list []record.TxnOp, r *record.Result) ([]record.TxnOp, error) {
+	for i := 0; i < len(list) && r.Status == record.StatusOK; i++ {
 		if list[i].Type != record.TxnNested {
 			flat = append(flat, list[i])
 			continue
 		}
-		_, inner, err := m.branch(list[i].Txn)
-		if err != nil {
-			return false, nil, err
+		_, inner, err := m.choose(list[i].Txn, r)
+		if err == nil {
+			flat, err = m.flatten(flat, inner, r)
 		}
-		flat = append(flat, inner...)
+		if err != nil {
+			return nil, err
+		}
 	}
-	return holds, flat, nil
+	return flat, nil
 }
 
 func nests(list []record.TxnOp) bool {
@@ -42,18 +56,9 @@ func nests(list []record.TxnOp) bool {
 	return false
 }
 
-func (m *machine) compareAll(list []record.Compare) (bool, error) {
-	for i := range list {
-		if holds, err := m.compareOne(&list[i]); err != nil || !holds {
-			return false, err
-		}
-	}
-	return true, nil
-}
-
 func (m *machine) compareOne(c *record.Compare) (bool, error) {
 	if c.Ranged || c.Target == record.CompareLock {
-		return Holds(m.kv, c, 0)
+		return Holds(&m.meter, c, 0)
 	}
 	v, row, err := m.newest(c.Key)
 	if err != nil || !v.live() {
@@ -69,7 +74,7 @@ func (m *machine) compareOne(c *record.Compare) (bool, error) {
 // Holds evaluates a comparison as of a revision; 0 is the newest.
 func Holds(r Reader, c *record.Compare, revision uint64) (bool, error) {
 	if c.Target == record.CompareLock {
-		q, err := ReadQueue(r, c.Key, revision)
+		q, err := readQueue(r, c.Key, revision, true)
 		held := slices.ContainsFunc(q.Holders(), func(h record.Record) bool { return h.CreateRevision == c.Number })
 		return held == (c.Operator == record.CompareEqual), err
 	}

@@ -64,7 +64,7 @@ func (m *machine) planRange(op *record.TxnOp, a *record.TxnOpResult, r *record.R
 // stored reads the stored records of a range that the transaction has not changed, and counts all of them.
 func (m *machine) stored(rng record.Range, a *record.TxnOpResult, r *record.Result) (found []record.Record, err error) {
 	size := m.plan.answered
-	err = eachLive(m.kv, rng, 0, func(key, row []byte) (bool, error) {
+	err = eachLive(&m.meter, rng, 0, func(key, row []byte) (bool, error) {
 		k, revision, err := record.DecodeVersionKey(key)
 		if err != nil {
 			return false, err
@@ -107,7 +107,7 @@ func enough(rng record.Range, n int) bool { return rng.Limit > 0 && n >= rng.Lim
 
 // planDeleteRange deletes the records of a range: all of them, or with a limit the first ones.
 func (m *machine) planDeleteRange(op *record.TxnOp, a *record.TxnOpResult, r *record.Result) error {
-	err := eachLive(m.kv, op.Range, 0, func(key, row []byte) (bool, error) {
+	err := eachLive(&m.meter, op.Range, 0, func(key, row []byte) (bool, error) {
 		k, revision, err := record.DecodeVersionKey(key)
 		if err != nil {
 			return false, err
@@ -135,7 +135,7 @@ func (m *machine) planDeleteRange(op *record.TxnOp, a *record.TxnOpResult, r *re
 			}
 		}
 		m.addDelete(k, before)
-		return true, nil
+		return !m.plan.overflows(), nil
 	})
 	return err
 }
