@@ -444,7 +444,7 @@ func TestTenancy(t *testing.T) {
 	s.register(t, in)
 	del, _ := DeleteNamespaceOp(s.view, "acme", "shop", Write{})
 	_, err = s.run(t, del)
-	wantFault(t, err, fault.Conflict, "", `namespace "shop" of tenant "acme" is not empty (delete its contents first)`)
+	wantFault(t, err, fault.Conflict, "", `namespace "shop" of tenant "acme" is not empty (delete its contents first, including its keys and leases)`)
 	drop, _ := DeleteTenantOp("acme", Write{})
 	_, err = s.run(t, drop)
 	wantFault(t, err, fault.Conflict, "", `tenant "acme" is not empty`)

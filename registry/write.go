@@ -236,10 +236,10 @@ func tenancyFault(op record.Op, status record.Status) error {
 		return nil
 	}
 	what := fmt.Sprintf("tenant %q", t.Tenant)
-	hint := "first delete its namespaces and the contents of `default`"
+	hint := "first delete its namespaces and the contents of `default`, including its keys and leases"
 	if op.Type == record.OpCreateNamespace || op.Type == record.OpDeleteNamespace {
 		what = fmt.Sprintf("namespace %q of tenant %q", t.Namespace, t.Tenant)
-		hint = "delete its contents first"
+		hint = "delete its contents first, including its keys and leases"
 	}
 	switch status {
 	case record.StatusExists:
