@@ -17,6 +17,10 @@ const noCredentials = "the caller is not authenticated"
 // noPlaintext ends the message for a port that expects TLS or another protocol.
 const noPlaintext = "does not accept plaintext gRPC"
 
+// cannotEncode starts the message for a request that gRPC cannot encode. That error has the same code as a
+// stream that is reset, but is permanent.
+const cannotEncode = "grpc: error while marshaling: "
+
 // Temporary reports whether an error of a [Client] may be caused by a server restart or a leader
 // election. A long-running program should try again after such an error.
 func Temporary(err error) bool {
@@ -55,6 +59,10 @@ func (c *Client) convert(at int, err error, write bool) error {
 			WithHint("%s", cmp.Or(hints.Credentials, hints.TLS))
 	case !ok || fromServer(e):
 		return err
+	case strings.HasPrefix(text, cannotEncode) && strings.Contains(text, "invalid UTF-8"):
+		return fault.New(fault.Invalid, "a name or other text in the request is not valid UTF-8")
+	case strings.HasPrefix(text, cannotEncode):
+		return fault.New(fault.Invalid, "cannot encode the request: %s", strings.TrimPrefix(text, cannotEncode))
 	case e.Kind == fault.Unsupported && (strings.HasPrefix(text, "unknown service ") || strings.HasPrefix(text, "unknown method ")):
 		return fault.New(fault.Unsupported, "%s runs an earlier version that does not support this command", server).
 			WithHint("%s", hints.Unsupported)

@@ -104,3 +104,24 @@ func TestLockOptionsAreNotIgnored(t *testing.T) {
 	equal(t, c.Close(), nil)
 	wantKind(t, errorOf(c.Acquire(ctx, "a")), client.ErrClosed)
 }
+
+func TestRequestThatCannotBeEncodedIsNotRetried(t *testing.T) {
+	t.Parallel()
+	c := scripted(t, func(_ context.Context, method string) (proto.Message, error) {
+		if method == "GrantLease" {
+			t.Error("a lease was granted for an invalid name")
+		}
+		return &emptypb.Empty{}, nil
+	}).client
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	all := []error{errorOf(c.TryAcquire(ctx, "\xff")), errorOf(c.Acquire(ctx, "\xff")), errorOf(c.Leader(ctx, "\xff"))}
+	for _, err := range c.Observe(ctx, "\xff") {
+		all = append(all, err)
+	}
+	for _, err := range all {
+		if !errors.Is(err, client.ErrInvalid) || client.Temporary(err) || !strings.Contains(err.Error(), "valid UTF-8") {
+			t.Errorf("got %v", err)
+		}
+	}
+}

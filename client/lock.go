@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -79,6 +80,9 @@ func (c *Client) lock(ctx context.Context, cl *claim, opts []LockOption) (*Lock,
 	if cl.permits < 1 || cl.permits > maxPermits {
 		return nil, fault.Field("Permits", "must be between 1 and %d", maxPermits)
 	}
+	if !utf8.ValidString(cl.name) {
+		return nil, fault.New(fault.Invalid, "the name of a lock must be valid UTF-8")
+	}
 	for first := true; ; first = false {
 		lease, err := c.Grant(ctx, cl.ttl)
 		again := !first && (Temporary(err) || errors.Is(err, ErrLost))
@@ -145,7 +149,7 @@ func (l *Lock) monitor() {
 		return slices.ContainsFunc(state.GetHolders(), func(h *pb.Contender) bool { return h.GetToken() == l.token })
 	})
 	if err == nil {
-		err = errors.New("its key was deleted, or its lease has ended")
+		err = errors.New("its key was deleted or overwritten, or its lease has ended")
 	}
 	if l.lease.client.hub.ctx.Err() == nil {
 		l.lease.end(fault.Wrap(fault.NotFound, lostError{err}, "lock %q was lost", l.name))

@@ -31,7 +31,8 @@ export class Lock {
     const lose = (why: unknown) =>
       lease.end(new SuperClusterError("lost", `lock "${name}" was lost: ${describe(why)}`));
     followLock(calls, name, lease.signal, (holders) => {
-      if (!holders.some((holder) => holder.token === token)) lose("its key was deleted, or its lease has ended");
+      if (holders.some((holder) => holder.token === token)) return;
+      lose("its key was deleted or overwritten, or its lease has ended");
     }).catch(lose);
   }
 

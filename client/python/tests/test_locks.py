@@ -112,3 +112,10 @@ def test_bad_requests_leave_nothing_behind(client):
     with pytest.raises(ConflictError):
         leadership.proclaim("b")
     assert list(client.list_keys()) == []
+
+
+def test_a_name_that_cannot_be_encoded_is_invalid(connect, fake):
+    client = connect(fake.url)
+    for call in (client.acquire, client.leader, lambda name: next(client.observe(name))):
+        with pytest.raises(InvalidError, match="valid Unicode"):
+            call("\udcff")

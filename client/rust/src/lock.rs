@@ -72,7 +72,7 @@ fn monitor(keeper: &Arc<Keeper>, fence: &Fence) {
     let reason = loop {
         match watch.receive() {
             Ok(holders) if holders.iter().any(|holder| holder.token == fence.token) => {}
-            Ok(_) => break "its key was deleted, or its lease has ended".into(),
+            Ok(_) => break "its key was deleted or overwritten, or its lease has ended".into(),
             Err(error) => break error.message,
         }
     };

@@ -36,11 +36,19 @@ def holders(response: dict[str, Any]) -> list[Holder]:
     ]
 
 
-def lock_path(collection: str, name: str) -> str:
-    """Escape a name as one segment. The locks of etcd clients have names such as /jobs/."""
+def _checked(name: str) -> str:
     if not name:
         raise InvalidError("the name of a lock cannot be empty")
-    return f"/api/v1/{collection}/{quote(name, safe='').replace('.', '%2E')}"
+    try:
+        name.encode()
+    except UnicodeEncodeError:
+        raise InvalidError("the name of a lock must be valid Unicode") from None
+    return name
+
+
+def lock_path(collection: str, name: str) -> str:
+    """Escape a name as one segment. The locks of etcd clients have names such as /jobs/."""
+    return f"/api/v1/{collection}/{quote(_checked(name), safe='').replace('.', '%2E')}"
 
 
 def temporary(error: SuperClusterError) -> bool:
@@ -52,7 +60,7 @@ class LockWatch:
 
     def __init__(self, transport: Transport, scope: dict[str, str], name: str) -> None:
         self._transport = transport
-        self._path = f"/api/v1/lock-watch?{urlencode({**scope, 'name': name})}"
+        self._path = f"/api/v1/lock-watch?{urlencode({**scope, 'name': _checked(name)})}"
         self._stopped = threading.Event()
         self._connection: Connection | None = None
 

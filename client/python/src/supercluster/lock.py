@@ -37,7 +37,7 @@ class Lock:
         start_thread("lock", lambda: self._monitor(watch))
 
     def _monitor(self, watch: LockWatch) -> None:
-        reason = "its key was deleted, or its lease has ended"
+        reason = "its key was deleted or overwritten, or its lease has ended"
         try:
             for holders in watch.states():
                 if all(holder.token != self.token for holder in holders):
