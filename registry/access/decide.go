@@ -199,7 +199,7 @@ func (p *Principal) denial(r Request) string {
 		return "nobody may " + string(r.Verb) + " " + r.about() + ": unknown verb or kind"
 	case p.Identity != nil && p.Role == RoleAnonymous:
 		text := "missing permission: " + r.String()
-		if !r.isPrefix() {
+		if !r.isPrefix() && r.Match != MatchRange {
 			return text
 		}
 		if prefixes := p.Rights.prefixes(&r, s); len(prefixes) > 0 {

@@ -114,3 +114,13 @@ func TestRetains(t *testing.T) {
 		t.Error("narrower permissions retain wider ones")
 	}
 }
+
+func TestMatchRange_DenialNamesPrefixes(t *testing.T) {
+	p := holder(custom("shop", rule("list", "kv", "other/*")))
+	for _, bounds := range [][2]string{{"", ""}, {"jobs/", "jobs0"}, {"a", "c"}} {
+		d := Decide(p, Request{VerbList, KindKV, "shop", "prod", bounds[0], MatchRange, bounds[1]})
+		if d.Allow || !strings.HasSuffix(d.Reason, `; allowed prefixes: "other/"`) {
+			t.Errorf("%q: %+v", bounds, d)
+		}
+	}
+}
