@@ -182,10 +182,7 @@ func (s *leaseService) keepAlive(ctx context.Context, in *keepAlives, out *sende
 func (s *leaseService) renew(ctx context.Context, ids []uint64) (r renewal, err error) {
 	// A lease that is renewed existed at this revision. It might not exist at a later one.
 	r = renewal{ids: ids, header: s.api.header(s.api.cfg.Keys.Revision())}
-	space := s.api.space(ctx)
-	if err = space.AllowRenewal(ctx, ids); err == nil {
-		r.Renewal, err = space.Renew(ctx, ids)
-	}
+	r.Renewal, err = s.api.space(ctx).Renew(ctx, ids)
 	return r, err
 }
 

@@ -62,8 +62,10 @@ func newLeaseID(request string) uint64 {
 	return max(binary.BigEndian.Uint64(sum[:])&math.MaxInt64, 1)
 }
 
+const hintNoLease = "it has expired, was revoked, or was never granted in this tenant and namespace; check -t and -n"
+
 func errNoLease(id uint64) error {
-	return fault.Wrap(fault.NotFound, ErrNoLease, "lease %s does not exist: it has expired or was revoked", record.LeaseHex(id))
+	return fault.Wrap(fault.NotFound, ErrNoLease, "lease %s does not exist", record.LeaseHex(id)).WithHint(hintNoLease)
 }
 
 // Revoke ends a lease. The caller must be allowed to delete each of its keys.
@@ -107,16 +109,6 @@ func (s Space) allowAttach(ctx context.Context, at place, t *Txn) error {
 	return s.allowAttached(ctx, at, access.VerbPut, ids, false)
 }
 
-// AllowRenewal requires that the caller may write every key of some leases, as etcd does for a keep-alive.
-// It does not wait for the leader, so it can miss a key that has just been attached.
-func (s Space) AllowRenewal(ctx context.Context, ids []uint64) error {
-	at, err := s.leasePlace(ctx, access.VerbHeartbeat)
-	if err != nil {
-		return err
-	}
-	return s.allowAttached(ctx, at, access.VerbPut, ids, true)
-}
-
 // attached returns the keys of a lease, and requires a verb on each. The error does not name the key.
 func (s Space) attached(snap *snapshot, id uint64, verb access.Verb) ([]string, error) {
 	names, err := state.LeaseKeys(snap.rows, snap.lease(id))
@@ -129,6 +121,9 @@ func (s Space) attached(snap *snapshot, id uint64, verb access.Verb) ([]string, 
 }
 
 // KeepAlive renews at most lease.MaxBatch leases. A lease that does not exist has the zero Life.
+//
+// The caller must be allowed to put each of their keys. That check does not wait for the leader, so it can
+// miss a key that has just been attached.
 func (s Space) KeepAlive(ctx context.Context, ids []uint64) ([]lease.Life, error) {
 	r, err := s.Renew(ctx, ids)
 	if err != nil {
@@ -141,6 +136,12 @@ func (s Space) KeepAlive(ctx context.Context, ids []uint64) ([]lease.Life, error
 func (s Space) Renew(ctx context.Context, ids []uint64) (*lease.Renewal, error) {
 	at, err := s.leasePlace(ctx, access.VerbHeartbeat)
 	if err != nil {
+		return nil, err
+	}
+	if len(ids) > lease.MaxBatch {
+		return nil, fault.New(fault.TooLarge, "a request renews %d leases; the limit is %d", len(ids), lease.MaxBatch)
+	}
+	if err := s.allowAttached(ctx, at, access.VerbPut, ids, true); err != nil {
 		return nil, err
 	}
 	keys := make([]record.LeaseKey, len(ids))

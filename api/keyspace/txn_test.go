@@ -388,6 +388,7 @@ func TestSpace_Permissions(t *testing.T) {
 	stream := must(s.Stream(ctx))
 	defer stream.Close()
 	_, revoke := s.Revoke(ctx, foreign, nil)
+	_, renewal := s.KeepAlive(ctx, []uint64{own, foreign})
 	_, _, names := s.Lease(ctx, foreign, true)
 	_, compact := s.Compact(ctx, revision, nil)
 	_, claim := s.Enqueue(ctx, &Claim{Name: "my/lock", Lease: foreign})
@@ -400,7 +401,7 @@ func TestSpace_Permissions(t *testing.T) {
 		"a claim with a foreign lease":    claim,
 		"a watch":                         stream.Add(Watch{Span: Prefix("m")}),
 		"a revocation":                    revoke,
-		"a renewal":                       s.AllowRenewal(ctx, []uint64{own, foreign}),
+		"a renewal":                       renewal,
 		"the keys of a lease":             names,
 		"a compaction":                    compact,
 	} {
@@ -412,8 +413,9 @@ func TestSpace_Permissions(t *testing.T) {
 		t.Error("a denied request has changed keys")
 	}
 	allowed := txn(Txn{Then: []Op{{Put: &Put{Key: "my/2", Lease: own}}, {Read: &Read{Span: Span{"my/a", "my/z"}}}}})
+	_, renewal = s.KeepAlive(ctx, []uint64{own})
 	_, revoke = s.Revoke(ctx, own, nil)
-	if err := errors.Join(allowed, revoke, stream.Add(Watch{Span: Prefix("my/")})); err != nil {
+	if err := errors.Join(allowed, renewal, revoke, stream.Add(Watch{Span: Prefix("my/")})); err != nil {
 		t.Error(err)
 	}
 }

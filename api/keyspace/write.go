@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"context"
+	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
@@ -40,6 +41,10 @@ func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.
 		if f, ok := fault.As(err); ok {
 			caused := *f
 			caused.Err = cause
+			if result.Status == record.StatusNoLease { // the hint replaces the region's shorter list of reasons
+				caused.Message, _, _ = strings.Cut(f.Message, ":")
+				caused.Hint = hintNoLease
+			}
 			return result, &caused
 		}
 	}
