@@ -123,7 +123,8 @@ func (f conditionFlags) compares(cmd *cobra.Command, key []byte) (all []*pb.KeyC
 func parseLease(field, text string) (int64, error) {
 	id, err := strconv.ParseInt(strings.TrimPrefix(strings.TrimSpace(text), "0x"), 16, 64)
 	if err != nil || id == 0 {
-		return 0, fault.Field(field, "%q is not a lease ID", text).WithHint("use hex, as `supercluster lease list` shows it; IDs in JSON are decimal")
+		return 0, fault.Field(field, "%q is not a lease ID", text).
+			WithHint("use hex from 1 to 7fffffffffffffff, as `supercluster lease list` shows it; IDs in JSON are decimal")
 	}
 	return id, nil
 }

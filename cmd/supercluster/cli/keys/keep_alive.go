@@ -73,7 +73,8 @@ func renew(ctx context.Context, a *cli.App, c *cli.Client, request *pb.KeepAlive
 	case err != nil:
 		return 0, err
 	case len(r.GetEnded()) > 0:
-		return 0, fault.New(fault.NotFound, "lease %s does not exist: it has expired or was revoked", leaseText(r.GetEnded()[0]))
+		return 0, fault.New(fault.NotFound, "lease %s does not exist", leaseText(r.GetEnded()[0])).
+			WithHint("it has expired, was revoked, or was never granted in this tenant and namespace; check -t and -n")
 	case a.Flags.Output != cli.OutputTable:
 		return ttl, a.PrintLine(r)
 	default:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -35,6 +36,16 @@ func parseTTL(field, text string) (time.Duration, error) {
 		return 0, fault.Field(field, "%q is not a duration of at least 1s, such as 30s, 5m or 7d", text)
 	}
 	return ttl, nil
+}
+
+// ttlValue is a duration flag that also accepts what parseTTL does.
+type ttlValue struct{ pflag.Value }
+
+func (v ttlValue) Set(text string) error {
+	if ttl, err := parseTTL("TTL", text); err == nil {
+		text = ttl.String()
+	}
+	return v.Value.Set(text)
 }
 
 func grantCommand(a *cli.App) *cobra.Command {

@@ -42,6 +42,9 @@ If the lease cannot be renewed, the process group of the command receives TERM a
 have expired. If the lock is taken away or this process is killed, it receives KILL at once. A command that is paused,
 for example with its machine, can still outlive the lock: check the fencing token where the command writes.
 
+The keys under NAME/ belong to the lock. Keep data elsewhere, because etcd clients wait for every key there.
+The command does not inherit connection flags such as --server: use a context or environment variables.
+
 The exit code is that of the command, or 128 plus the number of the signal that ended it. It is 5 if the lock was not
 acquired because of --no-wait or --wait, 125 if the lock was lost, 126 if the command cannot be executed, and 127 if
 it is not found.
@@ -50,11 +53,12 @@ it is not found.
 		Example: `  supercluster lock migrations -- ./migrate up
   supercluster lock nightly-report --no-wait -- ./report
   supercluster lock deploys --limit 3 --wait 10m -- ./deploy web
-  supercluster lock jobs -- sh -c 'supercluster kv put jobs/1 done --fence "jobs=$SUPERCLUSTER_LOCK_TOKEN"'`,
+  supercluster lock report -- sh -c 'supercluster kv put results/1 done --fence "report=$SUPERCLUSTER_LOCK_TOKEN"'`,
 		Args: lockArgs,
 	}
 	l, f := &locker{app: a}, cmd.Flags()
-	f.DurationVar(&l.ttl, "ttl", 15*time.Second, "TTL of the lease, for which a holder that crashes blocks the others")
+	f.DurationVar(&l.ttl, "ttl", 15*time.Second, "TTL of the lease, for which a holder that crashes blocks the others; a number is in seconds")
+	f.Lookup("ttl").Value = ttlValue{f.Lookup("ttl").Value}
 	f.Uint32Var(&l.limit, "limit", 1, "number of commands that can hold the lock together; all must specify the same")
 	f.DurationVar(&l.wait, "wait", 0, "give up after waiting this long (default no limit; --timeout does not limit the wait)")
 	f.BoolVar(&l.noWait, "no-wait", false, "give up at once if others hold the lock")

@@ -40,7 +40,7 @@ Without --lease or --keep-lease, the key is detached from its lease.`,
 		Example: `  supercluster kv put jobs/1 pending --create
   supercluster kv put images/logo --file logo.png
   supercluster kv put workers/a 10.0.0.7 --lease "$(supercluster lease grant 30s)"
-  supercluster kv put jobs/1 done --if-revision 12 --fence jobs=9`,
+  supercluster kv put jobs/1 done --if-revision 12 --fence scheduler=9`,
 		Args: cli.Args(1, 2),
 	}
 	p, f := &putFlags{notation: notationFlag(cmd)}, cmd.Flags()
