@@ -9,7 +9,7 @@ FROM  ?= 1
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo build quick test test-all test-full test-etcd test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
+.PHONY: help lean-flags run demo build quick test test-all test-full test-etcd test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -30,15 +30,19 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 # The tests share one set of compiled packages, and compile them as cheaply as possible: without a
 # profile, with fewer garbage collections, without debug information or inlining, and without cgo, like the releases.
 # LEAN=0 restores the last three, to reuse the packages that `make lint` or a plain `go test` has compiled.
-# INLINED keeps inlining in the standard library, and where a test counts allocations that depend on it.
-INLINED := std supercluster/client/flags
+# INLINED keeps inlining in the standard library, in the linters, and where a test counts allocations that depend on it.
+INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags
+LEAN_FLAGS := '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
 TESTS := test test-all test-ui test-clients test-programs
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
 $(TESTS): export CGO_ENABLED := 0
-$(TESTS): export GOFLAGS := $(shell go env GOFLAGS) '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
+$(TESTS): export GOFLAGS := $(shell go env GOFLAGS) $(LEAN_FLAGS)
 endif
+
+lean-flags: # for .ci/run, in which the linters and tools share these packages too
+	@echo "$(LEAN_FLAGS)"
 
 test: tools build ## test every package, also with real Envoy (12 minutes with an empty build cache, 5 with a warm one)
 	tools/test.sh

@@ -4,7 +4,7 @@
 #   tools/test.sh       every package, except the tests in tools/slow-tests.txt and tools/long-tests.txt
 #   tools/test.sh all   the slow tests, upgrades from each release, and the race detector (see tools/race-tests.txt)
 #   tools/test.sh long  the long tests, every test under the race detector, and all seeds
-#   tools/test.sh compile  only fills the build cache for `all`
+#   tools/test.sh compile  only builds the other versions that `all` needs
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.tools/bin:$PATH"
@@ -23,8 +23,8 @@ go build -o .tools/testlines ./internal/dev/testlines
 flags=(-timeout 1200s -vet=off -ldflags=-w -exec 'env -u GOGC')
 # Most tests wait for elections, timeouts and other programs, so four packages at a time keep two cores busy.
 run() { go test -json -p "${at_once:-4}" "${flags[@]}" "$@" | .tools/testlines; }
-# The race detector requires cgo, and its reports need nothing from the Makefile's GOFLAGS.
-race() { at_once=2 CGO_ENABLED=1 GOFLAGS='' run -race "$@"; }
+# The race detector requires cgo.
+race() { at_once=2 CGO_ENABLED=1 run -race "$@"; }
 
 # These packages start no goroutines, or only read the source, so the race detector finds nothing in them.
 pure='^supercluster/(api/(origin|refusal|status)|client/flags|cmd/supercluster/(doctor|cli/(auditing|catalog|federation|resource|security))'
@@ -58,10 +58,15 @@ packages_of() {
 
 slow_tier() {
 	other_versions
+	local raced
+	raced=$(go list ./... | grep -vE "$pure|$largest|^supercluster/(chaos|internal/dev)")
+	# The slow tests mostly wait, which leaves time to compile the race build.
+	CGO_ENABLED=1 nice -n 19 go list -race -export -test ./api/server ./xds ./federation ./cmd/supercluster $raced >/dev/null &
 	# `make test-clients` runs TestScenarios, with every library.
 	at_once=2 run -parallel 3 -run "$slow|^TestScripts$/^(next|released|released_[a-z0-9_]+)$" -skip '^TestDemo$|^TestScenarios$' ./cmd/supercluster $(packages_of slow)
+	wait
 	race -run "$(pattern race)" -skip "$slow|$long" ./api/server ./xds ./federation ./cmd/supercluster
-	race -skip "$slow|$long" ./region $(go list ./... | grep -vE "$pure|$largest|^supercluster/(chaos|internal/dev)")
+	race -skip "$slow|$long" ./region $raced
 	# The demo counts the requests that fail before a failover, so it must not compete with other tests for the CPU.
 	run -run '^TestDemo$' ./chaos/demo
 }
@@ -70,7 +75,7 @@ long_tier() {
 	other_versions
 	at_once=2 run -run "$long" $(packages_of long)
 	race -skip '^TestDemo$' ./cmd/supercluster $(go list ./... | grep -vE "$pure")
-	(cd bench && CGO_ENABLED=1 GOFLAGS='' go test -race "${flags[@]}" ./unary ./gate)
+	(cd bench && CGO_ENABLED=1 go test -race "${flags[@]}" ./unary ./gate)
 	SUPERCLUSTER_SDKS=all SUPERCLUSTER_SCENARIO_ENTRIES=10000 run ./client/scenario
 	SUPERCLUSTER_ROTATIONS=200 run -run TestPostgres/load ./secrets/rotation
 	SUPERCLUSTER_VAULT_SEEDS=30 run -run TestVaultAPI ./cmd/supercluster
@@ -83,6 +88,6 @@ case "${1:-}" in
 '') fast_tier ;;
 all) slow_tier ;;
 long) long_tier ;;
-compile) other_versions && CGO_ENABLED=1 GOFLAGS='' go build -race -o /dev/null ./cmd/supercluster ;;
+compile) other_versions ;;
 *) echo "usage: tools/test.sh [all|long|compile]" >&2 && exit 2 ;;
 esac
