@@ -32,7 +32,7 @@ type Config struct {
 	CacheBytes      int64
 	BlockCacheBytes int64
 	// RingEvents and RingBytes bound the recent commits that are kept in memory for followers. The defaults are
-	// 65,536 and 64 MiB.
+	// 16,384 and 64 MiB.
 	RingEvents int
 	RingBytes  int64
 	// DiskMargin is the disk space in bytes that must stay free regardless of the state's size, for the log and
@@ -56,7 +56,7 @@ type Config struct {
 const (
 	defaultCacheBytes      = 32 << 20
 	defaultBlockCacheBytes = 32 << 20
-	defaultRingEvents      = 1 << 16
+	defaultRingEvents      = 1 << 14
 	defaultRingBytes       = 64 << 20
 	defaultDiskMargin      = 256 << 20
 )
