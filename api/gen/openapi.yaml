@@ -5922,7 +5922,7 @@ components:
                     description: The region that forwarded the call.
                 protocol:
                     type: string
-                    description: 'How the call arrived: `grpc`, `http`, `vault`, `federation` or `socket`.'
+                    description: 'How the call arrived: `grpc`, `http`, `vault`, `etcd`, `federation` or `socket`.'
                 method:
                     type: string
                     description: The service and method, such as `ConfigService/PutConfig`.
@@ -8960,7 +8960,9 @@ components:
                     description: With 0, the server chooses the ID.
                 keep_keys:
                     type: boolean
-                    description: Detaches the keys instead of deleting them when the lease ends. Such a lease cannot hold a lock.
+                    description: |-
+                        Detaches the keys instead of deleting them when the lease ends. Such a lease cannot hold a lock.
+                         Limit: at most 64 keys, with values of at most 256 KiB.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
         GrantLeaseResponse:

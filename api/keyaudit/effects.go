@@ -51,7 +51,11 @@ func Printable(decided []core.Decided) []core.Decided {
 	}
 	decided = slices.Clone(decided)
 	for i := range decided {
-		decided[i].Name = Name(&decided[i].Request)
+		d := &decided[i]
+		cut := max(len(d.Name), len(d.End))
+		if d.Name = Name(&d.Request); d.Shortened { // the full length is not known
+			d.Name = strings.ReplaceAll(d.Name, fmt.Sprintf(lengthMark, cut), fmt.Sprintf(`\...(at least %d bytes)`, cut))
+		}
 	}
 	return decided
 }

@@ -13,6 +13,9 @@ import (
 // maxKey is the length at which an escaped key is cut. Both ends of a range fit into one name of the log.
 const maxKey = 480
 
+// lengthMark ends a key that was cut.
+const lengthMark = `\...(%d bytes)`
+
 // Name returns the keys of a request as KEY, PREFIX* or [FROM, TO). Other names are returned as they are.
 func Name(r *access.Request) string {
 	switch {
@@ -40,7 +43,7 @@ func escape(key string) string {
 	var text []byte
 	for rest := key; rest != ""; {
 		if len(text) >= maxKey {
-			return fmt.Sprintf(`%s\...(%d bytes)`, text, len(key))
+			return string(fmt.Appendf(text, lengthMark, len(key)))
 		}
 		r, size := utf8.DecodeRuneInString(rest)
 		if special(r) {

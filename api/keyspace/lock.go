@@ -166,7 +166,7 @@ func (c *Claim) agrees(q state.Queue) error {
 	if len(q) == 0 || q[0].Permits() == max(c.Permits, 1) {
 		return nil
 	}
-	return fault.New(fault.Conflict, "lock %q allows %d holders, but the request specifies %d", c.Name, q[0].Permits(), max(c.Permits, 1)).
+	return fault.New(fault.Conflict, "lock %q has the limit %d, but the request specifies %d", c.Name, q[0].Permits(), max(c.Permits, 1)).
 		WithHint("use the same limit in every client")
 }
 

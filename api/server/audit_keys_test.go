@@ -69,7 +69,7 @@ func TestAudit_Keys(t *testing.T) {
 
 	failsWith(t, rpctypes.ErrPermissionDenied)(web.Put(ctx, strings.Repeat("\x00", 1<<20), "private value"))
 	wantEnded(t, web.Watch(ctx, "db/", clientv3.WithPrefix()), rpctypes.ErrPermissionDenied)
-	want(byUser+"put kv shop/app "+strings.Repeat(`\x00`, 120)+`\...(1048576 bytes) denied denied`, byUser+"watch kv shop/app db/* denied denied")
+	want(byUser+"put kv shop/app "+strings.Repeat(`\x00`, 120)+`\...(at least 1024 bytes) denied denied`, byUser+"watch kv shop/app db/* denied denied")
 
 	keys := pb.NewKVServiceClient(w.conn)
 	must(keys.TxnKeys(ctx, parsed(t, &pb.TxnKeysRequest{}, withBytes(`{"txn":{"then":[{"get":{"range":{"key":<a>}}}]}}`))))

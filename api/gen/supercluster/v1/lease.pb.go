@@ -134,6 +134,7 @@ type GrantLeaseRequest struct {
 	// With 0, the server chooses the ID.
 	Id int64 `protobuf:"varint,4,opt,name=id,proto3" json:"id,omitempty"`
 	// Detaches the keys instead of deleting them when the lease ends. Such a lease cannot hold a lock.
+	// Limit: at most 64 keys, with values of at most 256 KiB.
 	KeepKeys      bool          `protobuf:"varint,5,opt,name=keep_keys,json=keepKeys,proto3" json:"keep_keys,omitempty"`
 	Options       *WriteOptions `protobuf:"bytes,6,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
