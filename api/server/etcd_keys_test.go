@@ -306,7 +306,9 @@ func TestEtcdKeys_LocksAndElections(t *testing.T) {
 		eventually(t, func() bool { return c.count("n/") == 2 })
 		cancel()
 		eventually(t, func() bool { return c.count("n/") == 1 })
-		<-outcome
+		if <-outcome == nil {
+			t.Fatal("a canceled waiter acquired the lock")
+		}
 		go func() { outcome <- wait(c.ctx, lease) }()
 		eventually(t, func() bool { return c.count("n/") == 2 })
 		c.ok(errorOf(c.Revoke(c.ctx, clientv3.LeaseID(lease))))

@@ -73,7 +73,9 @@ func TestEtcdKeys_StalledCalls(t *testing.T) {
 	go func() { abandoned <- errorOf(locks.Lock(ctx, req)) }()
 	eventually(t, func() bool { return !r.holdWrite.Load() })
 	abandon()
-	<-abandoned
+	if <-abandoned == nil {
+		t.Fatal("the abandoned call succeeded")
+	}
 	held, err := locks.Lock(c.ctx, req)
 	c.ok(err)
 

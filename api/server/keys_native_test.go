@@ -176,7 +176,7 @@ func (n *nativeKeys) pages(t *testing.T) {
 		{Range: underPrefix("p"), PageToken: req.GetPageToken(), Revision: 1},
 	} {
 		_, err := n.ListKeys(t.Context(), bad)
-		wantFault(t, err, fault.Invalid, "page_token")
+		_ = wantFault(t, err, fault.Invalid, "page_token")
 	}
 }
 
@@ -195,7 +195,7 @@ func (n *nativeKeys) retry(t *testing.T) {
 	}
 	put.Options = nil
 	_, err := n.PutKey(t.Context(), put)
-	wantFault(t, err, fault.Conflict, "")
+	_ = wantFault(t, err, fault.Conflict, "")
 	n.putKey(t, "r/2", "")
 	del := &pb.DeleteKeysRequest{Delete: &pb.KeyDelete{Range: underPrefix("r/")}, Options: &pb.WriteOptions{RequestId: "delete"}}
 	for _, again := range []bool{false, true} {
@@ -244,7 +244,7 @@ func (n *nativeKeys) large(t *testing.T) {
 	}
 	txn := &pb.KeyTxn{Then: slices.Repeat([]*pb.KeyOp{{Op: &pb.KeyOp_Get{Get: &pb.KeyGet{Range: underPrefix("large/")}}}}, 7)}
 	_, err := n.TxnKeys(t.Context(), &pb.TxnKeysRequest{Txn: txn})
-	wantFault(t, err, fault.TooLarge, "")
+	_ = wantFault(t, err, fault.TooLarge, "")
 
 	eventually(t, func() bool { return n.core.Watches.Open() == 0 })
 	for next := first; ; {

@@ -56,9 +56,9 @@ func (n *nativeKeys) leases(t *testing.T) {
 	grant := &pb.GrantLeaseRequest{Id: -7, Ttl: durationpb.New(year), KeepKeys: true}
 	succeeded(n.GrantLease(t.Context(), grant))(t)
 	_, err := n.GrantLease(t.Context(), grant)
-	wantFault(t, err, fault.Exists, "")
+	_ = wantFault(t, err, fault.Exists, "")
 	_, err = n.AcquireLock(t.Context(), &pb.AcquireLockRequest{Name: "kept", Lease: -7})
-	wantFault(t, err, fault.Invalid, "lease")
+	_ = wantFault(t, err, fault.Invalid, "lease")
 
 	var listed []int64
 	for req, more := (&pb.ListLeasesRequest{PageSize: 3}), true; more; more = req.GetPageToken() != "" {
@@ -137,7 +137,7 @@ func (n *nativeKeys) waiterEnds(t *testing.T) {
 	n.awaitWaiters(t, "e", 2)
 	succeeded(n.RevokeLease(t.Context(), &pb.RevokeLeaseRequest{Id: lease}))(t)
 	_, err := revoked()
-	wantFault(t, err, fault.NotFound, "")
+	_ = wantFault(t, err, fault.NotFound, "")
 	cancel()
 	if _, err := gone(); err == nil {
 		t.Error("a canceled call succeeded")
@@ -152,7 +152,7 @@ func (n *nativeKeys) semaphore(t *testing.T) {
 		}
 	}
 	_, err := n.AcquireLock(t.Context(), &pb.AcquireLockRequest{Name: "s", Lease: n.lease(t), Limit: 3})
-	wantFault(t, err, fault.Conflict, "")
+	_ = wantFault(t, err, fault.Conflict, "")
 }
 
 func fencedConfig(lock string, token uint64, name string) *pb.TxnRequest {
@@ -183,7 +183,7 @@ func (n *nativeKeys) fence(t *testing.T) {
 		succeeded(n.ReleaseLock(t.Context(), &pb.ReleaseLockRequest{Name: lock, Lease: first}))(t)
 	}
 	_, err := n.config.Txn(t.Context(), &pb.TxnRequest{Compare: []*pb.Compare{{Name: "fenced", Target: pb.Compare_TARGET_LEASE}}})
-	wantFault(t, err, fault.Invalid, "compare[0].target")
+	_ = wantFault(t, err, fault.Invalid, "compare[0].target")
 }
 
 // The check of a token tells who holds a lock, so it requires the permission to read that lock.
