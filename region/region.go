@@ -182,6 +182,7 @@ func (r *Region) Ready() <-chan struct{} { return r.ready }
 // Run runs the node until ctx ends or it can not go on; a leader hands leadership over before it stops. After an
 // error of kind Corrupt, Unsupported or Internal the process must end.
 func (r *Region) Run(ctx context.Context) error {
+	defer r.leases.Stop()
 	if err := r.wire.Listen(); err != nil {
 		return err
 	}

@@ -37,6 +37,9 @@ type Life struct {
 type Keeper struct {
 	node Node
 	log  *slog.Logger
+	// stopped is closed by Stop.
+	stopped chan struct{}
+	stop    sync.Once
 	// term is nil unless this node leads.
 	term   atomic.Pointer[term]
 	counts counts
@@ -60,7 +63,7 @@ const (
 
 // New returns a keeper. It starts nothing.
 func New(node Node, log *slog.Logger) *Keeper {
-	return &Keeper{node: node, log: log, waitingOf: map[uint32]int{}}
+	return &Keeper{stopped: make(chan struct{}), node: node, log: log, waitingOf: map[uint32]int{}}
 }
 
 // Inspect returns the remaining time of at most MaxBatch leases, without renewing them.
@@ -78,6 +81,9 @@ const (
 
 // lifeSize is the size of one Life in the leader's response.
 const lifeSize = 16
+
+// Stop ends the retries of keep-alives that no leader answers. Call it when the node has stopped.
+func (k *Keeper) Stop() { k.stop.Do(func() { close(k.stopped) }) }
 
 // ask sends a message to the leader, and repeats it across a change of leader.
 func (k *Keeper) ask(ctx context.Context, what byte, leases []record.LeaseKey) ([]Life, error) {
@@ -104,6 +110,8 @@ func (k *Keeper) ask(ctx context.Context, what byte, leases []record.LeaseKey) (
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
+		case <-k.stopped:
+			return nil, fault.Wrap(fault.Unavailable, err, "the node has stopped").WithHint("use another node")
 		case <-time.After(retryPause):
 		}
 	}
