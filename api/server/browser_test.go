@@ -131,7 +131,8 @@ func TestHasSecret_CoversTheResponsesWithCredentials(t *testing.T) {
 			return true
 		}
 		for _, field := range []protoreflect.FieldDescriptor{fields.ByName("token"), fields.ByName("secret"), fields.ByName("invitation")} {
-			isCredential := field != nil && (field.Message() == nil || field.Name() == "invitation")
+			// A number, such as a fencing token, is no credential.
+			isCredential := field != nil && field.Kind() != protoreflect.Uint64Kind && (field.Message() == nil || field.Name() == "invitation")
 			if isCredential && !hasSecret(m.Zero().Interface()) {
 				t.Errorf("%s would be compressed", field.FullName())
 			}

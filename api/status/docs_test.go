@@ -96,7 +96,7 @@ error if the outcome is unknown; repeat the command with that ID. ´apply´ deri
 command's ID and the documents in the transaction. A retry therefore writes only the transactions that are missing or
 that contain a changed document.
 
-A region remembers the request IDs of a tenant for ten minutes, up to the last 100,000. A later retry is rejected with
+A region remembers the last 100,000 request IDs of each tenant. A later retry is rejected with
 ´idempotency-expired´ if a command generated the ID. An ID that you chose is treated as new.
 
 ## Finding a request in the server log

@@ -82,7 +82,7 @@ func kindOfValue(flagType string) string {
 		return "a number from 0 to " + fmt.Sprint(uint64(math.MaxUint64))
 	case "int32":
 		return "an integer below " + fmt.Sprint(uint64(math.MaxInt32+1))
-	case "int":
+	case "int", "int64":
 		return "an integer below " + fmt.Sprint(uint64(math.MaxInt64+1))
 	case "stringToInt":
 		return "NAME=NUMBER or a comma-separated list of such pairs"
