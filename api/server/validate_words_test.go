@@ -49,7 +49,7 @@ func TestValidate_SaysItInWords(t *testing.T) {
 		{&pb.TxnRequest{Then: []*pb.TxnOp{{}}}, "then[0].op: is missing (specify one of put, get, delete)"},
 		{
 			&pb.TxnRequest{Compare: []*pb.Compare{{Name: "a"}}},
-			"compare[0].target: is missing (specify one of TARGET_MODIFY_REVISION, TARGET_CREATE_REVISION, TARGET_VERSION, TARGET_VALUE)",
+			"compare[0].target: is missing (specify one of TARGET_MODIFY_REVISION, TARGET_CREATE_REVISION, TARGET_VERSION, TARGET_VALUE, TARGET_LOCK, TARGET_LEASE)",
 		},
 		{&pb.SetRegionCostRequest{Region: "a", Cost: durationpb.New(-1)}, "cost: must be at least 0s and at most 10s"},
 	} {
