@@ -89,6 +89,11 @@ require (
 )
 
 require (
+	github.com/hashicorp/go-bexpr v0.1.17 // indirect
+	github.com/mitchellh/pointerstructure v1.2.1 // indirect
+)
+
+require (
 	cel.dev/cel-go v0.32.0 // indirect
 	cel.dev/expr v0.25.3 // indirect
 	cloud.google.com/go/compute/metadata v0.10.0 // indirect

@@ -211,6 +211,23 @@ var kinds = [...]Kind{
 		Watch{},
 		Resource{},
 	},
+	record.KindSession: {Words{"session", "session", "sessions", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
+	record.KindPreparedQuery: {
+		Words{"prepared query", "prepared query", "prepared queries", nil},
+		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
+		Shown{},
+		nil,
+		Watch{},
+		Resource{},
+	},
+	record.KindEvent: {
+		Words{"event", "event", "events", nil},
+		[]access.Verb{access.VerbCreate, access.VerbList},
+		Shown{},
+		nil,
+		Watch{},
+		Resource{},
+	},
 	record.KindRollout: {
 		Words{"the rollout of", "rollout", "rollouts", nil},
 		nil, // it is written with its policy

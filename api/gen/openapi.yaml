@@ -1418,8 +1418,8 @@ paths:
             tags:
                 - RegistryService
             description: |-
-                Heartbeat renews the TTL checks of instances. Only status transitions are written to the Raft
-                 log.
+                Heartbeat renews the TTL checks of instances, and sets the status of external checks. Only status
+                 transitions are written to the Raft log.
             operationId: RegistryService_Heartbeat
             requestBody:
                 content:
@@ -4470,6 +4470,44 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/services/{service}/instances/{id}/maintenance:
+        put:
+            tags:
+                - RegistryService
+            description: |-
+                SetMaintenance puts an instance into maintenance mode, in which it is critical and receives no
+                 traffic, or ends that mode. Registering the instance again does not end it.
+            operationId: RegistryService_SetMaintenance
+            parameters:
+                - name: service
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+                - name: id
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/SetMaintenanceRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/SetMaintenanceResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/status:
         get:
             tags:
@@ -6642,14 +6680,14 @@ components:
                     description: |-
                         The number of consecutive successes after which the check is passing.
                          Default: `1`.
-                         Limit: 1 to 10.
+                         Limit: 1 to 100.
                     format: uint32
                 fall:
                     type: integer
                     description: |-
                         The number of consecutive failures after which the check is critical.
                          Default: `3`.
-                         Limit: 1 to 10.
+                         Limit: 1 to 100.
                     format: uint32
                 ttl:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
@@ -6668,14 +6706,62 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/BackendTLS'
                     description: |-
-                        Certificate verification for `https` and `tls` checks. The `tls` settings of the service
+                        Certificate verification for `https` and `tls` checks. For `grpc` and `h2ping` checks, it also
+                         enables TLS; write `tls: {}` to use the defaults. The `tls` settings of the service
                          definition take precedence. If neither is set, the certificate is verified against the system
                          CAs of the server. Checks do not support client certificates.
                 udp:
                     allOf:
                         - $ref: '#/components/schemas/UDPProbe'
                     description: The datagram to send and the expected reply. Only valid for `udp` checks.
-            description: A health check of an instance. A `ttl` check supports only the fields `id`, `type` and `ttl`.
+                address:
+                    type: string
+                    description: |-
+                        The IP address or host name to probe.
+                         Default: the address of the instance.
+                         Limit: at most 253 characters.
+                method:
+                    type: string
+                    description: |-
+                        The request method. Only valid for `http` and `https` checks.
+                         Default: `GET`.
+                         Limit: at most 32 characters.
+                headers:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/CheckHeader'
+                    description: |-
+                        Additional request headers. Everyone who can read the instance can read them. Only valid for `http`
+                         and `https` checks.
+                         Limit: at most 32 entries, and 8 KiB in total.
+                body:
+                    type: string
+                    description: |-
+                        The request body. Only valid for `http` and `https` checks.
+                         Limit: at most 8 KiB.
+                follow_redirects:
+                    type: boolean
+                    description: |-
+                        Follows up to 10 redirects. Only valid for `http` and `https` checks.
+                         Default: `false`.
+                warn:
+                    type: integer
+                    description: |-
+                        The number of consecutive failures after which the check is warning, until `fall` is reached.
+                         Default: the check goes from passing to critical.
+                         Limit: less than `fall`.
+                    format: uint32
+                alias:
+                    allOf:
+                        - $ref: '#/components/schemas/CheckAlias'
+                    description: The instance to follow. Required for `alias` checks, and not valid for other types.
+                consul:
+                    allOf:
+                        - $ref: '#/components/schemas/ConsulCheck'
+                    description: The parts of a registration through the Consul API that have no native field.
+            description: |-
+                A health check of an instance. `ttl`, `alias` and `external` checks send no probe, and support none
+                 of the fields that describe one.
         CheckAccessRequest:
             type: object
             properties:
@@ -6713,6 +6799,39 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/RoleGrant'
                     description: The binding and the role that allow the request. Not set if it is denied.
+        CheckAlias:
+            type: object
+            properties:
+                service:
+                    type: string
+                    description: |-
+                        The service of the instance.
+                         Default: the instance with this ID in any service, which requires an ID of the form `ID@NODE`.
+                         Limit: a DNS label of at most 63 characters.
+                instance:
+                    type: string
+                    description: |-
+                        The ID of the instance.
+                         Required.
+                         Limit: at most 128 characters.
+            description: |-
+                The instance whose health an alias check follows. It is in the same namespace and region. The check is
+                 critical while the instance does not exist.
+        CheckHeader:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: |-
+                        The name of the header.
+                         Required.
+                         Limit: at most 256 characters.
+                value:
+                    type: string
+                    description: |-
+                        The value of the header.
+                         Limit: at most 8 KiB.
+            description: A header of the request that an HTTP check sends. A name can appear more than once.
         CheckIntentionRequest:
             type: object
             properties:
@@ -6807,7 +6926,7 @@ components:
                     format: enum
                 output:
                     type: string
-                    description: The human-readable result of the probe, truncated to 512 bytes.
+                    description: The human-readable result of the probe, truncated to 4,096 bytes.
                 since:
                     type: string
                     description: |-
@@ -7026,6 +7145,113 @@ components:
             description: |-
                 A limit on the WebSockets, streams and in-flight requests that are open at the same time across
                  all proxies in a region. Idle connections are not counted.
+        ConsulCheck:
+            type: object
+            properties:
+                id:
+                    type: string
+                    description: |-
+                        The check ID, which is unique on the node. It must map to the check's `id`.
+                         Required.
+                         Limit: at most 512 bytes.
+                name:
+                    type: string
+                    description: |-
+                        The name of the check.
+                         Limit: at most 1,024 bytes.
+                notes:
+                    type: string
+                    description: |-
+                        Free-form notes.
+                         Limit: at most 4,096 bytes.
+                fields:
+                    type: string
+                    description: |-
+                        The other fields of the check, such as `Type` and `Definition`, as a JSON object.
+                         Limit: at most 32 KiB.
+            description: The Consul form of a check.
+        ConsulIntention:
+            type: object
+            properties:
+                id:
+                    type: string
+                    description: |-
+                        The UUID of the intention.
+                         Limit: at most 36 characters.
+                fields:
+                    type: string
+                    description: |-
+                        The other fields of the intention, such as `Meta` and the names as they were written, as a JSON
+                         object.
+                         Limit: at most 64 KiB.
+            description: The Consul form of an intention.
+        ConsulNode:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: |-
+                        The node name as it was written. It must map to the instance's `id`.
+                         Required.
+                         Limit: at most 256 bytes.
+                id:
+                    type: string
+                    description: |-
+                        The UUID of the node.
+                         Default: derived from the name.
+                         Limit: at most 36 characters.
+                address:
+                    type: string
+                    description: |-
+                        The address as it was written.
+                         Default: the value of the instance's `address`.
+                         Limit: at most 253 characters.
+                fields:
+                    type: string
+                    description: |-
+                        The other fields of the node, such as `TaggedAddresses`, as a JSON object.
+                         Limit: at most 16 KiB.
+            description: The Consul form of a catalog node. The node's address, metadata and checks are those of the instance.
+        ConsulService:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: |-
+                        The service name as it was written. It must map to the instance's `service`.
+                         Default: the value of `service`.
+                         Limit: at most 256 bytes.
+                id:
+                    type: string
+                    description: |-
+                        The service ID, which is unique on the node. With `node`, it must map to the instance's `id`.
+                         Required.
+                         Limit: at most 512 bytes.
+                address:
+                    type: string
+                    description: |-
+                        The address as it was written.
+                         Default: the value of the instance's `address`.
+                         Limit: at most 253 characters.
+                node_address:
+                    type: boolean
+                    description: |-
+                        True if the service has no address of its own, so that the instance has the address of its node.
+                         Default: `false`.
+                tags:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The tags as they were written, including their order and repetitions.
+                         Default: the instance's `tags`.
+                         Limit: at most 256 entries of up to 4,096 bytes.
+                fields:
+                    type: string
+                    description: |-
+                        The other fields of the service, such as `Weights` and `TaggedAddresses`, as a JSON object.
+                         Limit: at most 64 KiB.
+            description: The Consul form of an instance. Empty fields follow from the native ones.
         Consumer:
             type: object
             properties:
@@ -9244,13 +9470,15 @@ components:
                 address:
                     type: string
                     description: |-
-                        The IPv4 or IPv6 address. Host names are not supported.
+                        The IPv4 or IPv6 address, or a host name. Proxies resolve a host name themselves, and DNS returns
+                         it as a CNAME record.
                          Required.
                          Limit: at most 253 characters.
                 port:
                     type: integer
                     description: |-
-                        The default port.
+                        The default port. Only an instance from the Consul API can have none, and proxies then do not
+                         receive it.
                          Required.
                          Limit: 1 to 65535.
                     format: uint32
@@ -9281,7 +9509,7 @@ components:
                         type: string
                     description: |-
                         Labels by which lookups can filter instances.
-                         Limit: at most 32 entries of up to 63 characters.
+                         Limit: at most 256 entries of up to 4,096 bytes, and 64 KiB in total.
                 metadata:
                     type: object
                     additionalProperties:
@@ -9365,6 +9593,21 @@ components:
                         Marks an xDS-enabled gRPC server, which terminates mutual TLS on `port` itself. Only callers with
                          a workload identity can reach it. Cannot be combined with `sidecar_port`.
                          Default: `false`.
+                node:
+                    type: string
+                    description: |-
+                        The catalog node that hosts the instance: the ID of an instance of the service `catalog-nodes` in
+                         the same namespace and region. The instance is never healthier than its node.
+                         Default: no node.
+                         Limit: at most 128 characters.
+                consul:
+                    allOf:
+                        - $ref: '#/components/schemas/ConsulService'
+                    description: The parts of a registration through the Consul API that have no native field.
+                consul_node:
+                    allOf:
+                        - $ref: '#/components/schemas/ConsulNode'
+                    description: The details of a catalog node. Only valid for instances of the service `catalog-nodes`.
             description: |-
                 An instance is one running copy of a service, with its address and health checks. It belongs to
                  the region in which it is registered. Registering the same ID again replaces the instance and its
@@ -9425,6 +9668,10 @@ components:
                     description: |-
                         A free-form description.
                          Limit: at most 1,024 bytes.
+                consul:
+                    allOf:
+                        - $ref: '#/components/schemas/ConsulIntention'
+                    description: The parts of an intention from the Consul API that have no native field.
                 meta:
                     allOf:
                         - $ref: '#/components/schemas/Meta'
@@ -13809,6 +14056,34 @@ components:
                     type: integer
                     format: enum
             description: ServiceSummary is one entry in a list of services.
+        SetMaintenanceRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                service:
+                    type: string
+                id:
+                    type: string
+                enable:
+                    type: boolean
+                    description: True starts maintenance or changes its reason. False ends it.
+                reason:
+                    type: string
+                    description: |-
+                        Why the instance is in maintenance.
+                         Limit: at most 4,096 bytes.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        SetMaintenanceResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                instance:
+                    $ref: '#/components/schemas/Instance'
         SetRegionCostRequest:
             type: object
             properties:

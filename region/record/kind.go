@@ -77,6 +77,10 @@ const (
 
 	// KindKV has arbitrary bytes as names and values. It is the only kind whose records can have a lease.
 	KindKV Kind = 43
+
+	KindSession       Kind = 44 // a session of the Consul API: name = its ID
+	KindPreparedQuery Kind = 45 // name = the query's ID
+	KindEvent         Kind = 46 // one of the recent user events of the Consul API
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -168,6 +172,10 @@ var kinds = [...]KindRow{
 	KindMesh:      {"mesh", "meshes", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},
 
 	KindKV: {"kv", "kv", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
+
+	KindSession:       {"session", "sessions", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
+	KindPreparedQuery: {"prepared-query", "prepared-queries", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
+	KindEvent:         {"event", "events", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 }
 
 // unknownKind is the row of unknown kinds.

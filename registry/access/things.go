@@ -88,7 +88,7 @@ func Things() []Thing {
 var ungrantable = []Thing{
 	KindEvents, KindSelf, record.KindNode, record.KindInvitation, record.KindSetting, record.KindMember, record.KindAuditHead,
 	record.KindCheck, record.KindCheckStatus, record.KindSummary, record.KindRollout, record.KindSuperseded,
-	record.KindAuthority, record.KindSecretValue, record.KindSecretReplica,
+	record.KindAuthority, record.KindSecretValue, record.KindSecretReplica, record.KindSession,
 }
 
 var grantable = slices.DeleteFunc(Things(), func(t Thing) bool { return slices.Contains(ungrantable, t) })

@@ -173,6 +173,8 @@ type Intention struct {
 	// A free-form description.
 	// Limit: at most 1,024 bytes.
 	Description string `protobuf:"bytes,8,opt,name=description,proto3" json:"description,omitempty"`
+	// The parts of an intention from the Consul API that have no native field.
+	Consul *ConsulIntention `protobuf:"bytes,9,opt,name=consul,proto3" json:"consul,omitempty"`
 	// The revisions of the resource.
 	// Output only.
 	Meta *Meta `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
@@ -268,6 +270,13 @@ func (x *Intention) GetDescription() string {
 		return x.Description
 	}
 	return ""
+}
+
+func (x *Intention) GetConsul() *ConsulIntention {
+	if x != nil {
+		return x.Consul
+	}
+	return nil
 }
 
 func (x *Intention) GetMeta() *Meta {
@@ -527,7 +536,7 @@ var File_supercluster_v1_mesh_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_mesh_proto_rawDesc = "" +
 	"\n" +
-	"\x1asupercluster/v1/mesh.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xe5\x03\n" +
+	"\x1asupercluster/v1/mesh.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1csupercluster/v1/consul.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\x9f\x04\n" +
 	"\tIntention\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -536,7 +545,8 @@ const file_supercluster_v1_mesh_proto_rawDesc = "" +
 	"\vdestination\x18\x05 \x01(\tB\a\xbaH\x04r\x02\x18?R\vdestination\x12B\n" +
 	"\x06action\x18\x06 \x01(\x0e2 .supercluster.v1.IntentionActionB\b\xbaH\x05\x82\x01\x02\x10\x01R\x06action\x127\n" +
 	"\x04http\x18\a \x03(\v2\x19.supercluster.v1.HTTPRuleB\b\xbaH\x05\x92\x01\x02\x10 R\x04http\x12*\n" +
-	"\vdescription\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdescription\x12)\n" +
+	"\vdescription\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdescription\x128\n" +
+	"\x06consul\x18\t \x01(\v2 .supercluster.v1.ConsulIntentionR\x06consul\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06origin\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06origin\"\xc3\x03\n" +
 	"\bHTTPRule\x12 \n" +
@@ -591,36 +601,38 @@ func file_supercluster_v1_mesh_proto_rawDescGZIP() []byte {
 var file_supercluster_v1_mesh_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_supercluster_v1_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_supercluster_v1_mesh_proto_goTypes = []any{
-	(IntentionAction)(0), // 0: supercluster.v1.IntentionAction
-	(MutualTLS)(0),       // 1: supercluster.v1.MutualTLS
-	(*Intention)(nil),    // 2: supercluster.v1.Intention
-	(*HTTPRule)(nil),     // 3: supercluster.v1.HTTPRule
-	(*MeshPolicy)(nil),   // 4: supercluster.v1.MeshPolicy
-	nil,                  // 5: supercluster.v1.HTTPRule.HeadersEntry
-	nil,                  // 6: supercluster.v1.HTTPRule.HeaderPatternsEntry
-	(*Meta)(nil),         // 7: supercluster.v1.Meta
-	(*Source)(nil),       // 8: supercluster.v1.Source
-	(*Target)(nil),       // 9: supercluster.v1.Target
-	(*Rollout)(nil),      // 10: supercluster.v1.Rollout
+	(IntentionAction)(0),    // 0: supercluster.v1.IntentionAction
+	(MutualTLS)(0),          // 1: supercluster.v1.MutualTLS
+	(*Intention)(nil),       // 2: supercluster.v1.Intention
+	(*HTTPRule)(nil),        // 3: supercluster.v1.HTTPRule
+	(*MeshPolicy)(nil),      // 4: supercluster.v1.MeshPolicy
+	nil,                     // 5: supercluster.v1.HTTPRule.HeadersEntry
+	nil,                     // 6: supercluster.v1.HTTPRule.HeaderPatternsEntry
+	(*ConsulIntention)(nil), // 7: supercluster.v1.ConsulIntention
+	(*Meta)(nil),            // 8: supercluster.v1.Meta
+	(*Source)(nil),          // 9: supercluster.v1.Source
+	(*Target)(nil),          // 10: supercluster.v1.Target
+	(*Rollout)(nil),         // 11: supercluster.v1.Rollout
 }
 var file_supercluster_v1_mesh_proto_depIdxs = []int32{
 	0,  // 0: supercluster.v1.Intention.action:type_name -> supercluster.v1.IntentionAction
 	3,  // 1: supercluster.v1.Intention.http:type_name -> supercluster.v1.HTTPRule
-	7,  // 2: supercluster.v1.Intention.meta:type_name -> supercluster.v1.Meta
-	8,  // 3: supercluster.v1.Intention.origin:type_name -> supercluster.v1.Source
-	5,  // 4: supercluster.v1.HTTPRule.headers:type_name -> supercluster.v1.HTTPRule.HeadersEntry
-	6,  // 5: supercluster.v1.HTTPRule.header_patterns:type_name -> supercluster.v1.HTTPRule.HeaderPatternsEntry
-	9,  // 6: supercluster.v1.MeshPolicy.target:type_name -> supercluster.v1.Target
-	1,  // 7: supercluster.v1.MeshPolicy.mtls:type_name -> supercluster.v1.MutualTLS
-	0,  // 8: supercluster.v1.MeshPolicy.default_action:type_name -> supercluster.v1.IntentionAction
-	7,  // 9: supercluster.v1.MeshPolicy.meta:type_name -> supercluster.v1.Meta
-	8,  // 10: supercluster.v1.MeshPolicy.source:type_name -> supercluster.v1.Source
-	10, // 11: supercluster.v1.MeshPolicy.rollout:type_name -> supercluster.v1.Rollout
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	7,  // 2: supercluster.v1.Intention.consul:type_name -> supercluster.v1.ConsulIntention
+	8,  // 3: supercluster.v1.Intention.meta:type_name -> supercluster.v1.Meta
+	9,  // 4: supercluster.v1.Intention.origin:type_name -> supercluster.v1.Source
+	5,  // 5: supercluster.v1.HTTPRule.headers:type_name -> supercluster.v1.HTTPRule.HeadersEntry
+	6,  // 6: supercluster.v1.HTTPRule.header_patterns:type_name -> supercluster.v1.HTTPRule.HeaderPatternsEntry
+	10, // 7: supercluster.v1.MeshPolicy.target:type_name -> supercluster.v1.Target
+	1,  // 8: supercluster.v1.MeshPolicy.mtls:type_name -> supercluster.v1.MutualTLS
+	0,  // 9: supercluster.v1.MeshPolicy.default_action:type_name -> supercluster.v1.IntentionAction
+	8,  // 10: supercluster.v1.MeshPolicy.meta:type_name -> supercluster.v1.Meta
+	9,  // 11: supercluster.v1.MeshPolicy.source:type_name -> supercluster.v1.Source
+	11, // 12: supercluster.v1.MeshPolicy.rollout:type_name -> supercluster.v1.Rollout
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_mesh_proto_init() }
@@ -628,6 +640,7 @@ func file_supercluster_v1_mesh_proto_init() {
 	if File_supercluster_v1_mesh_proto != nil {
 		return
 	}
+	file_supercluster_v1_consul_proto_init()
 	file_supercluster_v1_resource_proto_init()
 	file_supercluster_v1_traffic_proto_init()
 	type x struct{}

@@ -1044,6 +1044,153 @@ func (x *DeregisterInstanceResponse) GetHeader() *WriteHeader {
 	return nil
 }
 
+type SetMaintenanceRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Service   string                 `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	Id        string                 `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
+	// True starts maintenance or changes its reason. False ends it.
+	Enable bool `protobuf:"varint,5,opt,name=enable,proto3" json:"enable,omitempty"`
+	// Why the instance is in maintenance.
+	// Limit: at most 4,096 bytes.
+	Reason        string        `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	Options       *WriteOptions `protobuf:"bytes,7,opt,name=options,proto3" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMaintenanceRequest) Reset() {
+	*x = SetMaintenanceRequest{}
+	mi := &file_supercluster_v1_registry_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMaintenanceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMaintenanceRequest) ProtoMessage() {}
+
+func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_registry_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
+func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *SetMaintenanceRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *SetMaintenanceRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *SetMaintenanceRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *SetMaintenanceRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SetMaintenanceRequest) GetEnable() bool {
+	if x != nil {
+		return x.Enable
+	}
+	return false
+}
+
+func (x *SetMaintenanceRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *SetMaintenanceRequest) GetOptions() *WriteOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+type SetMaintenanceResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Instance      *Instance              `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMaintenanceResponse) Reset() {
+	*x = SetMaintenanceResponse{}
+	mi := &file_supercluster_v1_registry_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMaintenanceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMaintenanceResponse) ProtoMessage() {}
+
+func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_registry_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
+func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *SetMaintenanceResponse) GetHeader() *WriteHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *SetMaintenanceResponse) GetInstance() *Instance {
+	if x != nil {
+		return x.Instance
+	}
+	return nil
+}
+
 // HeartbeatTarget identifies the TTL check to renew.
 type HeartbeatTarget struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -1064,7 +1211,7 @@ type HeartbeatTarget struct {
 
 func (x *HeartbeatTarget) Reset() {
 	*x = HeartbeatTarget{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[16]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1076,7 +1223,7 @@ func (x *HeartbeatTarget) String() string {
 func (*HeartbeatTarget) ProtoMessage() {}
 
 func (x *HeartbeatTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[16]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1089,7 +1236,7 @@ func (x *HeartbeatTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatTarget.ProtoReflect.Descriptor instead.
 func (*HeartbeatTarget) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{16}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *HeartbeatTarget) GetTenant() string {
@@ -1150,7 +1297,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[17]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1309,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[17]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1322,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{17}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *HeartbeatRequest) GetTargets() []*HeartbeatTarget {
@@ -1196,7 +1343,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[18]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1355,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[18]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1368,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{18}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *HeartbeatResponse) GetUnknown() []uint32 {
@@ -1243,7 +1390,7 @@ type PutServiceRequest struct {
 
 func (x *PutServiceRequest) Reset() {
 	*x = PutServiceRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[19]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1402,7 @@ func (x *PutServiceRequest) String() string {
 func (*PutServiceRequest) ProtoMessage() {}
 
 func (x *PutServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[19]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1415,7 @@ func (x *PutServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutServiceRequest.ProtoReflect.Descriptor instead.
 func (*PutServiceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{19}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PutServiceRequest) GetService() *Service {
@@ -1305,7 +1452,7 @@ type PutServiceResponse struct {
 
 func (x *PutServiceResponse) Reset() {
 	*x = PutServiceResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[20]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1464,7 @@ func (x *PutServiceResponse) String() string {
 func (*PutServiceResponse) ProtoMessage() {}
 
 func (x *PutServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[20]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1477,7 @@ func (x *PutServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutServiceResponse.ProtoReflect.Descriptor instead.
 func (*PutServiceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{20}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PutServiceResponse) GetHeader() *WriteHeader {
@@ -1372,7 +1519,7 @@ type GetServiceRequest struct {
 
 func (x *GetServiceRequest) Reset() {
 	*x = GetServiceRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[21]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1531,7 @@ func (x *GetServiceRequest) String() string {
 func (*GetServiceRequest) ProtoMessage() {}
 
 func (x *GetServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[21]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1544,7 @@ func (x *GetServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetServiceRequest.ProtoReflect.Descriptor instead.
 func (*GetServiceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetServiceRequest) GetTenant() string {
@@ -1460,7 +1607,7 @@ type GetServiceResponse struct {
 
 func (x *GetServiceResponse) Reset() {
 	*x = GetServiceResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[22]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1472,7 +1619,7 @@ func (x *GetServiceResponse) String() string {
 func (*GetServiceResponse) ProtoMessage() {}
 
 func (x *GetServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[22]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1485,7 +1632,7 @@ func (x *GetServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetServiceResponse.ProtoReflect.Descriptor instead.
 func (*GetServiceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetServiceResponse) GetHeader() *ReadHeader {
@@ -1543,7 +1690,7 @@ type RegionSummary struct {
 
 func (x *RegionSummary) Reset() {
 	*x = RegionSummary{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[23]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1702,7 @@ func (x *RegionSummary) String() string {
 func (*RegionSummary) ProtoMessage() {}
 
 func (x *RegionSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[23]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1715,7 @@ func (x *RegionSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSummary.ProtoReflect.Descriptor instead.
 func (*RegionSummary) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{23}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RegionSummary) GetSource() *Source {
@@ -1614,7 +1761,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[24]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1773,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[24]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1786,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{24}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListServicesRequest) GetTenant() string {
@@ -1726,7 +1873,7 @@ type ServiceCounts struct {
 
 func (x *ServiceCounts) Reset() {
 	*x = ServiceCounts{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[25]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +1885,7 @@ func (x *ServiceCounts) String() string {
 func (*ServiceCounts) ProtoMessage() {}
 
 func (x *ServiceCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[25]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +1898,7 @@ func (x *ServiceCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceCounts.ProtoReflect.Descriptor instead.
 func (*ServiceCounts) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{25}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ServiceCounts) GetTotal() uint32 {
@@ -1821,7 +1968,7 @@ type ServiceSummary struct {
 
 func (x *ServiceSummary) Reset() {
 	*x = ServiceSummary{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[26]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1833,7 +1980,7 @@ func (x *ServiceSummary) String() string {
 func (*ServiceSummary) ProtoMessage() {}
 
 func (x *ServiceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[26]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1846,7 +1993,7 @@ func (x *ServiceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceSummary.ProtoReflect.Descriptor instead.
 func (*ServiceSummary) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{26}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ServiceSummary) GetName() string {
@@ -1976,7 +2123,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[27]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +2135,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[27]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2001,7 +2148,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{27}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListServicesResponse) GetHeader() *ReadHeader {
@@ -2046,7 +2193,7 @@ type DeleteServiceRequest struct {
 
 func (x *DeleteServiceRequest) Reset() {
 	*x = DeleteServiceRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[28]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2205,7 @@ func (x *DeleteServiceRequest) String() string {
 func (*DeleteServiceRequest) ProtoMessage() {}
 
 func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[28]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2218,7 @@ func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteServiceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{28}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteServiceRequest) GetTenant() string {
@@ -2120,7 +2267,7 @@ type DeleteServiceResponse struct {
 
 func (x *DeleteServiceResponse) Reset() {
 	*x = DeleteServiceResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[29]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2132,7 +2279,7 @@ func (x *DeleteServiceResponse) String() string {
 func (*DeleteServiceResponse) ProtoMessage() {}
 
 func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[29]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2145,7 +2292,7 @@ func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteServiceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{29}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteServiceResponse) GetHeader() *WriteHeader {
@@ -2186,7 +2333,7 @@ type ListInstancesRequest struct {
 
 func (x *ListInstancesRequest) Reset() {
 	*x = ListInstancesRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[30]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2345,7 @@ func (x *ListInstancesRequest) String() string {
 func (*ListInstancesRequest) ProtoMessage() {}
 
 func (x *ListInstancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[30]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2358,7 @@ func (x *ListInstancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInstancesRequest.ProtoReflect.Descriptor instead.
 func (*ListInstancesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{30}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListInstancesRequest) GetTenant() string {
@@ -2296,7 +2443,7 @@ type ListInstancesResponse struct {
 
 func (x *ListInstancesResponse) Reset() {
 	*x = ListInstancesResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[31]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2455,7 @@ func (x *ListInstancesResponse) String() string {
 func (*ListInstancesResponse) ProtoMessage() {}
 
 func (x *ListInstancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[31]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2468,7 @@ func (x *ListInstancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInstancesResponse.ProtoReflect.Descriptor instead.
 func (*ListInstancesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{31}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListInstancesResponse) GetHeader() *ReadHeader {
@@ -2357,7 +2504,7 @@ type PutRouteRequest struct {
 
 func (x *PutRouteRequest) Reset() {
 	*x = PutRouteRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[32]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2369,7 +2516,7 @@ func (x *PutRouteRequest) String() string {
 func (*PutRouteRequest) ProtoMessage() {}
 
 func (x *PutRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[32]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2382,7 +2529,7 @@ func (x *PutRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRouteRequest.ProtoReflect.Descriptor instead.
 func (*PutRouteRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{32}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PutRouteRequest) GetRoute() *Route {
@@ -2419,7 +2566,7 @@ type PutRouteResponse struct {
 
 func (x *PutRouteResponse) Reset() {
 	*x = PutRouteResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[33]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +2578,7 @@ func (x *PutRouteResponse) String() string {
 func (*PutRouteResponse) ProtoMessage() {}
 
 func (x *PutRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[33]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +2591,7 @@ func (x *PutRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRouteResponse.ProtoReflect.Descriptor instead.
 func (*PutRouteResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{33}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PutRouteResponse) GetHeader() *WriteHeader {
@@ -2480,7 +2627,7 @@ type GetRouteRequest struct {
 
 func (x *GetRouteRequest) Reset() {
 	*x = GetRouteRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[34]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2492,7 +2639,7 @@ func (x *GetRouteRequest) String() string {
 func (*GetRouteRequest) ProtoMessage() {}
 
 func (x *GetRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[34]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2505,7 +2652,7 @@ func (x *GetRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{34}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetRouteRequest) GetTenant() string {
@@ -2546,7 +2693,7 @@ type GetRouteResponse struct {
 
 func (x *GetRouteResponse) Reset() {
 	*x = GetRouteResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[35]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2558,7 +2705,7 @@ func (x *GetRouteResponse) String() string {
 func (*GetRouteResponse) ProtoMessage() {}
 
 func (x *GetRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[35]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2571,7 +2718,7 @@ func (x *GetRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteResponse.ProtoReflect.Descriptor instead.
 func (*GetRouteResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{35}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetRouteResponse) GetHeader() *ReadHeader {
@@ -2605,7 +2752,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[36]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2617,7 +2764,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[36]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2630,7 +2777,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{36}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListRoutesRequest) GetTenant() string {
@@ -2680,7 +2827,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[37]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2839,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[37]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2852,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{37}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListRoutesResponse) GetHeader() *ReadHeader {
@@ -2743,7 +2890,7 @@ type DeleteRouteRequest struct {
 
 func (x *DeleteRouteRequest) Reset() {
 	*x = DeleteRouteRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[38]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +2902,7 @@ func (x *DeleteRouteRequest) String() string {
 func (*DeleteRouteRequest) ProtoMessage() {}
 
 func (x *DeleteRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[38]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +2915,7 @@ func (x *DeleteRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRouteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRouteRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{38}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DeleteRouteRequest) GetTenant() string {
@@ -2817,7 +2964,7 @@ type DeleteRouteResponse struct {
 
 func (x *DeleteRouteResponse) Reset() {
 	*x = DeleteRouteResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[39]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2829,7 +2976,7 @@ func (x *DeleteRouteResponse) String() string {
 func (*DeleteRouteResponse) ProtoMessage() {}
 
 func (x *DeleteRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[39]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2842,7 +2989,7 @@ func (x *DeleteRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRouteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRouteResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{39}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DeleteRouteResponse) GetHeader() *WriteHeader {
@@ -2882,7 +3029,7 @@ type LookupRequest struct {
 
 func (x *LookupRequest) Reset() {
 	*x = LookupRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[40]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2894,7 +3041,7 @@ func (x *LookupRequest) String() string {
 func (*LookupRequest) ProtoMessage() {}
 
 func (x *LookupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[40]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2907,7 +3054,7 @@ func (x *LookupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupRequest.ProtoReflect.Descriptor instead.
 func (*LookupRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{40}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *LookupRequest) GetTenant() string {
@@ -2997,7 +3144,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[41]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3009,7 +3156,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[41]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3022,7 +3169,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{41}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Endpoint) GetInstance() string {
@@ -3120,7 +3267,7 @@ type LookupResponse struct {
 
 func (x *LookupResponse) Reset() {
 	*x = LookupResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[42]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3132,7 +3279,7 @@ func (x *LookupResponse) String() string {
 func (*LookupResponse) ProtoMessage() {}
 
 func (x *LookupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[42]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3145,7 +3292,7 @@ func (x *LookupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupResponse.ProtoReflect.Descriptor instead.
 func (*LookupResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{42}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LookupResponse) GetHeader() *ReadHeader {
@@ -3201,7 +3348,7 @@ type ExcludedEndpoint struct {
 
 func (x *ExcludedEndpoint) Reset() {
 	*x = ExcludedEndpoint{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[43]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3213,7 +3360,7 @@ func (x *ExcludedEndpoint) String() string {
 func (*ExcludedEndpoint) ProtoMessage() {}
 
 func (x *ExcludedEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[43]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3226,7 +3373,7 @@ func (x *ExcludedEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExcludedEndpoint.ProtoReflect.Descriptor instead.
 func (*ExcludedEndpoint) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{43}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ExcludedEndpoint) GetEndpoint() *Endpoint {
@@ -3268,7 +3415,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[44]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3280,7 +3427,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[44]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3293,7 +3440,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{44}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExplainRequest) GetTenant() string {
@@ -3394,7 +3541,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[45]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3406,7 +3553,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[45]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3419,7 +3566,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{45}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExplainResponse) GetHeader() *ReadHeader {
@@ -3522,7 +3669,7 @@ type ExplainRouteRequest struct {
 
 func (x *ExplainRouteRequest) Reset() {
 	*x = ExplainRouteRequest{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[46]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3534,7 +3681,7 @@ func (x *ExplainRouteRequest) String() string {
 func (*ExplainRouteRequest) ProtoMessage() {}
 
 func (x *ExplainRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[46]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3547,7 +3694,7 @@ func (x *ExplainRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRouteRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRouteRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{46}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ExplainRouteRequest) GetTenant() string {
@@ -3629,7 +3776,7 @@ type ExplainRouteResponse struct {
 
 func (x *ExplainRouteResponse) Reset() {
 	*x = ExplainRouteResponse{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[47]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3641,7 +3788,7 @@ func (x *ExplainRouteResponse) String() string {
 func (*ExplainRouteResponse) ProtoMessage() {}
 
 func (x *ExplainRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[47]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3654,7 +3801,7 @@ func (x *ExplainRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRouteResponse.ProtoReflect.Descriptor instead.
 func (*ExplainRouteResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{47}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ExplainRouteResponse) GetHeader() *ReadHeader {
@@ -3729,7 +3876,7 @@ type MatchingRoute struct {
 
 func (x *MatchingRoute) Reset() {
 	*x = MatchingRoute{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[48]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3741,7 +3888,7 @@ func (x *MatchingRoute) String() string {
 func (*MatchingRoute) ProtoMessage() {}
 
 func (x *MatchingRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[48]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3754,7 +3901,7 @@ func (x *MatchingRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MatchingRoute.ProtoReflect.Descriptor instead.
 func (*MatchingRoute) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{48}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MatchingRoute) GetHost() string {
@@ -3800,7 +3947,7 @@ type ExplainedSetting struct {
 
 func (x *ExplainedSetting) Reset() {
 	*x = ExplainedSetting{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[49]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3812,7 +3959,7 @@ func (x *ExplainedSetting) String() string {
 func (*ExplainedSetting) ProtoMessage() {}
 
 func (x *ExplainedSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[49]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3825,7 +3972,7 @@ func (x *ExplainedSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedSetting.ProtoReflect.Descriptor instead.
 func (*ExplainedSetting) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{49}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExplainedSetting) GetField() string {
@@ -3878,7 +4025,7 @@ type ExplainedRegion struct {
 
 func (x *ExplainedRegion) Reset() {
 	*x = ExplainedRegion{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[50]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3890,7 +4037,7 @@ func (x *ExplainedRegion) String() string {
 func (*ExplainedRegion) ProtoMessage() {}
 
 func (x *ExplainedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[50]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3903,7 +4050,7 @@ func (x *ExplainedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedRegion.ProtoReflect.Descriptor instead.
 func (*ExplainedRegion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{50}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ExplainedRegion) GetRegion() string {
@@ -3968,7 +4115,7 @@ type ExplainedTier struct {
 
 func (x *ExplainedTier) Reset() {
 	*x = ExplainedTier{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[51]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3980,7 +4127,7 @@ func (x *ExplainedTier) String() string {
 func (*ExplainedTier) ProtoMessage() {}
 
 func (x *ExplainedTier) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[51]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3993,7 +4140,7 @@ func (x *ExplainedTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedTier.ProtoReflect.Descriptor instead.
 func (*ExplainedTier) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{51}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ExplainedTier) GetPriority() uint32 {
@@ -4030,7 +4177,7 @@ type ExplainedLocality struct {
 
 func (x *ExplainedLocality) Reset() {
 	*x = ExplainedLocality{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[52]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4042,7 +4189,7 @@ func (x *ExplainedLocality) String() string {
 func (*ExplainedLocality) ProtoMessage() {}
 
 func (x *ExplainedLocality) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[52]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4055,7 +4202,7 @@ func (x *ExplainedLocality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedLocality.ProtoReflect.Descriptor instead.
 func (*ExplainedLocality) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{52}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ExplainedLocality) GetZone() string {
@@ -4101,7 +4248,7 @@ type ExplainedEndpoint struct {
 
 func (x *ExplainedEndpoint) Reset() {
 	*x = ExplainedEndpoint{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[53]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4113,7 +4260,7 @@ func (x *ExplainedEndpoint) String() string {
 func (*ExplainedEndpoint) ProtoMessage() {}
 
 func (x *ExplainedEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[53]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4126,7 +4273,7 @@ func (x *ExplainedEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedEndpoint.ProtoReflect.Descriptor instead.
 func (*ExplainedEndpoint) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{53}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ExplainedEndpoint) GetEndpoint() *Endpoint {
@@ -4175,7 +4322,7 @@ type ExplainedRecord struct {
 
 func (x *ExplainedRecord) Reset() {
 	*x = ExplainedRecord{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[54]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4187,7 +4334,7 @@ func (x *ExplainedRecord) String() string {
 func (*ExplainedRecord) ProtoMessage() {}
 
 func (x *ExplainedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[54]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4200,7 +4347,7 @@ func (x *ExplainedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedRecord.ProtoReflect.Descriptor instead.
 func (*ExplainedRecord) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{54}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ExplainedRecord) GetKind() string {
@@ -4254,7 +4401,7 @@ type ExplainedRoute struct {
 
 func (x *ExplainedRoute) Reset() {
 	*x = ExplainedRoute{}
-	mi := &file_supercluster_v1_registry_proto_msgTypes[55]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4266,7 +4413,7 @@ func (x *ExplainedRoute) String() string {
 func (*ExplainedRoute) ProtoMessage() {}
 
 func (x *ExplainedRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_registry_proto_msgTypes[55]
+	mi := &file_supercluster_v1_registry_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4279,7 +4426,7 @@ func (x *ExplainedRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedRoute.ProtoReflect.Descriptor instead.
 func (*ExplainedRoute) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{55}
+	return file_supercluster_v1_registry_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ExplainedRoute) GetName() string {
@@ -4409,7 +4556,19 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x05drain\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x05drain\x127\n" +
 	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"R\n" +
 	"\x1aDeregisterInstanceResponse\x124\n" +
-	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\xa2\x02\n" +
+	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\x93\x02\n" +
+	"\x15SetMaintenanceRequest\x12\x1f\n" +
+	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
+	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12#\n" +
+	"\aservice\x18\x03 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\aservice\x12\x1a\n" +
+	"\x02id\x18\x04 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01\x18\x80\x01R\x02id\x12\x16\n" +
+	"\x06enable\x18\x05 \x01(\bR\x06enable\x12 \n" +
+	"\x06reason\x18\x06 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06reason\x127\n" +
+	"\aoptions\x18\a \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"\x85\x01\n" +
+	"\x16SetMaintenanceResponse\x124\n" +
+	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x125\n" +
+	"\binstance\x18\x02 \x01(\v2\x19.supercluster.v1.InstanceR\binstance\"\xa2\x02\n" +
 	"\x0fHeartbeatTarget\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12#\n" +
@@ -4418,7 +4577,7 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x01R\binstance\x12\x1d\n" +
 	"\x05check\x18\x05 \x01(\tB\a\xbaH\x04r\x02\x18?R\x05check\x129\n" +
 	"\x06health\x18\x06 \x01(\x0e2\x17.supercluster.v1.HealthB\b\xbaH\x05\x82\x01\x02\x10\x01R\x06health\x12 \n" +
-	"\x06output\x18\a \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06output\"[\n" +
+	"\x06output\x18\a \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x06output\"[\n" +
 	"\x10HeartbeatRequest\x12G\n" +
 	"\atargets\x18\x01 \x03(\v2 .supercluster.v1.HeartbeatTargetB\v\xbaH\b\x92\x01\x05\b\x01\x10\x90NR\atargets\"-\n" +
 	"\x11HeartbeatResponse\x12\x18\n" +
@@ -4448,11 +4607,11 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x0fnext_page_token\x18\x06 \x01(\tR\rnextPageToken\"u\n" +
 	"\rRegionSummary\x12/\n" +
 	"\x06source\x18\x01 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x123\n" +
-	"\x05zones\x18\x02 \x03(\v2\x1d.supercluster.v1.ZoneCapacityR\x05zones\"\xc1\x03\n" +
+	"\x05zones\x18\x02 \x03(\v2\x1d.supercluster.v1.ZoneCapacityR\x05zones\"\xc2\x03\n" +
 	"\x13ListServicesRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
-	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x19\n" +
-	"\x03tag\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\x03tag\x120\n" +
+	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1a\n" +
+	"\x03tag\x18\x03 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x03tag\x120\n" +
 	"\x04read\x18\x04 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
 	"\tpage_size\x18\x05 \x01(\rB\b\xbaH\x05*\x03\x18\x88'R\bpageSize\x12'\n" +
 	"\n" +
@@ -4499,12 +4658,12 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"i\n" +
 	"\x15DeleteServiceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x99\x03\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x9a\x03\n" +
 	"\x14ListInstancesRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12#\n" +
-	"\aservice\x18\x03 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\aservice\x12\x19\n" +
-	"\x03tag\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18?R\x03tag\x12\x1b\n" +
+	"\aservice\x18\x03 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\aservice\x12\x1a\n" +
+	"\x03tag\x18\x04 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x03tag\x12\x1b\n" +
 	"\x04zone\x18\x05 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04zone\x129\n" +
 	"\x06health\x18\x06 \x01(\x0e2\x17.supercluster.v1.HealthB\b\xbaH\x05\x82\x01\x02\x10\x01R\x06health\x120\n" +
 	"\x04read\x18\a \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
@@ -4552,13 +4711,13 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"g\n" +
 	"\x13DeleteRouteResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xc5\x02\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xc6\x02\n" +
 	"\rLookupRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12#\n" +
 	"\aservice\x18\x03 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\aservice\x12\x1b\n" +
-	"\x04port\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12\x19\n" +
-	"\x03tag\x18\x05 \x01(\tB\a\xbaH\x04r\x02\x18?R\x03tag\x12\x1b\n" +
+	"\x04port\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12\x1a\n" +
+	"\x03tag\x18\x05 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x03tag\x12\x1b\n" +
 	"\x04zone\x18\x06 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04zone\x120\n" +
 	"\x04read\x18\a \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12\x1f\n" +
 	"\x06region\x18\b \x01(\tB\a\xbaH\x04r\x02\x18?R\x06region\x12\x1f\n" +
@@ -4587,13 +4746,13 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"last_known\x18\x06 \x01(\bR\tlastKnown\"a\n" +
 	"\x10ExcludedEndpoint\x125\n" +
 	"\bendpoint\x18\x01 \x01(\v2\x19.supercluster.v1.EndpointR\bendpoint\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xec\x02\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xed\x02\n" +
 	"\x0eExplainRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12#\n" +
 	"\aservice\x18\x03 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\aservice\x12\x1b\n" +
-	"\x04port\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12\x19\n" +
-	"\x03tag\x18\x05 \x01(\tB\a\xbaH\x04r\x02\x18?R\x03tag\x12\x1b\n" +
+	"\x04port\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12\x1a\n" +
+	"\x03tag\x18\x05 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x03tag\x12\x1b\n" +
 	"\x04zone\x18\x06 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04zone\x120\n" +
 	"\x04read\x18\a \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12\x1f\n" +
 	"\x06region\x18\b \x01(\tB\a\xbaH\x04r\x02\x18?R\x06region\x12\x1f\n" +
@@ -4705,10 +4864,11 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\fDeleteTenant\x12$.supercluster.v1.DeleteTenantRequest\x1a%.supercluster.v1.DeleteTenantResponse\"\x1e\x82\xd3\xe4\x93\x02\x18*\x16/api/v1/tenants/{name}\x12\x9e\x01\n" +
 	"\x0fCreateNamespace\x12'.supercluster.v1.CreateNamespaceRequest\x1a(.supercluster.v1.CreateNamespaceResponse\"8\x82\xd3\xe4\x93\x022:\x01*\"-/api/v1/tenants/{namespace.tenant}/namespaces\x12\x8e\x01\n" +
 	"\x0eListNamespaces\x12&.supercluster.v1.ListNamespacesRequest\x1a'.supercluster.v1.ListNamespacesResponse\"+\x82\xd3\xe4\x93\x02%\x12#/api/v1/tenants/{tenant}/namespaces\x12\x98\x01\n" +
-	"\x0fDeleteNamespace\x12'.supercluster.v1.DeleteNamespaceRequest\x1a(.supercluster.v1.DeleteNamespaceResponse\"2\x82\xd3\xe4\x93\x02,**/api/v1/tenants/{tenant}/namespaces/{name}2\xdf\x0e\n" +
+	"\x0fDeleteNamespace\x12'.supercluster.v1.DeleteNamespaceRequest\x1a(.supercluster.v1.DeleteNamespaceResponse\"2\x82\xd3\xe4\x93\x02,**/api/v1/tenants/{tenant}/namespaces/{name}2\x85\x10\n" +
 	"\x0fRegistryService\x12\x85\x01\n" +
 	"\x10RegisterInstance\x12(.supercluster.v1.RegisterInstanceRequest\x1a).supercluster.v1.RegisterInstanceResponse\"\x1c\x82\xd3\xe4\x93\x02\x16:\x01*\"\x11/api/v1/instances\x12\xa0\x01\n" +
-	"\x12DeregisterInstance\x12*.supercluster.v1.DeregisterInstanceRequest\x1a+.supercluster.v1.DeregisterInstanceResponse\"1\x82\xd3\xe4\x93\x02+*)/api/v1/services/{service}/instances/{id}\x12p\n" +
+	"\x12DeregisterInstance\x12*.supercluster.v1.DeregisterInstanceRequest\x1a+.supercluster.v1.DeregisterInstanceResponse\"1\x82\xd3\xe4\x93\x02+*)/api/v1/services/{service}/instances/{id}\x12\xa3\x01\n" +
+	"\x0eSetMaintenance\x12&.supercluster.v1.SetMaintenanceRequest\x1a'.supercluster.v1.SetMaintenanceResponse\"@\x82\xd3\xe4\x93\x02::\x01*\x1a5/api/v1/services/{service}/instances/{id}/maintenance\x12p\n" +
 	"\tHeartbeat\x12!.supercluster.v1.HeartbeatRequest\x1a\".supercluster.v1.HeartbeatResponse\"\x1c\x82\xd3\xe4\x93\x02\x16:\x01*\"\x11/api/v1/heartbeat\x12\x81\x01\n" +
 	"\n" +
 	"PutService\x12\".supercluster.v1.PutServiceRequest\x1a#.supercluster.v1.PutServiceResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\x1a\x1f/api/v1/services/{service.name}\x12v\n" +
@@ -4740,7 +4900,7 @@ func file_supercluster_v1_registry_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_registry_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_supercluster_v1_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_supercluster_v1_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_supercluster_v1_registry_proto_goTypes = []any{
 	(ServiceHealth)(0),                 // 0: supercluster.v1.ServiceHealth
 	(RegionState)(0),                   // 1: supercluster.v1.RegionState
@@ -4760,206 +4920,213 @@ var file_supercluster_v1_registry_proto_goTypes = []any{
 	(*RegisterInstanceResponse)(nil),   // 15: supercluster.v1.RegisterInstanceResponse
 	(*DeregisterInstanceRequest)(nil),  // 16: supercluster.v1.DeregisterInstanceRequest
 	(*DeregisterInstanceResponse)(nil), // 17: supercluster.v1.DeregisterInstanceResponse
-	(*HeartbeatTarget)(nil),            // 18: supercluster.v1.HeartbeatTarget
-	(*HeartbeatRequest)(nil),           // 19: supercluster.v1.HeartbeatRequest
-	(*HeartbeatResponse)(nil),          // 20: supercluster.v1.HeartbeatResponse
-	(*PutServiceRequest)(nil),          // 21: supercluster.v1.PutServiceRequest
-	(*PutServiceResponse)(nil),         // 22: supercluster.v1.PutServiceResponse
-	(*GetServiceRequest)(nil),          // 23: supercluster.v1.GetServiceRequest
-	(*GetServiceResponse)(nil),         // 24: supercluster.v1.GetServiceResponse
-	(*RegionSummary)(nil),              // 25: supercluster.v1.RegionSummary
-	(*ListServicesRequest)(nil),        // 26: supercluster.v1.ListServicesRequest
-	(*ServiceCounts)(nil),              // 27: supercluster.v1.ServiceCounts
-	(*ServiceSummary)(nil),             // 28: supercluster.v1.ServiceSummary
-	(*ListServicesResponse)(nil),       // 29: supercluster.v1.ListServicesResponse
-	(*DeleteServiceRequest)(nil),       // 30: supercluster.v1.DeleteServiceRequest
-	(*DeleteServiceResponse)(nil),      // 31: supercluster.v1.DeleteServiceResponse
-	(*ListInstancesRequest)(nil),       // 32: supercluster.v1.ListInstancesRequest
-	(*ListInstancesResponse)(nil),      // 33: supercluster.v1.ListInstancesResponse
-	(*PutRouteRequest)(nil),            // 34: supercluster.v1.PutRouteRequest
-	(*PutRouteResponse)(nil),           // 35: supercluster.v1.PutRouteResponse
-	(*GetRouteRequest)(nil),            // 36: supercluster.v1.GetRouteRequest
-	(*GetRouteResponse)(nil),           // 37: supercluster.v1.GetRouteResponse
-	(*ListRoutesRequest)(nil),          // 38: supercluster.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),         // 39: supercluster.v1.ListRoutesResponse
-	(*DeleteRouteRequest)(nil),         // 40: supercluster.v1.DeleteRouteRequest
-	(*DeleteRouteResponse)(nil),        // 41: supercluster.v1.DeleteRouteResponse
-	(*LookupRequest)(nil),              // 42: supercluster.v1.LookupRequest
-	(*Endpoint)(nil),                   // 43: supercluster.v1.Endpoint
-	(*LookupResponse)(nil),             // 44: supercluster.v1.LookupResponse
-	(*ExcludedEndpoint)(nil),           // 45: supercluster.v1.ExcludedEndpoint
-	(*ExplainRequest)(nil),             // 46: supercluster.v1.ExplainRequest
-	(*ExplainResponse)(nil),            // 47: supercluster.v1.ExplainResponse
-	(*ExplainRouteRequest)(nil),        // 48: supercluster.v1.ExplainRouteRequest
-	(*ExplainRouteResponse)(nil),       // 49: supercluster.v1.ExplainRouteResponse
-	(*MatchingRoute)(nil),              // 50: supercluster.v1.MatchingRoute
-	(*ExplainedSetting)(nil),           // 51: supercluster.v1.ExplainedSetting
-	(*ExplainedRegion)(nil),            // 52: supercluster.v1.ExplainedRegion
-	(*ExplainedTier)(nil),              // 53: supercluster.v1.ExplainedTier
-	(*ExplainedLocality)(nil),          // 54: supercluster.v1.ExplainedLocality
-	(*ExplainedEndpoint)(nil),          // 55: supercluster.v1.ExplainedEndpoint
-	(*ExplainedRecord)(nil),            // 56: supercluster.v1.ExplainedRecord
-	(*ExplainedRoute)(nil),             // 57: supercluster.v1.ExplainedRoute
-	nil,                                // 58: supercluster.v1.ExplainRouteRequest.HeadersEntry
-	(*Tenant)(nil),                     // 59: supercluster.v1.Tenant
-	(*WriteOptions)(nil),               // 60: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                // 61: supercluster.v1.WriteHeader
-	(*ReadOptions)(nil),                // 62: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                 // 63: supercluster.v1.ReadHeader
-	(*Namespace)(nil),                  // 64: supercluster.v1.Namespace
-	(*Instance)(nil),                   // 65: supercluster.v1.Instance
-	(*durationpb.Duration)(nil),        // 66: google.protobuf.Duration
-	(Health)(0),                        // 67: supercluster.v1.Health
-	(*Service)(nil),                    // 68: supercluster.v1.Service
-	(*Source)(nil),                     // 69: supercluster.v1.Source
-	(*ZoneCapacity)(nil),               // 70: supercluster.v1.ZoneCapacity
-	(Protocol)(0),                      // 71: supercluster.v1.Protocol
-	(*Route)(nil),                      // 72: supercluster.v1.Route
+	(*SetMaintenanceRequest)(nil),      // 18: supercluster.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),     // 19: supercluster.v1.SetMaintenanceResponse
+	(*HeartbeatTarget)(nil),            // 20: supercluster.v1.HeartbeatTarget
+	(*HeartbeatRequest)(nil),           // 21: supercluster.v1.HeartbeatRequest
+	(*HeartbeatResponse)(nil),          // 22: supercluster.v1.HeartbeatResponse
+	(*PutServiceRequest)(nil),          // 23: supercluster.v1.PutServiceRequest
+	(*PutServiceResponse)(nil),         // 24: supercluster.v1.PutServiceResponse
+	(*GetServiceRequest)(nil),          // 25: supercluster.v1.GetServiceRequest
+	(*GetServiceResponse)(nil),         // 26: supercluster.v1.GetServiceResponse
+	(*RegionSummary)(nil),              // 27: supercluster.v1.RegionSummary
+	(*ListServicesRequest)(nil),        // 28: supercluster.v1.ListServicesRequest
+	(*ServiceCounts)(nil),              // 29: supercluster.v1.ServiceCounts
+	(*ServiceSummary)(nil),             // 30: supercluster.v1.ServiceSummary
+	(*ListServicesResponse)(nil),       // 31: supercluster.v1.ListServicesResponse
+	(*DeleteServiceRequest)(nil),       // 32: supercluster.v1.DeleteServiceRequest
+	(*DeleteServiceResponse)(nil),      // 33: supercluster.v1.DeleteServiceResponse
+	(*ListInstancesRequest)(nil),       // 34: supercluster.v1.ListInstancesRequest
+	(*ListInstancesResponse)(nil),      // 35: supercluster.v1.ListInstancesResponse
+	(*PutRouteRequest)(nil),            // 36: supercluster.v1.PutRouteRequest
+	(*PutRouteResponse)(nil),           // 37: supercluster.v1.PutRouteResponse
+	(*GetRouteRequest)(nil),            // 38: supercluster.v1.GetRouteRequest
+	(*GetRouteResponse)(nil),           // 39: supercluster.v1.GetRouteResponse
+	(*ListRoutesRequest)(nil),          // 40: supercluster.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),         // 41: supercluster.v1.ListRoutesResponse
+	(*DeleteRouteRequest)(nil),         // 42: supercluster.v1.DeleteRouteRequest
+	(*DeleteRouteResponse)(nil),        // 43: supercluster.v1.DeleteRouteResponse
+	(*LookupRequest)(nil),              // 44: supercluster.v1.LookupRequest
+	(*Endpoint)(nil),                   // 45: supercluster.v1.Endpoint
+	(*LookupResponse)(nil),             // 46: supercluster.v1.LookupResponse
+	(*ExcludedEndpoint)(nil),           // 47: supercluster.v1.ExcludedEndpoint
+	(*ExplainRequest)(nil),             // 48: supercluster.v1.ExplainRequest
+	(*ExplainResponse)(nil),            // 49: supercluster.v1.ExplainResponse
+	(*ExplainRouteRequest)(nil),        // 50: supercluster.v1.ExplainRouteRequest
+	(*ExplainRouteResponse)(nil),       // 51: supercluster.v1.ExplainRouteResponse
+	(*MatchingRoute)(nil),              // 52: supercluster.v1.MatchingRoute
+	(*ExplainedSetting)(nil),           // 53: supercluster.v1.ExplainedSetting
+	(*ExplainedRegion)(nil),            // 54: supercluster.v1.ExplainedRegion
+	(*ExplainedTier)(nil),              // 55: supercluster.v1.ExplainedTier
+	(*ExplainedLocality)(nil),          // 56: supercluster.v1.ExplainedLocality
+	(*ExplainedEndpoint)(nil),          // 57: supercluster.v1.ExplainedEndpoint
+	(*ExplainedRecord)(nil),            // 58: supercluster.v1.ExplainedRecord
+	(*ExplainedRoute)(nil),             // 59: supercluster.v1.ExplainedRoute
+	nil,                                // 60: supercluster.v1.ExplainRouteRequest.HeadersEntry
+	(*Tenant)(nil),                     // 61: supercluster.v1.Tenant
+	(*WriteOptions)(nil),               // 62: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                // 63: supercluster.v1.WriteHeader
+	(*ReadOptions)(nil),                // 64: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                 // 65: supercluster.v1.ReadHeader
+	(*Namespace)(nil),                  // 66: supercluster.v1.Namespace
+	(*Instance)(nil),                   // 67: supercluster.v1.Instance
+	(*durationpb.Duration)(nil),        // 68: google.protobuf.Duration
+	(Health)(0),                        // 69: supercluster.v1.Health
+	(*Service)(nil),                    // 70: supercluster.v1.Service
+	(*Source)(nil),                     // 71: supercluster.v1.Source
+	(*ZoneCapacity)(nil),               // 72: supercluster.v1.ZoneCapacity
+	(Protocol)(0),                      // 73: supercluster.v1.Protocol
+	(*Route)(nil),                      // 74: supercluster.v1.Route
 }
 var file_supercluster_v1_registry_proto_depIdxs = []int32{
-	59,  // 0: supercluster.v1.CreateTenantRequest.tenant:type_name -> supercluster.v1.Tenant
-	60,  // 1: supercluster.v1.CreateTenantRequest.options:type_name -> supercluster.v1.WriteOptions
-	61,  // 2: supercluster.v1.CreateTenantResponse.header:type_name -> supercluster.v1.WriteHeader
-	59,  // 3: supercluster.v1.CreateTenantResponse.tenant:type_name -> supercluster.v1.Tenant
-	62,  // 4: supercluster.v1.ListTenantsRequest.read:type_name -> supercluster.v1.ReadOptions
-	63,  // 5: supercluster.v1.ListTenantsResponse.header:type_name -> supercluster.v1.ReadHeader
-	59,  // 6: supercluster.v1.ListTenantsResponse.tenants:type_name -> supercluster.v1.Tenant
-	60,  // 7: supercluster.v1.DeleteTenantRequest.options:type_name -> supercluster.v1.WriteOptions
-	61,  // 8: supercluster.v1.DeleteTenantResponse.header:type_name -> supercluster.v1.WriteHeader
-	64,  // 9: supercluster.v1.CreateNamespaceRequest.namespace:type_name -> supercluster.v1.Namespace
-	60,  // 10: supercluster.v1.CreateNamespaceRequest.options:type_name -> supercluster.v1.WriteOptions
-	61,  // 11: supercluster.v1.CreateNamespaceResponse.header:type_name -> supercluster.v1.WriteHeader
-	64,  // 12: supercluster.v1.CreateNamespaceResponse.namespace:type_name -> supercluster.v1.Namespace
-	62,  // 13: supercluster.v1.ListNamespacesRequest.read:type_name -> supercluster.v1.ReadOptions
-	63,  // 14: supercluster.v1.ListNamespacesResponse.header:type_name -> supercluster.v1.ReadHeader
-	64,  // 15: supercluster.v1.ListNamespacesResponse.namespaces:type_name -> supercluster.v1.Namespace
-	60,  // 16: supercluster.v1.DeleteNamespaceRequest.options:type_name -> supercluster.v1.WriteOptions
-	61,  // 17: supercluster.v1.DeleteNamespaceResponse.header:type_name -> supercluster.v1.WriteHeader
-	65,  // 18: supercluster.v1.RegisterInstanceRequest.instance:type_name -> supercluster.v1.Instance
-	60,  // 19: supercluster.v1.RegisterInstanceRequest.options:type_name -> supercluster.v1.WriteOptions
-	61,  // 20: supercluster.v1.RegisterInstanceResponse.header:type_name -> supercluster.v1.WriteHeader
-	65,  // 21: supercluster.v1.RegisterInstanceResponse.instance:type_name -> supercluster.v1.Instance
-	66,  // 22: supercluster.v1.DeregisterInstanceRequest.drain:type_name -> google.protobuf.Duration
-	60,  // 23: supercluster.v1.DeregisterInstanceRequest.options:type_name -> supercluster.v1.WriteOptions
-	61,  // 24: supercluster.v1.DeregisterInstanceResponse.header:type_name -> supercluster.v1.WriteHeader
-	67,  // 25: supercluster.v1.HeartbeatTarget.health:type_name -> supercluster.v1.Health
-	18,  // 26: supercluster.v1.HeartbeatRequest.targets:type_name -> supercluster.v1.HeartbeatTarget
-	68,  // 27: supercluster.v1.PutServiceRequest.service:type_name -> supercluster.v1.Service
-	60,  // 28: supercluster.v1.PutServiceRequest.options:type_name -> supercluster.v1.WriteOptions
-	61,  // 29: supercluster.v1.PutServiceResponse.header:type_name -> supercluster.v1.WriteHeader
-	68,  // 30: supercluster.v1.PutServiceResponse.service:type_name -> supercluster.v1.Service
-	62,  // 31: supercluster.v1.GetServiceRequest.read:type_name -> supercluster.v1.ReadOptions
-	63,  // 32: supercluster.v1.GetServiceResponse.header:type_name -> supercluster.v1.ReadHeader
-	68,  // 33: supercluster.v1.GetServiceResponse.service:type_name -> supercluster.v1.Service
-	65,  // 34: supercluster.v1.GetServiceResponse.instances:type_name -> supercluster.v1.Instance
-	25,  // 35: supercluster.v1.GetServiceResponse.summaries:type_name -> supercluster.v1.RegionSummary
-	69,  // 36: supercluster.v1.RegionSummary.source:type_name -> supercluster.v1.Source
-	70,  // 37: supercluster.v1.RegionSummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	62,  // 38: supercluster.v1.ListServicesRequest.read:type_name -> supercluster.v1.ReadOptions
-	0,   // 39: supercluster.v1.ListServicesRequest.health:type_name -> supercluster.v1.ServiceHealth
-	71,  // 40: supercluster.v1.ServiceSummary.protocol:type_name -> supercluster.v1.Protocol
-	69,  // 41: supercluster.v1.ServiceSummary.sources:type_name -> supercluster.v1.Source
-	0,   // 42: supercluster.v1.ServiceSummary.health:type_name -> supercluster.v1.ServiceHealth
-	63,  // 43: supercluster.v1.ListServicesResponse.header:type_name -> supercluster.v1.ReadHeader
-	28,  // 44: supercluster.v1.ListServicesResponse.services:type_name -> supercluster.v1.ServiceSummary
-	27,  // 45: supercluster.v1.ListServicesResponse.counts:type_name -> supercluster.v1.ServiceCounts
-	60,  // 46: supercluster.v1.DeleteServiceRequest.options:type_name -> supercluster.v1.WriteOptions
-	61,  // 47: supercluster.v1.DeleteServiceResponse.header:type_name -> supercluster.v1.WriteHeader
-	67,  // 48: supercluster.v1.ListInstancesRequest.health:type_name -> supercluster.v1.Health
-	62,  // 49: supercluster.v1.ListInstancesRequest.read:type_name -> supercluster.v1.ReadOptions
-	63,  // 50: supercluster.v1.ListInstancesResponse.header:type_name -> supercluster.v1.ReadHeader
-	65,  // 51: supercluster.v1.ListInstancesResponse.instances:type_name -> supercluster.v1.Instance
-	72,  // 52: supercluster.v1.PutRouteRequest.route:type_name -> supercluster.v1.Route
-	60,  // 53: supercluster.v1.PutRouteRequest.options:type_name -> supercluster.v1.WriteOptions
-	61,  // 54: supercluster.v1.PutRouteResponse.header:type_name -> supercluster.v1.WriteHeader
-	72,  // 55: supercluster.v1.PutRouteResponse.route:type_name -> supercluster.v1.Route
-	62,  // 56: supercluster.v1.GetRouteRequest.read:type_name -> supercluster.v1.ReadOptions
-	63,  // 57: supercluster.v1.GetRouteResponse.header:type_name -> supercluster.v1.ReadHeader
-	72,  // 58: supercluster.v1.GetRouteResponse.route:type_name -> supercluster.v1.Route
-	62,  // 59: supercluster.v1.ListRoutesRequest.read:type_name -> supercluster.v1.ReadOptions
-	63,  // 60: supercluster.v1.ListRoutesResponse.header:type_name -> supercluster.v1.ReadHeader
-	72,  // 61: supercluster.v1.ListRoutesResponse.routes:type_name -> supercluster.v1.Route
-	60,  // 62: supercluster.v1.DeleteRouteRequest.options:type_name -> supercluster.v1.WriteOptions
-	61,  // 63: supercluster.v1.DeleteRouteResponse.header:type_name -> supercluster.v1.WriteHeader
-	62,  // 64: supercluster.v1.LookupRequest.read:type_name -> supercluster.v1.ReadOptions
-	67,  // 65: supercluster.v1.Endpoint.health:type_name -> supercluster.v1.Health
-	69,  // 66: supercluster.v1.Endpoint.source:type_name -> supercluster.v1.Source
-	63,  // 67: supercluster.v1.LookupResponse.header:type_name -> supercluster.v1.ReadHeader
-	43,  // 68: supercluster.v1.LookupResponse.endpoints:type_name -> supercluster.v1.Endpoint
-	45,  // 69: supercluster.v1.LookupResponse.excluded:type_name -> supercluster.v1.ExcludedEndpoint
-	71,  // 70: supercluster.v1.LookupResponse.protocol:type_name -> supercluster.v1.Protocol
-	43,  // 71: supercluster.v1.ExcludedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
-	62,  // 72: supercluster.v1.ExplainRequest.read:type_name -> supercluster.v1.ReadOptions
-	63,  // 73: supercluster.v1.ExplainResponse.header:type_name -> supercluster.v1.ReadHeader
-	71,  // 74: supercluster.v1.ExplainResponse.protocol:type_name -> supercluster.v1.Protocol
-	52,  // 75: supercluster.v1.ExplainResponse.regions:type_name -> supercluster.v1.ExplainedRegion
-	53,  // 76: supercluster.v1.ExplainResponse.tiers:type_name -> supercluster.v1.ExplainedTier
-	55,  // 77: supercluster.v1.ExplainResponse.endpoints:type_name -> supercluster.v1.ExplainedEndpoint
-	57,  // 78: supercluster.v1.ExplainResponse.routes:type_name -> supercluster.v1.ExplainedRoute
-	56,  // 79: supercluster.v1.ExplainResponse.definition:type_name -> supercluster.v1.ExplainedRecord
-	58,  // 80: supercluster.v1.ExplainRouteRequest.headers:type_name -> supercluster.v1.ExplainRouteRequest.HeadersEntry
-	62,  // 81: supercluster.v1.ExplainRouteRequest.read:type_name -> supercluster.v1.ReadOptions
-	63,  // 82: supercluster.v1.ExplainRouteResponse.header:type_name -> supercluster.v1.ReadHeader
-	50,  // 83: supercluster.v1.ExplainRouteResponse.route:type_name -> supercluster.v1.MatchingRoute
-	50,  // 84: supercluster.v1.ExplainRouteResponse.others:type_name -> supercluster.v1.MatchingRoute
-	51,  // 85: supercluster.v1.ExplainRouteResponse.settings:type_name -> supercluster.v1.ExplainedSetting
-	56,  // 86: supercluster.v1.MatchingRoute.record:type_name -> supercluster.v1.ExplainedRecord
-	56,  // 87: supercluster.v1.ExplainedSetting.policy:type_name -> supercluster.v1.ExplainedRecord
-	1,   // 88: supercluster.v1.ExplainedRegion.state:type_name -> supercluster.v1.RegionState
-	66,  // 89: supercluster.v1.ExplainedRegion.cost:type_name -> google.protobuf.Duration
-	66,  // 90: supercluster.v1.ExplainedRegion.age:type_name -> google.protobuf.Duration
-	54,  // 91: supercluster.v1.ExplainedTier.localities:type_name -> supercluster.v1.ExplainedLocality
-	43,  // 92: supercluster.v1.ExplainedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
-	56,  // 93: supercluster.v1.ExplainedEndpoint.records:type_name -> supercluster.v1.ExplainedRecord
-	69,  // 94: supercluster.v1.ExplainedRecord.source:type_name -> supercluster.v1.Source
-	56,  // 95: supercluster.v1.ExplainedRoute.record:type_name -> supercluster.v1.ExplainedRecord
-	2,   // 96: supercluster.v1.TenantService.CreateTenant:input_type -> supercluster.v1.CreateTenantRequest
-	4,   // 97: supercluster.v1.TenantService.ListTenants:input_type -> supercluster.v1.ListTenantsRequest
-	6,   // 98: supercluster.v1.TenantService.DeleteTenant:input_type -> supercluster.v1.DeleteTenantRequest
-	8,   // 99: supercluster.v1.TenantService.CreateNamespace:input_type -> supercluster.v1.CreateNamespaceRequest
-	10,  // 100: supercluster.v1.TenantService.ListNamespaces:input_type -> supercluster.v1.ListNamespacesRequest
-	12,  // 101: supercluster.v1.TenantService.DeleteNamespace:input_type -> supercluster.v1.DeleteNamespaceRequest
-	14,  // 102: supercluster.v1.RegistryService.RegisterInstance:input_type -> supercluster.v1.RegisterInstanceRequest
-	16,  // 103: supercluster.v1.RegistryService.DeregisterInstance:input_type -> supercluster.v1.DeregisterInstanceRequest
-	19,  // 104: supercluster.v1.RegistryService.Heartbeat:input_type -> supercluster.v1.HeartbeatRequest
-	21,  // 105: supercluster.v1.RegistryService.PutService:input_type -> supercluster.v1.PutServiceRequest
-	23,  // 106: supercluster.v1.RegistryService.GetService:input_type -> supercluster.v1.GetServiceRequest
-	26,  // 107: supercluster.v1.RegistryService.ListServices:input_type -> supercluster.v1.ListServicesRequest
-	30,  // 108: supercluster.v1.RegistryService.DeleteService:input_type -> supercluster.v1.DeleteServiceRequest
-	32,  // 109: supercluster.v1.RegistryService.ListInstances:input_type -> supercluster.v1.ListInstancesRequest
-	34,  // 110: supercluster.v1.RegistryService.PutRoute:input_type -> supercluster.v1.PutRouteRequest
-	36,  // 111: supercluster.v1.RegistryService.GetRoute:input_type -> supercluster.v1.GetRouteRequest
-	38,  // 112: supercluster.v1.RegistryService.ListRoutes:input_type -> supercluster.v1.ListRoutesRequest
-	40,  // 113: supercluster.v1.RegistryService.DeleteRoute:input_type -> supercluster.v1.DeleteRouteRequest
-	42,  // 114: supercluster.v1.RegistryService.Lookup:input_type -> supercluster.v1.LookupRequest
-	46,  // 115: supercluster.v1.RegistryService.Explain:input_type -> supercluster.v1.ExplainRequest
-	48,  // 116: supercluster.v1.RegistryService.ExplainRoute:input_type -> supercluster.v1.ExplainRouteRequest
-	3,   // 117: supercluster.v1.TenantService.CreateTenant:output_type -> supercluster.v1.CreateTenantResponse
-	5,   // 118: supercluster.v1.TenantService.ListTenants:output_type -> supercluster.v1.ListTenantsResponse
-	7,   // 119: supercluster.v1.TenantService.DeleteTenant:output_type -> supercluster.v1.DeleteTenantResponse
-	9,   // 120: supercluster.v1.TenantService.CreateNamespace:output_type -> supercluster.v1.CreateNamespaceResponse
-	11,  // 121: supercluster.v1.TenantService.ListNamespaces:output_type -> supercluster.v1.ListNamespacesResponse
-	13,  // 122: supercluster.v1.TenantService.DeleteNamespace:output_type -> supercluster.v1.DeleteNamespaceResponse
-	15,  // 123: supercluster.v1.RegistryService.RegisterInstance:output_type -> supercluster.v1.RegisterInstanceResponse
-	17,  // 124: supercluster.v1.RegistryService.DeregisterInstance:output_type -> supercluster.v1.DeregisterInstanceResponse
-	20,  // 125: supercluster.v1.RegistryService.Heartbeat:output_type -> supercluster.v1.HeartbeatResponse
-	22,  // 126: supercluster.v1.RegistryService.PutService:output_type -> supercluster.v1.PutServiceResponse
-	24,  // 127: supercluster.v1.RegistryService.GetService:output_type -> supercluster.v1.GetServiceResponse
-	29,  // 128: supercluster.v1.RegistryService.ListServices:output_type -> supercluster.v1.ListServicesResponse
-	31,  // 129: supercluster.v1.RegistryService.DeleteService:output_type -> supercluster.v1.DeleteServiceResponse
-	33,  // 130: supercluster.v1.RegistryService.ListInstances:output_type -> supercluster.v1.ListInstancesResponse
-	35,  // 131: supercluster.v1.RegistryService.PutRoute:output_type -> supercluster.v1.PutRouteResponse
-	37,  // 132: supercluster.v1.RegistryService.GetRoute:output_type -> supercluster.v1.GetRouteResponse
-	39,  // 133: supercluster.v1.RegistryService.ListRoutes:output_type -> supercluster.v1.ListRoutesResponse
-	41,  // 134: supercluster.v1.RegistryService.DeleteRoute:output_type -> supercluster.v1.DeleteRouteResponse
-	44,  // 135: supercluster.v1.RegistryService.Lookup:output_type -> supercluster.v1.LookupResponse
-	47,  // 136: supercluster.v1.RegistryService.Explain:output_type -> supercluster.v1.ExplainResponse
-	49,  // 137: supercluster.v1.RegistryService.ExplainRoute:output_type -> supercluster.v1.ExplainRouteResponse
-	117, // [117:138] is the sub-list for method output_type
-	96,  // [96:117] is the sub-list for method input_type
-	96,  // [96:96] is the sub-list for extension type_name
-	96,  // [96:96] is the sub-list for extension extendee
-	0,   // [0:96] is the sub-list for field type_name
+	61,  // 0: supercluster.v1.CreateTenantRequest.tenant:type_name -> supercluster.v1.Tenant
+	62,  // 1: supercluster.v1.CreateTenantRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 2: supercluster.v1.CreateTenantResponse.header:type_name -> supercluster.v1.WriteHeader
+	61,  // 3: supercluster.v1.CreateTenantResponse.tenant:type_name -> supercluster.v1.Tenant
+	64,  // 4: supercluster.v1.ListTenantsRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 5: supercluster.v1.ListTenantsResponse.header:type_name -> supercluster.v1.ReadHeader
+	61,  // 6: supercluster.v1.ListTenantsResponse.tenants:type_name -> supercluster.v1.Tenant
+	62,  // 7: supercluster.v1.DeleteTenantRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 8: supercluster.v1.DeleteTenantResponse.header:type_name -> supercluster.v1.WriteHeader
+	66,  // 9: supercluster.v1.CreateNamespaceRequest.namespace:type_name -> supercluster.v1.Namespace
+	62,  // 10: supercluster.v1.CreateNamespaceRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 11: supercluster.v1.CreateNamespaceResponse.header:type_name -> supercluster.v1.WriteHeader
+	66,  // 12: supercluster.v1.CreateNamespaceResponse.namespace:type_name -> supercluster.v1.Namespace
+	64,  // 13: supercluster.v1.ListNamespacesRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 14: supercluster.v1.ListNamespacesResponse.header:type_name -> supercluster.v1.ReadHeader
+	66,  // 15: supercluster.v1.ListNamespacesResponse.namespaces:type_name -> supercluster.v1.Namespace
+	62,  // 16: supercluster.v1.DeleteNamespaceRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 17: supercluster.v1.DeleteNamespaceResponse.header:type_name -> supercluster.v1.WriteHeader
+	67,  // 18: supercluster.v1.RegisterInstanceRequest.instance:type_name -> supercluster.v1.Instance
+	62,  // 19: supercluster.v1.RegisterInstanceRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 20: supercluster.v1.RegisterInstanceResponse.header:type_name -> supercluster.v1.WriteHeader
+	67,  // 21: supercluster.v1.RegisterInstanceResponse.instance:type_name -> supercluster.v1.Instance
+	68,  // 22: supercluster.v1.DeregisterInstanceRequest.drain:type_name -> google.protobuf.Duration
+	62,  // 23: supercluster.v1.DeregisterInstanceRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 24: supercluster.v1.DeregisterInstanceResponse.header:type_name -> supercluster.v1.WriteHeader
+	62,  // 25: supercluster.v1.SetMaintenanceRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 26: supercluster.v1.SetMaintenanceResponse.header:type_name -> supercluster.v1.WriteHeader
+	67,  // 27: supercluster.v1.SetMaintenanceResponse.instance:type_name -> supercluster.v1.Instance
+	69,  // 28: supercluster.v1.HeartbeatTarget.health:type_name -> supercluster.v1.Health
+	20,  // 29: supercluster.v1.HeartbeatRequest.targets:type_name -> supercluster.v1.HeartbeatTarget
+	70,  // 30: supercluster.v1.PutServiceRequest.service:type_name -> supercluster.v1.Service
+	62,  // 31: supercluster.v1.PutServiceRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 32: supercluster.v1.PutServiceResponse.header:type_name -> supercluster.v1.WriteHeader
+	70,  // 33: supercluster.v1.PutServiceResponse.service:type_name -> supercluster.v1.Service
+	64,  // 34: supercluster.v1.GetServiceRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 35: supercluster.v1.GetServiceResponse.header:type_name -> supercluster.v1.ReadHeader
+	70,  // 36: supercluster.v1.GetServiceResponse.service:type_name -> supercluster.v1.Service
+	67,  // 37: supercluster.v1.GetServiceResponse.instances:type_name -> supercluster.v1.Instance
+	27,  // 38: supercluster.v1.GetServiceResponse.summaries:type_name -> supercluster.v1.RegionSummary
+	71,  // 39: supercluster.v1.RegionSummary.source:type_name -> supercluster.v1.Source
+	72,  // 40: supercluster.v1.RegionSummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	64,  // 41: supercluster.v1.ListServicesRequest.read:type_name -> supercluster.v1.ReadOptions
+	0,   // 42: supercluster.v1.ListServicesRequest.health:type_name -> supercluster.v1.ServiceHealth
+	73,  // 43: supercluster.v1.ServiceSummary.protocol:type_name -> supercluster.v1.Protocol
+	71,  // 44: supercluster.v1.ServiceSummary.sources:type_name -> supercluster.v1.Source
+	0,   // 45: supercluster.v1.ServiceSummary.health:type_name -> supercluster.v1.ServiceHealth
+	65,  // 46: supercluster.v1.ListServicesResponse.header:type_name -> supercluster.v1.ReadHeader
+	30,  // 47: supercluster.v1.ListServicesResponse.services:type_name -> supercluster.v1.ServiceSummary
+	29,  // 48: supercluster.v1.ListServicesResponse.counts:type_name -> supercluster.v1.ServiceCounts
+	62,  // 49: supercluster.v1.DeleteServiceRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 50: supercluster.v1.DeleteServiceResponse.header:type_name -> supercluster.v1.WriteHeader
+	69,  // 51: supercluster.v1.ListInstancesRequest.health:type_name -> supercluster.v1.Health
+	64,  // 52: supercluster.v1.ListInstancesRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 53: supercluster.v1.ListInstancesResponse.header:type_name -> supercluster.v1.ReadHeader
+	67,  // 54: supercluster.v1.ListInstancesResponse.instances:type_name -> supercluster.v1.Instance
+	74,  // 55: supercluster.v1.PutRouteRequest.route:type_name -> supercluster.v1.Route
+	62,  // 56: supercluster.v1.PutRouteRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 57: supercluster.v1.PutRouteResponse.header:type_name -> supercluster.v1.WriteHeader
+	74,  // 58: supercluster.v1.PutRouteResponse.route:type_name -> supercluster.v1.Route
+	64,  // 59: supercluster.v1.GetRouteRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 60: supercluster.v1.GetRouteResponse.header:type_name -> supercluster.v1.ReadHeader
+	74,  // 61: supercluster.v1.GetRouteResponse.route:type_name -> supercluster.v1.Route
+	64,  // 62: supercluster.v1.ListRoutesRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 63: supercluster.v1.ListRoutesResponse.header:type_name -> supercluster.v1.ReadHeader
+	74,  // 64: supercluster.v1.ListRoutesResponse.routes:type_name -> supercluster.v1.Route
+	62,  // 65: supercluster.v1.DeleteRouteRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 66: supercluster.v1.DeleteRouteResponse.header:type_name -> supercluster.v1.WriteHeader
+	64,  // 67: supercluster.v1.LookupRequest.read:type_name -> supercluster.v1.ReadOptions
+	69,  // 68: supercluster.v1.Endpoint.health:type_name -> supercluster.v1.Health
+	71,  // 69: supercluster.v1.Endpoint.source:type_name -> supercluster.v1.Source
+	65,  // 70: supercluster.v1.LookupResponse.header:type_name -> supercluster.v1.ReadHeader
+	45,  // 71: supercluster.v1.LookupResponse.endpoints:type_name -> supercluster.v1.Endpoint
+	47,  // 72: supercluster.v1.LookupResponse.excluded:type_name -> supercluster.v1.ExcludedEndpoint
+	73,  // 73: supercluster.v1.LookupResponse.protocol:type_name -> supercluster.v1.Protocol
+	45,  // 74: supercluster.v1.ExcludedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
+	64,  // 75: supercluster.v1.ExplainRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 76: supercluster.v1.ExplainResponse.header:type_name -> supercluster.v1.ReadHeader
+	73,  // 77: supercluster.v1.ExplainResponse.protocol:type_name -> supercluster.v1.Protocol
+	54,  // 78: supercluster.v1.ExplainResponse.regions:type_name -> supercluster.v1.ExplainedRegion
+	55,  // 79: supercluster.v1.ExplainResponse.tiers:type_name -> supercluster.v1.ExplainedTier
+	57,  // 80: supercluster.v1.ExplainResponse.endpoints:type_name -> supercluster.v1.ExplainedEndpoint
+	59,  // 81: supercluster.v1.ExplainResponse.routes:type_name -> supercluster.v1.ExplainedRoute
+	58,  // 82: supercluster.v1.ExplainResponse.definition:type_name -> supercluster.v1.ExplainedRecord
+	60,  // 83: supercluster.v1.ExplainRouteRequest.headers:type_name -> supercluster.v1.ExplainRouteRequest.HeadersEntry
+	64,  // 84: supercluster.v1.ExplainRouteRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 85: supercluster.v1.ExplainRouteResponse.header:type_name -> supercluster.v1.ReadHeader
+	52,  // 86: supercluster.v1.ExplainRouteResponse.route:type_name -> supercluster.v1.MatchingRoute
+	52,  // 87: supercluster.v1.ExplainRouteResponse.others:type_name -> supercluster.v1.MatchingRoute
+	53,  // 88: supercluster.v1.ExplainRouteResponse.settings:type_name -> supercluster.v1.ExplainedSetting
+	58,  // 89: supercluster.v1.MatchingRoute.record:type_name -> supercluster.v1.ExplainedRecord
+	58,  // 90: supercluster.v1.ExplainedSetting.policy:type_name -> supercluster.v1.ExplainedRecord
+	1,   // 91: supercluster.v1.ExplainedRegion.state:type_name -> supercluster.v1.RegionState
+	68,  // 92: supercluster.v1.ExplainedRegion.cost:type_name -> google.protobuf.Duration
+	68,  // 93: supercluster.v1.ExplainedRegion.age:type_name -> google.protobuf.Duration
+	56,  // 94: supercluster.v1.ExplainedTier.localities:type_name -> supercluster.v1.ExplainedLocality
+	45,  // 95: supercluster.v1.ExplainedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
+	58,  // 96: supercluster.v1.ExplainedEndpoint.records:type_name -> supercluster.v1.ExplainedRecord
+	71,  // 97: supercluster.v1.ExplainedRecord.source:type_name -> supercluster.v1.Source
+	58,  // 98: supercluster.v1.ExplainedRoute.record:type_name -> supercluster.v1.ExplainedRecord
+	2,   // 99: supercluster.v1.TenantService.CreateTenant:input_type -> supercluster.v1.CreateTenantRequest
+	4,   // 100: supercluster.v1.TenantService.ListTenants:input_type -> supercluster.v1.ListTenantsRequest
+	6,   // 101: supercluster.v1.TenantService.DeleteTenant:input_type -> supercluster.v1.DeleteTenantRequest
+	8,   // 102: supercluster.v1.TenantService.CreateNamespace:input_type -> supercluster.v1.CreateNamespaceRequest
+	10,  // 103: supercluster.v1.TenantService.ListNamespaces:input_type -> supercluster.v1.ListNamespacesRequest
+	12,  // 104: supercluster.v1.TenantService.DeleteNamespace:input_type -> supercluster.v1.DeleteNamespaceRequest
+	14,  // 105: supercluster.v1.RegistryService.RegisterInstance:input_type -> supercluster.v1.RegisterInstanceRequest
+	16,  // 106: supercluster.v1.RegistryService.DeregisterInstance:input_type -> supercluster.v1.DeregisterInstanceRequest
+	18,  // 107: supercluster.v1.RegistryService.SetMaintenance:input_type -> supercluster.v1.SetMaintenanceRequest
+	21,  // 108: supercluster.v1.RegistryService.Heartbeat:input_type -> supercluster.v1.HeartbeatRequest
+	23,  // 109: supercluster.v1.RegistryService.PutService:input_type -> supercluster.v1.PutServiceRequest
+	25,  // 110: supercluster.v1.RegistryService.GetService:input_type -> supercluster.v1.GetServiceRequest
+	28,  // 111: supercluster.v1.RegistryService.ListServices:input_type -> supercluster.v1.ListServicesRequest
+	32,  // 112: supercluster.v1.RegistryService.DeleteService:input_type -> supercluster.v1.DeleteServiceRequest
+	34,  // 113: supercluster.v1.RegistryService.ListInstances:input_type -> supercluster.v1.ListInstancesRequest
+	36,  // 114: supercluster.v1.RegistryService.PutRoute:input_type -> supercluster.v1.PutRouteRequest
+	38,  // 115: supercluster.v1.RegistryService.GetRoute:input_type -> supercluster.v1.GetRouteRequest
+	40,  // 116: supercluster.v1.RegistryService.ListRoutes:input_type -> supercluster.v1.ListRoutesRequest
+	42,  // 117: supercluster.v1.RegistryService.DeleteRoute:input_type -> supercluster.v1.DeleteRouteRequest
+	44,  // 118: supercluster.v1.RegistryService.Lookup:input_type -> supercluster.v1.LookupRequest
+	48,  // 119: supercluster.v1.RegistryService.Explain:input_type -> supercluster.v1.ExplainRequest
+	50,  // 120: supercluster.v1.RegistryService.ExplainRoute:input_type -> supercluster.v1.ExplainRouteRequest
+	3,   // 121: supercluster.v1.TenantService.CreateTenant:output_type -> supercluster.v1.CreateTenantResponse
+	5,   // 122: supercluster.v1.TenantService.ListTenants:output_type -> supercluster.v1.ListTenantsResponse
+	7,   // 123: supercluster.v1.TenantService.DeleteTenant:output_type -> supercluster.v1.DeleteTenantResponse
+	9,   // 124: supercluster.v1.TenantService.CreateNamespace:output_type -> supercluster.v1.CreateNamespaceResponse
+	11,  // 125: supercluster.v1.TenantService.ListNamespaces:output_type -> supercluster.v1.ListNamespacesResponse
+	13,  // 126: supercluster.v1.TenantService.DeleteNamespace:output_type -> supercluster.v1.DeleteNamespaceResponse
+	15,  // 127: supercluster.v1.RegistryService.RegisterInstance:output_type -> supercluster.v1.RegisterInstanceResponse
+	17,  // 128: supercluster.v1.RegistryService.DeregisterInstance:output_type -> supercluster.v1.DeregisterInstanceResponse
+	19,  // 129: supercluster.v1.RegistryService.SetMaintenance:output_type -> supercluster.v1.SetMaintenanceResponse
+	22,  // 130: supercluster.v1.RegistryService.Heartbeat:output_type -> supercluster.v1.HeartbeatResponse
+	24,  // 131: supercluster.v1.RegistryService.PutService:output_type -> supercluster.v1.PutServiceResponse
+	26,  // 132: supercluster.v1.RegistryService.GetService:output_type -> supercluster.v1.GetServiceResponse
+	31,  // 133: supercluster.v1.RegistryService.ListServices:output_type -> supercluster.v1.ListServicesResponse
+	33,  // 134: supercluster.v1.RegistryService.DeleteService:output_type -> supercluster.v1.DeleteServiceResponse
+	35,  // 135: supercluster.v1.RegistryService.ListInstances:output_type -> supercluster.v1.ListInstancesResponse
+	37,  // 136: supercluster.v1.RegistryService.PutRoute:output_type -> supercluster.v1.PutRouteResponse
+	39,  // 137: supercluster.v1.RegistryService.GetRoute:output_type -> supercluster.v1.GetRouteResponse
+	41,  // 138: supercluster.v1.RegistryService.ListRoutes:output_type -> supercluster.v1.ListRoutesResponse
+	43,  // 139: supercluster.v1.RegistryService.DeleteRoute:output_type -> supercluster.v1.DeleteRouteResponse
+	46,  // 140: supercluster.v1.RegistryService.Lookup:output_type -> supercluster.v1.LookupResponse
+	49,  // 141: supercluster.v1.RegistryService.Explain:output_type -> supercluster.v1.ExplainResponse
+	51,  // 142: supercluster.v1.RegistryService.ExplainRoute:output_type -> supercluster.v1.ExplainRouteResponse
+	121, // [121:143] is the sub-list for method output_type
+	99,  // [99:121] is the sub-list for method input_type
+	99,  // [99:99] is the sub-list for extension type_name
+	99,  // [99:99] is the sub-list for extension extendee
+	0,   // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_registry_proto_init() }
@@ -4975,7 +5142,7 @@ func file_supercluster_v1_registry_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_registry_proto_rawDesc), len(file_supercluster_v1_registry_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   57,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

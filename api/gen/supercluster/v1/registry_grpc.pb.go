@@ -333,6 +333,7 @@ var TenantService_ServiceDesc = grpc.ServiceDesc{
 const (
 	RegistryService_RegisterInstance_FullMethodName   = "/supercluster.v1.RegistryService/RegisterInstance"
 	RegistryService_DeregisterInstance_FullMethodName = "/supercluster.v1.RegistryService/DeregisterInstance"
+	RegistryService_SetMaintenance_FullMethodName     = "/supercluster.v1.RegistryService/SetMaintenance"
 	RegistryService_Heartbeat_FullMethodName          = "/supercluster.v1.RegistryService/Heartbeat"
 	RegistryService_PutService_FullMethodName         = "/supercluster.v1.RegistryService/PutService"
 	RegistryService_GetService_FullMethodName         = "/supercluster.v1.RegistryService/GetService"
@@ -363,8 +364,11 @@ type RegistryServiceClient interface {
 	// DeregisterInstance removes an instance and its checks. With `drain`, the instance is first
 	// marked as draining and is removed when the period has elapsed.
 	DeregisterInstance(ctx context.Context, in *DeregisterInstanceRequest, opts ...grpc.CallOption) (*DeregisterInstanceResponse, error)
-	// Heartbeat renews the TTL checks of instances. Only status transitions are written to the Raft
-	// log.
+	// SetMaintenance puts an instance into maintenance mode, in which it is critical and receives no
+	// traffic, or ends that mode. Registering the instance again does not end it.
+	SetMaintenance(ctx context.Context, in *SetMaintenanceRequest, opts ...grpc.CallOption) (*SetMaintenanceResponse, error)
+	// Heartbeat renews the TTL checks of instances, and sets the status of external checks. Only status
+	// transitions are written to the Raft log.
 	Heartbeat(ctx context.Context, in *HeartbeatRequest, opts ...grpc.CallOption) (*HeartbeatResponse, error)
 	// PutService creates or replaces a service definition.
 	PutService(ctx context.Context, in *PutServiceRequest, opts ...grpc.CallOption) (*PutServiceResponse, error)
@@ -418,6 +422,16 @@ func (c *registryServiceClient) DeregisterInstance(ctx context.Context, in *Dere
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DeregisterInstanceResponse)
 	err := c.cc.Invoke(ctx, RegistryService_DeregisterInstance_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *registryServiceClient) SetMaintenance(ctx context.Context, in *SetMaintenanceRequest, opts ...grpc.CallOption) (*SetMaintenanceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetMaintenanceResponse)
+	err := c.cc.Invoke(ctx, RegistryService_SetMaintenance_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -569,8 +583,11 @@ type RegistryServiceServer interface {
 	// DeregisterInstance removes an instance and its checks. With `drain`, the instance is first
 	// marked as draining and is removed when the period has elapsed.
 	DeregisterInstance(context.Context, *DeregisterInstanceRequest) (*DeregisterInstanceResponse, error)
-	// Heartbeat renews the TTL checks of instances. Only status transitions are written to the Raft
-	// log.
+	// SetMaintenance puts an instance into maintenance mode, in which it is critical and receives no
+	// traffic, or ends that mode. Registering the instance again does not end it.
+	SetMaintenance(context.Context, *SetMaintenanceRequest) (*SetMaintenanceResponse, error)
+	// Heartbeat renews the TTL checks of instances, and sets the status of external checks. Only status
+	// transitions are written to the Raft log.
 	Heartbeat(context.Context, *HeartbeatRequest) (*HeartbeatResponse, error)
 	// PutService creates or replaces a service definition.
 	PutService(context.Context, *PutServiceRequest) (*PutServiceResponse, error)
@@ -615,6 +632,9 @@ func (UnimplementedRegistryServiceServer) RegisterInstance(context.Context, *Reg
 }
 func (UnimplementedRegistryServiceServer) DeregisterInstance(context.Context, *DeregisterInstanceRequest) (*DeregisterInstanceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeregisterInstance not implemented")
+}
+func (UnimplementedRegistryServiceServer) SetMaintenance(context.Context, *SetMaintenanceRequest) (*SetMaintenanceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetMaintenance not implemented")
 }
 func (UnimplementedRegistryServiceServer) Heartbeat(context.Context, *HeartbeatRequest) (*HeartbeatResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Heartbeat not implemented")
@@ -708,6 +728,24 @@ func _RegistryService_DeregisterInstance_Handler(srv interface{}, ctx context.Co
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(RegistryServiceServer).DeregisterInstance(ctx, req.(*DeregisterInstanceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RegistryService_SetMaintenance_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetMaintenanceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RegistryServiceServer).SetMaintenance(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RegistryService_SetMaintenance_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RegistryServiceServer).SetMaintenance(ctx, req.(*SetMaintenanceRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -960,6 +998,10 @@ var RegistryService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeregisterInstance",
 			Handler:    _RegistryService_DeregisterInstance_Handler,
+		},
+		{
+			MethodName: "SetMaintenance",
+			Handler:    _RegistryService_SetMaintenance_Handler,
 		},
 		{
 			MethodName: "Heartbeat",

@@ -153,7 +153,7 @@ type CheckType int32
 const (
 	// Not a valid value.
 	CheckType_CHECK_TYPE_UNSPECIFIED CheckType = 0
-	// Sends an HTTP GET request.
+	// Sends an HTTP request.
 	CheckType_CHECK_TYPE_HTTP CheckType = 1
 	// Opens a TCP connection.
 	CheckType_CHECK_TYPE_TCP CheckType = 2
@@ -161,25 +161,38 @@ const (
 	CheckType_CHECK_TYPE_GRPC CheckType = 3
 	// Waits for heartbeats from the instance instead of probing it.
 	CheckType_CHECK_TYPE_TTL CheckType = 4
-	// Sends an HTTP GET request over TLS.
+	// Sends an HTTP request over TLS.
 	CheckType_CHECK_TYPE_HTTPS CheckType = 5
 	// Performs a TLS handshake and verifies the certificate.
 	CheckType_CHECK_TYPE_TLS CheckType = 6
 	// Sends a UDP datagram.
 	CheckType_CHECK_TYPE_UDP CheckType = 7
+	// Follows the health of another instance of this region.
+	CheckType_CHECK_TYPE_ALIAS CheckType = 8
+	// Keeps the status that a client last reported, and never expires.
+	CheckType_CHECK_TYPE_EXTERNAL CheckType = 9
+	// Marks the instance as in maintenance. It is always critical, and its output is the reason. Only
+	// SetMaintenance adds and removes it; a registration keeps it.
+	CheckType_CHECK_TYPE_MAINTENANCE CheckType = 10
+	// Sends an HTTP/2 PING frame.
+	CheckType_CHECK_TYPE_H2PING CheckType = 11
 )
 
 // Enum value maps for CheckType.
 var (
 	CheckType_name = map[int32]string{
-		0: "CHECK_TYPE_UNSPECIFIED",
-		1: "CHECK_TYPE_HTTP",
-		2: "CHECK_TYPE_TCP",
-		3: "CHECK_TYPE_GRPC",
-		4: "CHECK_TYPE_TTL",
-		5: "CHECK_TYPE_HTTPS",
-		6: "CHECK_TYPE_TLS",
-		7: "CHECK_TYPE_UDP",
+		0:  "CHECK_TYPE_UNSPECIFIED",
+		1:  "CHECK_TYPE_HTTP",
+		2:  "CHECK_TYPE_TCP",
+		3:  "CHECK_TYPE_GRPC",
+		4:  "CHECK_TYPE_TTL",
+		5:  "CHECK_TYPE_HTTPS",
+		6:  "CHECK_TYPE_TLS",
+		7:  "CHECK_TYPE_UDP",
+		8:  "CHECK_TYPE_ALIAS",
+		9:  "CHECK_TYPE_EXTERNAL",
+		10: "CHECK_TYPE_MAINTENANCE",
+		11: "CHECK_TYPE_H2PING",
 	}
 	CheckType_value = map[string]int32{
 		"CHECK_TYPE_UNSPECIFIED": 0,
@@ -190,6 +203,10 @@ var (
 		"CHECK_TYPE_HTTPS":       5,
 		"CHECK_TYPE_TLS":         6,
 		"CHECK_TYPE_UDP":         7,
+		"CHECK_TYPE_ALIAS":       8,
+		"CHECK_TYPE_EXTERNAL":    9,
+		"CHECK_TYPE_MAINTENANCE": 10,
+		"CHECK_TYPE_H2PING":      11,
 	}
 )
 
@@ -1011,11 +1028,13 @@ type Instance struct {
 	// Default: `ADDRESS-PORT`.
 	// Limit: at most 128 characters.
 	Id string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
-	// The IPv4 or IPv6 address. Host names are not supported.
+	// The IPv4 or IPv6 address, or a host name. Proxies resolve a host name themselves, and DNS returns
+	// it as a CNAME record.
 	// Required.
 	// Limit: at most 253 characters.
 	Address string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
-	// The default port.
+	// The default port. Only an instance from the Consul API can have none, and proxies then do not
+	// receive it.
 	// Required.
 	// Limit: 1 to 65535.
 	Port uint32 `protobuf:"varint,6,opt,name=port,proto3" json:"port,omitempty"`
@@ -1031,7 +1050,7 @@ type Instance struct {
 	// Limit: 1 to 65535.
 	Weight uint32 `protobuf:"varint,9,opt,name=weight,proto3" json:"weight,omitempty"`
 	// Labels by which lookups can filter instances.
-	// Limit: at most 32 entries of up to 63 characters.
+	// Limit: at most 256 entries of up to 4,096 bytes, and 64 KiB in total.
 	Tags []string `protobuf:"bytes,10,rep,name=tags,proto3" json:"tags,omitempty"`
 	// Arbitrary key-value pairs.
 	// Limit: at most 64 entries; keys up to 128 bytes, values up to 4,096 bytes.
@@ -1079,7 +1098,16 @@ type Instance struct {
 	// Marks an xDS-enabled gRPC server, which terminates mutual TLS on `port` itself. Only callers with
 	// a workload identity can reach it. Cannot be combined with `sidecar_port`.
 	// Default: `false`.
-	Proxyless     bool `protobuf:"varint,22,opt,name=proxyless,proto3" json:"proxyless,omitempty"`
+	Proxyless bool `protobuf:"varint,22,opt,name=proxyless,proto3" json:"proxyless,omitempty"`
+	// The catalog node that hosts the instance: the ID of an instance of the service `catalog-nodes` in
+	// the same namespace and region. The instance is never healthier than its node.
+	// Default: no node.
+	// Limit: at most 128 characters.
+	Node string `protobuf:"bytes,23,opt,name=node,proto3" json:"node,omitempty"`
+	// The parts of a registration through the Consul API that have no native field.
+	Consul *ConsulService `protobuf:"bytes,24,opt,name=consul,proto3" json:"consul,omitempty"`
+	// The details of a catalog node. Only valid for instances of the service `catalog-nodes`.
+	ConsulNode    *ConsulNode `protobuf:"bytes,25,opt,name=consul_node,json=consulNode,proto3" json:"consul_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1268,7 +1296,29 @@ func (x *Instance) GetProxyless() bool {
 	return false
 }
 
-// A health check of an instance. A `ttl` check supports only the fields `id`, `type` and `ttl`.
+func (x *Instance) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Instance) GetConsul() *ConsulService {
+	if x != nil {
+		return x.Consul
+	}
+	return nil
+}
+
+func (x *Instance) GetConsulNode() *ConsulNode {
+	if x != nil {
+		return x.ConsulNode
+	}
+	return nil
+}
+
+// A health check of an instance. `ttl`, `alias` and `external` checks send no probe, and support none
+// of the fields that describe one.
 type Check struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ID of the check, unique within the instance.
@@ -1297,11 +1347,11 @@ type Check struct {
 	Timeout *durationpb.Duration `protobuf:"bytes,6,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// The number of consecutive successes after which the check is passing.
 	// Default: `1`.
-	// Limit: 1 to 10.
+	// Limit: 1 to 100.
 	Rise uint32 `protobuf:"varint,7,opt,name=rise,proto3" json:"rise,omitempty"`
 	// The number of consecutive failures after which the check is critical.
 	// Default: `3`.
-	// Limit: 1 to 10.
+	// Limit: 1 to 100.
 	Fall uint32 `protobuf:"varint,8,opt,name=fall,proto3" json:"fall,omitempty"`
 	// The time without a heartbeat after which the check is critical. Only valid for `ttl` checks.
 	// Default: `15s`.
@@ -1311,12 +1361,39 @@ type Check struct {
 	// Default: the address of the instance.
 	// Limit: at most 253 characters.
 	Host string `protobuf:"bytes,10,opt,name=host,proto3" json:"host,omitempty"`
-	// Certificate verification for `https` and `tls` checks. The `tls` settings of the service
+	// Certificate verification for `https` and `tls` checks. For `grpc` and `h2ping` checks, it also
+	// enables TLS; write `tls: {}` to use the defaults. The `tls` settings of the service
 	// definition take precedence. If neither is set, the certificate is verified against the system
 	// CAs of the server. Checks do not support client certificates.
 	Tls *BackendTLS `protobuf:"bytes,11,opt,name=tls,proto3" json:"tls,omitempty"`
 	// The datagram to send and the expected reply. Only valid for `udp` checks.
-	Udp           *UDPProbe `protobuf:"bytes,12,opt,name=udp,proto3" json:"udp,omitempty"`
+	Udp *UDPProbe `protobuf:"bytes,12,opt,name=udp,proto3" json:"udp,omitempty"`
+	// The IP address or host name to probe.
+	// Default: the address of the instance.
+	// Limit: at most 253 characters.
+	Address string `protobuf:"bytes,13,opt,name=address,proto3" json:"address,omitempty"`
+	// The request method. Only valid for `http` and `https` checks.
+	// Default: `GET`.
+	// Limit: at most 32 characters.
+	Method string `protobuf:"bytes,14,opt,name=method,proto3" json:"method,omitempty"`
+	// Additional request headers. Everyone who can read the instance can read them. Only valid for `http`
+	// and `https` checks.
+	// Limit: at most 32 entries, and 8 KiB in total.
+	Headers []*CheckHeader `protobuf:"bytes,15,rep,name=headers,proto3" json:"headers,omitempty"`
+	// The request body. Only valid for `http` and `https` checks.
+	// Limit: at most 8 KiB.
+	Body string `protobuf:"bytes,16,opt,name=body,proto3" json:"body,omitempty"`
+	// Follows up to 10 redirects. Only valid for `http` and `https` checks.
+	// Default: `false`.
+	FollowRedirects bool `protobuf:"varint,17,opt,name=follow_redirects,json=followRedirects,proto3" json:"follow_redirects,omitempty"`
+	// The number of consecutive failures after which the check is warning, until `fall` is reached.
+	// Default: the check goes from passing to critical.
+	// Limit: less than `fall`.
+	Warn uint32 `protobuf:"varint,18,opt,name=warn,proto3" json:"warn,omitempty"`
+	// The instance to follow. Required for `alias` checks, and not valid for other types.
+	Alias *CheckAlias `protobuf:"bytes,19,opt,name=alias,proto3" json:"alias,omitempty"`
+	// The parts of a registration through the Consul API that have no native field.
+	Consul        *ConsulCheck `protobuf:"bytes,20,opt,name=consul,proto3" json:"consul,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1435,6 +1512,180 @@ func (x *Check) GetUdp() *UDPProbe {
 	return nil
 }
 
+func (x *Check) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Check) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *Check) GetHeaders() []*CheckHeader {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
+func (x *Check) GetBody() string {
+	if x != nil {
+		return x.Body
+	}
+	return ""
+}
+
+func (x *Check) GetFollowRedirects() bool {
+	if x != nil {
+		return x.FollowRedirects
+	}
+	return false
+}
+
+func (x *Check) GetWarn() uint32 {
+	if x != nil {
+		return x.Warn
+	}
+	return 0
+}
+
+func (x *Check) GetAlias() *CheckAlias {
+	if x != nil {
+		return x.Alias
+	}
+	return nil
+}
+
+func (x *Check) GetConsul() *ConsulCheck {
+	if x != nil {
+		return x.Consul
+	}
+	return nil
+}
+
+// A header of the request that an HTTP check sends. A name can appear more than once.
+type CheckHeader struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the header.
+	// Required.
+	// Limit: at most 256 characters.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The value of the header.
+	// Limit: at most 8 KiB.
+	Value         string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckHeader) Reset() {
+	*x = CheckHeader{}
+	mi := &file_supercluster_v1_resource_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckHeader) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckHeader) ProtoMessage() {}
+
+func (x *CheckHeader) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_resource_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckHeader.ProtoReflect.Descriptor instead.
+func (*CheckHeader) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *CheckHeader) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CheckHeader) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+// The instance whose health an alias check follows. It is in the same namespace and region. The check is
+// critical while the instance does not exist.
+type CheckAlias struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The service of the instance.
+	// Default: the instance with this ID in any service, which requires an ID of the form `ID@NODE`.
+	// Limit: a DNS label of at most 63 characters.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// The ID of the instance.
+	// Required.
+	// Limit: at most 128 characters.
+	Instance      string `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckAlias) Reset() {
+	*x = CheckAlias{}
+	mi := &file_supercluster_v1_resource_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckAlias) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckAlias) ProtoMessage() {}
+
+func (x *CheckAlias) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_resource_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckAlias.ProtoReflect.Descriptor instead.
+func (*CheckAlias) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *CheckAlias) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *CheckAlias) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
 // TLS settings for connections to instances.
 type BackendTLS struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1470,7 +1721,7 @@ type BackendTLS struct {
 
 func (x *BackendTLS) Reset() {
 	*x = BackendTLS{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[10]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1482,7 +1733,7 @@ func (x *BackendTLS) String() string {
 func (*BackendTLS) ProtoMessage() {}
 
 func (x *BackendTLS) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[10]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1495,7 +1746,7 @@ func (x *BackendTLS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTLS.ProtoReflect.Descriptor instead.
 func (*BackendTLS) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BackendTLS) GetCa() string {
@@ -1564,7 +1815,7 @@ type UDPProbe struct {
 
 func (x *UDPProbe) Reset() {
 	*x = UDPProbe{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[11]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +1827,7 @@ func (x *UDPProbe) String() string {
 func (*UDPProbe) ProtoMessage() {}
 
 func (x *UDPProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[11]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1840,7 @@ func (x *UDPProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UDPProbe.ProtoReflect.Descriptor instead.
 func (*UDPProbe) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UDPProbe) GetSend() string {
@@ -1627,7 +1878,7 @@ type CheckStatus struct {
 	CheckId string `protobuf:"bytes,1,opt,name=check_id,json=checkId,proto3" json:"check_id,omitempty"`
 	// The status of the check.
 	Health Health `protobuf:"varint,2,opt,name=health,proto3,enum=supercluster.v1.Health" json:"health,omitempty"`
-	// The human-readable result of the probe, truncated to 512 bytes.
+	// The human-readable result of the probe, truncated to 4,096 bytes.
 	Output string `protobuf:"bytes,3,opt,name=output,proto3" json:"output,omitempty"`
 	// The time of the transition, according to the clock of the node that observed it. For display
 	// only.
@@ -1640,7 +1891,7 @@ type CheckStatus struct {
 
 func (x *CheckStatus) Reset() {
 	*x = CheckStatus{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[12]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1903,7 @@ func (x *CheckStatus) String() string {
 func (*CheckStatus) ProtoMessage() {}
 
 func (x *CheckStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[12]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1916,7 @@ func (x *CheckStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStatus.ProtoReflect.Descriptor instead.
 func (*CheckStatus) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CheckStatus) GetCheckId() string {
@@ -1774,7 +2025,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[13]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +2037,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[13]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1799,7 +2050,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{13}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Route) GetTenant() string {
@@ -1970,7 +2221,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[14]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2233,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[14]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2246,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{14}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Config) GetTenant() string {
@@ -2113,7 +2364,7 @@ type Schema struct {
 
 func (x *Schema) Reset() {
 	*x = Schema{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[15]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2125,7 +2376,7 @@ func (x *Schema) String() string {
 func (*Schema) ProtoMessage() {}
 
 func (x *Schema) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[15]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2138,7 +2389,7 @@ func (x *Schema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schema.ProtoReflect.Descriptor instead.
 func (*Schema) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{15}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Schema) GetTenant() string {
@@ -2220,7 +2471,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[16]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2232,7 +2483,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[16]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2245,7 +2496,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{16}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Node) GetName() string {
@@ -2355,7 +2606,7 @@ type Region struct {
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[17]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2367,7 +2618,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[17]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2380,7 +2631,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{17}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Region) GetId() string {
@@ -2487,7 +2738,7 @@ type MeshTrust struct {
 
 func (x *MeshTrust) Reset() {
 	*x = MeshTrust{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[18]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2499,7 +2750,7 @@ func (x *MeshTrust) String() string {
 func (*MeshTrust) ProtoMessage() {}
 
 func (x *MeshTrust) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[18]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2512,7 +2763,7 @@ func (x *MeshTrust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeshTrust.ProtoReflect.Descriptor instead.
 func (*MeshTrust) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{18}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MeshTrust) GetDomains() []*TrustDomain {
@@ -2555,7 +2806,7 @@ type TrustDomain struct {
 
 func (x *TrustDomain) Reset() {
 	*x = TrustDomain{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[19]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +2818,7 @@ func (x *TrustDomain) String() string {
 func (*TrustDomain) ProtoMessage() {}
 
 func (x *TrustDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[19]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2580,7 +2831,7 @@ func (x *TrustDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustDomain.ProtoReflect.Descriptor instead.
 func (*TrustDomain) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{19}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TrustDomain) GetName() string {
@@ -2609,7 +2860,7 @@ type RegionCost struct {
 
 func (x *RegionCost) Reset() {
 	*x = RegionCost{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[20]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +2872,7 @@ func (x *RegionCost) String() string {
 func (*RegionCost) ProtoMessage() {}
 
 func (x *RegionCost) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[20]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +2885,7 @@ func (x *RegionCost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionCost.ProtoReflect.Descriptor instead.
 func (*RegionCost) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{20}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RegionCost) GetRegion() string {
@@ -2664,7 +2915,7 @@ type CapacitySummary struct {
 
 func (x *CapacitySummary) Reset() {
 	*x = CapacitySummary{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2676,7 +2927,7 @@ func (x *CapacitySummary) String() string {
 func (*CapacitySummary) ProtoMessage() {}
 
 func (x *CapacitySummary) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2689,7 +2940,7 @@ func (x *CapacitySummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacitySummary.ProtoReflect.Descriptor instead.
 func (*CapacitySummary) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CapacitySummary) GetService() string {
@@ -2720,7 +2971,7 @@ type ZoneCapacity struct {
 
 func (x *ZoneCapacity) Reset() {
 	*x = ZoneCapacity{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2732,7 +2983,7 @@ func (x *ZoneCapacity) String() string {
 func (*ZoneCapacity) ProtoMessage() {}
 
 func (x *ZoneCapacity) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2745,7 +2996,7 @@ func (x *ZoneCapacity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneCapacity.ProtoReflect.Descriptor instead.
 func (*ZoneCapacity) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ZoneCapacity) GetZone() string {
@@ -2780,7 +3031,7 @@ var File_supercluster_v1_resource_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\n" +
-	"\x1esupercluster/v1/resource.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1dsupercluster/v1/routing.proto\"\x8a\x01\n" +
+	"\x1esupercluster/v1/resource.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/consul.proto\x1a\x1dsupercluster/v1/routing.proto\"\x8a\x01\n" +
 	"\x04Meta\x12'\n" +
 	"\x0fcreate_revision\x18\x01 \x01(\x04R\x0ecreateRevision\x12'\n" +
 	"\x0fmodify_revision\x18\x02 \x01(\x04R\x0emodifyRevision\x12\x18\n" +
@@ -2832,21 +3083,21 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf6\b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\n" +
+	"\n" +
 	"\bInstance\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12D\n" +
 	"\aservice\x18\x03 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\aservice\x12\x18\n" +
 	"\x02id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x02id\x12$\n" +
 	"\aaddress\x18\x05 \x01(\tB\n" +
-	"\xbaH\ar\x05\x10\x01\x18\xfd\x01R\aaddress\x12\x1f\n" +
-	"\x04port\x18\x06 \x01(\rB\v\xbaH\b*\x06\x18\xff\xff\x03(\x01R\x04port\x12D\n" +
+	"\xbaH\ar\x05\x10\x01\x18\xfd\x01R\aaddress\x12\x1d\n" +
+	"\x04port\x18\x06 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\x12D\n" +
 	"\x05ports\x18\a \x03(\v2$.supercluster.v1.Instance.PortsEntryB\b\xbaH\x05\x9a\x01\x02\x10 R\x05ports\x12\x1b\n" +
 	"\x04zone\x18\b \x01(\tB\a\xbaH\x04r\x02\x18?R\x04zone\x12!\n" +
-	"\x06weight\x18\t \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x06weight\x12$\n" +
+	"\x06weight\x18\t \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x06weight\x12&\n" +
 	"\x04tags\x18\n" +
-	" \x03(\tB\x10\xbaH\r\x92\x01\n" +
-	"\x10 \"\x06r\x04\x10\x01\x18?R\x04tags\x12M\n" +
+	" \x03(\tB\x12\xbaH\x0f\x92\x01\f\x10\x80\x02\"\ar\x05\x10\x01(\x80 R\x04tags\x12M\n" +
 	"\bmetadata\x18\v \x03(\v2'.supercluster.v1.Instance.MetadataEntryB\b\xbaH\x05\x9a\x01\x02\x10@R\bmetadata\x12\x1a\n" +
 	"\bdraining\x18\f \x01(\bR\bdraining\x128\n" +
 	"\x06checks\x18\r \x03(\v2\x16.supercluster.v1.CheckB\b\xbaH\x05\x92\x01\x02\x10\x10R\x06checks\x12\x16\n" +
@@ -2859,14 +3110,18 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x06source\x18\x13 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x12D\n" +
 	"\x10deregister_after\x18\x14 \x01(\v2\x19.google.protobuf.DurationR\x0fderegisterAfter\x12,\n" +
 	"\fsidecar_port\x18\x15 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\vsidecarPort\x12\x1c\n" +
-	"\tproxyless\x18\x16 \x01(\bR\tproxyless\x1a8\n" +
+	"\tproxyless\x18\x16 \x01(\bR\tproxyless\x12\x1c\n" +
+	"\x04node\x18\x17 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x04node\x126\n" +
+	"\x06consul\x18\x18 \x01(\v2\x1e.supercluster.v1.ConsulServiceR\x06consul\x12<\n" +
+	"\vconsul_node\x18\x19 \x01(\v2\x1b.supercluster.v1.ConsulNodeR\n" +
+	"consulNode\x1a8\n" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd7\x06\n" +
 	"\x05Check\x12;\n" +
 	"\x02id\x18\x01 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$R\x02id\x12:\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x1a.supercluster.v1.CheckTypeB\n" +
@@ -2875,15 +3130,30 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x04port\x18\x04 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\x125\n" +
 	"\binterval\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\binterval\x123\n" +
 	"\atimeout\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1b\n" +
-	"\x04rise\x18\a \x01(\rB\a\xbaH\x04*\x02\x18\n" +
-	"R\x04rise\x12\x1b\n" +
-	"\x04fall\x18\b \x01(\rB\a\xbaH\x04*\x02\x18\n" +
-	"R\x04fall\x12+\n" +
+	"\x04rise\x18\a \x01(\rB\a\xbaH\x04*\x02\x18dR\x04rise\x12\x1b\n" +
+	"\x04fall\x18\b \x01(\rB\a\xbaH\x04*\x02\x18dR\x04fall\x12+\n" +
 	"\x03ttl\x18\t \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1c\n" +
 	"\x04host\x18\n" +
 	" \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\x04host\x12-\n" +
 	"\x03tls\x18\v \x01(\v2\x1b.supercluster.v1.BackendTLSR\x03tls\x12+\n" +
-	"\x03udp\x18\f \x01(\v2\x19.supercluster.v1.UDPProbeR\x03udp\"\xdb\x01\n" +
+	"\x03udp\x18\f \x01(\v2\x19.supercluster.v1.UDPProbeR\x03udp\x12\"\n" +
+	"\aaddress\x18\r \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\aaddress\x12\x1f\n" +
+	"\x06method\x18\x0e \x01(\tB\a\xbaH\x04r\x02\x18 R\x06method\x12@\n" +
+	"\aheaders\x18\x0f \x03(\v2\x1c.supercluster.v1.CheckHeaderB\b\xbaH\x05\x92\x01\x02\x10 R\aheaders\x12\x1c\n" +
+	"\x04body\x18\x10 \x01(\tB\b\xbaH\x05r\x03(\x80@R\x04body\x12)\n" +
+	"\x10follow_redirects\x18\x11 \x01(\bR\x0ffollowRedirects\x12\x12\n" +
+	"\x04warn\x18\x12 \x01(\rR\x04warn\x121\n" +
+	"\x05alias\x18\x13 \x01(\v2\x1b.supercluster.v1.CheckAliasR\x05alias\x124\n" +
+	"\x06consul\x18\x14 \x01(\v2\x1c.supercluster.v1.ConsulCheckR\x06consul\"M\n" +
+	"\vCheckHeader\x12\x1e\n" +
+	"\x04name\x18\x01 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01\x18\x80\x02R\x04name\x12\x1e\n" +
+	"\x05value\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80@R\x05value\"W\n" +
+	"\n" +
+	"CheckAlias\x12!\n" +
+	"\aservice\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\aservice\x12&\n" +
+	"\binstance\x18\x02 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01\x18\x80\x01R\binstance\"\xdb\x01\n" +
 	"\n" +
 	"BackendTLS\x12\x19\n" +
 	"\x02ca\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x02ca\x12\x1c\n" +
@@ -3007,7 +3277,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x12HEALTH_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_PASSING\x10\x01\x12\x12\n" +
 	"\x0eHEALTH_WARNING\x10\x02\x12\x13\n" +
-	"\x0fHEALTH_CRITICAL\x10\x03*\xb7\x01\n" +
+	"\x0fHEALTH_CRITICAL\x10\x03*\x99\x02\n" +
 	"\tCheckType\x12\x1a\n" +
 	"\x16CHECK_TYPE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fCHECK_TYPE_HTTP\x10\x01\x12\x12\n" +
@@ -3016,7 +3286,12 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x0eCHECK_TYPE_TTL\x10\x04\x12\x14\n" +
 	"\x10CHECK_TYPE_HTTPS\x10\x05\x12\x12\n" +
 	"\x0eCHECK_TYPE_TLS\x10\x06\x12\x12\n" +
-	"\x0eCHECK_TYPE_UDP\x10\a*d\n" +
+	"\x0eCHECK_TYPE_UDP\x10\a\x12\x14\n" +
+	"\x10CHECK_TYPE_ALIAS\x10\b\x12\x17\n" +
+	"\x13CHECK_TYPE_EXTERNAL\x10\t\x12\x1a\n" +
+	"\x16CHECK_TYPE_MAINTENANCE\x10\n" +
+	"\x12\x15\n" +
+	"\x11CHECK_TYPE_H2PING\x10\v*d\n" +
 	"\x06Format\x12\x16\n" +
 	"\x12FORMAT_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vFORMAT_JSON\x10\x01\x12\x0f\n" +
@@ -3038,7 +3313,7 @@ func file_supercluster_v1_resource_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_resource_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_supercluster_v1_resource_proto_goTypes = []any{
 	(Protocol)(0),                 // 0: supercluster.v1.Protocol
 	(Health)(0),                   // 1: supercluster.v1.Health
@@ -3054,92 +3329,102 @@ var file_supercluster_v1_resource_proto_goTypes = []any{
 	(*Service)(nil),               // 11: supercluster.v1.Service
 	(*Instance)(nil),              // 12: supercluster.v1.Instance
 	(*Check)(nil),                 // 13: supercluster.v1.Check
-	(*BackendTLS)(nil),            // 14: supercluster.v1.BackendTLS
-	(*UDPProbe)(nil),              // 15: supercluster.v1.UDPProbe
-	(*CheckStatus)(nil),           // 16: supercluster.v1.CheckStatus
-	(*Route)(nil),                 // 17: supercluster.v1.Route
-	(*Config)(nil),                // 18: supercluster.v1.Config
-	(*Schema)(nil),                // 19: supercluster.v1.Schema
-	(*Node)(nil),                  // 20: supercluster.v1.Node
-	(*Region)(nil),                // 21: supercluster.v1.Region
-	(*MeshTrust)(nil),             // 22: supercluster.v1.MeshTrust
-	(*TrustDomain)(nil),           // 23: supercluster.v1.TrustDomain
-	(*RegionCost)(nil),            // 24: supercluster.v1.RegionCost
-	(*CapacitySummary)(nil),       // 25: supercluster.v1.CapacitySummary
-	(*ZoneCapacity)(nil),          // 26: supercluster.v1.ZoneCapacity
-	nil,                           // 27: supercluster.v1.Service.MetadataEntry
-	nil,                           // 28: supercluster.v1.Instance.PortsEntry
-	nil,                           // 29: supercluster.v1.Instance.MetadataEntry
-	nil,                           // 30: supercluster.v1.MeshTrust.AcknowledgedEntry
-	nil,                           // 31: supercluster.v1.MeshTrust.TenantsEntry
-	(*durationpb.Duration)(nil),   // 32: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 33: google.protobuf.Timestamp
-	(*RouteMatch)(nil),            // 34: supercluster.v1.RouteMatch
-	(*Backend)(nil),               // 35: supercluster.v1.Backend
-	(*Rewrite)(nil),               // 36: supercluster.v1.Rewrite
-	(*Redirect)(nil),              // 37: supercluster.v1.Redirect
-	(*Answer)(nil),                // 38: supercluster.v1.Answer
-	(*Mirror)(nil),                // 39: supercluster.v1.Mirror
-	(*Timeouts)(nil),              // 40: supercluster.v1.Timeouts
+	(*CheckHeader)(nil),           // 14: supercluster.v1.CheckHeader
+	(*CheckAlias)(nil),            // 15: supercluster.v1.CheckAlias
+	(*BackendTLS)(nil),            // 16: supercluster.v1.BackendTLS
+	(*UDPProbe)(nil),              // 17: supercluster.v1.UDPProbe
+	(*CheckStatus)(nil),           // 18: supercluster.v1.CheckStatus
+	(*Route)(nil),                 // 19: supercluster.v1.Route
+	(*Config)(nil),                // 20: supercluster.v1.Config
+	(*Schema)(nil),                // 21: supercluster.v1.Schema
+	(*Node)(nil),                  // 22: supercluster.v1.Node
+	(*Region)(nil),                // 23: supercluster.v1.Region
+	(*MeshTrust)(nil),             // 24: supercluster.v1.MeshTrust
+	(*TrustDomain)(nil),           // 25: supercluster.v1.TrustDomain
+	(*RegionCost)(nil),            // 26: supercluster.v1.RegionCost
+	(*CapacitySummary)(nil),       // 27: supercluster.v1.CapacitySummary
+	(*ZoneCapacity)(nil),          // 28: supercluster.v1.ZoneCapacity
+	nil,                           // 29: supercluster.v1.Service.MetadataEntry
+	nil,                           // 30: supercluster.v1.Instance.PortsEntry
+	nil,                           // 31: supercluster.v1.Instance.MetadataEntry
+	nil,                           // 32: supercluster.v1.MeshTrust.AcknowledgedEntry
+	nil,                           // 33: supercluster.v1.MeshTrust.TenantsEntry
+	(*durationpb.Duration)(nil),   // 34: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 35: google.protobuf.Timestamp
+	(*ConsulService)(nil),         // 36: supercluster.v1.ConsulService
+	(*ConsulNode)(nil),            // 37: supercluster.v1.ConsulNode
+	(*ConsulCheck)(nil),           // 38: supercluster.v1.ConsulCheck
+	(*RouteMatch)(nil),            // 39: supercluster.v1.RouteMatch
+	(*Backend)(nil),               // 40: supercluster.v1.Backend
+	(*Rewrite)(nil),               // 41: supercluster.v1.Rewrite
+	(*Redirect)(nil),              // 42: supercluster.v1.Redirect
+	(*Answer)(nil),                // 43: supercluster.v1.Answer
+	(*Mirror)(nil),                // 44: supercluster.v1.Mirror
+	(*Timeouts)(nil),              // 45: supercluster.v1.Timeouts
 }
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
-	32, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
-	32, // 1: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
+	34, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
+	34, // 1: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
 	7,  // 2: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
 	4,  // 3: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
 	4,  // 4: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
 	0,  // 5: supercluster.v1.Port.protocol:type_name -> supercluster.v1.Protocol
 	0,  // 6: supercluster.v1.Service.protocol:type_name -> supercluster.v1.Protocol
 	10, // 7: supercluster.v1.Service.ports:type_name -> supercluster.v1.Port
-	27, // 8: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
-	14, // 9: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
+	29, // 8: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
+	16, // 9: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
 	4,  // 10: supercluster.v1.Service.meta:type_name -> supercluster.v1.Meta
 	5,  // 11: supercluster.v1.Service.source:type_name -> supercluster.v1.Source
-	28, // 12: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
-	29, // 13: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
+	30, // 12: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
+	31, // 13: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
 	13, // 14: supercluster.v1.Instance.checks:type_name -> supercluster.v1.Check
 	4,  // 15: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
 	1,  // 16: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
-	16, // 17: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
-	33, // 18: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
+	18, // 17: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
+	35, // 18: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
 	5,  // 19: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
-	32, // 20: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
-	2,  // 21: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
-	32, // 22: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
-	32, // 23: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
-	32, // 24: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
-	14, // 25: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
-	15, // 26: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
-	1,  // 27: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
-	33, // 28: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
-	34, // 29: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
-	35, // 30: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
-	36, // 31: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
-	37, // 32: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
-	38, // 33: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
-	39, // 34: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
-	4,  // 35: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
-	5,  // 36: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
-	40, // 37: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
-	3,  // 38: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
-	33, // 39: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
-	4,  // 40: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
-	5,  // 41: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
-	4,  // 42: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
-	5,  // 43: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
-	33, // 44: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
-	24, // 45: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
-	22, // 46: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
-	23, // 47: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	30, // 48: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	31, // 49: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	32, // 50: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	26, // 51: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	34, // 20: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
+	36, // 21: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
+	37, // 22: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
+	2,  // 23: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
+	34, // 24: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
+	34, // 25: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
+	34, // 26: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
+	16, // 27: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
+	17, // 28: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
+	14, // 29: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
+	15, // 30: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
+	38, // 31: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
+	1,  // 32: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
+	35, // 33: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
+	39, // 34: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
+	40, // 35: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
+	41, // 36: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
+	42, // 37: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
+	43, // 38: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
+	44, // 39: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
+	4,  // 40: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
+	5,  // 41: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
+	45, // 42: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
+	3,  // 43: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
+	35, // 44: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
+	4,  // 45: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
+	5,  // 46: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
+	4,  // 47: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
+	5,  // 48: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
+	35, // 49: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
+	26, // 50: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
+	24, // 51: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
+	25, // 52: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	32, // 53: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	33, // 54: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	34, // 55: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	28, // 56: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	57, // [57:57] is the sub-list for method output_type
+	57, // [57:57] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }
@@ -3147,6 +3432,7 @@ func file_supercluster_v1_resource_proto_init() {
 	if File_supercluster_v1_resource_proto != nil {
 		return
 	}
+	file_supercluster_v1_consul_proto_init()
 	file_supercluster_v1_routing_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3154,7 +3440,7 @@ func file_supercluster_v1_resource_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_resource_proto_rawDesc), len(file_supercluster_v1_resource_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

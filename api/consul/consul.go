@@ -1,0 +1,48 @@
+// Package consul serves Consul's HTTP API on top of the registry, keys and leases.
+//
+// It only assembles the endpoints. Package endpoint does the shared HTTP work, and the other
+// subpackages each translate one group of endpoints.
+package consul
+
+import (
+	"context"
+	"log/slog"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"supercluster/api/consul/endpoint"
+	"supercluster/api/core"
+	"supercluster/api/keyspace"
+)
+
+// Config holds the dependencies of the API.
+type Config struct {
+	Core     *core.Core
+	Keys     *keyspace.Keys
+	Region   keyspace.Region
+	Views    core.Views
+	Follower core.Follower
+	// RegionName is the datacenter, and Node the name of this server.
+	RegionName string
+	Node       string
+	Log        *slog.Logger
+	Meter      metric.Meter
+}
+
+// API is the Consul API of a server.
+type API struct {
+	endpoints []endpoint.Endpoint
+	tasks     []func(context.Context) error
+}
+
+// New assembles the API. It starts nothing.
+func New(cfg Config) (*API, error) {
+	a := &API{}
+	return a, nil
+}
+
+// Endpoints returns all endpoints.
+func (a *API) Endpoints() []endpoint.Endpoint { return a.endpoints }
+
+// Tasks returns the background work of the API. Each function blocks until its context ends.
+func (a *API) Tasks() []func(context.Context) error { return a.tasks }
