@@ -215,7 +215,7 @@ var kinds = [...]Kind{
 	record.KindPreparedQuery: {
 		Words{"prepared query", "prepared query", "prepared queries", nil},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
-		Shown{},
+		Shown{scopes{record.ScopeRegion, record.ScopeRegion}, (*step).setQuery, (*step).removeQuery},
 		nil,
 		Watch{},
 		Resource{},

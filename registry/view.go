@@ -56,10 +56,13 @@ type contents struct {
 	// summaries are what other regions say that they have of a service, by its name, then by alias.
 	summaries *btree.Map[string, []*SummaryView]
 	index     index
+	// queries is nil if the namespace has had no prepared query since the view was built.
+	queries *Queries
 }
 
 func (s *contents) isEmpty() bool {
-	return s.namespace == nil && s.services.Len() == 0 && s.orphans.Len() == 0 && s.policies.Len() == 0 && s.summaries.Len() == 0
+	return s.namespace == nil && s.services.Len() == 0 && s.orphans.Len() == 0 && s.policies.Len() == 0 && s.summaries.Len() == 0 &&
+		s.queries.Len() == 0
 }
 
 // Empty is the view of a region that has no records.

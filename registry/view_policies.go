@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidwall/btree"
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/region/record"
@@ -168,3 +169,70 @@ func (v *View) WrittenAt(r Ref) uint64 {
 }
 
 func (m Meta) writtenAt() uint64 { return m.ModifyRevision }
+
+// Queries holds the prepared queries of a namespace. It never changes: views with the same queries
+// share one pointer. A nil *Queries is empty.
+type Queries struct {
+	byID     *btree.Map[string, *QueryView]
+	revision uint64
+}
+
+// QueryView is the record of a prepared query. The Consul API defines the format of Value.
+type QueryView struct {
+	ID    string
+	Value string
+	Meta
+}
+
+// Queries returns the prepared queries of a namespace.
+func (v *View) Queries(in NamespaceKey) *Queries {
+	if s, ok := v.contents(in.Tenant, in.Namespace); ok {
+		return s.queries
+	}
+	return nil
+}
+
+// Len returns the number of queries.
+func (q *Queries) Len() int {
+	if q == nil {
+		return 0
+	}
+	return q.byID.Len()
+}
+
+// Revision returns the revision of the last change. It excludes deletions from before the view was built.
+func (q *Queries) Revision() uint64 {
+	if q == nil {
+		return 0
+	}
+	return q.revision
+}
+
+// All lists the queries by ID.
+func (q *Queries) All() iter.Seq[*QueryView] {
+	return func(yield func(*QueryView) bool) {
+		if q != nil {
+			q.byID.Scan(func(_ string, x *QueryView) bool { return yield(x) })
+		}
+	}
+}
+
+func (s *step) setQuery(r *record.Record) bool {
+	s.changeQueries(&r.Key, r.ModifyRevision).Set(r.Key.Name, &QueryView{ID: r.Key.Name, Value: string(r.Value), Meta: metaOf(r)})
+	return true
+}
+
+func (s *step) removeQuery(k record.Key, revision uint64) {
+	s.changeQueries(&k, revision).Delete(k.Name)
+}
+
+// changeQueries replaces the queries of a namespace with a copy that the step may write.
+func (s *step) changeQueries(k *record.Key, revision uint64) *btree.Map[string, *QueryView] {
+	p := s.contentsOf(k)
+	next := &Queries{byID: &btree.Map[string, *QueryView]{}, revision: max(revision, p.queries.Revision())}
+	if p.queries != nil {
+		next.byID = fork(p.queries.byID)
+	}
+	p.queries, s.changes.Queries = next, true
+	return next.byID
+}

@@ -320,12 +320,14 @@ type Changes struct {
 	Regions bool
 	// Policy is set if roles, bindings, tokens or access settings differ.
 	Policy bool
+	// Queries is set if prepared queries differ.
+	Queries bool
 }
 
 // IsEmpty reports whether nothing changed.
 func (c *Changes) IsEmpty() bool {
 	return !c.All && !c.Tenancy && !c.Nodes && !c.Regions && len(c.Services) == 0 && len(c.Routes) == 0 && len(c.Gateways) == 0 && len(c.Targets) == 0 &&
-		len(c.Consumers) == 0 && !c.Policy
+		len(c.Consumers) == 0 && !c.Policy && !c.Queries
 }
 
 // Merge adds the changes of a later step. o stays as it is and is not kept.
@@ -334,6 +336,7 @@ func (c *Changes) Merge(o Changes) {
 	c.Tenancy = c.Tenancy || o.Tenancy
 	c.Nodes = c.Nodes || o.Nodes
 	c.Policy = c.Policy || o.Policy
+	c.Queries = c.Queries || o.Queries
 	c.Regions = c.Regions || o.Regions
 	mergeKeys(&c.Services, o.Services)
 	mergeKeys(&c.Routes, o.Routes)

@@ -23,7 +23,7 @@ import (
 // devKeys are the keys that dev has flags for; the rest has one sensible value on a desk.
 var devKeys = []string{
 	"data-dir", "listen.http", "listen.grpc", "listen.dns", "listen.raft", "listen.federation", "listen.probe", "listen.admin", "listen.vault", "listen.etcd",
-	"dns.domain", "dns.aliases", "dns.rate", "dns.trusted", "http.hosts", "ofrep.origins", "log.level", "log.format", "otlp.endpoint", "otlp.sample", "health.allow-link-local",
+	"dns.domain", "dns.aliases", "dns.rate", "dns.trusted", "dns.consul", "dns.consul-domain", "http.hosts", "ofrep.origins", "log.level", "log.format", "otlp.endpoint", "otlp.sample", "health.allow-link-local",
 	"audit.enabled", "audit.reads", "audit.export-file", "audit.export-otlp", "ui.enabled", "ui.dir", "mesh.leaf-ttl",
 }
 
@@ -181,7 +181,7 @@ func devConfig(flags map[string][]string, offset int) (config.Server, error) {
 // devConfigOf is that of one region of several, which share the admin listener.
 func devConfigOf(flags map[string][]string, region string, offset int, admin string) (config.Server, error) {
 	defaults := config.Default()
-	given := map[string][]string{"region": {region}, "node": {"n1"}, "log-level": {"warn"}}
+	given := map[string][]string{"region": {region}, "node": {"n1"}, "log-level": {"warn"}, "dns-consul": {"true"}}
 	for flag, addr := range map[string]string{
 		"http": defaults.Listen.HTTP, "grpc": defaults.Listen.GRPC, "dns": defaults.Listen.DNS, "raft": "127.0.0.1:8300",
 		"federation": defaults.Listen.Federation, "probe": defaults.Listen.Probe, "admin": defaults.Listen.Admin,

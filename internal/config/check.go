@@ -256,9 +256,7 @@ func (c *checker) rest() {
 			c.problem("http.hosts", "%q is not a valid host name such as registry.example.org", host)
 		}
 	}
-	if s.DNS.Domain == "" {
-		c.problem("dns.domain", "is required")
-	}
+	c.dnsDomains()
 	for _, f := range []struct {
 		key   string
 		value int

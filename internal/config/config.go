@@ -95,6 +95,9 @@ type DNS struct {
 	Rate    int
 	// Trusted lists the addresses and networks of resolvers.
 	Trusted []string
+	// Consul enables Consul's names under ConsulDomain.
+	Consul       bool
+	ConsulDomain string
 }
 
 // Health says what checks may do.
@@ -126,7 +129,7 @@ func Default() Server {
 			HTTP: "127.0.0.1:8500", GRPC: "127.0.0.1:8502", DNS: "127.0.0.1:8600", Federation: "127.0.0.1:8302",
 			Probe: "127.0.0.1:8303", Admin: "127.0.0.1:8505",
 		},
-		DNS:        DNS{Domain: "sc.internal", Rate: 5000, Trusted: []string{"127.0.0.0/8", "::1"}},
+		DNS:        DNS{Domain: "sc.internal", Rate: 5000, Trusted: []string{"127.0.0.0/8", "::1"}, ConsulDomain: "consul"},
 		Federation: Federation{Copies: true},
 		Limits:     Limits{ReadRate: 500_000, WriteRate: 200_000, OpenRate: 5_000, Watches: 4096},
 		Mesh:       Mesh{LeafTTL: time.Hour},

@@ -27,3 +27,16 @@ func (d DNS) TrustedNetworks() ([]netip.Prefix, error) {
 	}
 	return all, nil
 }
+
+func (c *checker) dnsDomains() {
+	d := c.server.DNS
+	if d.Domain == "" {
+		c.problem("dns.domain", "is required")
+	}
+	switch {
+	case d.Consul && d.ConsulDomain == "":
+		c.problem("dns.consul-domain", "is required with dns.consul")
+	case !d.Consul && d.ConsulDomain != "" && d.ConsulDomain != Default().DNS.ConsulDomain:
+		c.problem("dns.consul-domain", "has no effect, because dns.consul is false")
+	}
+}

@@ -72,6 +72,8 @@ dns:
   ttl: 1m30s
   rate: -1
   trusted: [127.0.0.0/8, '::1']
+  consul: false
+  consul-domain: consul
 health:
   allow-link-local: true
 federation:
