@@ -111,7 +111,7 @@ func heavyOps(list []record.TxnOp) (n int) {
 		switch op := &list[i]; {
 		case op.Type == record.TxnNested:
 			n += heavySteps(op.Txn)
-		case op.Type == record.TxnDeleteRange || op.Type == record.TxnRange || op.IgnoreValue:
+		case op.Type == record.TxnDeleteRange || op.Type == record.TxnRange || op.IgnoreValue || op.Verb == record.StepDeleteTree:
 			n++
 		}
 	}

@@ -219,6 +219,8 @@ func (c *cursor) txnOp(op *TxnOp) error {
 			return nil
 		}
 		op.Range.Limit = int(limit)
+	case TxnStep:
+		return c.step(op, StepVerb(flags))
 	case TxnNested:
 		op.Txn = &Txn{}
 	default:

@@ -172,6 +172,11 @@ func appendTxnOp(dst []byte, op *TxnOp, depth int) ([]byte, error) {
 		dst = appendCompactHeader(dst, r.Shard, r.Tenant, r.Namespace, r.Kind, r.Scope)
 		dst = appendString(appendString(dst, r.From), r.To)
 		return binary.AppendUvarint(dst, uint64(r.Limit)), nil
+	case TxnStep:
+		if !op.Verb.known() {
+			return dst, fault.New(fault.Invalid, "a step has the unknown verb %d", op.Verb)
+		}
+		return appendStep(dst, op), nil
 	case TxnNested:
 		if op.Txn == nil {
 			return dst, fault.New(fault.Invalid, "a nested transaction is missing")

@@ -31,6 +31,7 @@ const (
 	SpaceRegions      Space = 17 // regions, their aliases, tenant links and import selectors
 	SpaceFederated    Space = 18 // federated namespaces and their placements
 	SpaceLocks        Space = 19 // the contenders for each lock
+	SpaceLockDelays   Space = 20 // the keys that no session can acquire yet
 
 	// SpaceLocal and above are local to a node: they are in no snapshot and no hash, and Apply never uses them.
 	SpaceLocal Space = 0xf0

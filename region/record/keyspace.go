@@ -68,7 +68,7 @@ func (t *Txn) Extended() bool {
 	}
 	for _, list := range [2][]TxnOp{t.Then, t.Else} {
 		for i := range list {
-			if op := &list[i]; op.Type == TxnNested || op.Key.Kind == KindKV || op.Range.Kind == KindKV {
+			if op := &list[i]; op.Type == TxnNested || op.Type == TxnStep || op.Key.Kind == KindKV || op.Range.Kind == KindKV {
 				return true
 			}
 		}

@@ -9,6 +9,17 @@ type Grant struct {
 	TTL     int64
 	Release bool
 	Owner   string
+	// Session is set for the lease of a session.
+	Session *Session
+}
+
+// Session is the part of a Grant that creates the record of a session.
+type Session struct {
+	ID string
+	// LockDelay is for how many nanoseconds after the session's end its keys cannot be acquired.
+	LockDelay int64
+	Value     []byte
+	Writer    Writer
 }
 
 // Revoke ends a lease, and deletes or detaches its keys in one revision.
@@ -54,6 +65,9 @@ func (op *Op) Keyspace() bool { return op.Type >= OpGrant && op.Type <= OpAdvanc
 func (op *Op) KeyspaceBytes() int {
 	const overhead, leaseKey = 128, 2*binary.MaxVarintLen32 + binary.MaxVarintLen64
 	switch {
+	case op.Grant != nil && op.Grant.Session != nil:
+		s := op.Grant.Session
+		return 2*overhead + len(op.Grant.Owner) + len(s.ID) + len(s.Value) + s.Writer.bytes()
 	case op.Grant != nil:
 		return overhead + len(op.Grant.Owner)
 	case op.Revoke != nil:
@@ -105,8 +119,7 @@ func (c *cursor) leaseRefs() (keys []LeaseKey) {
 func appendKeyspaceOp(dst []byte, op *Op) ([]byte, bool) {
 	switch {
 	case op.Type == OpGrant && op.Grant != nil:
-		dst = binary.AppendVarint(appendLeaseRef(dst, op.Grant.Lease), op.Grant.TTL)
-		return appendString(append(dst, flag(op.Grant.Release, 1)), op.Grant.Owner), true
+		return appendGrant(dst, op.Grant), true
 	case op.Type == OpRevoke && op.Revoke != nil:
 		dst = appendNumbers(appendLeaseRef(dst, op.Revoke.Lease), []uint64{op.Revoke.Term, op.Revoke.Generation})
 		return appendOptionalTrace(appendWriter(dst, &op.Revoke.Writer), &op.Revoke.Trace), true
@@ -122,11 +135,29 @@ func appendKeyspaceOp(dst []byte, op *Op) ([]byte, bool) {
 	}
 }
 
+func appendGrant(dst []byte, g *Grant) []byte {
+	dst = binary.AppendVarint(appendLeaseRef(dst, g.Lease), g.TTL)
+	dst = appendString(append(dst, flag(g.Release, leaseRelease)|flag(g.Session != nil, leaseSession)), g.Owner)
+	if s := g.Session; s != nil {
+		dst = appendWriter(appendBytes(binary.AppendVarint(appendString(dst, s.ID), s.LockDelay), s.Value), &s.Writer)
+	}
+	return dst
+}
+
+func (c *cursor) grant() *Grant {
+	g := &Grant{Lease: c.leaseRef(), TTL: c.int64()}
+	flags := c.uint8()
+	if g.Release, g.Owner = flags&leaseRelease != 0, c.string(); flags&leaseSession != 0 {
+		g.Session = &Session{ID: c.string(), LockDelay: c.int64(), Value: c.bytes(), Writer: c.writer()}
+	}
+	return g
+}
+
 // keyspaceOp decodes the body of an operation for which Keyspace is true.
 func (c *cursor) keyspaceOp(op *Op) {
 	switch op.Type {
 	case OpGrant:
-		op.Grant = &Grant{Lease: c.leaseRef(), TTL: c.int64(), Release: c.uint8() != 0, Owner: c.string()}
+		op.Grant = c.grant()
 	case OpRevoke:
 		op.Revoke = &Revoke{Lease: c.leaseRef(), Term: c.uint64(), Generation: c.uint64(), Writer: c.writer(), Trace: c.optionalTrace()}
 	case OpRenew:

@@ -21,6 +21,14 @@ const (
 	// because its end rewrites them.
 	MaxReleaseKeys  = 64
 	MaxReleaseValue = 256 << 10
+	// MaxHeldBytes replaces these two for a session that releases its keys. It bounds their stored size together.
+	MaxHeldBytes = 16 << 20
+)
+
+// Flags of a grant and of a lease's row.
+const (
+	leaseRelease = 1 << 0
+	leaseSession = 1 << 1
 )
 
 // LeaseKey identifies a lease. Clients may choose IDs, so each namespace has its own.
@@ -47,6 +55,11 @@ type Lease struct {
 	NameBytes uint64
 	// Owner is the caller that was granted the lease, for display only.
 	Owner string
+	// Session is the ID of the session that the lease belongs to, if any. Only such a lease has a LockDelay in
+	// nanoseconds, and HeldBytes, the stored size of its keys.
+	Session   string
+	LockDelay int64
+	HeldBytes uint64
 }
 
 // LeaseSlack returns the time for which keep-alives can be acknowledged without a write.
@@ -91,9 +104,14 @@ func AppendLeaseKey(dst []byte, k LeaseKey) []byte {
 
 // AppendLease appends the value of a lease's row.
 func AppendLease(dst []byte, l *Lease) []byte {
-	dst = binary.AppendVarint(binary.AppendVarint(append(dst, rowFormat, flag(l.Release, 1)), l.TTL), l.Deadline)
+	dst = append(dst, rowFormat, flag(l.Release, leaseRelease)|flag(l.Session != "", leaseSession))
+	dst = binary.AppendVarint(binary.AppendVarint(dst, l.TTL), l.Deadline)
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, l.Generation), l.Keys)
-	return appendString(binary.AppendUvarint(dst, l.NameBytes), l.Owner)
+	dst = appendString(binary.AppendUvarint(dst, l.NameBytes), l.Owner)
+	if l.Session != "" {
+		dst = binary.AppendUvarint(binary.AppendVarint(appendString(dst, l.Session), l.LockDelay), l.HeldBytes)
+	}
+	return dst
 }
 
 const leaseKeySize = 1 + 4 + 4 + 8
@@ -111,9 +129,13 @@ func DecodeLease(key, value []byte) (Lease, error) {
 	if err != nil {
 		return Lease{}, err
 	}
+	flags := c.uint8()
 	l := Lease{
-		LeaseKey: decodeLeaseKey(key), Release: c.uint8() != 0, TTL: c.int64(), Deadline: c.int64(),
+		LeaseKey: decodeLeaseKey(key), Release: flags&leaseRelease != 0, TTL: c.int64(), Deadline: c.int64(),
 		Generation: c.uint64(), Keys: c.uint64(), NameBytes: c.uint64(), Owner: c.string(),
+	}
+	if flags&leaseSession != 0 {
+		l.Session, l.LockDelay, l.HeldBytes = c.string(), c.int64(), c.uint64()
 	}
 	return l, c.endOf("lease", len(value))
 }

@@ -154,12 +154,18 @@ const (
 	// TxnNested is replaced by the operations that its own comparisons select. These see the state
 	// before the outermost transaction.
 	TxnNested TxnOpType = 6
+	// TxnStep checks or changes keys of the kind kv. It sees the steps before it, so a key can change several times. If a
+	// step fails, the transaction changes nothing and has not succeeded.
+	TxnStep TxnOpType = 7
 )
 
 // TxnOp is one operation inside a transaction.
 type TxnOp struct {
 	Type TxnOpType
-	// Key is the record of Put, Delete and Get.
+	// Verb and Index describe a TxnStep.
+	Verb  StepVerb
+	Index uint64
+	// Key is the record of Put, Delete, Get and Step.
 	Key Key
 	// Range is the range of DeleteRange and Range.
 	Range Range
@@ -295,6 +301,8 @@ const (
 	StatusFenced Status = 14
 	// StatusNoLease is an operation on a lease that does not exist.
 	StatusNoLease Status = 15
+	// StatusLocked is a put that would attach a key to the lease of a session, or take it from one.
+	StatusLocked Status = 16
 )
 
 // Result is the result of one operation.

@@ -22,6 +22,7 @@ var refusals = [...]struct {
 	StatusNotHome:            {fault.NotHome, "another region is the home of the record"},
 	StatusFenced:             {fault.Unavailable, "the region is fenced"},
 	StatusNoLease:            {fault.NotFound, "the lease does not exist"},
+	StatusLocked:             {fault.Conflict, "the key or the lease belongs to a session"},
 }
 
 // Fault converts the result of an operation to an error; nil for OK.

@@ -88,5 +88,8 @@ func (m *machine) writeVersion(c *change) error {
 	if m.history(k.Kind) {
 		return m.keepHistory(c)
 	}
+	if err := m.countHeld(c, int(size)); err != nil {
+		return err
+	}
 	return m.reattach(c)
 }

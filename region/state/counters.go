@@ -103,6 +103,9 @@ func (m *machine) drop(tenant, namespace uint32) error {
 	if err := m.kv.Delete(m.key); err != nil {
 		return err
 	}
+	if err := m.dropGraves(tenant, namespace); err != nil {
+		return err
+	}
 	m.key = record.AppendOrphanKey(m.key[:0], record.Orphan{
 		Tenant: tenant, Namespace: namespace, Revision: m.head.Positions.Data,
 	})

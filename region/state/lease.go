@@ -7,7 +7,7 @@ import "supercluster/region/record"
 func (m *machine) dispatchKeyspace(op *record.Op, r *record.Result) (bool, error) {
 	switch {
 	case op.Type == record.OpGrant && op.Grant != nil:
-		return true, m.grant(op.Grant, r)
+		return true, m.grant(op, r)
 	case op.Type == record.OpRevoke && op.Revoke != nil:
 		return true, m.revoke(op, r)
 	case op.Type == record.OpRenew && op.Renew != nil:
@@ -21,7 +21,8 @@ func (m *machine) dispatchKeyspace(op *record.Op, r *record.Result) (bool, error
 	}
 }
 
-func (m *machine) grant(g *record.Grant, r *record.Result) error {
+func (m *machine) grant(op *record.Op, r *record.Result) error {
+	g := op.Grant
 	if g.Lease.ID == 0 || g.TTL <= 0 || g.TTL > record.MaxLeaseTTL {
 		refuse(r, record.StatusInvalid, "a lease requires an ID and a TTL of at most %d seconds", record.MaxLeaseTTL/1e9)
 		return nil
@@ -39,11 +40,20 @@ func (m *machine) grant(g *record.Grant, r *record.Result) error {
 		refuse(r, record.StatusExists, "lease %s already exists", record.LeaseHex(g.Lease.ID))
 		return nil
 	}
+	l := record.Lease{LeaseKey: g.Lease, TTL: g.TTL, Generation: m.head.AppliedIndex, Release: g.Release, Owner: g.Owner}
+	if g.Session != nil {
+		if ok, err := m.planSession(op, r); err != nil || !ok {
+			return err
+		}
+		l.Session, l.LockDelay = g.Session.ID, g.Session.LockDelay
+	}
 	if ok, err := m.countLease(g.Lease.Tenant, r); err != nil || !ok {
 		return err
 	}
-	l := record.Lease{LeaseKey: g.Lease, TTL: g.TTL, Generation: m.head.AppliedIndex, Release: g.Release, Owner: g.Owner}
-	return m.extend(&l, record.LeaseGranted)
+	if err := m.extend(&l, record.LeaseGranted); err != nil || g.Session == nil {
+		return err
+	}
+	return m.commit()
 }
 
 func (m *machine) hasNamespace(tenant, namespace uint32, r *record.Result) (bool, error) {
@@ -151,8 +161,18 @@ func refuseNoLease(r *record.Result, id uint64) {
 	refuse(r, record.StatusNoLease, "lease %s does not exist: it has expired or was revoked", record.LeaseHex(id))
 }
 
-// planLeaseEnd plans to delete or detach the keys of a lease, in key order.
 func (m *machine) planLeaseEnd(l *record.Lease) error {
+	if l.Tenant == 0 {
+		return m.endLockDelay(l)
+	}
+	if err := m.planDetach(l); err != nil || l.Session == "" {
+		return err
+	}
+	return m.endSession(l)
+}
+
+// planDetach plans to delete or detach the keys of a lease, in key order.
+func (m *machine) planDetach(l *record.Lease) error {
 	if l.Keys == 0 {
 		return nil
 	}
@@ -174,7 +194,7 @@ func (m *machine) planLeaseEnd(l *record.Lease) error {
 		if err != nil {
 			return err
 		}
-		kept.Lease, kept.Version = 0, kept.Version+1
+		kept.Lease, kept.Attributes.Session, kept.Version = 0, "", kept.Version+1
 		m.addChange(change{before: before, record: kept})
 	}
 	return nil
@@ -186,11 +206,18 @@ func (m *machine) mayAttach(op *record.TxnOp, r *record.Result) (bool, error) {
 		refuse(r, record.StatusNotFound, "there is no lease %d", op.Lease)
 		return false, nil
 	}
-	_, found, err := ReadLease(m.kv, record.LeaseKey{Tenant: op.Key.Tenant, Namespace: op.Key.Namespace, ID: op.Lease})
+	l, found, err := ReadLease(m.kv, record.LeaseKey{Tenant: op.Key.Tenant, Namespace: op.Key.Namespace, ID: op.Lease})
 	if err == nil && !found {
 		refuseNoLease(r, op.Lease)
 	}
-	return found, err
+	if l.Session == "" {
+		return found, err
+	}
+	_, held, err := m.kv.Get(record.AppendAttachedKey(nil, l.LeaseKey, op.Key.Name))
+	if err == nil && !held {
+		refuse(r, record.StatusLocked, "lease %s belongs to a session, whose keys must be acquired", record.LeaseHex(op.Lease))
+	}
+	return held, err
 }
 
 // leasesOf returns the lease of a record before and after a change. An ID of 0 is none.
@@ -207,6 +234,7 @@ func (c *change) leasesOf() (before, after record.LeaseKey) {
 type leaseGrowth struct {
 	keys, nameBytes int
 	largestValue    int
+	heldBytes       int
 }
 
 // leasesFit reports whether every lease can still end in one revision after the planned changes. The end of a
@@ -217,16 +245,16 @@ func (m *machine) leasesFit(r *record.Result) (bool, error) {
 	for i := range m.plan.changes {
 		c := &m.plan.changes[i]
 		before, after := c.leasesOf()
-		if before == after && (after.ID == 0 || len(c.record.Value) <= record.MaxReleaseValue) {
+		if before == after && (after.ID == 0 || len(c.record.Value) <= record.MaxReleaseValue && c.record.Attributes.Session == "") {
 			continue
 		}
 		if growth == nil {
 			growth = map[record.LeaseKey]leaseGrowth{}
 		}
 		g, name := growth[before], len(c.record.Key.Name)
-		growth[before] = leaseGrowth{g.keys - 1, g.nameBytes - name, g.largestValue}
+		growth[before] = leaseGrowth{g.keys - 1, g.nameBytes - name, g.largestValue, g.heldBytes - c.before.size}
 		g = growth[after]
-		growth[after] = leaseGrowth{g.keys + 1, g.nameBytes + name, max(g.largestValue, len(c.record.Value))}
+		growth[after] = leaseGrowth{g.keys + 1, g.nameBytes + name, max(g.largestValue, len(c.record.Value)), g.heldBytes + name + len(c.record.Value)}
 		if after.ID != 0 {
 			grown = append(grown, after)
 		}
@@ -246,6 +274,10 @@ func (m *machine) leaseFits(l *record.Lease, g leaseGrowth, r *record.Result) bo
 		refuse(r, record.StatusTooLarge, "a lease can have at most %d keys", m.limits.rangeKeys)
 	case int(l.NameBytes)+g.nameBytes > record.MaxLeaseNameBytes:
 		refuse(r, record.StatusTooLarge, "the names of a lease's keys can have at most %d bytes in total", record.MaxLeaseNameBytes)
+	case l.Session != "":
+		if l.Release && g.heldBytes > 0 && int(l.HeldBytes)+g.heldBytes > record.MaxHeldBytes {
+			refuse(r, record.StatusTooLarge, "a session that releases its keys can hold at most %d bytes", record.MaxHeldBytes)
+		}
 	case l.Release && keys > record.MaxReleaseKeys:
 		refuse(r, record.StatusTooLarge, "a lease that releases its keys can have at most %d", record.MaxReleaseKeys)
 	case l.Release && g.largestValue > record.MaxReleaseValue:

@@ -32,6 +32,9 @@ func (m *machine) purge(p *record.Purge, r *record.Result) error {
 	if err != nil {
 		return err
 	}
+	if err := m.bury(revisions, rows); err != nil {
+		return err
+	}
 	for i := range rows {
 		for j := range rows[i].Changes {
 			if err := m.purgeChange(&rows[i].Changes[j], revisions[i]); err != nil {

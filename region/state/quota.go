@@ -98,7 +98,7 @@ func usageOf(r *record.Record) record.Usage {
 		return record.Usage{}
 	case kind == record.KindInstance:
 		return record.Usage{record.LimitInstances: 1, record.LimitBytes: size}
-	case kind == record.KindCheck, kind == record.KindSecretValue:
+	case kind == record.KindCheck, kind == record.KindSecretValue, kind == record.KindSession:
 		return record.Usage{record.LimitBytes: size}
 	case kind == record.KindSecret: // its status does not count, so that a quota never blocks a deletion or an expiry
 		if status := bytesField(r.Value, secretStatusField); status != nil {

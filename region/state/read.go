@@ -146,6 +146,10 @@ func eachLiveRow(r Reader, from, to []byte, revision uint64, fn func(key, row []
 		revision = ^uint64(0)
 	}
 	w := liveScanner{revision: revision, fn: fn}
+	return w.scan(r, from, to)
+}
+
+func (w *liveScanner) scan(r Reader, from, to []byte) error {
 	for from != nil {
 		it, err := r.Scan(from, to, false)
 		if err != nil {
@@ -165,6 +169,7 @@ func eachLiveRow(r Reader, from, to []byte, revision uint64, fn func(key, row []
 type liveScanner struct {
 	revision uint64
 	fn       func(key, row []byte) ([]byte, bool, error)
+	deleted  bool   // fn also gets tombstones
 	last     []byte // prefix of the last record that was found
 }
 
@@ -194,7 +199,7 @@ func (w *liveScanner) rows(it Iterator) (seek []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if head.Deleted {
+		if head.Deleted && !w.deleted {
 			continue
 		}
 		next, more, err := w.fn(key, row)

@@ -131,7 +131,7 @@ func (w *replica) rows(t testing.TB, space record.Space) int {
 
 var statusNames = [...]string{
 	"ok", "invalid", "too-large", "not-found", "exists", "not-empty", "compacted", "future", "no-space",
-	"idempotency-expired", "stale", "quota", "denied", "not-home", "fenced", "no-lease",
+	"idempotency-expired", "stale", "quota", "denied", "not-home", "fenced", "no-lease", "locked",
 }
 
 func formatResult(r record.Result) string {

@@ -80,6 +80,18 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	if ok, err := m.writable(list, r); err != nil || !ok {
 		return err
 	}
+	if m.plan.extended {
+		if !validSteps(list, r) {
+			return nil
+		}
+		ok, err := m.planSteps(list, r)
+		if err != nil || r.Status != record.StatusOK {
+			return err
+		}
+		if !ok {
+			holds, list = false, nil
+		}
+	}
 	answers := m.answers(len(list))
 	for i := range list {
 		if err := m.planOp(&list[i], &answers[i], r); err != nil || !m.endStep(r) {
@@ -139,6 +151,8 @@ func (m *machine) planOp(op *record.TxnOp, a *record.TxnOpResult, r *record.Resu
 		return m.planDelete(op, a, r)
 	case record.TxnDeleteRange:
 		return m.planDeleteRange(op, a, r)
+	case record.TxnStep:
+		return nil // see planSteps
 	case record.TxnGet:
 		return m.planGet(op, a, r)
 	default:
@@ -187,6 +201,11 @@ func (m *machine) planPut(op *record.TxnOp, a *record.TxnOpResult, r *record.Res
 	}
 	if op.IgnoreLease {
 		c.record.Lease = before.head.Lease
+	}
+	if op.Key.Kind == record.KindKV {
+		if ok, err := keepSession(&c, row, r); err != nil || !ok {
+			return err
+		}
 	}
 	if before.live() && (op.Previous || op.IgnoreValue) {
 		old, err := ownedRecord(op.Key, before.revision, row)

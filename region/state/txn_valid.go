@@ -122,10 +122,10 @@ func apart(list []record.TxnOp, rng record.Range, r *record.Result) bool {
 func (m *machine) writable(list []record.TxnOp, r *record.Result) (bool, error) {
 	for i := range list {
 		op := &list[i]
-		if op.Type == record.TxnGet || op.Type == record.TxnRange {
+		if op.Type == record.TxnGet || op.Type == record.TxnRange || op.Type == record.TxnStep && !op.Verb.Writes() {
 			continue
 		}
-		if op.Type == record.TxnPut {
+		if op.Type == record.TxnPut || op.Type == record.TxnStep && !op.Verb.Deletes() && op.Verb != record.StepRelease {
 			if grows, err := m.putGrows(op); grows || err != nil {
 				refuseGrowth(r)
 				return false, err
@@ -141,6 +141,9 @@ func (m *machine) writable(list []record.TxnOp, r *record.Result) (bool, error) 
 			continue
 		case kind.Numbered():
 			refuse(r, record.StatusDenied, "tenants and namespaces are created and deleted by operations of their own")
+			return false, nil
+		case kind == record.KindSession && m.head.Level >= record.LevelHardened:
+			refuse(r, record.StatusDenied, "a session is created and deleted together with its lease")
 			return false, nil
 		case scope > record.ScopeRegion:
 			refuse(r, record.StatusDenied, "scope %d belongs to another region", scope)
