@@ -28,6 +28,12 @@ type Host interface {
 	Maintenance(ctx context.Context, r *endpoint.Request, serviceID string, enable bool, reason string) error
 }
 
+// Finder is a Host that can look up one service without listing the others.
+type Finder interface {
+	// ServiceState is like State, but includes no service other than the one with the ID.
+	ServiceState(ctx context.Context, r *endpoint.Request, serviceID string) (state State, changed <-chan struct{}, err error)
+}
+
 // State is a node with its services and checks. It must not be changed.
 type State struct {
 	Node     *wire.Node
