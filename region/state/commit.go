@@ -75,6 +75,8 @@ func (m *machine) writeVersion(c *change) error {
 	size, old := uint64(len(m.key)+len(m.row)), uint64(c.before.size)
 	var d delta
 	switch {
+	case k.Kind == record.KindEvent && m.head.Level >= record.LevelHardened:
+		d = delta{history: size} // no API deletes events, so they must not keep their namespace from being deleted
 	case c.record.Deleted:
 		d = delta{keys: ^uint64(0), bytes: -old, history: old + size}
 	case c.before.live():
