@@ -191,7 +191,7 @@ func (s txnSize) with(x Item) txnSize {
 			s.bytes += rolloutOverhead
 		}
 	case *pb.Instance:
-		ops = 3 + 3*len(m.GetChecks()) // see registerOps
+		ops = registrationOps(len(m.GetChecks()))
 	case *pb.Webhook:
 		s.bytes += 1 << 10 // encrypted secrets that are kept, and the comparison that guards them
 	case *pb.Secret:

@@ -125,6 +125,15 @@ func (s namespaceIDs) key(kind record.Kind, name string) record.Key {
 	}
 }
 
+func (s namespaceIDs) instance(k InstanceKey) record.Key {
+	return s.key(record.KindInstance, InstanceName(k.Service.Name, k.ID))
+}
+
+// check returns the key of a check or of its status.
+func (s namespaceIDs) check(kind record.Kind, k InstanceKey, id string) record.Key {
+	return s.key(kind, CheckName(k.Service.Name, k.ID, id))
+}
+
 // rangeOf gives the range of a kind of the namespace, from <= name < to.
 func (s namespaceIDs) rangeOf(kind record.Kind, from, to string) record.Range {
 	return record.Range{

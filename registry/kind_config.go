@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -292,4 +293,19 @@ func configResult(in NamespaceKey, region string, op *pb.TxnOp, r record.TxnOpRe
 	default:
 		return &pb.TxnResult{Deleted: r.Count}
 	}
+}
+
+// meetsSchemas validates a config entry against the schemas whose prefix matches its name. A node
+// does not enforce a schema until the schema is in its view.
+func (v *View) meetsSchemas(field string, in NamespaceKey, name string, f pb.Format, value []byte) error {
+	for s := range policies[*RecordView[*pb.Schema]](v, record.KindSchema, in.Tenant, in.Namespace) {
+		if !strings.HasPrefix(name, s.Message.GetPrefix()) {
+			continue
+		}
+		if err := format.Validate(s.Message, f, value); err != nil {
+			return fault.Field(valid.Nested(field, "value"), "%s violates schema %q: %s", valid.Quote(name), s.Message.GetName(), err).
+				WithHint("supercluster get schema %s", s.Message.GetName())
+		}
+	}
+	return nil
 }

@@ -1,8 +1,8 @@
 package registry
 
 import (
+	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -12,7 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
-	"supercluster/registry/policy"
+	"supercluster/registry/consulname"
 	"supercluster/registry/valid"
 )
 
@@ -20,7 +20,7 @@ import (
 const DefaultWeight = 100
 
 // MaxOutput is the maximum length of the stored output of a check, in bytes.
-const MaxOutput = 512
+const MaxOutput = 4096
 
 const (
 	maxWeight = 65535
@@ -37,53 +37,75 @@ const (
 // status. The status of a check is kept while it asks the same (see SameQuestion): no answer of another address speaks
 // for this one. When one is not kept the operation holds only while the instance is as the view shows it; on Conflict,
 // wait for a newer view and try again. The instance it answers has defaults and the server's fields filled in. It
-// writes records of this region only.
+// writes records of this region only. It does not end maintenance.
 func RegisterOp(v *View, in *pb.Instance, w Write) (record.Op, *pb.Instance, error) {
 	if err := w.check(); err != nil {
 		return record.Op{}, nil, err
 	}
-	if in == nil {
-		return record.Op{}, nil, fault.Field("instance", "is missing")
-	}
-	k, ids, err := v.resolve("instance", in.GetTenant(), in.GetNamespace())
+	r, err := v.prepareRegistration(in)
 	if err != nil {
 		return record.Op{}, nil, err
 	}
-	out, err := normalInstance(in, k)
+	if err := v.checkIDOnNode(r, nil); err != nil {
+		return record.Op{}, nil, err
+	}
+	ops, err := r.replacingOps()
 	if err != nil {
 		return record.Op{}, nil, err
 	}
-	was, _ := v.Instance(k.Service(out.GetService()).Instance(out.GetId()))
-	if err := v.checkSidecarPort(k.Service(out.GetService()), was, out); err != nil {
+	op := w.txn(r.ids.tenant, record.ShardData, nil, ops, nil)
+	if len(r.anew) > 0 {
+		op.Txn.Compare, op.Txn.Else = expecting(r.ids.instance(r.key), r.was.ModifyRevision)
+	}
+	if err := v.guardConsulName(r, op.Txn); err != nil {
 		return record.Op{}, nil, err
 	}
-	if err := v.checkProxyless(k.Service(out.GetService()), was, out); err != nil {
-		return record.Op{}, nil, err
-	}
-	anew := was.asksAnew(out)
-	ops, err := registerOps(ids, out, anew)
-	if err != nil {
-		return record.Op{}, nil, err
-	}
-	var compare []record.Compare
-	var otherwise []record.TxnOp
-	if len(anew) > 0 {
-		compare, otherwise = expecting(ids.key(record.KindInstance, InstanceName(out.GetService(), out.GetId())), was.ModifyRevision)
-	}
-	out.Region = v.region
-	op := w.txn(ids.tenant, record.ShardData, compare, ops, otherwise)
-	if slices.ContainsFunc(out.GetChecks(), isNewCheck) {
-		op.Txn.Needs = record.LevelBackendTLS
-	}
-	if out.GetSidecarPort() != 0 || out.GetProxyless() {
-		op.Txn.Needs = record.LevelHardened // older nodes would send proxies around the sidecar
-	}
+	op.Txn.Needs = instanceLevel(r.now)
 	if w.TenantBound {
-		if err := restrictChecks(out, op.Txn); err != nil {
+		if err := restrictChecks(r.now, op.Txn); err != nil {
 			return record.Op{}, nil, err
 		}
 	}
-	return op, out, nil
+	r.now.Region = v.region
+	return op, r.now, nil
+}
+
+// registration is an instance that is valid in a view.
+type registration struct {
+	key InstanceKey
+	ids namespaceIDs
+	// was is nil for a new instance.
+	was *InstanceView
+	now *pb.Instance
+	// anew holds the checks that lose their status.
+	anew map[string]bool
+}
+
+func (v *View) prepareRegistration(in *pb.Instance) (*registration, error) {
+	if in == nil {
+		return nil, fault.Field("instance", "is missing")
+	}
+	k, ids, err := v.resolve("instance", in.GetTenant(), in.GetNamespace())
+	if err != nil {
+		return nil, err
+	}
+	now, err := normalInstance(in, k)
+	if err != nil {
+		return nil, err
+	}
+	key := k.Service(now.GetService()).Instance(now.GetId())
+	was, _ := v.Instance(key)
+	if err := cmp.Or(v.checkSidecarPort(key.Service, was, now), v.checkProxyless(key.Service, was, now)); err != nil {
+		return nil, err
+	}
+	if _, on := was.Maintenance(); on && hasCheck(now.GetChecks(), consulname.MaintenanceCheck) {
+		return nil, errMaintenanceID()
+	}
+	return &registration{key: key, ids: ids, was: was, now: now, anew: was.asksAnew(now)}, nil
+}
+
+func hasCheck(checks []*pb.Check, id string) bool {
+	return slices.ContainsFunc(checks, func(c *pb.Check) bool { return c.GetId() == id })
 }
 
 // SameQuestion reports whether a check asks the same in two states of its instance, so that what it was answered still
@@ -111,118 +133,57 @@ func (i *InstanceView) asksAnew(in *pb.Instance) map[string]bool {
 	return anew
 }
 
-// registerOps are the puts of an instance and its checks, and the deletes of all checks and statuses between the
-// names that stay. So a check that this node has not seen yet goes too. Of the checks in anew the status goes.
-func registerOps(ids namespaceIDs, in *pb.Instance, anew map[string]bool) ([]record.TxnOp, error) {
-	stored := proto.CloneOf(in)
-	stored.Checks = nil
-	value, err := encode(stored)
+// puts returns the puts of the instance and its checks, in that order.
+func (r *registration) puts() ([]record.TxnOp, error) {
+	checks := r.now.GetChecks()
+	r.now.Checks = nil
+	value, err := encode(r.now)
+	r.now.Checks = checks
 	if err != nil {
 		return nil, err
 	}
-	ops := []record.TxnOp{put(ids.key(record.KindInstance, InstanceName(in.GetService(), in.GetId())), value)}
-	from := InstanceName(in.GetService(), in.GetId()) + "/"
-	statusFrom, end := from, record.PrefixEnd(from)
-	for _, c := range in.GetChecks() {
+	ops := append(make([]record.TxnOp, 0, registrationOps(len(checks))), put(r.ids.instance(r.key), value))
+	for _, c := range checks {
 		value, err := encode(c)
 		if err != nil {
 			return nil, err
 		}
-		name := CheckName(in.GetService(), in.GetId(), c.GetId())
-		ops = append(ops, removeRange(ids.rangeOf(record.KindCheck, from, name)), put(ids.key(record.KindCheck, name), value))
-		from = name + "\x00"
-		if !anew[c.GetId()] {
-			ops = append(ops, removeRange(ids.rangeOf(record.KindCheckStatus, statusFrom, name)))
-			statusFrom = from
-		}
+		ops = append(ops, put(r.ids.check(record.KindCheck, r.key, c.GetId()), value))
 	}
-	return append(ops, removeRange(ids.rangeOf(record.KindCheck, from, end)), removeRange(ids.rangeOf(record.KindCheckStatus, statusFrom, end))), nil
+	return ops, nil
 }
 
-// normalInstance checks an instance and fills in what it leaves out. Checks come out ordered by id.
-func normalInstance(in *pb.Instance, k NamespaceKey) (*pb.Instance, error) {
-	out := proto.CloneOf(in)
-	out.Tenant, out.Namespace = k.Tenant, k.Namespace
-	// What only answers have.
-	out.Meta, out.Health, out.CheckStatus, out.Region, out.DrainUntil = nil, pb.Health_HEALTH_UNSPECIFIED, nil, "", nil
-	out.Source = nil
-	if err := valid.UnreservedLabel("instance.service", in.GetService()); err != nil {
-		return nil, err
-	}
-	if err := normalAddress(out); err != nil {
-		return nil, err
-	}
-	if out.Id == "" {
-		out.Id = defaultID(out)
-	}
-	if err := valid.InstanceID("instance.id", out.Id); err != nil {
-		return nil, err
-	}
-	if err := normalPlace(out); err != nil {
-		return nil, err
-	}
-	checks, err := normalChecks("instance.checks", out.GetChecks())
-	out.Checks = checks
-	if err != nil || out.GetDeregisterAfter() == nil {
-		return out, err
-	}
-	const field = "instance.deregister_after"
-	if len(checks) == 0 {
-		return nil, fault.Field(field, "requires a check, because an instance without checks never becomes critical")
-	}
-	return out, valid.Duration(field, &out.DeregisterAfter, 0, minDeregisterAfter, maxDeregisterAfter)
-}
+// registrationOps is the most operations that replacingOps returns for a number of checks.
+func registrationOps(checks int) int { return 5 + 3*checks }
 
-// normalAddress checks address and ports.
-func normalAddress(out *pb.Instance) error {
-	addr, err := valid.Address("instance.address", out.GetAddress())
+// replacingOps returns the puts, and deletes of the ranges between the checks and statuses that stay. They
+// need no comparison: a check that this node has not seen yet goes too, and such a maintenance check stays.
+func (r *registration) replacingOps() ([]record.TxnOp, error) {
+	ops, err := r.puts()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	out.Address = addr.String()
-	if err := valid.Port("instance.port", out.GetPort()); err != nil {
-		return err
+	stay := make([]string, 0, len(r.now.GetChecks())+1)
+	for _, c := range r.now.GetChecks() {
+		stay = append(stay, c.GetId())
 	}
-	if n := len(out.GetPorts()); n > maxPorts {
-		return fault.Field("instance.ports", "has %d ports, the limit is %d", n, maxPorts)
+	_, maintenance := r.was.Maintenance()
+	ordinary := r.was != nil && !maintenance && hasCheck(r.was.Checks, consulname.MaintenanceCheck)
+	if at, found := slices.BinarySearch(stay, consulname.MaintenanceCheck); !found && !ordinary {
+		stay = slices.Insert(stay, at, consulname.MaintenanceCheck)
 	}
-	for _, name := range sortedKeys(out.GetPorts()) {
-		if err := valid.Label("instance.ports", name); err != nil {
-			return err
+	prefix := InstanceName(r.key.Service.Name, r.key.ID) + "/"
+	for _, kind := range [...]record.Kind{record.KindCheck, record.KindCheckStatus} {
+		from := prefix
+		for _, id := range stay {
+			if kind == record.KindCheck || !r.anew[id] {
+				ops = append(ops, removeRange(r.ids.rangeOf(kind, from, prefix+id)))
+				from = prefix + id + "\x00"
+			}
 		}
-		if err := valid.Port("instance.ports["+name+"]", out.GetPorts()[name]); err != nil {
-			return err
-		}
+		ops = append(ops, removeRange(r.ids.rangeOf(kind, from, record.PrefixEnd(prefix))))
 	}
-	if err := policy.CheckMeshGateway(out); err != nil {
-		return err
-	}
-	return policy.CheckSidecar(out)
-}
-
-// normalPlace checks zone, weight and labels.
-func normalPlace(out *pb.Instance) error {
-	if err := valid.Zone("instance.zone", out.GetZone()); err != nil {
-		return err
-	}
-	if out.Weight > maxWeight {
-		return fault.Field("instance.weight", "%d exceeds the maximum of %d", out.GetWeight(), maxWeight)
-	}
-	if out.Weight == 0 {
-		out.Weight = DefaultWeight
-	}
-	sorted, err := valid.Tags("instance.tags", out.GetTags())
-	if err != nil {
-		return err
-	}
-	out.Tags = sorted
-	return valid.Metadata("instance.metadata", out.GetMetadata())
-}
-
-// defaultID is `<address>-<port>` without the colons of IPv6, which URLs and file names do not like.
-func defaultID(in *pb.Instance) string {
-	host := strings.TrimLeft(strings.ReplaceAll(in.GetAddress(), ":", "-"), "-")
-	return host + "-" + strconv.FormatUint(uint64(in.GetPort()), 10)
+	return ops, nil
 }
 
 // instanceKey finds the record of an instance by the fields of a request. One of another region has none that this
@@ -281,19 +242,24 @@ func DrainOp(v *View, k InstanceKey, until time.Time, w Write) (record.Op, error
 	if !ok {
 		return record.Op{}, noInstance(k.Service.Name, k.ID)
 	}
-	stored := proto.CloneOf(i.Instance)
-	stored.Draining, stored.Region = true, ""
-	value, err := encode(stored)
+	mark, err := i.rewrite(true, until)
 	if err != nil {
 		return record.Op{}, err
 	}
-	key := ids.key(record.KindInstance, InstanceName(k.Service.Name, k.ID))
-	mark := put(key, value)
-	if !until.IsZero() {
-		mark.Attributes.Flags = uint64(max(until.UnixMilli(), 1))
-	}
-	compare, otherwise := expecting(key, i.ModifyRevision)
+	compare, otherwise := expecting(mark.Key, i.ModifyRevision)
 	return w.txn(ids.tenant, record.ShardData, compare, []record.TxnOp{mark}, otherwise), nil
+}
+
+// rewrite returns a put of the instance's own record, with a state of draining.
+func (i *InstanceView) rewrite(draining bool, until time.Time) (record.TxnOp, error) {
+	stored := proto.CloneOf(i.Instance)
+	stored.Draining, stored.Region = draining, ""
+	value, err := encode(stored)
+	op := put(i.ids.instance(i.Key), value)
+	if !until.IsZero() {
+		op.Attributes.Flags = uint64(max(until.UnixMilli(), 1))
+	}
+	return op, err
 }
 
 // RemoveDrainedOp removes an instance that is still as in shows it, draining: registering it again cancels the
@@ -337,12 +303,7 @@ func CheckStatusOp(in *InstanceView, status *pb.CheckStatus, w Write) (record.Op
 	if !ok {
 		return record.Op{}, noCheck(in.Key.Service.Name, in.Key.ID, status.GetCheckId())
 	}
-	if h := status.GetHealth(); h < pb.Health_HEALTH_PASSING || h > pb.Health_HEALTH_CRITICAL {
-		return record.Op{}, fault.Field("health", "%d is not a valid health status for a check", h)
-	}
-	stored := proto.CloneOf(status)
-	stored.Output = clip(status.GetOutput(), MaxOutput)
-	value, err := encode(stored)
+	value, err := encodeStatus(status)
 	if err != nil {
 		return record.Op{}, err
 	}
@@ -352,6 +313,15 @@ func CheckStatusOp(in *InstanceView, status *pb.CheckStatus, w Write) (record.Op
 		[]record.Compare{created(check, meta.CreateRevision)},
 		[]record.TxnOp{put(in.ids.key(record.KindCheckStatus, name), value)},
 		[]record.TxnOp{peek(check)}), nil
+}
+
+func encodeStatus(status *pb.CheckStatus) ([]byte, error) {
+	if h := status.GetHealth(); h < pb.Health_HEALTH_PASSING || h > pb.Health_HEALTH_CRITICAL {
+		return nil, fault.Field("health", "%d is not a valid health status for a check", h)
+	}
+	stored := proto.CloneOf(status)
+	stored.Output = clip(status.GetOutput(), MaxOutput)
+	return encode(stored)
 }
 
 // clip makes the output of a probe storable: valid UTF-8 without NUL, cut between runes.

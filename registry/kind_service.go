@@ -73,12 +73,10 @@ func (v *View) checkSidecarPort(k ServiceKey, was *InstanceView, in *pb.Instance
 	if was != nil && was.Instance.GetSidecarPort() == port && was.Instance.GetAddress() == in.GetAddress() {
 		return nil
 	}
-	for s := range v.Services(k.Tenant, k.Namespace) {
-		for _, other := range s.Local() {
-			if other != was && other.Instance.GetAddress() == in.GetAddress() && s.occupies(other, port) {
-				return fault.Field(field, "port %d of %s is already used by instance %q of service %q", port, in.GetAddress(), other.Key.ID, s.Key.Name).
-					WithHint("give each sidecar on a host its own port, or deregister the other instance")
-			}
+	for other := range v.InstancesAt(k.In(), in.GetAddress()) {
+		if s, _ := v.Service(other.Key.Service); other != was && other.Key.IsLocal() && s.occupies(other, port) {
+			return fault.Field(field, "port %d of %s is already used by instance %q of service %q", port, in.GetAddress(), other.Key.ID, s.Key.Name).
+				WithHint("give each sidecar on a host its own port, or deregister the other instance")
 		}
 	}
 	return nil
@@ -116,7 +114,7 @@ func protocolWithoutGRPC(m *pb.Service) string {
 // has failed a check does not count, because its replacement may have been given the same address.
 func (s *ServiceView) occupies(i *InstanceView, port uint32) bool {
 	failed := slices.ContainsFunc(i.Status, func(c *pb.CheckStatus) bool { return c.GetHealth() == pb.Health_HEALTH_CRITICAL })
-	if failed || i.Instance.GetDraining() {
+	if _, maintenance := i.Maintenance(); failed && !maintenance || i.Instance.GetDraining() {
 		return false
 	}
 	return i.Instance.GetSidecarPort() == port || slices.ContainsFunc(append(s.Ports(), ""), func(name string) bool {

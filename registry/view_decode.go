@@ -73,7 +73,7 @@ func decodeInstance(r *record.Record, in NamespaceKey) (*InstanceView, bool) {
 		return nil, false
 	}
 	addr, err := netip.ParseAddr(p.GetAddress())
-	if err != nil || !instanceFits(p) {
+	if err != nil && !valid.IsResolvable(p.GetAddress()) || !instanceFits(p) {
 		return nil, false
 	}
 	p.Tenant, p.Namespace, p.Service, p.Id = in.Tenant, in.Namespace, service, id
@@ -100,7 +100,10 @@ const maxMilli = 253_402_300_799_999
 
 // instanceFits reports whether numbers and labels of an instance fit into the view.
 func instanceFits(p *pb.Instance) bool {
-	if p.GetPort() == 0 || p.GetPort() > 65535 || p.GetWeight() > maxWeight || strings.ContainsRune(p.GetZone(), 0) {
+	if p.GetPort() == 0 && !mayLackPort(p) || p.GetPort() > 65535 || p.GetWeight() > maxWeight {
+		return false
+	}
+	if strings.ContainsRune(p.GetZone(), 0) || strings.ContainsRune(p.GetNode(), 0) || strings.ContainsRune(p.GetAddress(), 0) {
 		return false
 	}
 	for _, name := range sortedKeys(p.GetPorts()) {

@@ -17,9 +17,11 @@ type index struct{ keys *btree.Map[string, struct{}] }
 
 // The dimensions.
 const (
-	byTag    = 't'
-	byZone   = 'z'
-	byHealth = 'h'
+	byTag     = 't'
+	byZone    = 'z'
+	byHealth  = 'h'
+	byAddress = 'a'
+	byNode    = 'n' // see nodeKey, which has another layout
 )
 
 func healthValue(h pb.Health) string { return string(rune('0' + h)) }
@@ -65,7 +67,13 @@ func (x index) each(i *InstanceView, do func(key string)) {
 
 // labels are the keys that follow from the instance's own record.
 func (x index) labels(i *InstanceView, do func(key string)) {
-	do(indexKey(byZone, i.Instance.GetZone(), &i.Key))
+	do(indexKey(byAddress, i.Instance.GetAddress(), &i.Key))
+	if zone := i.Instance.GetZone(); zone != "" {
+		do(indexKey(byZone, zone, &i.Key))
+	}
+	if node := i.Instance.GetNode(); node != "" {
+		do(nodeKey(i.Key.Scope, node) + i.Key.ID + "\x00" + i.Key.Service.Name)
+	}
 	for _, tag := range i.Instance.GetTags() {
 		do(indexKey(byTag, tag, &i.Key))
 	}
@@ -141,6 +149,20 @@ func (v *View) Instances(tenant, namespace string, f Filter) iter.Seq[*InstanceV
 			return
 		}
 		s.each(f.Service, func(i *InstanceView) bool { return f.Scope != 0 && f.Scope != i.Key.Scope || yield(i) })
+	}
+}
+
+// InstancesAt lists the instances of all regions that have an address in its canonical form, by service.
+func (v *View) InstancesAt(ns NamespaceKey, address string) iter.Seq[*InstanceView] {
+	return func(yield func(*InstanceView) bool) {
+		s, ok := v.contents(ns.Tenant, ns.Namespace)
+		if !ok || strings.ContainsRune(address, 0) {
+			return
+		}
+		s.index.scan(string(byAddress)+address+"\x00", func(at slot) bool {
+			i, ok := s.instance(at)
+			return !ok || yield(i)
+		})
 	}
 }
 

@@ -156,12 +156,12 @@ func (s *ServiceView) servesGRPC() bool {
 // definition's.
 func (s *ServiceView) Port(in *InstanceView, name string) (uint16, bool) {
 	if name == "" {
-		return uint16(in.Instance.GetPort()), true
+		return uint16(in.Instance.GetPort()), in.Instance.GetPort() != 0
 	}
 	if n, ok := in.Instance.GetPorts()[name]; ok {
 		return uint16(n), true
 	}
-	if p := s.definedPort(name); p.GetPort() != 0 {
+	if p := s.definedPort(name); p.GetPort() != 0 && !in.IsNode() {
 		return uint16(p.GetPort()), true
 	}
 	return 0, false
@@ -188,19 +188,24 @@ type InstanceView struct {
 	Key InstanceKey
 	// Instance has the names of its key and of the region; checks, health and meta are beside it, not in it.
 	Instance *pb.Instance
-	Addr     netip.Addr
+	// Addr is invalid if the address is a host name; see Host.
+	Addr netip.Addr
 	// Checks are ordered by id.
 	Checks []*pb.Check
 	// Status has the last transition of each of Checks, nil where there was none yet.
 	Status []*pb.CheckStatus
-	// Health is the worst of the checks; passing without checks. A check without a status counts as critical.
-	Health pb.Health
+	// OwnHealth is the worst of the checks; passing without checks. A check without a status counts as critical.
+	// Health is the worse of OwnHealth and the health of Node.
+	Health, OwnHealth pb.Health
+	// Node is the catalog node that hosts the instance, or nil if it has none or that node has no record. Every
+	// change of a node replaces its instances, and so changes their services.
+	Node *InstanceView
 	Meta
 	// DrainUntil is when a draining instance is due to be removed; zero when nobody said.
 	DrainUntil time.Time
 	// Origin is where the record of an instance of another region came from; nil for one of this region.
 	Origin *record.Origin
-	// SourceRevision is the revision of its own region at which it, a check or a status of it last changed.
+	// SourceRevision is the revision of its own region at which it, a check, a status or its node last changed.
 	SourceRevision uint64
 	// SourceIncarnation is the incarnation of that region which it is of; 0 where that is not known.
 	SourceIncarnation uint64
@@ -232,6 +237,14 @@ func (i *InstanceView) CheckMeta(check string) (Meta, bool) {
 		return i.parts[at].meta, true
 	}
 	return Meta{}, false
+}
+
+// Host returns the address if it is a host name, and "" if it is an IP address.
+func (i *InstanceView) Host() string {
+	if i.Addr.IsValid() {
+		return ""
+	}
+	return i.Instance.GetAddress()
 }
 
 // HasTag reports whether the instance has a tag.
@@ -284,7 +297,7 @@ func (i *InstanceView) withPart(check string, change func(*part)) *InstanceView 
 
 // settle derives what follows from the parts of an instance that is there.
 func (i *InstanceView) settle() {
-	i.Health = pb.Health_HEALTH_PASSING
+	i.OwnHealth = pb.Health_HEALTH_PASSING
 	at := i.writtenAt
 	i.Checks, i.Status = make([]*pb.Check, 0, len(i.parts)), make([]*pb.CheckStatus, 0, len(i.parts))
 	for _, p := range i.parts {
@@ -294,7 +307,12 @@ func (i *InstanceView) settle() {
 		}
 		i.Checks = append(i.Checks, p.check)
 		i.Status = append(i.Status, p.status)
-		i.Health = max(i.Health, healthOf(p.status))
+		i.OwnHealth = max(i.OwnHealth, healthOf(p.status))
+	}
+	i.Health = i.OwnHealth
+	if n := i.Node; n != nil {
+		i.Health = max(i.Health, n.Health)
+		at = at.last(written{revision: n.SourceRevision, incarnation: n.SourceIncarnation})
 	}
 	i.SourceRevision, i.SourceIncarnation = at.revision, at.incarnation
 }

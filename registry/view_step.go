@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"supercluster/region/record"
+	"supercluster/registry/consulname"
 )
 
 // step builds the next view. It copies what it writes, once, and shares the rest with the view before; a service
@@ -67,6 +68,7 @@ func (s *step) mark(k record.Key, bad bool) {
 func (s *step) finish() (*View, Changes) {
 	s.relabel()
 	for _, p := range s.order {
+		s.settleNodes(p)
 		p.finish()
 		if p.isEmpty() {
 			s.next.contentsByID.Delete(p.id.packed())
@@ -181,6 +183,7 @@ func (s *step) setInstance(r *record.Record) bool {
 	if was, ok := p.slot(at); ok {
 		i.parts = was.parts
 	}
+	i.Node = p.nodeOf(i)
 	i.settle()
 	s.setSlot(p, at, r.ModifyRevision, i)
 	return true
@@ -274,6 +277,9 @@ func (s *step) setSlot(p *contentsStep, at slot, revision uint64, now *InstanceV
 	}
 	p.service(at.service, revision).replace(was, now)
 	p.index.replace(was, now)
+	if at.service == consulname.NodeService {
+		p.changedNodes = append(p.changedNodes, nodeChange{at, revision})
+	}
 	s.touched(p, at.service)
 	switch {
 	case was == nil:

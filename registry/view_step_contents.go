@@ -14,6 +14,9 @@ type contentsStep struct {
 	steps map[string]*serviceStep
 	order []*serviceStep // as they were touched
 
+	// changedNodes are the catalog nodes that their instances do not show yet.
+	changedNodes []nodeChange
+
 	// What the step has a copy of; services and index it always has.
 	ownsOrphans, ownsPolicies, ownsSummaries bool
 }
@@ -213,5 +216,6 @@ func (p *contentsStep) rekeyService(name string) {
 		c.Key.Service, c.Instance = t.view.Key, proto.CloneOf(i.Instance)
 		c.Instance.Tenant, c.Instance.Namespace = p.key.Tenant, p.key.Namespace
 		t.view.Instances[at] = &c
+		p.renamed(&c)
 	}
 }

@@ -180,6 +180,7 @@ func (s *step) relabelService(p *contentsStep, name string) {
 		c.Instance = proto.CloneOf(i.Instance)
 		c.Instance.Region = label
 		t.view.Instances[at] = &c
+		p.renamed(&c)
 		s.touched(p, name)
 	}
 }

@@ -36,11 +36,7 @@ type Instances struct {
 
 // Register creates or updates an instance and returns it as stored.
 func (i *Instances) Register(ctx context.Context, c *Caller, in *pb.Instance, o *pb.WriteOptions) (record.Result, *pb.Instance, error) {
-	ref := registry.RefTo(record.KindInstance, in.GetTenant(), in.GetNamespace(), in.GetService()+"/"+in.GetId())
-	if in != nil && in.GetId() == "" {
-		ref = registry.ItemOf(record.KindInstance, in).Ref // with the ID that the server chooses
-	}
-	if err := mayWrite(c, access.VerbPut, ref, nil); err != nil {
+	if err := mayWrite(c, access.VerbPut, registrationRef(in), nil); err != nil {
 		return record.Result{}, nil, err
 	}
 	var written *pb.Instance

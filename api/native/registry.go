@@ -39,6 +39,16 @@ func (r registryService) DeregisterInstance(ctx context.Context, req *pb.Deregis
 	return &pb.DeregisterInstanceResponse{Header: core.WriteHeader(res)}, nil
 }
 
+func (r registryService) SetMaintenance(ctx context.Context, req *pb.SetMaintenanceRequest) (*pb.SetMaintenanceResponse, error) {
+	key := registry.ServiceOf(req.GetTenant(), req.GetNamespace(), req.GetService()).Instance(req.GetId())
+	change := registry.MaintenanceEdit{Key: key, Enable: req.GetEnable(), Reason: req.GetReason()}
+	res, stored, err := r.api.core.Instances.SetMaintenance(ctx, core.CallFrom(ctx).Caller, change, req.GetOptions())
+	if err != nil {
+		return nil, err
+	}
+	return &pb.SetMaintenanceResponse{Header: core.WriteHeader(res), Instance: stored}, nil
+}
+
 func (r registryService) Heartbeat(ctx context.Context, req *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
 	unknown, err := r.api.core.Instances.Heartbeat(ctx, core.CallFrom(ctx).Caller, req.GetTargets())
 	if err != nil {

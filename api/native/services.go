@@ -62,6 +62,7 @@ var services = []struct {
 		methods: []rpc.Method{
 			rpc.Row("RegisterInstance", access.VerbPut, access.KindInstance, core.ClassWrite, rpc.Medium, slog.LevelInfo),
 			rpc.Row("DeregisterInstance", access.VerbDelete, access.KindInstance, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("SetMaintenance", access.VerbPut, access.KindInstance, core.ClassWrite, rpc.Small, slog.LevelInfo),
 			rpc.Row("Heartbeat", access.VerbHeartbeat, access.KindInstance, core.ClassRead, rpc.Batch, slog.LevelDebug),
 			rpc.Row("PutService", access.VerbPut, access.KindService, core.ClassWrite, rpc.Medium, slog.LevelInfo),
 			rpc.Row("GetService", access.VerbGet, access.KindService, core.ClassRead, rpc.Small, slog.LevelDebug),

@@ -43,6 +43,7 @@ var samples = []sample{
 	{"RegistryService/RegisterInstance db", `{"instance":{` + inTenant + `,"service":"db","id":"a","address":"192.0.2.2","port":80}}`, "put instance db/a"},
 	{"RegistryService/RegisterInstance auth", `{"instance":{` + inTenant + `,"service":"supercluster-auth","id":"a","address":"192.0.2.2","port":80}}`, "put instance supercluster-auth/a"},
 	{"RegistryService/DeregisterInstance", `{` + inTenant + `,"service":"web","id":"a"}`, "delete instance web/a"},
+	{"RegistryService/SetMaintenance", `{` + inTenant + `,"service":"web","id":"a"}`, "put instance web/a"},
 	{"RegistryService/Heartbeat", `{"targets":[{` + inTenant + `,"service":"web","instance":"a"}]}`, "heartbeat instance web/a"},
 	{"RegistryService/Heartbeat web and db", `{"targets":[{` + inTenant + `,"service":"web","instance":"a"},{` + inTenant + `,"service":"db","instance":"a"}]}`, ""},
 	{"RegistryService/PutService", `{"service":{` + inTenant + `,"name":"web"}}`, "put service web"},

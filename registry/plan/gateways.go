@@ -121,7 +121,7 @@ func (b *builder) gatewayTier(r *share, behind []Endpoint, lastKnown bool) {
 	for _, i := range r.gateways.Serving {
 		e := Endpoint{
 			Instance: i.Key.ID, Scope: r.scope, Revision: i.SourceRevision, Incarnation: i.SourceIncarnation,
-			Addr: netip.AddrPortFrom(i.Addr, uint16(i.Instance.GetPort())), Weight: max(i.Instance.GetWeight(), 1),
+			Addr: netip.AddrPortFrom(i.Addr, uint16(i.Instance.GetPort())), Host: i.Host(), Weight: max(i.Instance.GetWeight(), 1),
 			Health: i.Health, Region: r.region, Zone: i.Instance.GetZone(), Mutual: true,
 		}
 		if b.owns(&e) {
@@ -148,7 +148,11 @@ func fingerprint(endpoints []Endpoint) string {
 	h := fnv.New64a()
 	var text []byte
 	for _, e := range endpoints {
-		text = append(e.Addr.AppendTo(append(append(text[:0], e.Instance...), ' ')), '\n')
+		text = e.Addr.AppendTo(append(append(text[:0], e.Instance...), ' '))
+		if e.Host != "" {
+			text = fmt.Appendf(text, "%s:%d", e.Host, e.Addr.Port())
+		}
+		text = append(text, '\n')
 		_, _ = h.Write(text) // a hash never fails
 	}
 	return strconv.FormatUint(h.Sum64(), 16)

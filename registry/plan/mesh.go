@@ -42,6 +42,8 @@ func (b *builder) throughMesh(e *Endpoint, i *registry.InstanceView) (reason str
 	e.SidecarPort = sidecar
 	switch {
 	case via == Direct || e.Addr.Port() == 0:
+	case e.Host != "":
+		return "the address is a host name"
 	case via == Plaintext && (b.strict || proxyless):
 		return "the instance requires mutual TLS, and the client has no workload identity"
 	case proxyless:
@@ -67,7 +69,7 @@ func (b *builder) claimMeshAddresses(r *share) {
 	for _, i := range r.instances {
 		own, _ := b.service.Port(i, b.Query.Port)
 		for _, port := range [...]uint16{own, uint16(i.Instance.GetSidecarPort())} {
-			b.claim(&Endpoint{Instance: i.Key.ID, Addr: netip.AddrPortFrom(i.Addr, port)}, r)
+			b.claim(&Endpoint{Instance: i.Key.ID, Addr: netip.AddrPortFrom(i.Addr, port), Host: i.Host()}, r)
 		}
 	}
 }

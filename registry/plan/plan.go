@@ -66,7 +66,7 @@ type builder struct {
 	strict  bool // the service requires mutual TLS
 	guarded bool // intentions deny some or all calls without a certificate
 	// owners are the instances that have an address: the nearest region that knows one has it.
-	owners map[netip.AddrPort]owner
+	owners map[Target]owner
 }
 
 type owner struct {
@@ -132,7 +132,7 @@ func (b *builder) region(r *share, last bool) {
 		}
 	}
 	if b.owners == nil {
-		b.owners = make(map[netip.AddrPort]owner, len(serving))
+		b.owners = make(map[Target]owner, len(serving))
 	}
 	serving = b.distinct(serving)
 	// An address that serves under one name and drains under another serves.
@@ -159,11 +159,11 @@ func (b *builder) tier(r *share, serving []Endpoint, lastKnown bool) {
 // claim keeps the address of an instance that gets no traffic from the farther regions: here that address is this
 // instance, whatever another region calls by it.
 func (b *builder) claim(e *Endpoint, r *share) {
-	if b.only != nil || !e.Addr.IsValid() || e.Addr.Port() == 0 {
+	if b.only != nil || e.Addr.Port() == 0 {
 		return
 	}
-	if _, taken := b.owners[e.Addr]; !taken {
-		b.owners[e.Addr] = owner{r.region, e.Instance, r.scope}
+	if _, taken := b.owners[e.Target()]; !taken {
+		b.owners[e.Target()] = owner{r.region, e.Instance, r.scope}
 	}
 }
 
@@ -171,9 +171,9 @@ func (b *builder) claim(e *Endpoint, r *share) {
 func (b *builder) distinct(in []Endpoint) []Endpoint {
 	out := in[:0]
 	for _, e := range in {
-		switch first, twice := b.owners[e.Addr]; {
+		switch first, twice := b.owners[e.Target()]; {
 		case !twice:
-			b.owners[e.Addr] = owner{e.Region, e.Instance, e.Scope}
+			b.owners[e.Target()] = owner{e.Region, e.Instance, e.Scope}
 			out = append(out, e)
 		case first.scope == e.Scope:
 			b.exclude(e, fmt.Sprintf("instance %q has the same address", first.instance))
@@ -224,9 +224,9 @@ func (b *builder) lastKnown() {
 
 // owns reports whether an endpoint has its address to itself, and takes it if nobody has.
 func (b *builder) owns(e *Endpoint) bool {
-	first, taken := b.owners[e.Addr]
+	first, taken := b.owners[e.Target()]
 	if !taken {
-		b.owners[e.Addr] = owner{e.Region, e.Instance, e.Scope}
+		b.owners[e.Target()] = owner{e.Region, e.Instance, e.Scope}
 	}
 	return !taken || first.scope == e.Scope && first.instance == e.Instance
 }
@@ -241,7 +241,7 @@ func (b *builder) endpoint(i *registry.InstanceView, r *share) Excluded {
 	number, hasPort := b.service.Port(i, q.Port)
 	x := Excluded{Endpoint: Endpoint{
 		Instance: i.Key.ID, Scope: r.scope, Revision: i.SourceRevision, Incarnation: i.SourceIncarnation,
-		Addr: netip.AddrPortFrom(i.Addr, number), Weight: max(i.Instance.GetWeight(), 1),
+		Addr: netip.AddrPortFrom(i.Addr, number), Host: i.Host(), Weight: max(i.Instance.GetWeight(), 1),
 		Health: i.Health, Draining: i.Instance.GetDraining(), Region: r.region, Zone: i.Instance.GetZone(),
 	}}
 	unreachable := b.throughMesh(&x.Endpoint, i)
@@ -251,19 +251,31 @@ func (b *builder) endpoint(i *registry.InstanceView, r *share) Excluded {
 		x.Reason = fmt.Sprintf("the instance is in region %q, not in %q", r.region, b.only.Name)
 	case q.Tag != "" && !q.matchesTag(i):
 		x.Reason = fmt.Sprintf("the instance does not have the tag %q", q.Tag)
+	case !hasPort && q.Port == "":
+		x.Reason = "the instance has no port"
 	case !hasPort:
 		x.Reason = fmt.Sprintf("the instance has no port %q", q.Port)
 	case unreachable != "":
 		x.Reason, x.Endpoint.Addr = unreachable, netip.AddrPortFrom(i.Addr, 0)
 	case i.Health != pb.Health_HEALTH_PASSING && i.Health != pb.Health_HEALTH_WARNING:
 		x.Reason, x.Output = critical(i)
-		x.failing = !x.Endpoint.Draining && !slices.Contains(i.Status, nil)
+		x.failing = !x.Endpoint.Draining && !i.InMaintenance() && !slices.Contains(i.Status, nil) && (i.Node == nil || !slices.Contains(i.Node.Status, nil))
 	}
 	return x
 }
 
 // critical says which check is, and what it said.
 func critical(i *registry.InstanceView) (reason, output string) {
+	if text, ok := i.Maintenance(); ok {
+		return "the instance is in maintenance", text
+	}
+	if text, ok := i.Node.Maintenance(); ok {
+		return fmt.Sprintf("node %q is in maintenance", i.Node.Key.ID), text
+	}
+	if i.OwnHealth != pb.Health_HEALTH_CRITICAL && i.Node != nil {
+		reason, output = critical(i.Node)
+		return fmt.Sprintf("node %q: %s", i.Node.Key.ID, reason), output
+	}
 	for n, c := range i.Checks {
 		switch status := i.Status[n]; {
 		case status == nil:

@@ -51,17 +51,37 @@ type Endpoint struct {
 	Revision uint64
 	// Incarnation is the one of that region which Revision is of; 0 where that is not known.
 	Incarnation uint64
-	Addr        netip.AddrPort
-	Weight      uint32
-	Health      pb.Health
-	Draining    bool
-	Region      string
-	Zone        string
+	// Addr has only the port if Host is set: Addr.Port works, but Addr is not valid.
+	Addr netip.AddrPort
+	// Host is the address of the instance if that is a host name.
+	Host     string
+	Weight   uint32
+	Health   pb.Health
+	Draining bool
+	Region   string
+	Zone     string
 	// Mutual is set if the client must connect with its workload certificate.
 	Mutual bool
 	// SidecarPort is the port of the instance's sidecar, or 0 if it has none.
 	SidecarPort uint16
 }
+
+// Address returns the IP address or the host name.
+func (e *Endpoint) Address() string {
+	if e.Host != "" {
+		return e.Host
+	}
+	return e.Addr.Addr().String()
+}
+
+// Target is a comparable form of an endpoint's address and port.
+type Target struct {
+	Addr netip.AddrPort
+	Host string
+}
+
+// Target returns the address and port.
+func (e *Endpoint) Target() Target { return Target{e.Addr, e.Host} }
 
 // Locality is the endpoints of one zone, ordered by instance.
 type Locality struct {

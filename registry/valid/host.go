@@ -46,6 +46,37 @@ func Address(field, s string) (netip.Addr, error) {
 	return addr, nil
 }
 
+// AddressOrHost checks a unicast IP address or a host name, and returns its canonical form. That of a
+// host name is lowercase and has no trailing dot.
+func AddressOrHost(field, s string) (string, error) {
+	if s == "" {
+		return "", fault.Field(field, "is empty").WithHint("specify an IP address or a host name")
+	}
+	if _, err := netip.ParseAddr(s); err == nil {
+		addr, err := Address(field, s)
+		return addr.String(), err
+	}
+	if host := CanonicalHost(s); IsResolvable(host) {
+		return host, nil
+	}
+	if err := Line(field, s, MaxHost); err != nil {
+		return "", err
+	}
+	if host, _, ok := strings.Cut(s, ":"); strings.HasPrefix(s, "[") && strings.Contains(s, "]:") || ok && strings.Count(s, ":") == 1 && !strings.Contains(s, "/") && host != "" {
+		return "", fault.Field(field, "%s includes a port", Quote(s)).WithHint("specify the port in the port field")
+	}
+	return "", fault.Field(field, "%s is not a valid IP address or host name", Quote(s))
+}
+
+// IsResolvable reports whether s is a lowercase host name that no resolver reads as an IP address, as
+// some do with `127.1` and `0x7f000001`.
+func IsResolvable(s string) bool {
+	last := s[strings.LastIndexByte(s, '.')+1:]
+	digits, hexadecimal := strings.CutPrefix(last, "0x")
+	numeric := strings.Trim(last, "0123456789") == "" || hexadecimal && strings.Trim(digits, "0123456789abcdef") == ""
+	return !numeric && IsHostName(s)
+}
+
 // notAnAddress returns the error for a value that is not an IP address, with a hint for the common
 // mistakes.
 func notAnAddress(field, s string) error {

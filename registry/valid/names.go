@@ -16,11 +16,12 @@ const (
 	MaxLabel      = 63
 	MaxInstanceID = 128
 	MaxConfigName = 512
-	MaxTag        = 63
+	MaxTag        = 4096
 	MaxHost       = 253
 	MaxPath       = 1024
 
-	maxTags          = 32
+	maxTags          = 256
+	maxTagBytes      = 64 << 10
 	maxMetadata      = 64
 	maxMetadataKey   = 128
 	maxMetadataValue = 4096
@@ -146,7 +147,9 @@ func Tags(field string, in []string) ([]string, error) {
 	if len(in) > maxTags {
 		return nil, fault.Field(field, "has %d tags, the limit is %d", len(in), maxTags)
 	}
+	total := 0
 	for i, tag := range in {
+		total += len(tag)
 		at := Indexed(field, i)
 		if tag == "" {
 			return nil, fault.Field(at, "is empty")
@@ -154,6 +157,9 @@ func Tags(field string, in []string) ([]string, error) {
 		if err := Line(at, tag, MaxTag); err != nil {
 			return nil, err
 		}
+	}
+	if total > maxTagBytes {
+		return nil, fault.Field(field, "has %d bytes in total, the limit is %d", total, maxTagBytes)
 	}
 	sorted := slices.Sorted(slices.Values(in))
 	return slices.Compact(sorted), nil

@@ -1,0 +1,353 @@
+package registry
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/consulname"
+	"supercluster/registry/valid"
+)
+
+// Edit is a set of changes to instances of one tenant in this region. It is one transaction, which holds only
+// while each instance that it names is registered as the view shows it, or is still absent.
+type Edit struct {
+	// Register creates or replaces instances with their checks, like RegisterOp. It ignores a maintenance check,
+	// so an instance can be a changed result of InstanceView.Answer. It fails with Exists if the service has another
+	// Consul name that maps to the same label, or if another service has the ID on the node and is not in Deregister.
+	Register []*pb.Instance
+	// Deregister removes instances, and skips those that do not exist. MaxEditDeregister of them fit.
+	Deregister []InstanceKey
+	// Status and Maintenance apply to instances that exist or are in Register. Others are NotFound.
+	Status      []StatusEdit
+	Maintenance []MaintenanceEdit
+	// Unchanged are further instances on which the edit depends.
+	Unchanged []InstanceKey
+}
+
+// MaxEditDeregister is the number of deregistrations that fit into an Edit, beside a few other changes.
+const MaxEditDeregister = 300
+
+// StatusEdit sets the status of the check Status.CheckId. Status.Since defaults to the time of the write.
+type StatusEdit struct {
+	Key    InstanceKey
+	Status *pb.CheckStatus
+	// Initial skips the edit if the check keeps a status that it already has.
+	Initial bool
+}
+
+// MaintenanceEdit starts maintenance, changes its reason, or ends it.
+type MaintenanceEdit struct {
+	Key    InstanceKey
+	Enable bool
+	Reason string
+}
+
+// EditOp returns the transaction of an edit. Its list Then is empty if the view shows nothing to change. It has one
+// read in Else for each comparison, as Outcome requires. On Conflict or Exists from Outcome, build it again from a newer view.
+func EditOp(v *View, e Edit, w Write) (record.Op, error) {
+	if err := w.check(); err != nil {
+		return record.Op{}, err
+	}
+	b := editor{view: v, write: w, op: w.txn(0, record.ShardData, nil, nil, nil), byKey: map[InstanceKey]*edited{}}
+	if err := b.collect(e); err != nil {
+		return record.Op{}, err
+	}
+	for _, x := range b.order {
+		if err := b.emit(x); err != nil {
+			return record.Op{}, err
+		}
+	}
+	return b.op, nil
+}
+
+// editor builds the transaction of an Edit.
+type editor struct {
+	view  *View
+	write Write
+	op    record.Op
+	byKey map[InstanceKey]*edited
+	order []*edited
+}
+
+// edited is everything that an Edit does to one instance.
+type edited struct {
+	registration // now is nil unless the edit registers it
+	deregister   bool
+	status       []StatusEdit
+	maintenance  *MaintenanceEdit
+}
+
+func (b *editor) instance(k InstanceKey) (*edited, error) {
+	k, ids, err := b.view.instanceKey(k)
+	if err != nil {
+		return nil, err
+	}
+	if x, ok := b.byKey[k]; ok {
+		return x, nil
+	}
+	if len(b.order) > 0 && b.op.Tenant != ids.tenant {
+		return nil, fault.New(fault.Invalid, "a transaction cannot change the instances of several tenants")
+	}
+	was, _ := b.view.Instance(k)
+	x := &edited{registration: registration{key: k, ids: ids, was: was}}
+	b.op.Tenant, b.byKey[k], b.order = ids.tenant, x, append(b.order, x)
+	return x, nil
+}
+
+func (b *editor) collect(e Edit) error {
+	for _, k := range e.Deregister {
+		x, err := b.instance(k)
+		if err != nil {
+			return err
+		}
+		x.deregister = true
+	}
+	for _, in := range e.Register {
+		if err := b.register(in); err != nil {
+			return err
+		}
+	}
+	for _, s := range e.Status {
+		x, err := b.existing(s.Key)
+		if err != nil {
+			return err
+		}
+		x.status = append(slices.DeleteFunc(x.status, func(o StatusEdit) bool { return o.Status.GetCheckId() == s.Status.GetCheckId() }), s)
+	}
+	for _, m := range e.Maintenance {
+		x, err := b.existing(m.Key)
+		if err != nil {
+			return err
+		}
+		x.maintenance = &m
+	}
+	for _, k := range e.Unchanged {
+		if _, err := b.instance(k); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *editor) existing(k InstanceKey) (*edited, error) {
+	x, err := b.instance(k)
+	if err == nil && x.now == nil && (x.was == nil || x.deregister) {
+		return nil, noInstance(k.Service.Name, k.ID)
+	}
+	return x, err
+}
+
+func (b *editor) register(in *pb.Instance) error {
+	r, err := b.view.prepareRegistration(in)
+	if err != nil {
+		return err
+	}
+	x, err := b.instance(r.key)
+	if err != nil {
+		return err
+	}
+	if x.now != nil || x.deregister {
+		return fault.New(fault.Invalid, "the transaction changes instance %q of service %q twice", r.key.ID, r.key.Service.Name)
+	}
+	for _, other := range b.order {
+		if other.now != nil && other.key.Service == r.key.Service && r.now.GetConsul() != nil && !sameConsulName(other.now, r.now) {
+			return nameCollision(r.now, other.now)
+		}
+	}
+	x.registration = *r
+	if err := b.view.checkIDOnNode(r, func(k InstanceKey) bool { return b.byKey[k] != nil && b.byKey[k].deregister }); err != nil {
+		return err
+	}
+	return b.view.guardConsulName(r, b.op.Txn)
+}
+
+// emit adds the comparison and the operations of one instance. Checks change only together with their instance, so
+// the comparison covers them, and no range has to be deleted.
+func (b *editor) emit(x *edited) error {
+	t, key := b.op.Txn, x.ids.instance(x.key)
+	guard := absent(key)
+	if x.was != nil {
+		guard = unchanged(key, x.was.ModifyRevision)
+	}
+	t.Compare, t.Else = append(t.Compare, guard), append(t.Else, peek(key))
+	if x.deregister && x.was != nil {
+		t.Then = append(t.Then, deregisterOps(x.ids, x.key)...)
+	}
+	if x.now != nil {
+		if err := b.emitRegistration(x); err != nil {
+			return err
+		}
+	}
+	for _, s := range x.status {
+		if err := b.emitStatus(x, s); err != nil {
+			return err
+		}
+	}
+	if x.maintenance != nil {
+		return b.emitMaintenance(x)
+	}
+	return nil
+}
+
+func (b *editor) emitRegistration(x *edited) error {
+	puts, err := x.puts()
+	if err != nil {
+		return err
+	}
+	own := &record.Txn{Then: puts, Needs: instanceLevel(x.now)}
+	if b.write.TenantBound {
+		if err := restrictChecks(x.now, own); err != nil {
+			return err
+		}
+	}
+	for _, old := range x.oldChecks() {
+		id := old.GetId()
+		at := slices.IndexFunc(x.now.GetChecks(), func(c *pb.Check) bool { return c.GetId() == id })
+		switch {
+		case isMaintenance(old):
+			continue
+		case at < 0:
+			own.Then = append(own.Then, remove(x.ids.check(record.KindCheck, x.key, id)))
+		case x.was.CheckTenantBound(id) && !x.anew[id]: // a writer with more rights only carries it along
+			own.Then[1+at].Attributes.Flags = checkTenantBound
+		}
+		replaced := slices.ContainsFunc(x.status, func(s StatusEdit) bool { return s.Status.GetCheckId() == id })
+		if at < 0 || x.anew[id] && !replaced {
+			own.Then = append(own.Then, remove(x.ids.check(record.KindCheckStatus, x.key, id)))
+		}
+	}
+	t := b.op.Txn
+	t.Then, t.Needs = append(t.Then, own.Then...), max(t.Needs, own.Needs)
+	return nil
+}
+
+func (x *edited) oldChecks() []*pb.Check {
+	if x.was == nil {
+		return nil
+	}
+	return x.was.Checks
+}
+
+// checks returns the checks that the instance has after the edit, apart from maintenance.
+func (x *edited) checks() []*pb.Check {
+	if x.now != nil {
+		return x.now.GetChecks()
+	}
+	return slices.DeleteFunc(slices.Clone(x.oldChecks()), isMaintenance)
+}
+
+func (b *editor) emitStatus(x *edited, s StatusEdit) error {
+	id := s.Status.GetCheckId()
+	if !hasCheck(x.checks(), id) {
+		return noCheck(x.key.Service.Name, x.key.ID, id)
+	}
+	old := slices.IndexFunc(x.oldChecks(), func(c *pb.Check) bool { return c.GetId() == id })
+	if s.Initial && old >= 0 && x.was.Status[old] != nil && !x.anew[id] {
+		return nil
+	}
+	return b.putStatus(x, s.Status)
+}
+
+func (b *editor) putStatus(x *edited, status *pb.CheckStatus) error {
+	if status.GetSince() == nil {
+		status = proto.CloneOf(status)
+		status.Since = timestamppb.New(time.Unix(0, b.write.Writer.Time))
+	}
+	value, err := encodeStatus(status)
+	b.op.Txn.Then = append(b.op.Txn.Then, put(x.ids.check(record.KindCheckStatus, x.key, status.GetCheckId()), value))
+	return err
+}
+
+func (b *editor) emitMaintenance(x *edited) error {
+	const id = consulname.MaintenanceCheck
+	m, t := x.maintenance, b.op.Txn
+	if err := valid.Text("reason", m.Reason, MaxOutput); err != nil {
+		return err
+	}
+	if reason, on := x.was.Maintenance(); on == m.Enable && (!on || reason == m.Reason) {
+		return nil
+	}
+	if hasCheck(x.checks(), id) || x.was != nil && slices.ContainsFunc(x.was.Checks, func(c *pb.Check) bool { return c.GetId() == id && !isMaintenance(c) }) {
+		return errMaintenanceID()
+	}
+	t.Needs = record.LevelHardened
+	if x.now == nil { // its revision must rise, also when the edit only deletes records
+		again, err := x.was.rewrite(x.was.Instance.GetDraining(), x.was.DrainUntil)
+		if err != nil {
+			return err
+		}
+		t.Then = append(t.Then, again)
+	}
+	if !m.Enable {
+		t.Then = append(t.Then, remove(x.ids.check(record.KindCheck, x.key, id)), remove(x.ids.check(record.KindCheckStatus, x.key, id)))
+		return nil
+	}
+	check, err := encode(&pb.Check{Id: id, Type: pb.CheckType_CHECK_TYPE_MAINTENANCE})
+	if err != nil {
+		return err
+	}
+	t.Then = append(t.Then, put(x.ids.check(record.KindCheck, x.key, id), check))
+	return b.putStatus(x, &pb.CheckStatus{CheckId: id, Health: pb.Health_HEALTH_CRITICAL, Output: m.Reason})
+}
+
+func errMaintenanceID() error {
+	return fault.New(fault.Invalid, "an instance in maintenance cannot have its own check with the ID %q", consulname.MaintenanceCheck).
+		WithHint("give the check another ID")
+}
+
+// checkIDOnNode rejects a registration whose ID another service has on the same node, unless that instance is leaving.
+func (v *View) checkIDOnNode(r *registration, leaving func(InstanceKey) bool) error {
+	if r.now.GetNode() == "" || r.was != nil && r.was.Instance.GetNode() == r.now.GetNode() {
+		return nil
+	}
+	other, ok := v.InstanceByID(r.key.Service.In(), record.ScopeRegion, r.key.ID)
+	if !ok || other.Key == r.key || leaving != nil && leaving(other.Key) {
+		return nil
+	}
+	return fault.New(fault.Exists, "another service already has the ID %q on node %q", r.key.ID, r.now.GetNode()).
+		WithHint("deregister that instance, or use another ID")
+}
+
+// guardConsulName rejects a Consul name that maps to a service with another name, and adds the comparison that keeps
+// this true until the transaction applies: the instance that showed the name still exists, or the service is still empty.
+func (v *View) guardConsulName(r *registration, t *record.Txn) error {
+	if r.now.GetConsul() == nil {
+		return nil
+	}
+	var local []*InstanceView
+	if s, ok := v.Service(r.key.Service); ok {
+		local = s.Local()
+	}
+	if len(local) == 0 {
+		first := r.ids.key(record.KindInstance, r.key.Service.Name+"/")
+		empty, read := absent(first), peek(first)
+		empty.Ranged, empty.To = true, record.PrefixEnd(first.Name)
+		read.Range.To = empty.To
+		t.Compare, t.Else = append(t.Compare, empty), append(t.Else, read)
+		return nil
+	}
+	witness := r.was
+	if witness == nil || witness.Instance.GetConsul() == nil {
+		witness = local[max(0, slices.IndexFunc(local, func(i *InstanceView) bool { return i.Instance.GetConsul() != nil }))]
+	}
+	if !sameConsulName(witness.Instance, r.now) {
+		return nameCollision(r.now, witness.Instance)
+	}
+	key := r.ids.instance(witness.Key)
+	t.Compare, t.Else = append(t.Compare, created(key, witness.CreateRevision)), append(t.Else, peek(key))
+	return nil
+}
+
+func sameConsulName(a, b *pb.Instance) bool { return strings.EqualFold(ConsulName(a), ConsulName(b)) }
+
+func nameCollision(in, existing *pb.Instance) error {
+	return fault.New(fault.Exists, "the service name %s collides with %s: both map to %q", valid.Quote(ConsulName(in)), valid.Quote(ConsulName(existing)), in.GetService()).
+		WithHint("use the existing name, or one that differs in a letter or digit")
+}

@@ -1,0 +1,233 @@
+package registry
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/consulname"
+	"supercluster/registry/policy"
+	"supercluster/registry/valid"
+)
+
+// normalInstance checks an instance and fills in what it leaves out. Checks come out ordered by id.
+func normalInstance(in *pb.Instance, k NamespaceKey) (*pb.Instance, error) {
+	out := proto.CloneOf(in)
+	out.Tenant, out.Namespace = k.Tenant, k.Namespace
+	// What only answers have.
+	out.Meta, out.Health, out.CheckStatus, out.Region, out.DrainUntil = nil, pb.Health_HEALTH_UNSPECIFIED, nil, "", nil
+	out.Source = nil
+	if err := valid.UnreservedLabel("instance.service", in.GetService()); err != nil {
+		return nil, err
+	}
+	if err := normalAddress(out); err != nil {
+		return nil, err
+	}
+	if out.Id == "" {
+		out.Id = defaultID(out)
+	}
+	if err := valid.InstanceID("instance.id", out.Id); err != nil {
+		return nil, err
+	}
+	if err := normalPlace(out); err != nil {
+		return nil, err
+	}
+	if err := checkConsulNames(out); err != nil {
+		return nil, err
+	}
+	// Answers include the maintenance check, and clients may register what they have read.
+	checks, err := normalChecks("instance.checks", slices.DeleteFunc(out.GetChecks(), isMaintenance))
+	if err != nil {
+		return nil, err
+	}
+	out.Checks = checks
+	if err := checkConsulChecks(checks); err != nil || out.GetDeregisterAfter() == nil {
+		return out, err
+	}
+	const field = "instance.deregister_after"
+	if len(checks) == 0 {
+		return nil, fault.Field(field, "requires a check, because an instance without checks never becomes critical")
+	}
+	return out, valid.Duration(field, &out.DeregisterAfter, 0, minDeregisterAfter, maxDeregisterAfter)
+}
+
+// normalAddress checks address and ports.
+func normalAddress(out *pb.Instance) error {
+	address, err := valid.AddressOrHost("instance.address", out.GetAddress())
+	if err != nil {
+		return err
+	}
+	out.Address = address
+	if out.GetPort() == 0 && mayLackPort(out) {
+		if out.GetSidecarPort() != 0 || out.GetProxyless() {
+			return fault.Field("instance.port", "is required with `sidecar_port` and `proxyless`")
+		}
+	} else if err := valid.Port("instance.port", out.GetPort()); err != nil {
+		return err
+	}
+	if n := len(out.GetPorts()); n > maxPorts {
+		return fault.Field("instance.ports", "has %d ports, the limit is %d", n, maxPorts)
+	}
+	for _, name := range sortedKeys(out.GetPorts()) {
+		if err := valid.Label("instance.ports", name); err != nil {
+			return err
+		}
+		if err := valid.Port("instance.ports["+name+"]", out.GetPorts()[name]); err != nil {
+			return err
+		}
+	}
+	if err := policy.CheckMeshGateway(out); err != nil {
+		return err
+	}
+	return policy.CheckSidecar(out)
+}
+
+// mayLackPort reports whether an instance is from the Consul API, in which ports are optional.
+func mayLackPort(in *pb.Instance) bool { return in.GetConsul() != nil || in.GetConsulNode() != nil }
+
+// normalPlace checks zone, weight and labels.
+func normalPlace(out *pb.Instance) error {
+	if err := valid.Zone("instance.zone", out.GetZone()); err != nil {
+		return err
+	}
+	if out.Weight > maxWeight {
+		return fault.Field("instance.weight", "%d exceeds the maximum of %d", out.GetWeight(), maxWeight)
+	}
+	if out.Weight == 0 {
+		out.Weight = DefaultWeight
+	}
+	sorted, err := valid.Tags("instance.tags", out.GetTags())
+	if err != nil {
+		return err
+	}
+	out.Tags = sorted
+	return valid.Metadata("instance.metadata", out.GetMetadata())
+}
+
+// defaultID is `<address>-<port>` without the colons of IPv6, which URLs and file names do not like.
+func defaultID(in *pb.Instance) string {
+	host := strings.TrimLeft(strings.ReplaceAll(in.GetAddress(), ":", "-"), "-")
+	if len(host) > valid.MaxInstanceID-len("-65535") {
+		sum := sha256.Sum256([]byte(host))
+		host = host[:valid.MaxLabel] + "-" + hex.EncodeToString(sum[:8])
+	}
+	return host + "-" + strconv.FormatUint(uint64(in.GetPort()), 10)
+}
+
+// checkConsulNames checks that the names for the Consul API map to the native ones. Permissions use the
+// native names, so a writer could otherwise pose as another service or node.
+func checkConsulNames(in *pb.Instance) error {
+	if in.GetService() == consulname.NodeService || in.GetConsulNode() != nil {
+		return checkCatalogNode(in)
+	}
+	if node := in.GetNode(); node != "" && consulname.Node(node) != node {
+		return fault.Field("instance.node", "%s is not the ID of a catalog node", valid.Quote(node)).WithHint("use %q", consulname.Node(node))
+	}
+	c := in.GetConsul()
+	switch {
+	case c == nil:
+		return nil
+	case in.GetNode() == "":
+		return fault.Field("instance.node", "is required with `consul`")
+	case c.GetId() == "":
+		return fault.Field("instance.consul.id", "is empty")
+	}
+	return cmp.Or(
+		checkMapping("instance.consul.name", ConsulName(in), consulname.Service(ConsulName(in)), in.GetService()),
+		checkMapping("instance.consul.id", c.GetId(), consulname.Instance(c.GetId(), in.GetNode()), in.GetId()),
+		checkFields("instance.consul.fields", c.GetFields()))
+}
+
+// ConsulName returns the name that an instance gives its service in the Consul API.
+func ConsulName(in *pb.Instance) string { return cmp.Or(in.GetConsul().GetName(), in.GetService()) }
+
+func checkCatalogNode(in *pb.Instance) error {
+	const field = "instance.consul_node"
+	n := in.GetConsulNode()
+	switch {
+	case n == nil:
+		return fault.Field("instance.service", "%q is reserved for the nodes of the Consul catalog", in.GetService()).WithHint("use another name")
+	case in.GetService() != consulname.NodeService:
+		return fault.Field(field, "is only valid for the service %q", consulname.NodeService)
+	case n.GetName() == "":
+		return fault.Field(field+".name", "is empty")
+	case in.GetNode() != "" || in.GetConsul() != nil || in.GetPort() != 0 || len(in.GetPorts()) > 0:
+		return fault.Field(field, "cannot be combined with `node`, `consul`, `port` or `ports`")
+	}
+	return cmp.Or(
+		checkMapping(field+".name", n.GetName(), consulname.Node(n.GetName()), in.GetId()),
+		checkFields(field+".fields", n.GetFields()))
+}
+
+// checkConsulChecks is checkConsulNames for checks that have their IDs.
+func checkConsulChecks(checks []*pb.Check) error {
+	for _, check := range checks {
+		c := check.GetConsul()
+		if c == nil {
+			continue
+		}
+		field := "instance.checks[" + check.GetId() + "].consul"
+		if c.GetId() == "" {
+			return fault.Field(field+".id", "is empty")
+		}
+		if err := cmp.Or(checkMapping(field+".id", c.GetId(), consulname.Check(c.GetId()), check.GetId()), checkFields(field+".fields", c.GetFields())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkMapping(field, name, mapped, native string) error {
+	if mapped != native {
+		return fault.Field(field, "%s maps to %q, not to %q", valid.Quote(name), mapped, native)
+	}
+	return nil
+}
+
+func checkFields(field, text string) error {
+	if text != "" && (text[0] != '{' || !json.Valid([]byte(text))) {
+		return fault.Field(field, "is not a JSON object")
+	}
+	return nil
+}
+
+// The limits on tags below LevelHardened.
+const (
+	maxShortTags = 32
+	maxShortTag  = 63
+)
+
+// instanceLevel returns the feature level that nodes need to handle an instance, or 0 if all can.
+func instanceLevel(in *pb.Instance) uint32 {
+	_, hostName := netip.ParseAddr(in.GetAddress())
+	longTags := len(in.GetTags()) > maxShortTags || slices.ContainsFunc(in.GetTags(), func(tag string) bool { return len(tag) > maxShortTag })
+	switch {
+	case in.GetSidecarPort() != 0 || in.GetProxyless(): // older nodes would send proxies around the sidecar
+		return record.LevelHardened
+	case hostName != nil || longTags || in.GetNode() != "" || in.GetConsulNode() != nil:
+		return record.LevelHardened
+	}
+	return levelOfChecks(in.GetChecks())
+}
+
+func levelOfChecks(checks []*pb.Check) (level uint32) {
+	for _, c := range checks {
+		switch {
+		case c.GetType() >= pb.CheckType_CHECK_TYPE_ALIAS || c.GetConsul() != nil:
+			return record.LevelHardened
+		case isNewCheck(c):
+			level = record.LevelBackendTLS
+		}
+	}
+	return level
+}

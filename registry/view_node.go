@@ -1,0 +1,141 @@
+package registry
+
+import (
+	"encoding/binary"
+	"iter"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/consulname"
+)
+
+// IsNode reports whether the instance is a catalog node.
+func (i *InstanceView) IsNode() bool {
+	return i.Instance.GetConsulNode() != nil && i.Key.Service.Name == consulname.NodeService
+}
+
+// Maintenance reports whether the instance itself is in maintenance, and why. i may be nil.
+func (i *InstanceView) Maintenance() (reason string, ok bool) {
+	if i == nil {
+		return "", false
+	}
+	if at, ok := i.findPart(consulname.MaintenanceCheck); ok && isMaintenance(i.parts[at].check) {
+		return i.parts[at].status.GetOutput(), true
+	}
+	return "", false
+}
+
+// InMaintenance reports whether the instance or its node is in maintenance.
+func (i *InstanceView) InMaintenance() bool {
+	_, own := i.Maintenance()
+	_, node := i.Node.Maintenance()
+	return own || node
+}
+
+func isMaintenance(c *pb.Check) bool { return c.GetType() == pb.CheckType_CHECK_TYPE_MAINTENANCE }
+
+// CatalogNode finds the record of a catalog node of the region with an alias. node is a result of consulname.Node.
+func (v *View) CatalogNode(ns NamespaceKey, scope uint32, node string) (*InstanceView, bool) {
+	if i, ok := v.Instance(ns.Service(consulname.NodeService).InstanceIn(scope, node)); ok && i.IsNode() {
+		return i, true
+	}
+	return nil, false
+}
+
+// NodeInstances lists the instances whose `node` is node, in the region with an alias, by ID. The node needs no record.
+func (v *View) NodeInstances(ns NamespaceKey, scope uint32, node string) iter.Seq[*InstanceView] {
+	return v.onNode(ns, scope, node, "")
+}
+
+// InstanceByID finds an instance in any service by an ID of the form ID@NODE, where NODE is its `node`.
+func (v *View) InstanceByID(ns NamespaceKey, scope uint32, id string) (*InstanceView, bool) {
+	for i := range v.onNode(ns, scope, id[strings.LastIndexByte(id, '@')+1:], id+"\x00") {
+		return i, true
+	}
+	return nil, false
+}
+
+func (v *View) onNode(ns NamespaceKey, scope uint32, node, idPrefix string) iter.Seq[*InstanceView] {
+	return func(yield func(*InstanceView) bool) {
+		s, ok := v.contents(ns.Tenant, ns.Namespace)
+		if !ok {
+			return
+		}
+		s.index.scanNode(scope, node, idPrefix, func(at slot) bool {
+			i, ok := s.instance(at)
+			return !ok || yield(i)
+		})
+	}
+}
+
+// nodeKey is the prefix of the index keys of a node's instances. The ID, a NUL and the service follow, so that one
+// key finds an instance both by its node and by its ID.
+func nodeKey(scope uint32, node string) string {
+	return string(binary.BigEndian.AppendUint32([]byte{byNode}, scope)) + node + "\x00"
+}
+
+func (x index) scanNode(scope uint32, node, idPrefix string, visit func(slot) bool) {
+	base := nodeKey(scope, node)
+	prefix := base + idPrefix
+	x.keys.Ascend(prefix, func(k string, _ struct{}) bool {
+		if !strings.HasPrefix(k, prefix) {
+			return false
+		}
+		id, service, _ := strings.Cut(k[len(base):], "\x00")
+		return visit(slot{scope, service, id})
+	})
+}
+
+// nodeChange is a change of a catalog node, one of its checks or a status.
+type nodeChange struct {
+	at       slot
+	revision uint64
+}
+
+// nodeOf returns the node of an instance as it is in this step, or nil.
+func (p *contentsStep) nodeOf(i *InstanceView) *InstanceView {
+	if i.Instance.GetNode() == "" || i.Key.Service.Name == consulname.NodeService {
+		return nil
+	}
+	if n, ok := p.slot(slot{i.Key.Scope, consulname.NodeService, i.Instance.GetNode()}); ok && n.IsNode() {
+		return n
+	}
+	return nil
+}
+
+// renamed notes an instance that was replaced by a copy with other names.
+func (p *contentsStep) renamed(i *InstanceView) {
+	if i.IsNode() {
+		p.changedNodes = append(p.changedNodes, nodeChange{at: slotOf(i.Key)})
+	}
+}
+
+// settleNodes replaces the instances of the nodes that changed in this step, once for each node.
+func (s *step) settleNodes(p *contentsStep) {
+	if len(p.changedNodes) == 0 {
+		return
+	}
+	revisions := make(map[slot]uint64, len(p.changedNodes))
+	for _, c := range p.changedNodes {
+		revisions[c.at] = max(revisions[c.at], c.revision)
+	}
+	for _, c := range p.changedNodes {
+		revision, pending := revisions[c.at]
+		if !pending {
+			continue
+		}
+		delete(revisions, c.at)
+		var hosted []slot // setSlot changes the index
+		p.index.scanNode(c.at.scope, c.at.id, "", func(at slot) bool {
+			hosted = append(hosted, at)
+			return true
+		})
+		for _, at := range hosted {
+			was, _ := p.slot(at)
+			now := *was
+			now.Node = p.nodeOf(was)
+			now.settle()
+			s.setSlot(p, at, revision, &now)
+		}
+	}
+}
