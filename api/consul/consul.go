@@ -11,8 +11,10 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"supercluster/api/consul/endpoint"
+	"supercluster/api/consul/wire"
 	"supercluster/api/core"
 	"supercluster/api/keyspace"
+	"supercluster/api/mesh"
 )
 
 // Config holds the dependencies of the API.
@@ -27,6 +29,11 @@ type Config struct {
 	Node       string
 	Log        *slog.Logger
 	Meter      metric.Meter
+	// Servers returns the servers of this region.
+	Servers func() []wire.Server
+	Version string
+	Dev     bool
+	Mesh    mesh.Parts
 }
 
 // API is the Consul API of a server.

@@ -187,8 +187,8 @@ func (q *TenantQuotas) OpenProxy(tenant string) (release func(), err error) {
 	return q.open(tenant, record.LimitProxies)
 }
 
-// openWatch counts a watch of a tenant until release is called, or rejects it.
-func (q *TenantQuotas) openWatch(c *Caller, tenant string) (release func(), err error) {
+// OpenWatch counts a watch of a tenant until release is called, or rejects it.
+func (q *TenantQuotas) OpenWatch(c *Caller, tenant string) (release func(), err error) {
 	if exempt(&c.Principal) {
 		return func() {}, nil
 	}

@@ -72,7 +72,7 @@ func (w *Watches) Watch(client context.Context, c *Caller, req *pb.WatchRequest,
 		return err
 	}
 	defer w.counts.leave(c.Principal.Name)
-	release, err := w.tenants.openWatch(c, ns.Tenant)
+	release, err := w.tenants.OpenWatch(c, ns.Tenant)
 	if err != nil {
 		return err
 	}

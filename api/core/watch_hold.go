@@ -26,7 +26,7 @@ func (w *Watches) HoldIn(client context.Context, c *Caller, tenant string, run f
 		if tenant == "" {
 			return w.openInOwnTenant(c)
 		}
-		return w.tenants.openWatch(c, tenant)
+		return w.tenants.OpenWatch(c, tenant)
 	}, run)
 }
 
@@ -35,7 +35,7 @@ func (w *Watches) Count(c *Caller, tenant string) (release func(), err error) {
 	if err := w.counts.enter(c.Principal.Name); err != nil {
 		return nil, err
 	}
-	inTenant, err := w.tenants.openWatch(c, tenant)
+	inTenant, err := w.tenants.OpenWatch(c, tenant)
 	if err != nil {
 		w.counts.leave(c.Principal.Name)
 		return nil, err
@@ -90,7 +90,7 @@ func (w *Watches) openInOwnTenant(c *Caller) (release func(), err error) {
 		if tenant == "" || tenant == access.AllTenants {
 			continue
 		}
-		if release, err = w.tenants.openWatch(c, tenant); err == nil {
+		if release, err = w.tenants.OpenWatch(c, tenant); err == nil {
 			break
 		}
 	}

@@ -29,7 +29,7 @@ func ServeWatch[M Revisioned](client context.Context, w *Watches, c *Caller, ten
 		return err
 	}
 	defer w.counts.leave(c.Principal.Name)
-	release, err := w.tenants.openWatch(c, tenant)
+	release, err := w.tenants.OpenWatch(c, tenant)
 	if err != nil {
 		return err
 	}

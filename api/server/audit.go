@@ -188,6 +188,8 @@ func (s *Server) auditEntry(ctx context.Context, c *call) audit.Entry {
 		e.Protocol, e.Client = "grpc", clientOf(ctx)
 	case c.Forwarded():
 		e.Protocol, e.Origin = "federation", c.http.origin
+	case c.http.consul:
+		e.Protocol, e.Client = "consul", clientOf(ctx)
 	case c.http.vault:
 		e.Protocol, e.Client = "vault", clientOf(ctx)
 	default:

@@ -90,7 +90,7 @@ func (s *Server) auditTap(ctx context.Context, method string, err error) {
 // it is known. The query is omitted, because it may contain a secret.
 func (s *Server) auditHTTP(ctx context.Context, r *http.Request, id string, p access.Principal, err error) {
 	h, _ := ctx.Value(httpCallKey{}).(*httpCall)
-	c := newCall(&row{etcd: h != nil && h.etcd}, &httpCall{requestID: id, vault: h != nil && h.vault})
+	c := newCall(&row{etcd: h != nil && h.etcd}, &httpCall{requestID: id, vault: h != nil && h.vault, consul: h != nil && h.consul})
 	c.Principal = p
 	s.auditRejection(ctx, c, r.Method+" "+r.URL.Path, err)
 }

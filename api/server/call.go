@@ -44,6 +44,8 @@ type httpCall struct {
 	listing func() string
 	// vault is set for a request to the Vault API.
 	vault bool
+	// consul is set for a request to the Consul API.
+	consul bool
 	// etcd is set for a request to the JSON gateway of the etcd API.
 	etcd bool
 	// unauthenticated, if set, rejects every call of the request.

@@ -10,6 +10,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/compress"
+	"supercluster/api/consul/endpoint"
 	"supercluster/api/core"
 	"supercluster/api/gen"
 	"supercluster/api/ofrep"
@@ -53,6 +54,10 @@ func (s *Server) newHTTP() (http.Handler, error) {
 // ServeHTTP guards, names and bounds a request, then routes it. Routing is by hand: a ServeMux would redirect
 // paths with dots, and a config entry's name must arrive as it was sent to be refused.
 func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, endpoint.Prefix) || strings.HasPrefix(r.URL.Path, "/"+endpoint.Prefix) {
+		h.serveConsul(w, r)
+		return
+	}
 	id := cleanRequestID(r.Header.Get(requestIDHeader))
 	if id == "" {
 		id = core.MintRequestID()

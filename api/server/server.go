@@ -97,6 +97,8 @@ type Config struct {
 	// UI enables the web UI. UIDir, if set, replaces its embedded files.
 	UI    bool
 	UIDir string
+	// Consul enables the Consul API on the HTTP listener.
+	Consul bool
 	// Metrics serves /metrics; nil: not found.
 	Metrics http.Handler
 	// Audit is the audit log; the zero value records nothing.
@@ -116,6 +118,8 @@ type Limits struct {
 	BackupTimeout time.Duration
 	// Connections is how many the gRPC listener may have open, and how many the HTTP, Vault and etcd listeners together.
 	Connections int
+	// BlockingQueries is how many blocking queries of the Consul API one principal may have on this node.
+	BlockingQueries int
 	// RequestTimeout is how long an HTTP request may take to arrive, its body included, and each 64 KiB of its answer to leave.
 	RequestTimeout time.Duration
 }
@@ -125,6 +129,7 @@ func (l Limits) withDefaults() Limits {
 	setDefault(&l.WriteRate, 200_000)
 	setDefault(&l.OpenRate, 5_000)
 	setDefault(&l.Watches, 4096)
+	setDefault(&l.BlockingQueries, 16_384)
 	setDefault(&l.Connections, defaultConnections())
 	setDefault(&l.SendTimeout, 10*time.Second)
 	setDefault(&l.BackupTimeout, time.Hour)
@@ -156,7 +161,8 @@ type Server struct {
 	methodTable
 	// etcd is the state of the etcd listener.
 	etcd    etcdListener
-	missing []string // registered methods without a row
+	consul  *consulHandler // nil if the Consul API is disabled
+	missing []string       // registered methods without a row
 	http    http.Handler
 	// httpConnections counts the connections of the HTTP, Vault and etcd listeners.
 	httpConnections atomic.Int64
@@ -192,6 +198,9 @@ func New(cfg Config) (*Server, error) {
 		s.register(svc)
 	}
 	if err := s.createEtcd(); err != nil {
+		return nil, err
+	}
+	if err := s.createConsul(); err != nil {
 		return nil, err
 	}
 	grpc_health_v1.RegisterHealthServer(s, healthService{s: s, table: &s.methodTable, stopping: s.stopping})

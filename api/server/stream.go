@@ -93,11 +93,15 @@ func (g *guardedStream) awaitPolicy() error {
 	if g.row.Kind == access.KindXDS {
 		return nil
 	}
-	applied := g.s.cfg.Region.Freshness().Positions.Of(record.ShardSystem)
-	if g.s.cfg.Views.View().At().Of(record.ShardSystem) >= applied {
+	return g.s.awaitPolicy(g.ctx)
+}
+
+func (s *Server) awaitPolicy(ctx context.Context) error {
+	applied := s.cfg.Region.Freshness().Positions.Of(record.ShardSystem)
+	if s.cfg.Views.View().At().Of(record.ShardSystem) >= applied {
 		return nil
 	}
-	return g.s.cfg.Views.Wait(g.ctx, record.Positions{}.With(record.ShardSystem, applied))
+	return s.cfg.Views.Wait(ctx, record.Positions{}.With(record.ShardSystem, applied))
 }
 
 // causeOf replaces the error of an aborted stream by the reason for the abort.

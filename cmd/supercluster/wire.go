@@ -299,8 +299,8 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 		Limits: server.Limits{Limits: core.Limits{
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),
 			Watches: c.Limits.Watches,
-		}},
-		Hosts: c.HTTP.Hosts, Names: ownNames(c), OFREPOrigins: c.OFREP.Origins, UI: c.UI.Enabled, UIDir: c.UI.Dir,
+		}, BlockingQueries: c.Consul.BlockingQueries},
+		Hosts: c.HTTP.Hosts, Names: ownNames(c), OFREPOrigins: c.OFREP.Origins, UI: c.UI.Enabled, UIDir: c.UI.Dir, Consul: c.Consul.Enabled,
 		Audit: p.apiAudit(), SecretParts: p.secret, Mesh: p.mesh,
 		Log: t.Log().With("part", "api"), Meter: t.Meter("api"), Tracer: t.Tracer("api"),
 	})

@@ -265,6 +265,7 @@ func (c *checker) rest() {
 		{"limits.write-rate", s.Limits.WriteRate},
 		{"limits.open-rate", s.Limits.OpenRate},
 		{"limits.watches", s.Limits.Watches},
+		{"consul.blocking-queries", s.Consul.BlockingQueries},
 	} {
 		if f.value < 1 {
 			c.problem(f.key, "must be at least 1, got %d", f.value)

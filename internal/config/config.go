@@ -29,6 +29,7 @@ type Server struct {
 	HTTP      HTTP
 	OFREP     OFREP
 	UI        UI
+	Consul    Consul
 	// Operators, Readers, Authenticators and Proxies are names in client certificates (SANs), by what their owners may do.
 	Operators      []string
 	Readers        []string
@@ -135,6 +136,7 @@ func Default() Server {
 		Mesh:       Mesh{LeafTTL: time.Hour},
 		Audit:      defaultAudit(),
 		UI:         UI{Enabled: true},
+		Consul:     Consul{Enabled: true, BlockingQueries: 16_384},
 		Log:        Log{Level: "info", Format: "text"},
 	}
 }

@@ -16,9 +16,12 @@ import (
 	"supercluster/registry"
 )
 
+// AnyVerb is the Verb of an endpoint that serves all methods for which its path has no other.
+const AnyVerb = "*"
+
 // Endpoint is one method on one path, with its authorization row.
 type Endpoint struct {
-	// Verb is the HTTP method.
+	// Verb is the HTTP method, or AnyVerb.
 	Verb string
 	// Path matches exactly, unless it ends in a slash. It is then a prefix, and the longest one wins.
 	Path string
@@ -38,7 +41,8 @@ type Request struct {
 	Caller *core.Caller
 	Token  string
 	// Rest is the unescaped path after the endpoint's prefix.
-	Rest  string
+	Rest string
+	// Query lacks the parameter `token`.
 	Query url.Values
 	Body  []byte
 	// Namespace is the tenant and namespace, from `partition` and `ns`, their headers, or the credential.
@@ -52,6 +56,9 @@ type Request struct {
 	Stale bool
 	// Consistent requires a linearizable read.
 	Consistent bool
+
+	// selected is the tenant and namespace as the request names them. Either can be empty.
+	selected registry.NamespaceKey
 }
 
 // Response is the result of an endpoint. The zero value is status 200 without a body.
@@ -90,7 +97,7 @@ func Errorf(status int, format string, args ...any) error {
 
 // Gate admits requests.
 type Gate interface {
-	// Serve authenticates a request, enforces the endpoint's row, and sets r.Caller. It then calls
+	// Serve authenticates a request, enforces the endpoint's row, and calls r.SetCaller. It then calls
 	// handle, and logs, counts and audits the result. The context of handle ends when the client
 	// disconnects, the caller loses its access or the node stops.
 	Serve(ctx context.Context, e *Endpoint, r *Request, handle func(ctx context.Context) error) error

@@ -1,0 +1,223 @@
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"supercluster/api/rpc"
+)
+
+// Prefix is the start of every path of the API.
+const Prefix = "/v1/"
+
+// Config configures a Handler. Gate is required.
+type Config struct {
+	// Endpoints are passed to the Gate as pointers into this slice.
+	Endpoints []Endpoint
+	Gate      Gate
+	// Datacenter returns the name of this region. If it is nil or returns "", `dc` is passed on unchecked.
+	Datacenter func() string
+	// Freshness returns whether this node knows a leader, and how long ago it knew that its state was
+	// current. If it is nil, the state is always current.
+	Freshness func() (knownLeader bool, age time.Duration)
+	// DefaultPolicy is sent as X-Consul-Default-ACL-Policy, unless it is empty.
+	DefaultPolicy string
+}
+
+// Handler serves a set of endpoints. It is safe for concurrent use.
+type Handler struct {
+	cfg Config
+	// routes has the endpoints of each path and prefix.
+	routes     map[string][]*Endpoint
+	policy     []string
+	cached     cachedQueries
+	compressed compressedBodies
+}
+
+// NewHandler returns a Handler. It fails if two endpoints have the same method and path.
+func NewHandler(cfg Config) (*Handler, error) {
+	h := &Handler{cfg: cfg, routes: map[string][]*Endpoint{}}
+	if cfg.Freshness == nil {
+		h.cfg.Freshness = func() (bool, time.Duration) { return true, 0 }
+	}
+	if cfg.DefaultPolicy != "" {
+		h.policy = []string{cfg.DefaultPolicy}
+	}
+	for i := range cfg.Endpoints {
+		e := &cfg.Endpoints[i]
+		if withVerb(h.routes[e.Path], e.Verb) != nil {
+			return nil, errors.New("two Consul endpoints serve " + e.Verb + " " + e.Path)
+		}
+		h.routes[e.Path] = append(h.routes[e.Path], e)
+	}
+	return h, nil
+}
+
+// Serves reports whether an endpoint has the path, with any method.
+func (h *Handler) Serves(path string) bool {
+	endpoints, _ := h.route(path)
+	return endpoints != nil
+}
+
+// route returns the endpoints of a path, and the rest of the path after their prefix.
+func (h *Handler) route(path string) (endpoints []*Endpoint, rest string) {
+	if endpoints, ok := h.routes[path]; ok {
+		return endpoints, ""
+	}
+	const longestPrefix = 128
+	for end := min(len(path), longestPrefix); end > 0; end-- {
+		if path[end-1] != '/' {
+			continue
+		}
+		if endpoints, ok := h.routes[path[:end]]; ok {
+			return endpoints, path[end:]
+		}
+	}
+	return nil, ""
+}
+
+// redirect returns the path to which Consul redirects a request, or "": the path without dots and
+// repeated slashes, or with the slash at the end of a prefix. Escaped slashes are part of a name.
+func (h *Handler) redirect(u *url.URL) string {
+	if strings.Contains(u.Path, "//") || strings.Contains(u.Path, "/.") {
+		escaped := u.EscapedPath()
+		clean := path.Clean(escaped)
+		if strings.HasSuffix(escaped, "/") && clean != "/" {
+			clean += "/"
+		}
+		if clean != escaped {
+			return clean
+		}
+	}
+	if h.routes[u.Path] == nil && h.routes[u.Path+"/"] != nil {
+		return u.Path + "/"
+	}
+	return ""
+}
+
+func withVerb(endpoints []*Endpoint, verb string) *Endpoint {
+	for _, e := range endpoints {
+		if e.Verb == verb {
+			return e
+		}
+	}
+	return nil
+}
+
+// exchange is the state of one request. It is one value to save allocations.
+type exchange struct {
+	h        *Handler
+	w        http.ResponseWriter
+	endpoint *Endpoint
+	request  Request
+	// invalid is the error in the parameters. It is reported once the caller is admitted.
+	invalid  error
+	response Response
+	cache    cacheUse
+}
+
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if h.policy != nil {
+		w.Header()["X-Consul-Default-Acl-Policy"] = h.policy
+	}
+	if location := h.redirect(r.URL); location != "" {
+		if r.URL.RawQuery != "" {
+			location += "?" + r.URL.RawQuery
+		}
+		w.Header().Set("Location", location)
+		w.WriteHeader(http.StatusMovedPermanently)
+		return
+	}
+	endpoints, rest := h.route(r.URL.Path)
+	if endpoints == nil {
+		WriteError(w, Errorf(http.StatusNotFound, "Invalid URL path: not a recognized HTTP API endpoint"))
+		return
+	}
+	e := withVerb(endpoints, r.Method)
+	if e == nil {
+		if e = withVerb(endpoints, AnyVerb); e == nil {
+			rejectMethod(w, r, endpoints)
+			return
+		}
+	}
+	x := &exchange{h: h, w: w, endpoint: e, request: Request{HTTP: r, Rest: rest}}
+	x.invalid = x.parse()
+	err := h.cfg.Gate.Serve(r.Context(), e, &x.request, x.handle)
+	if err == nil {
+		err = x.respond()
+	}
+	if err != nil {
+		WriteError(w, err)
+	}
+}
+
+// rejectMethod responds to a method that a path does not have, and to OPTIONS.
+func rejectMethod(w http.ResponseWriter, r *http.Request, endpoints []*Endpoint) {
+	allowed := []string{http.MethodOptions}
+	for _, verb := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
+		if slices.ContainsFunc(endpoints, func(e *Endpoint) bool { return e.Verb == verb }) {
+			allowed = append(allowed, verb)
+		}
+	}
+	w.Header().Set("Allow", strings.Join(allowed, ","))
+	if r.Method != http.MethodOptions {
+		WriteError(w, Errorf(http.StatusMethodNotAllowed, "method %s not allowed", r.Method))
+	}
+}
+
+// handle runs the endpoint for an admitted caller.
+func (x *exchange) handle(ctx context.Context) (err error) {
+	if x.invalid != nil {
+		return x.invalid
+	}
+	r := &x.request
+	if r.Datacenter != "" && !x.endpoint.Replicated && x.h.datacenter() != "" {
+		return Errorf(http.StatusInternalServerError,
+			"No path to datacenter %q: this endpoint serves only the region %q; send the request to a server of the other region",
+			r.Datacenter, x.h.datacenter())
+	}
+	if err := x.readBody(); err != nil {
+		return err
+	}
+	x.useCache()
+	x.response, err = x.endpoint.Handle(ctx, r)
+	return err
+}
+
+func (h *Handler) datacenter() string {
+	if h.cfg.Datacenter == nil {
+		return ""
+	}
+	return h.cfg.Datacenter()
+}
+
+// readBody also reads the body of a GET, because net/http notices a disconnect only after that.
+func (x *exchange) readBody() (err error) {
+	r := x.request.HTTP
+	if r.ContentLength == 0 {
+		return nil
+	}
+	limit := int64(x.endpoint.Row.MaxBytes)
+	if limit == 0 {
+		limit = rpc.Small
+	}
+	size := r.ContentLength
+	if size <= limit {
+		x.request.Body, err = io.ReadAll(io.LimitReader(r.Body, limit+1))
+		size = int64(len(x.request.Body))
+	}
+	switch {
+	case err != nil:
+		return Errorf(http.StatusBadRequest, "Failed to read the request body: %v", err)
+	case size > limit:
+		return Errorf(http.StatusRequestEntityTooLarge, "Request body(%d bytes) too large, max size: %d bytes", size, limit)
+	}
+	return nil
+}

@@ -1,0 +1,167 @@
+package consul_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"supercluster/api/authn"
+	"supercluster/api/server"
+	"supercluster/health"
+	"supercluster/region"
+	"supercluster/registry/live"
+	"supercluster/registry/rbac"
+)
+
+// The names of the region and the node of every test server.
+const (
+	regionName = "dc1"
+	serverName = "n1"
+)
+
+// patience bounds each wait for something that must happen.
+const patience = 30 * time.Second
+
+// shared is the server of all tests that do not need their own. The first of them starts it.
+var shared struct {
+	once   sync.Once
+	server *testServer
+	err    error
+}
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	var err error
+	if shared.server != nil {
+		err = shared.server.stop()
+	}
+	if code == 0 {
+		if err = errors.Join(err, goleak.Find()); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			code = 1
+		}
+	}
+	os.Exit(code)
+}
+
+// testServer is a region of one node that runs checks. A caller without a token has full access.
+type testServer struct {
+	url    string
+	http   *http.Client
+	conn   *grpc.ClientConn
+	region *region.Region
+	views  *live.Runner
+	// stop may be called more than once.
+	stop func() error
+}
+
+func sharedServer(t testing.TB) *testServer {
+	t.Helper()
+	shared.once.Do(func() { shared.server, shared.err = startServer() })
+	if shared.err != nil {
+		t.Fatal(shared.err)
+	}
+	return shared.server
+}
+
+// ownServer starts a server for one test.
+func ownServer(t testing.TB, change ...func(*server.Config)) *testServer {
+	t.Helper()
+	s, err := startServer(change...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := s.stop(); err != nil {
+			t.Error(err)
+		}
+	})
+	return s
+}
+
+func startServer(change ...func(*server.Config)) (*testServer, error) {
+	dir, err := os.MkdirTemp("", "consul-test-")
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var group errgroup.Group
+	s := &testServer{http: &http.Client{
+		Transport:     &http.Transport{MaxIdleConnsPerHost: 64},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	s.stop = sync.OnceValue(func() error {
+		if s.conn != nil {
+			_ = s.conn.Close()
+		}
+		s.http.CloseIdleConnections()
+		cancel()
+		return errors.Join(group.Wait(), os.RemoveAll(dir))
+	})
+	if err := s.start(ctx, &group, dir, change); err != nil {
+		return nil, errors.Join(err, s.stop())
+	}
+	return s, nil
+}
+
+func (s *testServer) start(ctx context.Context, group *errgroup.Group, dir string, change []func(*server.Config)) (err error) {
+	var raft, rpc, web net.Listener
+	for _, l := range []*net.Listener{&raft, &rpc, &web} {
+		if *l, err = new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0"); err != nil {
+			return err
+		}
+	}
+	s.url = "http://" + web.Addr().String()
+	if s.region, err = region.New(region.Config{
+		Region: regionName, Node: serverName, Members: map[string]string{serverName: raft.Addr().String()}, DataDir: dir,
+		Listener: raft, GRPC: rpc.Addr().String(), HTTP: web.Addr().String(), Dev: true,
+	}); err != nil {
+		return err
+	}
+	s.views = live.New(live.Config{Source: s.region, Region: regionName})
+	checks := health.New(health.Config{Views: s.views, Propose: s.region.Propose, Node: serverName})
+	tokens := &authn.Tokens{
+		Policy: func() *rbac.Policy { return s.views.View().Policy() },
+		CatchUp: func(ctx context.Context) error {
+			at, err := s.region.Linearize(ctx)
+			return errors.Join(err, s.views.Wait(ctx, at))
+		},
+	}
+	cfg := server.Config{
+		Region: s.region, Views: s.views, Heartbeats: checks, Principal: tokens.Or(authn.Dev()), Consul: true,
+		RegionName: regionName, Node: serverName, Version: "test",
+		Log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
+	}
+	for _, fn := range change {
+		fn(&cfg)
+	}
+	group.Go(func() error { return s.region.Run(ctx) })
+	group.Go(func() error { return s.views.Run(ctx) })
+	api, err := server.New(cfg)
+	if err != nil {
+		return err
+	}
+	for _, ready := range []<-chan struct{}{s.region.Ready(), s.views.Ready()} {
+		select {
+		case <-ready:
+		case <-time.After(patience):
+			return errors.New("the server did not become ready")
+		}
+	}
+	group.Go(func() error { return checks.Run(ctx) })
+	group.Go(func() error { return api.Run(ctx, rpc, web) })
+	s.conn, err = grpc.NewClient(rpc.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	return err
+}

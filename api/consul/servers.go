@@ -1,0 +1,27 @@
+package consul
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net"
+	"strconv"
+
+	"supercluster/api/consul/wire"
+	"supercluster/region"
+	"supercluster/region/roster"
+)
+
+// Servers describes the members of a region as Consul's servers.
+func Servers(regionName string, members []region.NodeStatus) []wire.Server {
+	servers := make([]wire.Server, len(members))
+	for i, m := range members {
+		host, portText, _ := net.SplitHostPort(m.Raft) // empty until the region has started
+		port, _ := strconv.Atoi(portText)
+		id := sha256.Sum256([]byte("server/" + regionName + "/" + m.Name))
+		servers[i] = wire.Server{
+			Name: m.Name, ID: fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:16]),
+			Address: host, Port: port, HTTP: m.HTTPAddress(), Alive: m.Alive || m.Self, Leader: m.Leader, Voter: m.Role == roster.Voter, Self: m.Self,
+		}
+	}
+	return servers
+}
