@@ -1,13 +1,15 @@
 package dns
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math/rand/v2"
 	"net/netip"
-	"slices"
+	"sync/atomic"
 	"time"
 
 	"supercluster/registry"
+	"supercluster/registry/consulname"
 	"supercluster/registry/plan"
 )
 
@@ -22,6 +24,11 @@ type responder struct {
 	cache   *cache
 	metrics *metrics
 	ages    func() func(region [16]byte) (time.Duration, bool)
+
+	catalog     *atomic.Pointer[Catalog]
+	consulCache *cache
+	// reverse is the domain of the names in PTR records. It is zero if Consul's names are not served.
+	reverse zone
 }
 
 // staleAfter is the age from which imported data of another region makes a response stale. While the link to the region
@@ -38,8 +45,14 @@ type scratch struct {
 	order  order
 	// included has the indexes of the records in the response, in their order.
 	included []int
-	// hosts marks the SRV targets whose address is in the additional section already.
-	hosts []bool
+	// marked has the SRV targets, or the nodes, whose records are in the additional section already.
+	marked []bool
+	// followed is the question for the target of an alias, and followedPacket its encoding.
+	followed       query
+	followedPacket []byte
+	// client has no namespace for a query to the listener.
+	client Client
+	reach  *plan.Reach
 	// ages returns the age of the imported data of a region; false if it is unknown. nil: no data is old.
 	ages func(region [16]byte) (time.Duration, bool)
 }
@@ -107,11 +120,15 @@ func (r *responder) resolve(s *scratch) rcode {
 		return rcodeRefused
 	}
 	switch q.kind {
-	case typeANY, typeAXFR, typeIXFR, typeMAILA, typeMAILB:
+	case typeAXFR, typeIXFR, typeMAILA, typeMAILB:
 		return rcodeRefused
 	}
-	z, ok := r.zoneOf(q)
-	if !ok {
+	z, served := r.zoneOf(q)
+	var reverse netip.Addr
+	if !served && r.reverse != (zone{}) {
+		reverse, served = parseReverse(q)
+	}
+	if !served || q.kind == typeANY && !reverse.IsValid() && z.names == nativeNames {
 		return rcodeRefused
 	}
 	if r.ages != nil {
@@ -122,16 +139,30 @@ func (r *responder) resolve(s *scratch) rcode {
 		return rcodeServer
 	}
 	s.reply.set(flagAuthority)
-	reach := r.reach()
+	s.reach = r.reach()
+	switch {
+	case reverse.IsValid():
+		return r.resolveReverse(s, v, reverse)
+	case z.names == consulNames:
+		return r.resolveConsul(s, v, z)
+	case z.names == bothNames:
+		return r.resolveShared(s, v, z)
+	}
+	return r.resolveNative(s, v, z)
+}
+
+// home returns the client's tenant, and the namespace of the names that specify none.
+func (r *responder) home(s *scratch) registry.NamespaceKey {
+	return registry.NamespaceOf(cmp.Or(s.client.Namespace.Tenant, r.tenant), s.client.Namespace.Namespace)
+}
+
+// keyOf returns the cache key of a question. It is valid until the next call.
+func (r *responder) keyOf(s *scratch, q *query) []byte {
 	s.key = append(append(s.key[:0], q.name[:q.size]...), byte(q.kind>>8), byte(q.kind))
-	if set, ok := r.cache.get(v, reach, s.key); ok {
-		return r.writeSet(s, v, z, set)
+	if home := s.client.Namespace; home.Tenant != "" {
+		s.key = append(append(append(s.key, home.Tenant...), '/'), home.Namespace...)
 	}
-	sub := parseName(q, q.depth-z.depth)
-	if sub.kind == subjectService {
-		return r.resolveService(s, v, reach, z, sub)
-	}
-	return r.resolveOther(s, v, z, sub)
+	return s.key
 }
 
 func (r *responder) zoneOf(q *query) (zone, bool) {
@@ -143,16 +174,34 @@ func (r *responder) zoneOf(q *query) (zone, bool) {
 	return zone{}, false
 }
 
-func (r *responder) resolveService(s *scratch, v *registry.View, reach *plan.Reach, z zone, sub subject) rcode {
-	sv, ok := v.Service(registry.ServiceOf(r.tenant, sub.namespace, sub.service))
-	if !ok {
-		return r.negative(s, v, z, rcodeName)
+func (r *responder) resolveNative(s *scratch, v *registry.View, z zone) rcode {
+	set, sub := r.nativeSet(s, v, z, &s.query)
+	if set != nil {
+		return r.writeSet(s, v, z, set)
 	}
-	set := r.build.build(v, reach, sv, sub, s.query.kind, z.wire)
+	return r.resolveOther(s, v, z, sub)
+}
+
+// nativeSet returns the records of a service's name. For other names it returns nil, and what they identify.
+func (r *responder) nativeSet(s *scratch, v *registry.View, z zone, q *query) (*rrset, subject) {
+	key := r.keyOf(s, q)
+	if set, ok := r.cache.get(v, s.reach, key); ok && s.client.Sees(set.key) {
+		return set, subject{}
+	}
+	sub := parseName(q, q.depth-z.depth)
+	if sub.kind != subjectService {
+		return nil, sub
+	}
+	home := r.home(s)
+	sv, ok := v.Service(registry.ServiceOf(home.Tenant, cmp.Or(sub.namespace, home.Namespace), sub.service))
+	if !ok || sub.service == consulname.NodeService || !s.client.Sees(sv.Key) {
+		return nil, subject{}
+	}
+	set := r.build.build(v, s.reach, sv, sub, q.kind, z.wire)
 	if !set.missing {
-		r.cache.put(s.key, set)
+		r.cache.put(key, set)
 	}
-	return r.writeSet(s, v, z, set)
+	return set, sub
 }
 
 // resolveOther answers queries for names that do not belong to a service.
@@ -167,7 +216,7 @@ func (r *responder) resolveOther(s *scratch, v *registry.View, z zone, sub subje
 		return r.negative(s, v, z, rcodeName)
 	case subjectEmpty:
 		if sub.namespace != "" {
-			if _, ok := v.Namespace(r.tenant, sub.namespace); !ok {
+			if _, ok := v.Namespace(r.home(s).Tenant, sub.namespace); !ok {
 				return r.negative(s, v, z, rcodeName)
 			}
 		}
@@ -209,72 +258,10 @@ func validRegion(v *registry.View, region string) bool {
 
 // addAddress adds an address record for the queried name if its type was queried.
 func (r *responder) addAddress(s *scratch, addr netip.Addr) bool {
-	if addr.Is4() && s.query.kind == typeA || addr.Is6() && s.query.kind == typeAAAA {
+	if asksFor(s.query.kind, addr) {
 		return s.reply.add(sectionAnswer, pointer(headerSize), r.build.address(addr))
 	}
 	return false
-}
-
-// writeSet adds a record set to the response. The nearest tier comes first; the records of a tier are in random order.
-// Records that do not fit are left out.
-func (r *responder) writeSet(s *scratch, v *registry.View, z zone, set *rrset) rcode {
-	if set.missing {
-		return r.negative(s, v, z, rcodeName)
-	}
-	if set.lastKnown || s.ages != nil && slices.ContainsFunc(set.remotes, s.stale) {
-		s.reply.markStale()
-		r.metrics.stale.Add(1)
-	}
-	if len(set.records) == 0 {
-		return r.negative(s, v, z, rcodeOK)
-	}
-	r.addRecords(s, set)
-	if set.hosts > 0 {
-		r.addGlue(s, set)
-	}
-	return rcodeOK
-}
-
-// addRecords adds records until one does not fit.
-func (r *responder) addRecords(s *scratch, set *rrset) {
-	name := pointer(headerSize)
-	s.included = s.included[:0]
-	from := 0
-	for _, end := range set.tiers {
-		s.order.start(end - from)
-		for n := range end - from {
-			i := from + s.order.at(n)
-			if !s.reply.add(sectionAnswer, name, set.records[i].data) {
-				s.reply.set(flagTruncated)
-				return
-			}
-			s.included = append(s.included, i)
-		}
-		from = end
-	}
-}
-
-// addGlue adds the addresses of the SRV targets in the response to the additional section, as many as fit. TC is not set if
-// some are missing, since the client can query each target.
-func (r *responder) addGlue(s *scratch, set *rrset) {
-	if cap(s.hosts) < set.hosts {
-		s.hosts = make([]bool, set.hosts)
-	}
-	s.hosts = s.hosts[:set.hosts]
-	clear(s.hosts)
-	at := headerSize + len(s.query.question)
-	for _, i := range s.included {
-		rec := &set.records[i]
-		target := at + 2 + rec.target
-		at += 2 + len(rec.data)
-		if s.hosts[rec.host] || target > 0x3fff {
-			continue
-		}
-		s.hosts[rec.host] = true
-		if !s.reply.add(sectionAdditional, pointer(target), rec.glue) {
-			return
-		}
-	}
 }
 
 // negative adds the SOA record for a name or type that does not exist. It tells resolvers how long to cache that.

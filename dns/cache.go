@@ -13,6 +13,9 @@ const (
 	// perShard is the maximum number of sets in a shard. A full shard is cleared. Only names of existing services are
 	// cached, so queries for random names cannot displace them.
 	perShard = 4096
+	// consulShardBytes limits the records in a shard of the cache for Consul's names. A template of a prepared query makes
+	// any number of names exist.
+	consulShardBytes = 2 << 20
 )
 
 // cache holds the record sets of names. A set is valid while the service, the order of regions and the region in the name
@@ -21,11 +24,14 @@ const (
 type cache struct {
 	seed   maphash.Seed
 	shards [cacheShards]shard
+	// shardBytes limits the size of the records in a shard, unless it is 0.
+	shardBytes int
 }
 
 type shard struct {
-	mu   sync.RWMutex
-	sets map[string]*rrset
+	mu    sync.RWMutex
+	sets  map[string]*rrset
+	bytes int
 }
 
 func newCache() *cache {
@@ -54,6 +60,9 @@ func (c *cache) get(v *registry.View, reach *plan.Reach, key []byte) (*rrset, bo
 			return nil, false
 		}
 	}
+	if set.current != nil {
+		return set, set.current(v)
+	}
 	now, ok := v.Service(set.key)
 	return set, ok && now == set.service
 }
@@ -62,8 +71,13 @@ func (c *cache) put(key []byte, set *rrset) {
 	s := c.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.sets) >= perShard {
-		clear(s.sets)
+	if old, ok := s.sets[string(key)]; ok {
+		s.bytes -= old.size()
 	}
+	if len(s.sets) >= perShard || c.shardBytes > 0 && s.bytes >= c.shardBytes {
+		clear(s.sets)
+		s.bytes = 0
+	}
+	s.bytes += set.size()
 	s.sets[string(key)] = set
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -20,10 +21,11 @@ import (
 )
 
 const (
-	defaultDomain = "sc.internal"
-	defaultRate   = 5000
-	maxAliases    = 16
-	maxTTL        = time.Hour
+	defaultDomain       = "sc.internal"
+	defaultConsulDomain = "consul"
+	defaultRate         = 5000
+	maxAliases          = 16
+	maxTTL              = time.Hour
 )
 
 // Config configures a Server. View and Addr are required.
@@ -39,6 +41,9 @@ type Config struct {
 	// them.
 	Domain  string
 	Aliases []string
+	// Consul enables Consul's names below ConsulDomain (default consul), and PTR records. See SetCatalog.
+	Consul       bool
+	ConsulDomain string
 	// Tenant is the tenant whose services are served; default `default`.
 	Tenant string
 	// Addr is the UDP and TCP address to listen on, host:port. Port 0 selects a free port.
@@ -65,6 +70,9 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	if c.Domain == "" {
 		c.Domain = defaultDomain
+	}
+	if c.ConsulDomain == "" {
+		c.ConsulDomain = defaultConsulDomain
 	}
 	if c.Tenant == "" {
 		c.Tenant = registry.DefaultTenant
@@ -96,11 +104,13 @@ type Server struct {
 	limiter *limiter
 	epoch   time.Time
 	trusted networks
+	catalog atomic.Pointer[Catalog]
 
 	rateLog, connectionLog *limitLog
 
 	mu       sync.Mutex
 	respond  *responder // nil before Listen
+	exchange *responder // like respond, but always with Consul's names
 	listener net.Listener
 	packets  []*net.UDPConn
 }
@@ -128,6 +138,10 @@ func (s *Server) Listen() error {
 	if err != nil {
 		return err
 	}
+	consul, err := newZone("dns.consul-domain", s.cfg.ConsulDomain)
+	if err != nil {
+		return err
+	}
 	s.listener, s.packets, err = listen(s.cfg.Addr)
 	if err != nil {
 		return err
@@ -139,7 +153,25 @@ func (s *Server) Listen() error {
 		},
 		cache: newCache(), metrics: s.metrics, ages: s.cfg.Ages,
 	}
+	if s.exchange = s.respond.withConsul(consul, &s.catalog); s.cfg.Consul {
+		s.respond = s.exchange
+	}
 	return nil
+}
+
+// withConsul returns a responder that also serves Consul's names below a domain.
+func (r *responder) withConsul(domain zone, catalog *atomic.Pointer[Catalog]) *responder {
+	c := *r
+	c.zones, c.reverse, c.catalog, c.consulCache = slices.Clone(r.zones), domain, catalog, newCache()
+	c.consulCache.shardBytes = consulShardBytes
+	if at := slices.Index(c.zones, domain); at >= 0 {
+		c.zones[at].names = bothNames
+		return &c
+	}
+	domain.names = consulNames
+	c.zones = append(c.zones, domain)
+	slices.SortStableFunc(c.zones, func(a, b zone) int { return b.depth - a.depth })
+	return &c
 }
 
 // CheckDomains returns an error if a server cannot use these domains.

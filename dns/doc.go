@@ -2,7 +2,7 @@
 //
 // It owns the names, the wire format and the limits of the DNS listener. Package registry/plan decides which endpoints a
 // response contains, from the registry view at that time. The server is authoritative only: it queries no other server and
-// does not read the machine's resolver settings. It serves one tenant.
+// does not read the machine's resolver settings. The listener serves one tenant.
 //
 // These names exist below the domain (sc.internal) and below each alias. Case does not matter:
 //
@@ -34,13 +34,30 @@
 // such as `_<tag>.service`, exists too (RFC 8020). `global`, `ns` and `service` are reserved and cannot name a namespace.
 // These words and `addr` cannot name a region.
 //
+// An instance with a host name is the target of its SRV record. A and AAAA queries return one such name as a CNAME record if
+// the first tier has no IP address. An instance without a port has no SRV record.
+//
+// With Config.Consul, Consul's names exist below Config.ConsulDomain. This package parses them and makes their records, and a
+// Catalog provides the data. If that domain also has the names above, they have precedence.
+//
+//	[<tag>.]<service>.service[.<place>]       A, AAAA, CNAME, SRV; also as _<service>._<tag or tcp>[.service]
+//	<service>.connect[.<place>]               likewise
+//	<query>.query[.<place>]                   likewise; also as _<query>._tcp.query
+//	<node>.node[.<place>]                     A, AAAA, CNAME, TXT
+//	<hex digits>.addr[.<place>]               A or AAAA
+//	<address>.in-addr.arpa, .ip6.arpa         PTR
+//
+// A place is a region, or any of <namespace>.ns, <tenant>.ap and <region>.dc. These names do not follow the plan: they have
+// the instances of one region that are not critical, and are NXDOMAIN if there are none.
+//
 // Invariants:
 //
-//	I1 a truncated response has TC set and contains some of the records; it is empty only if not even one fits within I7
+//	I1 a truncated response has TC set and contains some of the records; it is empty only if not even one fits
 //	I2 no packet can make this package panic, recurse, or use memory beyond its limits
-//	I3 queries for other domains, of type ANY, and for zone transfers are refused; nothing is forwarded
-//	I4 the response is SERVFAIL before the first view, and only then
-//	I5 a cached record set is used only while the service, the order of regions and the region in the name are unchanged
+//	I3 queries for other domains, for zone transfers, and of type ANY for native names are refused; nothing is forwarded
+//	I4 the response is SERVFAIL before the first view, and for Consul's names before SetCatalog, and only then
+//	I5 a cached record set is used only while the service (or what Result.Current checks), the order of regions and the
+//	   region in the name are unchanged
 //	I6 an unreachable region never makes a response an error or empty
 //	I7 a UDP response to a source outside Config.Trusted is at most three times as large as the query
 //

@@ -1,6 +1,9 @@
 package dns
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"net/netip"
+)
 
 // This package has its own encoder and decoder because a query takes only a few microseconds. A general library takes
 // several times that for allocations alone (bench_test.go measures both). Tests parse every response with a library.
@@ -9,7 +12,9 @@ import "encoding/binary"
 const (
 	typeA     uint16 = 1
 	typeNS    uint16 = 2
+	typeCNAME uint16 = 5
 	typeSOA   uint16 = 6
+	typePTR   uint16 = 12
 	typeTXT   uint16 = 16
 	typeAAAA  uint16 = 28
 	typeSRV   uint16 = 33
@@ -75,12 +80,15 @@ type query struct {
 	version uint8
 	payload int
 	do      bool
+	// subnet is the network of the client according to a resolver (RFC 7871), if valid.
+	subnet netip.Prefix
 }
 
 // parse parses a query. ok is false if the packet gets no response, because it is too short or is a response itself.
 // Otherwise code says whether the query is valid.
 func (q *query) parse(packet []byte) (code rcode, ok bool) {
 	q.question, q.size, q.depth, q.edns, q.payload, q.do = nil, 0, 0, false, minUDP, false
+	q.subnet = netip.Prefix{}
 	if len(packet) < headerSize {
 		return 0, false
 	}
@@ -163,8 +171,34 @@ func (q *query) parseExtra(packet []byte, at int) (end int, ok bool) {
 		q.payload = max(int(binary.BigEndian.Uint16(packet[at+2:])), minUDP)
 		q.version = packet[at+5]
 		q.do = packet[at+6]&0x80 != 0
+		q.subnet = clientSubnet(packet[at+10 : end])
 	}
 	return end, true
+}
+
+// optionSubnet is the code of the EDNS option Client Subnet.
+const optionSubnet = 8
+
+// clientSubnet returns the network in the options of an OPT record. It ignores malformed options.
+func clientSubnet(options []byte) netip.Prefix {
+	for len(options) >= 4 {
+		code, end := binary.BigEndian.Uint16(options), 4+int(binary.BigEndian.Uint16(options[2:]))
+		if end > len(options) {
+			break
+		}
+		if data := options[4:end]; code == optionSubnet && len(data) >= 4 {
+			var raw [16]byte
+			copy(raw[:], data[4:])
+			switch binary.BigEndian.Uint16(data) {
+			case 1:
+				return netip.PrefixFrom(netip.AddrFrom4([4]byte(raw[:4])), int(data[2]))
+			case 2:
+				return netip.PrefixFrom(netip.AddrFrom16(raw), int(data[2]))
+			}
+		}
+		options = options[end:]
+	}
+	return netip.Prefix{}
 }
 
 // skipName returns the end of a name, which may be compressed. It does not follow pointers.
@@ -198,6 +232,16 @@ type reply struct {
 	do    bool
 	stale bool // the response is marked as stale; only with edns
 	full  bool // a record did not fit
+	// subnet is the Client Subnet option of the response, if it has one.
+	subnet []byte
+}
+
+// reset removes everything that was added since the reply was start, which had no records.
+func (r *reply) reset(start reply) {
+	start.buf = r.buf[:len(start.buf)]
+	*r = start
+	clear(r.buf[4+2*sectionAnswer : headerSize])
+	r.unset(flagTruncated)
 }
 
 // begin writes the header and the question.
@@ -206,6 +250,7 @@ func (r *reply) begin(q *query, limit int) {
 		limit -= optSize
 	}
 	r.limit, r.edns, r.do, r.stale, r.full = limit, q.edns, q.do, false, false
+	r.subnet = nil
 	r.buf = append(r.buf[:0], make([]byte, headerSize)...)
 	r.buf = append(r.buf, q.question...)
 	binary.BigEndian.PutUint16(r.buf, q.id)
@@ -248,6 +293,24 @@ func (r *reply) set(flags uint16) {
 	binary.BigEndian.PutUint16(r.buf[2:], binary.BigEndian.Uint16(r.buf[2:])|flags)
 }
 
+func (r *reply) unset(flags uint16) {
+	binary.BigEndian.PutUint16(r.buf[2:], binary.BigEndian.Uint16(r.buf[2:])&^flags)
+}
+
+// markPersonal tells a resolver that the response is only valid for the client's network, if it sent one. It must be called
+// before records are added.
+func (r *reply) markPersonal(subnet netip.Prefix) {
+	if !subnet.IsValid() {
+		return
+	}
+	family, bits, size := byte(1), byte(subnet.Bits()), (subnet.Bits()+7)/8
+	if subnet.Addr().Is6() {
+		family = 2
+	}
+	r.subnet = append([]byte{0, optionSubnet, 0, byte(4 + size), 0, family, bits, bits}, subnet.Masked().Addr().AsSlice()[:size]...)
+	r.limit -= len(r.subnet)
+}
+
 // markStale marks the response as stale in the OPT record, if the client supports EDNS. It must be called before records
 // are added, because it reserves space.
 func (r *reply) markStale() {
@@ -268,10 +331,11 @@ func (r *reply) end(code rcode) []byte {
 		if r.do {
 			r.buf[len(r.buf)-4] = 0x80
 		}
-		if r.stale {
-			r.buf[len(r.buf)-1] = edeSize
+		options := len(r.buf)
+		if r.buf = append(r.buf, r.subnet...); r.stale {
 			r.buf = append(r.buf, staleAnswer[:]...)
 		}
+		r.buf[options-1] = byte(len(r.buf) - options)
 		r.count(sectionAdditional)
 	}
 	return r.buf

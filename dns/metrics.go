@@ -14,11 +14,12 @@ type transport uint8
 const (
 	viaUDP transport = iota
 	viaTCP
+	viaHTTP // from an agent
 	transports
 )
 
 var (
-	transportNames = [transports]string{"udp", "tcp"}
+	transportNames = [transports]string{"udp", "tcp", "http"}
 	codeNames      = [...]string{"noerror", "formerr", "servfail", "nxdomain", "notimp", "refused", "badvers"}
 )
 

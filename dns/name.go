@@ -17,7 +17,17 @@ const maxDomain = 128
 type zone struct {
 	wire  string
 	depth int
+	names zoneNames
 }
+
+// zoneNames says which names exist below a domain.
+type zoneNames uint8
+
+const (
+	nativeNames zoneNames = iota
+	consulNames
+	bothNames
+)
 
 func newZone(field, name string) (zone, error) {
 	var z zone

@@ -20,11 +20,23 @@ type rr struct {
 	// data has the type, class, TTL, length and data of the record.
 	data []byte
 	// Only for SRV records: host is a number for the target, the same for records with the same target. target is the
-	// offset of the target's name in data. glue is the address record of the target, without its owner.
+	// offset of the target's name in data, also for CNAME records. glue is the address record of the target, without its
+	// owner; it is nil for a host name. texts is the metadata of the instance's node, if the record is Consul's.
 	host   int
 	target int
 	glue   []byte
+	texts  *nodeTexts
 }
+
+// nodeTexts has the TXT records of a node. number identifies the node within a set.
+type nodeTexts struct {
+	number  int
+	owner   []byte
+	records [][]byte
+}
+
+// recordHeader is the size of the type, class, TTL and length of a record.
+const recordHeader = 10
 
 // rrset has the records for one name and type. It is valid while service, reach and region are current.
 type rrset struct {
@@ -45,6 +57,37 @@ type rrset struct {
 	lastKnown bool
 	// missing is true if the name does not exist, because the service has no such port or tag.
 	missing bool
+	// aliases is true if the records are CNAME records, of which a response has one.
+	aliases bool
+
+	// The other fields are only set for Consul's names. current replaces key and service.
+	current func(*registry.View) bool
+	nodes   int // number of distinct nodes with texts
+	// additional has records of the queried name for the additional section.
+	additional [][]byte
+	// personal is true if the order of the records depends on the client.
+	personal bool
+}
+
+// size estimates the memory of the set, in bytes.
+func (s *rrset) size() int {
+	const perSet, perRecord = 512, 80
+	size, nodes := perSet, 0
+	texts := func(records [][]byte) {
+		for _, record := range records {
+			size += perRecord + len(record)
+		}
+	}
+	texts(s.additional)
+	for i := range s.records {
+		rec := &s.records[i]
+		size += perRecord + len(rec.data) + len(rec.glue)
+		if rec.texts != nil && rec.texts.number == nodes {
+			nodes++
+			texts(rec.texts.records)
+		}
+	}
+	return size
 }
 
 // builder makes record sets.
@@ -58,6 +101,7 @@ func (b builder) build(v *registry.View, reach *plan.Reach, sv *registry.Service
 	set := &rrset{key: sv.Key, service: sv, reach: reach}
 	s, found := s.withTag(sv)
 	q := plan.Query{Service: sv.Key, Port: s.port, Tag: s.tag, TagInAnyCase: true, AllRegions: s.region == wordGlobal}
+	q.Portless = kind != typeSRV
 	known := true
 	if s.region != "" && !q.AllRegions {
 		q.Region, set.label = s.region, s.region
@@ -76,7 +120,7 @@ func (b builder) build(v *registry.View, reach *plan.Reach, sv *registry.Service
 		return set
 	}
 	used := len(p.Tiers)
-	if kind == typeA || kind == typeAAAA {
+	if kind == typeA || kind == typeAAAA || kind == typeCNAME {
 		used = addressTiers(p)
 	}
 	set.lastKnown = p.LastKnown()
@@ -84,7 +128,7 @@ func (b builder) build(v *registry.View, reach *plan.Reach, sv *registry.Service
 		b.ttl = min(b.ttl, shortTTL)
 	}
 	switch kind {
-	case typeA, typeAAAA:
+	case typeA, typeAAAA, typeCNAME:
 		b.addAddresses(set, p.Tiers[:used], kind)
 	case typeSRV:
 		b.addServices(set, p, zone)
@@ -147,19 +191,40 @@ func remoteRegions(v *registry.View, set *rrset, p plan.Plan, used int) [][16]by
 	return out
 }
 
-// addAddresses adds one record for each distinct address in the tiers.
+// addAddresses adds one record for each distinct address in the tiers. If they have only host names, it adds those as
+// aliases. A name cannot have an alias beside addresses, even of the other family.
 func (b builder) addAddresses(set *rrset, tiers []plan.Tier, kind uint16) {
 	seen := map[netip.Addr]bool{}
 	for _, tier := range tiers {
 		for e := range endpoints(tier) {
 			addr := e.Addr.Addr().Unmap().WithZone("")
-			if addr.Is4() == (kind == typeA) && !seen[addr] {
-				seen[addr] = true
+			if e.Host != "" || seen[addr] {
+				continue
+			}
+			if seen[addr] = true; asksFor(kind, addr) {
 				set.records = append(set.records, rr{data: b.address(addr)})
 			}
 		}
 		set.endTier()
 	}
+	if len(seen) == 0 && len(tiers) > 0 {
+		for e := range endpoints(tiers[0]) {
+			b.addAlias(set, e.Host)
+		}
+		set.endTier()
+	}
+}
+
+// service returns an SRV record. hosts has the numbers of the targets so far.
+func (b builder) service(priority, weight, port uint16, target, glue []byte, hosts map[string]int) rr {
+	host, ok := hosts[string(target)]
+	if !ok {
+		host = len(hosts)
+		hosts[string(target)] = host
+	}
+	data := binary.BigEndian.AppendUint16(make([]byte, 0, 6+len(target)), priority)
+	data = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(data, weight), port)
+	return rr{data: b.record(typeSRV, append(data, target...)), host: host, target: recordHeader + len(data), glue: glue}
 }
 
 // endTier marks the end of a tier's records. A tier without records is not counted.
@@ -171,22 +236,19 @@ func (s *rrset) endTier() {
 
 // addServices adds one SRV record for each endpoint, with the priority of its tier.
 func (b builder) addServices(set *rrset, p plan.Plan, zone string) {
-	hosts := map[netip.Addr]int{}
+	hosts := map[string]int{}
 	for _, tier := range p.Tiers {
 		for e := range endpoints(tier) {
-			addr := e.Addr.Addr().Unmap().WithZone("")
-			host, ok := hosts[addr]
-			if !ok {
-				host = len(hosts)
-				hosts[addr] = host
+			var glue []byte
+			target, ok := encodeName(e.Host, rootName)
+			if e.Host == "" {
+				addr := e.Addr.Addr().Unmap().WithZone("")
+				target, glue, ok = append(addrLabels(addr), zone...), b.address(addr), true
 			}
-			rdata := binary.BigEndian.AppendUint16(nil, uint16(min(tier.Priority, 65535)))
-			rdata = binary.BigEndian.AppendUint16(rdata, uint16(min(e.Weight, 65535)))
-			rdata = binary.BigEndian.AppendUint16(rdata, e.Addr.Port())
-			rdata = append(append(rdata, addrLabels(addr)...), zone...)
-			set.records = append(set.records, rr{
-				data: b.record(typeSRV, rdata), host: host, target: 10 + 6, glue: b.address(addr),
-			})
+			if ok {
+				priority, weight := uint16(min(tier.Priority, 65535)), uint16(min(e.Weight, 65535))
+				set.records = append(set.records, b.service(priority, weight, e.Addr.Port(), target, glue, hosts))
+			}
 		}
 		set.endTier()
 	}
@@ -233,7 +295,7 @@ func (b builder) address(addr netip.Addr) []byte {
 
 // record returns a record without its owner: type, class, TTL, length and data.
 func (b builder) record(kind uint16, data []byte) []byte {
-	out := binary.BigEndian.AppendUint16(make([]byte, 0, 10+len(data)), kind)
+	out := binary.BigEndian.AppendUint16(make([]byte, 0, recordHeader+len(data)), kind)
 	out = binary.BigEndian.AppendUint16(out, classIN)
 	out = binary.BigEndian.AppendUint32(out, b.ttl)
 	out = binary.BigEndian.AppendUint16(out, uint16(len(data)))

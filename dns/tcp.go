@@ -56,15 +56,16 @@ func (t *tcpServer) serve(ctx context.Context) error {
 		}
 		t.conns.Go(func() {
 			defer t.leave(conn, source)
-			t.serveConn(conn)
+			t.serveConn(conn, from.Addr())
 		})
 	}
 }
 
 // serveConn answers the queries of one connection in order. It returns when the connection is idle, broken, or has reached
 // maxPerConn.
-func (t *tcpServer) serveConn(conn net.Conn) {
+func (t *tcpServer) serveConn(conn net.Conn, from netip.Addr) {
 	work := newScratch()
+	work.client.Addr = from.Unmap()
 	in := make([]byte, 2+maxQuery)
 	for range maxPerConn {
 		_ = conn.SetReadDeadline(time.Now().Add(tcpIdle))

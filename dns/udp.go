@@ -36,6 +36,7 @@ func (s *Server) serveUDP(ctx context.Context, conn *net.UDPConn) error {
 			continue
 		}
 		var out []byte
+		work.client.Addr = from.Addr().Unmap()
 		work.remote = !s.trusted.contain(from.Addr())
 		if !work.remote || s.limiter.allow(from.Addr(), int64(time.Since(s.epoch))) {
 			out = s.respond.answer(work, in[:n], viaUDP)

@@ -239,6 +239,7 @@ func (b *builder) exclude(e Endpoint, reason string) {
 func (b *builder) endpoint(i *registry.InstanceView, r *share) Excluded {
 	q := &b.Query
 	number, hasPort := b.service.Port(i, q.Port)
+	hasPort = hasPort || q.Portless && q.Port == ""
 	x := Excluded{Endpoint: Endpoint{
 		Instance: i.Key.ID, Scope: r.scope, Revision: i.SourceRevision, Incarnation: i.SourceIncarnation,
 		Addr: netip.AddrPortFrom(i.Addr, number), Host: i.Host(), Weight: max(i.Instance.GetWeight(), 1),

@@ -24,6 +24,8 @@ type Query struct {
 	AllRegions bool
 	// TagInAnyCase compares Tag without regard to case, as DNS names are compared.
 	TagInAnyCase bool
+	// Portless includes the instances that have no default port, for a client that only needs addresses.
+	Portless bool
 	// Via is how the client connects to instances that are in the mesh.
 	Via Via
 	// Trust, if set, excludes the mesh instances of regions that it does not cover.
