@@ -98,6 +98,9 @@ type Runner struct {
 	changes  chan change
 	results  chan result
 
+	// ordered makes reports and expiries reach the writer in the order in which they changed their sessions.
+	ordered sync.Mutex
+
 	forwarderMu sync.Mutex
 	forwarders  map[string]*forwarder
 }

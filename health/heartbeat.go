@@ -45,6 +45,12 @@ func (r *Runner) HandleHeartbeat(ctx context.Context, from string, payload []byt
 		return nil, err
 	}
 	r.metrics.heartbeats.Add(ctx, int64(len(req.GetTargets())), fromNode)
+	if payload[0]&flagReport != 0 {
+		if len(req.GetTargets()) != 1 {
+			return nil, fault.New(fault.Invalid, "node %s sent a report with %d targets", from, len(req.GetTargets()))
+		}
+		return nil, r.routeReport(ctx, req.GetTargets()[0], payload[0])
+	}
 	unknown, err := r.dispatch(ctx, req.GetTargets(), payload[0])
 	if err != nil {
 		return nil, err
@@ -95,7 +101,7 @@ func (r *Runner) dispatch(ctx context.Context, targets []*pb.HeartbeatTarget, ho
 		}
 		changed, known := r.sessions.heartbeat(now, key, t)
 		r.writer.add(changed...)
-		if known {
+		if known || r.setExternal(key, t) {
 			continue
 		}
 		switch view := r.cfg.Views.View(); {
@@ -137,7 +143,7 @@ func (r *Runner) retryAdopted(ctx context.Context, targets []*pb.HeartbeatTarget
 			key := instanceOf(t)
 			changed, known := r.sessions.heartbeat(r.now(), key, t)
 			r.writer.add(changed...)
-			if !known && runsTTLCheck(r.cfg.Views.View(), key, t.GetCheck()) {
+			if !known && !r.setExternal(key, t) && runsTTLCheck(r.cfg.Views.View(), key, t.GetCheck()) {
 				left = append(left, t)
 			}
 		}
@@ -262,11 +268,12 @@ func instanceOf(t *pb.HeartbeatTarget) registry.InstanceKey {
 	return registry.ServiceOf(t.GetTenant(), t.GetNamespace(), t.GetService()).Instance(t.GetInstance())
 }
 
-// registered reports whether the view has the target of a heartbeat: a TTL check of this id, or any
-// TTL check if the id is empty.
+// registered reports whether the view has the target of a heartbeat: a TTL or external check of this
+// id, or any TTL check if the id is empty.
 func registered(v *registry.View, k registry.InstanceKey, id string) bool {
 	in, ok := v.Instance(k)
 	return ok && slices.ContainsFunc(in.Checks, func(d *pb.Check) bool {
-		return d.GetType() == pb.CheckType_CHECK_TYPE_TTL && (id == "" || d.GetId() == id)
+		return d.GetType() == pb.CheckType_CHECK_TYPE_TTL && (id == "" || d.GetId() == id) ||
+			d.GetType() == pb.CheckType_CHECK_TYPE_EXTERNAL && d.GetId() == id
 	})
 }

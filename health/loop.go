@@ -114,9 +114,11 @@ func (l *loop) detectPause(now time.Duration) {
 // onTick advances the timer wheel of the TTL checks, removes critical instances, and moves checks if the live nodes
 // changed.
 func (l *loop) onTick(now time.Duration) {
+	l.ordered.Lock()
 	changed, held := l.sessions.advance(now, l.gap)
-	l.gap = 0
 	l.writer.add(changed...)
+	l.ordered.Unlock()
+	l.gap = 0
 	if held > 0 {
 		l.metrics.held.Add(l.ctx, int64(held))
 		l.log.Warn("health: many TTL checks expired at once; extending them by one TTL", "checks", held)
@@ -138,6 +140,7 @@ func (l *loop) onTick(now time.Duration) {
 		for _, sv := range l.services {
 			l.update(sv, sv, atOnce)
 		}
+		l.adopted.broadcast()
 	}
 }
 
@@ -224,6 +227,10 @@ func (l *loop) finish(res result) {
 	if !changed && out.health == next.Health && out.health != pb.Health_HEALTH_PASSING {
 		next.Output = check.Clip(out.output)
 		l.writer.offerReason(j.key, next.Health, next.Output)
+	}
+	if j.initial && (changed || out.health == next.Health) {
+		// The status from the registration has no output of a probe yet.
+		j.initial, changed, next.Output = false, true, check.Clip(out.output)
 	}
 	j.state = next
 	// If nodes disagreed about the owner for a moment, another one may have written its status last: write ours

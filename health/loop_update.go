@@ -99,9 +99,10 @@ func pair(old, next []*registry.InstanceView, visit func(old, next *registry.Ins
 // adopt creates or updates the checks of an instance that is new or changed.
 func (l *loop) adopt(service *pb.Service, in *registry.InstanceView, when timing) {
 	for i, def := range in.Checks {
-		if def.GetType() == pb.CheckType_CHECK_TYPE_TTL {
+		switch t := def.GetType(); {
+		case t == pb.CheckType_CHECK_TYPE_TTL:
 			l.updateSession(in, i)
-		} else {
+		case registry.Probes(t):
 			l.updateJob(service, in, i, when)
 		}
 	}
@@ -180,9 +181,18 @@ func (l *loop) updateJob(service *pb.Service, in *registry.InstanceView, i int, 
 	l.jobs[key] = j
 	l.active.Add(1)
 	due := l.now()
-	if when == spread && written != pb.Health_HEALTH_UNSPECIFIED {
+	switch {
+	case isInitial(in.Status[i]) && written == pb.Health_HEALTH_CRITICAL:
+		j.state = check.State{} // the first result decides
+	case isInitial(in.Status[i]):
+		due += startDelay(to.every)
+		j.initial, j.jitterNext = true, false
+	case when == spread && written != pb.Health_HEALTH_UNSPECIFIED:
 		due += time.Duration(rand.Float64() * float64(to.every))
 		j.jitterNext = false
 	}
 	l.schedule.add(j, due)
 }
+
+// isInitial reports whether a status was written by a registration. Those of a Runner name their node.
+func isInitial(s *pb.CheckStatus) bool { return s != nil && s.GetNode() == "" }

@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
 )
 
 // The attribute sets are created once, to save an allocation per heartbeat and probe.
@@ -79,7 +80,7 @@ func (m *metrics) zero() {
 	for _, h := range []pb.Health{pb.Health_HEALTH_PASSING, pb.Health_HEALTH_WARNING, pb.Health_HEALTH_CRITICAL} {
 		m.transitions.Add(ctx, 0, transitionTo(h))
 		for kind := range pb.CheckType_name {
-			if kind := pb.CheckType(kind); kind != pb.CheckType_CHECK_TYPE_UNSPECIFIED && kind != pb.CheckType_CHECK_TYPE_TTL {
+			if kind := pb.CheckType(kind); registry.Probes(kind) {
 				m.probes.Add(ctx, 0, m.results[kind][h])
 			}
 		}

@@ -1,11 +1,13 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/netip"
+	"strconv"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -15,49 +17,93 @@ import (
 
 // target is what an active check probes, and how. It is immutable.
 type target struct {
-	kind    pb.CheckType
+	kind pb.CheckType
+	// addr has only a port if name is set. A host name is resolved for each probe.
 	addr    netip.AddrPort
+	name    string
 	path    string // path of an HTTP or HTTPS check, service of a gRPC check
 	host    string
-	verify  verification // of HTTPS and TLS checks
+	request request      // of HTTP and HTTPS checks
+	secure  bool         // a gRPC or h2ping check uses TLS
+	verify  verification // of checks that use TLS
 	udp     datagram     // of a UDP check
 	timeout time.Duration
 	every   time.Duration
 	policy  check.Policy
 	// tenantBound is set if the check was written with a tenant-bound credential.
 	tenantBound bool
+	// consul is set for a check from the Consul API, whose output is worded as Consul's clients expect.
+	consul bool
 }
 
 // Limits of a probe's times. The API validates them, but a stored record may hold any value.
 const (
 	minInterval     = 100 * time.Millisecond
-	maxInterval     = time.Hour
+	maxInterval     = 365 * 24 * time.Hour
+	maxTimeout      = time.Hour
 	defaultInterval = 2 * time.Second
 	defaultTimeout  = time.Second
 )
 
 // targetOf returns the target of an active check, with defaults applied. service is nil if the service has no definition.
 func targetOf(service *pb.Service, in *registry.InstanceView, def *pb.Check, damping check.Damping) target {
+	t := newTarget(service, def, in.Instance.GetAddress(), in.Instance.GetPort())
+	t.tenantBound, t.policy.Damping = in.CheckTenantBound(def.GetId()), damping
+	return t
+}
+
+// newTarget returns the target of a check of an instance with this address and port.
+func newTarget(service *pb.Service, def *pb.Check, address string, port uint32) target {
 	every := def.GetInterval().AsDuration()
 	if every <= 0 {
 		every = defaultInterval
 	}
-	every = min(max(every, minInterval), maxInterval)
 	timeout := def.GetTimeout().AsDuration()
 	if timeout <= 0 {
 		timeout = defaultTimeout
 	}
-	port := def.GetPort()
-	if port == 0 {
-		port = in.Instance.GetPort()
+	if def.GetAddress() != "" && def.GetAddress() != address {
+		service = nil // its TLS settings describe the instances, not another host
 	}
-	return target{
-		kind: def.GetType(), addr: netip.AddrPortFrom(in.Addr, uint16(port)),
-		path: def.GetPath(), host: def.GetHost(), verify: verificationOf(service, def), udp: datagramOf(def.GetUdp()),
-		timeout: min(timeout, every), every: every, tenantBound: in.CheckTenantBound(def.GetId()),
-		policy: check.Policy{Rise: def.GetRise(), Fall: max(def.GetFall(), 1), Damping: damping},
+	t := target{
+		kind: def.GetType(), path: def.GetPath(), host: def.GetHost(), request: requestOf(def),
+		secure: def.GetTls() != nil, verify: verificationOf(service, def), udp: datagramOf(def.GetUdp()),
+		timeout: min(timeout, maxTimeout), every: min(max(every, minInterval), maxInterval),
+		policy: check.Policy{Rise: def.GetRise(), Fall: max(def.GetFall(), 1), Warn: def.GetWarn()},
+		consul: def.GetConsul() != nil,
 	}
+	return t.at(cmp.Or(def.GetAddress(), address), uint16(cmp.Or(def.GetPort(), port)))
 }
+
+// at returns the target with another IP address or host name, and port.
+func (t target) at(host string, port uint16) target {
+	addr, err := netip.ParseAddr(host)
+	t.addr, t.name = netip.AddrPortFrom(addr, port), ""
+	if err != nil {
+		t.name = host
+	}
+	return t
+}
+
+// hostname returns the host name or IP address that is probed.
+func (t target) hostname() string {
+	if t.name != "" {
+		return t.name
+	}
+	return t.addr.Addr().Unmap().WithZone("").String()
+}
+
+// endpoint returns the address to dial.
+func (t target) endpoint() string {
+	if t.name != "" {
+		return net.JoinHostPort(t.name, strconv.Itoa(int(t.addr.Port())))
+	}
+	return t.addr.String()
+}
+
+// reusable reports whether a connection may serve the next probe. It must not outlive the address of a
+// host name, and Consul connects for each probe.
+func (t target) reusable() bool { return t.name == "" && !t.consul && !t.request.follow }
 
 // outcome is the result of one probe.
 type outcome struct {
@@ -65,6 +111,8 @@ type outcome struct {
 	output string
 	// conn is a connection to reuse for the next probe, or nil.
 	conn io.Closer
+	// redirect is where an HTTP check that follows redirects continues, or nil.
+	redirect *target
 }
 
 func passed(output string) outcome { return outcome{health: pb.Health_HEALTH_PASSING, output: output} }
@@ -86,7 +134,21 @@ func (p prober) probe(ctx context.Context, t target, conn io.Closer) outcome {
 	if t.tenantBound {
 		p.dial = p.dialTenantBound
 	}
+	if t.addr.Port() == 0 {
+		return failed("the instance has no port; set the port of the check")
+	}
+	out := p.ask(ctx, t, conn)
+	if out.conn != nil && !t.reusable() {
+		_ = out.conn.Close()
+		out.conn = nil
+	}
+	return out
+}
+
+func (p prober) ask(ctx context.Context, t target, conn io.Closer) outcome {
 	switch t.kind {
+	case pb.CheckType_CHECK_TYPE_H2PING:
+		return p.h2ping(ctx, t)
 	case pb.CheckType_CHECK_TYPE_HTTP, pb.CheckType_CHECK_TYPE_HTTPS:
 		return p.http(ctx, t, conn)
 	case pb.CheckType_CHECK_TYPE_GRPC:
@@ -103,10 +165,18 @@ func (p prober) probe(ctx context.Context, t target, conn io.Closer) outcome {
 }
 
 func (p prober) tcp(ctx context.Context, t target) outcome {
-	conn, err := p.dial(ctx, t.kind, t.addr.String())
+	conn, err := p.dial(ctx, t.kind, t.endpoint())
 	if err != nil {
-		return failed("TCP connect %v: %s", t.addr, reason(ctx, t, err))
+		return failed("TCP connect %v: %s", t.endpoint(), reason(ctx, t, err))
 	}
 	_ = conn.Close()
-	return passed(fmt.Sprintf("TCP connect %v: ok", t.addr))
+	return passed(fmt.Sprintf("TCP connect %v: %s", t.endpoint(), t.success("ok")))
+}
+
+// success returns the word for a successful probe.
+func (t target) success(native string) string {
+	if t.consul {
+		return "Success"
+	}
+	return native
 }

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
@@ -22,18 +23,21 @@ func (p prober) grpc(ctx context.Context, t target, kept io.Closer) outcome {
 	if !ok {
 		var err error
 		if l, err = p.grpcConn(t); err != nil {
-			return failed("gRPC health %v: %v", t.addr, err)
+			return failed("gRPC health %v: %v", t.endpoint(), err)
 		}
 	}
 	res, err := healthv1.NewHealthClient(l).Check(ctx, &healthv1.HealthCheckRequest{Service: t.path})
 	if err != nil {
 		why := l.reason(ctx, t, err)
 		_ = l.Close()
-		return failed("gRPC health %v%s: %s", t.addr, of(t.path), why)
+		return failed("gRPC health %v%s: %s", t.endpoint(), of(t.path), why)
 	}
-	out := passed(fmt.Sprintf("gRPC health %v%s: %v", t.addr, of(t.path), res.GetStatus()))
+	out := passed(fmt.Sprintf("gRPC health %v%s: %v", t.endpoint(), of(t.path), res.GetStatus()))
+	if t.consul {
+		out.output = fmt.Sprintf("gRPC check %s: success", strings.TrimSuffix(t.endpoint()+"/"+t.path, "/"))
+	}
 	if res.GetStatus() != healthv1.HealthCheckResponse_SERVING {
-		out = failed("gRPC health %v%s: %v", t.addr, of(t.path), res.GetStatus())
+		out = failed("gRPC health %v%s: %v", t.endpoint(), of(t.path), res.GetStatus())
 	}
 	out.conn = l
 	return out
@@ -50,11 +54,15 @@ type dialed struct{ err error }
 
 func (p prober) grpcConn(t target) (*grpcConn, error) {
 	l := &grpcConn{}
+	transport := insecure.NewCredentials()
+	if t.secure {
+		transport = securedByDialer{transport}
+	}
 	var err error
-	l.ClientConn, err = grpc.NewClient("passthrough:///"+t.addr.String(),
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			conn, err := p.dial(ctx, t.kind, addr)
+	l.ClientConn, err = grpc.NewClient("passthrough:///"+t.endpoint(),
+		grpc.WithTransportCredentials(transport),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			conn, err := p.dialHTTP2(ctx, t)
 			l.dialed.Store(&dialed{err})
 			return conn, err
 		}),
@@ -71,6 +79,18 @@ func (p prober) grpcConn(t target) (*grpcConn, error) {
 	)
 	return l, err
 }
+
+// securedByDialer are the credentials of a connection whose dialer has completed the TLS handshake. They
+// make gRPC send the scheme https.
+type securedByDialer struct {
+	credentials.TransportCredentials
+}
+
+func (securedByDialer) Info() credentials.ProtocolInfo {
+	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
+}
+
+func (s securedByDialer) Clone() credentials.TransportCredentials { return s }
 
 func of(service string) string {
 	if service == "" {
@@ -91,8 +111,8 @@ func (l *grpcConn) reason(ctx context.Context, t target, err error) string {
 		return "the server does not implement grpc.health.v1"
 	case s.Code() == codes.NotFound:
 		return "the server reports that the service is unknown"
-	case strings.Contains(s.Message(), "server preface"): // the answer to the first bytes was not that of HTTP/2
-		return "no gRPC response; the server may require TLS, which grpc checks do not support; use a tls check instead"
+	case !t.secure && strings.Contains(s.Message(), "server preface"): // the answer to the first bytes was not that of HTTP/2
+		return "no gRPC response; the server may require TLS, which `tls` on the check enables"
 	default:
 		return fmt.Sprintf("%v: %s", s.Code(), s.Message())
 	}

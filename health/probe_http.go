@@ -14,6 +14,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/health/check"
 )
 
 // Limits in bytes: the response head and body that a check reads, and the part of the body shown in its output.
@@ -38,10 +39,23 @@ type httpConn struct {
 
 func (l *httpConn) Close() error { return l.conn.Close() }
 
+// http sends the request of a check, and follows redirects if the check asks for that. Each connection goes through
+// the address filter.
 func (p prober) http(ctx context.Context, t target, kept io.Closer) outcome {
+	out := p.roundTrip(ctx, t, kept)
+	for n := 0; out.redirect != nil; n++ {
+		if n == maxRedirects {
+			return failed("%s: stopped after %d redirects", t.title(), maxRedirects)
+		}
+		out = p.roundTrip(ctx, *out.redirect, nil)
+	}
+	return out
+}
+
+func (p prober) roundTrip(ctx context.Context, t target, kept io.Closer) outcome {
 	request, err := httpRequest(t)
 	if err != nil {
-		return failed("HTTP GET %s: %v", t.url(), err)
+		return failed("%s: %s", t.title(), t.request.redact(err.Error()))
 	}
 	if l, ok := kept.(*httpConn); ok {
 		// Servers close idle connections, some with a 408. That is no failure: the request is sent again on a new
@@ -51,48 +65,18 @@ func (p prober) http(ctx context.Context, t target, kept io.Closer) outcome {
 			return out
 		}
 	}
-	conn, err := p.dial(ctx, t.kind, t.addr.String())
+	conn, err := p.dial(ctx, t.kind, t.endpoint())
 	if err == nil && t.kind == pb.CheckType_CHECK_TYPE_HTTPS {
 		conn, err = handshake(ctx, t, conn, "http/1.1")
 	}
 	if err != nil {
-		return failed("HTTP GET %s: %s", t.url(), reason(ctx, t, err))
+		return failed("%s: %s", t.title(), t.request.redact(reason(ctx, t, err)))
 	}
 	l := &httpConn{conn: conn}
 	l.limit.R = conn
 	l.reader = bufio.NewReaderSize(&l.limit, 1<<10)
 	out, _ := exchange(ctx, t, l, request)
 	return out
-}
-
-// url returns what an HTTP or HTTPS check asks for.
-func (t target) url() string {
-	if t.kind == pb.CheckType_CHECK_TYPE_HTTPS {
-		return "https://" + t.addr.String() + t.path
-	}
-	return "http://" + t.addr.String() + t.path
-}
-
-// httpRequest encodes the request. net/http validates and escapes it, so that no path can inject a header.
-func httpRequest(t target) ([]byte, error) {
-	path := t.path
-	if path == "" {
-		path = "/"
-	}
-	req, err := http.NewRequest(http.MethodGet, "http://"+t.addr.String()+path, http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	if t.host != "" {
-		req.Host = t.host
-	}
-	req.Header.Set("User-Agent", "supercluster-health/1")
-	req.Header.Set("Accept", "*/*")
-	var b bytes.Buffer
-	if err := req.Write(&b); err != nil {
-		return nil, err
-	}
-	return b.Bytes(), nil
 }
 
 // exchange sends the request and evaluates the response. answered is false if the server closed the connection
@@ -112,7 +96,7 @@ func exchange(ctx context.Context, t target, l *httpConn, request []byte) (out o
 		if !time.Now().Before(deadline) {
 			err = os.ErrDeadlineExceeded // the time-out is the cause, not what was read before it
 		}
-		return failed("HTTP GET %s: %s", t.url(), reason(ctx, t, err))
+		return failed("%s: %s", t.title(), t.request.redact(reason(ctx, t, err)))
 	}
 	l.limit.N = maxHTTPHead + maxHTTPBody
 	if _, err := l.conn.Write(request); err != nil {
@@ -128,27 +112,35 @@ func exchange(ctx context.Context, t target, l *httpConn, request []byte) (out o
 	if first[0] == tlsAlert {
 		return fail(errWantsTLS), true
 	}
-	res, err := readResponse(l.reader)
+	res, err := readResponse(l.reader, t.request.verb())
 	if err != nil {
+		if t.request.sensitive() {
+			err = errors.New("its text is withheld, because it may repeat the request")
+		}
 		return fail(fmt.Errorf("invalid HTTP response: %w", err)), true
+	}
+	if next, err := t.redirected(res); err != nil {
+		return fail(err), true
+	} else if next != nil {
+		return outcome{redirect: next}, true
 	}
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxHTTPBody+1))
 	whole := err == nil && len(body) <= maxHTTPBody
 	out = outcomeOf(t, res, body)
 	if why := brokenBody(t, res, err); why != "" && l.limit.N > 0 && out.health != pb.Health_HEALTH_CRITICAL {
-		return failed("HTTP GET %s: %s, but %s", t.url(), res.Status, why), true
+		return failed("%s: %s", t.title(), t.request.redact(res.Status+", but "+why)), true
 	}
-	if whole && !res.Close && res.StatusCode != http.StatusRequestTimeout && stop() {
+	if whole && t.reusable() && !res.Close && res.StatusCode != http.StatusRequestTimeout && stop() {
 		out.conn = l
 	}
 	return out, res.StatusCode != http.StatusRequestTimeout
 }
 
 // readResponse reads the response head and skips up to three informational (1xx) ones.
-func readResponse(r *bufio.Reader) (*http.Response, error) {
-	get := &http.Request{Method: http.MethodGet}
+func readResponse(r *bufio.Reader, method string) (*http.Response, error) {
+	sent := &http.Request{Method: method}
 	for range 4 {
-		res, err := http.ReadResponse(r, get)
+		res, err := http.ReadResponse(r, sent)
 		if err != nil || res.StatusCode >= 200 || res.StatusCode == http.StatusSwitchingProtocols {
 			return res, err
 		}
@@ -174,20 +166,25 @@ func brokenBody(t target, res *http.Response, err error) string {
 func outcomeOf(t target, res *http.Response, body []byte) outcome {
 	out := outcome{health: pb.Health_HEALTH_CRITICAL}
 	note := ", expected 2xx"
-	switch to := res.Header.Get("Location"); {
+	switch to := t.request.redact(res.Header.Get("Location")); {
 	case res.StatusCode >= 200 && res.StatusCode < 300:
 		out.health, note = pb.Health_HEALTH_PASSING, ""
 	case res.StatusCode == http.StatusTooManyRequests:
 		out.health = pb.Health_HEALTH_WARNING
 	case res.StatusCode >= 300 && res.StatusCode < 400 && to != "":
-		note = " to " + to[:min(len(to), shownBody)] + "; checks do not follow redirects"
+		note = " to " + to[:min(len(to), shownBody)] + "; set follow_redirects to follow it"
 	case res.StatusCode == http.StatusBadRequest && (bytes.Contains(body, []byte("HTTPS")) || bytes.Contains(body, []byte("SSL"))):
 		note += " (" + errWantsTLS.Error() + ")" // as net/http, nginx and Apache answer
 	}
-	text := strings.TrimSpace(string(body[:min(len(body), shownBody)]))
+	status, text := t.request.redact(res.Status), t.request.redact(string(body))
+	if t.consul {
+		out.output = fmt.Sprintf("%s: %s Output: %s", t.title(), status, text[:min(len(text), check.MaxOutput)])
+		return out
+	}
+	text = strings.TrimSpace(text[:min(len(text), shownBody)])
 	if text != "" {
 		text = ": " + text
 	}
-	out.output = fmt.Sprintf("HTTP GET %s: %s%s%s", t.url(), res.Status, note, text)
+	out.output = fmt.Sprintf("%s: %s%s%s", t.title(), status, note, text)
 	return out
 }

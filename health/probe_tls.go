@@ -20,7 +20,7 @@ import (
 // certificate's life if that is less, so that short-lived ones are no cause while they are renewed in time.
 const soonest = 14 * 24 * time.Hour
 
-// verification says how an HTTPS or TLS check verifies the certificate of a server.
+// verification says how a check verifies the certificate of a server.
 type verification struct {
 	ca   string // certificates in PEM, or registry.SystemCA
 	name string // host name or IP address; empty: the address that is probed
@@ -30,11 +30,14 @@ type verification struct {
 
 // verificationOf takes the settings of the service, or else those of the check.
 func verificationOf(service *pb.Service, def *pb.Check) verification {
-	if def.GetType() != pb.CheckType_CHECK_TYPE_HTTPS && def.GetType() != pb.CheckType_CHECK_TYPE_TLS {
+	if def.GetType() != pb.CheckType_CHECK_TYPE_HTTPS && def.GetType() != pb.CheckType_CHECK_TYPE_TLS && def.GetTls() == nil {
 		return verification{}
 	}
 	s := cmp.Or(service.GetTls(), def.GetTls())
 	v := verification{ca: cmp.Or(s.GetCa(), registry.SystemCA), name: s.GetName(), sni: s.GetSni(), skip: s.GetInsecureSkipVerify()}
+	if def.GetConsul() != nil {
+		return v // Consul verifies the host of the URL, whatever the Host header is
+	}
 	if host, _, err := net.SplitHostPort(def.GetHost()); v.name == "" && err == nil {
 		v.name = host
 	} else if v.name == "" {
@@ -45,27 +48,30 @@ func verificationOf(service *pb.Service, def *pb.Check) verification {
 
 // tls completes a handshake.
 func (p prober) tls(ctx context.Context, t target) outcome {
-	conn, err := p.dial(ctx, t.kind, t.addr.String())
+	conn, err := p.dial(ctx, t.kind, t.endpoint())
 	if err != nil {
-		return failed("TLS handshake with %v: %s", t.addr, reason(ctx, t, err))
+		return failed("TLS handshake with %v: %s", t.endpoint(), reason(ctx, t, err))
 	}
 	secured, err := handshake(ctx, t, conn)
 	var wanted errClientCertificate
 	if err != nil && !errors.As(err, &wanted) {
-		return failed("TLS handshake with %v: %s", t.addr, reason(ctx, t, err))
+		return failed("TLS handshake with %v: %s", t.endpoint(), reason(ctx, t, err))
 	}
 	leaf := wanted.server
 	if err == nil {
 		leaf = secured.ConnectionState().PeerCertificates[0]
 		_ = conn.Close() // without the goodbye of TLS, which may block
 	}
-	out := passed(fmt.Sprintf("TLS handshake with %v: ok", t.addr))
+	if t.consul {
+		return passed(fmt.Sprintf("TCP+TLS connect %v: Success", t.endpoint()))
+	}
+	out := passed(fmt.Sprintf("TLS handshake with %v: ok", t.endpoint()))
 	if t.verify.skip {
 		out.output += ", the certificate was not verified"
 	}
 	if note, _ := ending(leaf, time.Now()); note != "" {
 		out.health = pb.Health_HEALTH_WARNING
-		out.output = fmt.Sprintf("TLS handshake with %v: the certificate %s", t.addr, note)
+		out.output = fmt.Sprintf("TLS handshake with %v: the certificate %s", t.endpoint(), note)
 	}
 	return out
 }
@@ -96,10 +102,10 @@ func handshake(ctx context.Context, t target, conn net.Conn, protocols ...string
 	var verified *x509.Certificate
 	wanted := false
 	secured := tls.Client(conn, &tls.Config{
-		ServerName: t.verify.serverName(), NextProtos: protocols,
+		ServerName: t.verify.serverName(t.name), NextProtos: protocols,
 		InsecureSkipVerify: true, // VerifyConnection verifies: the name may be another one than that which is sent, or an address
 		VerifyConnection: func(s tls.ConnectionState) error {
-			if err := t.verify.check(s.PeerCertificates, t.addr.Addr()); err != nil {
+			if err := t.verify.check(s.PeerCertificates, t.hostname()); err != nil {
 				return err
 			}
 			verified = s.PeerCertificates[0]
@@ -126,26 +132,23 @@ func handshake(ctx context.Context, t target, conn net.Conn, protocols ...string
 	return nil, err
 }
 
-// serverName is what is sent as the name of the server; "" sends none.
-func (v verification) serverName() string {
+// serverName is what is sent as the name of the server; "" sends none. probed is the host name that is probed, if any.
+func (v verification) serverName(probed string) string {
 	if v.sni != "" {
 		return v.sni
 	}
 	if _, err := netip.ParseAddr(v.name); err == nil {
 		return ""
 	}
-	return v.name
+	return cmp.Or(v.name, probed)
 }
 
 // check verifies the certificates of a server, and says what to do if they are not good.
-func (v verification) check(chain []*x509.Certificate, addr netip.Addr) error {
+func (v verification) check(chain []*x509.Certificate, probed string) error {
 	if v.skip {
 		return nil
 	}
-	options := x509.VerifyOptions{DNSName: v.name, Intermediates: x509.NewCertPool()}
-	if v.name == "" {
-		options.DNSName = addr.Unmap().WithZone("").String()
-	}
+	options := x509.VerifyOptions{DNSName: cmp.Or(v.name, probed), Intermediates: x509.NewCertPool()}
 	if v.ca != registry.SystemCA {
 		options.Roots = x509.NewCertPool()
 		options.Roots.AppendCertsFromPEM([]byte(v.ca))

@@ -30,9 +30,9 @@ func datagramOf(u *pb.UDPProbe) datagram {
 
 // datagram sends one datagram and waits for an answer, or for the error (ICMP) that nobody listens.
 func (p prober) datagram(ctx context.Context, t target) outcome {
-	conn, err := p.dial(ctx, t.kind, t.addr.String())
+	conn, err := p.dial(ctx, t.kind, t.endpoint())
 	if err != nil {
-		return failed("UDP %v: %s", t.addr, reason(ctx, t, err))
+		return failed("UDP %v: %s", t.endpoint(), reason(ctx, t, err))
 	}
 	defer conn.Close()
 	deadline, _ := ctx.Deadline()
@@ -44,18 +44,21 @@ func (p prober) datagram(ctx context.Context, t target) outcome {
 		n, err = conn.Read(answer) // the kernel takes only answers from the address that is probed, and cuts them
 	}
 	got := string(answer[:n])
+	silent := errors.Is(err, os.ErrDeadlineExceeded) && t.udp.oneWay && !errors.Is(ctx.Err(), context.Canceled)
 	switch {
-	case errors.Is(err, os.ErrDeadlineExceeded) && t.udp.oneWay && !errors.Is(ctx.Err(), context.Canceled):
-		return passed(fmt.Sprintf("UDP %v: sent, and no error within %v", t.addr, t.timeout))
+	case t.consul && (silent || err == nil && strings.HasPrefix(got, t.udp.expect)):
+		return passed(fmt.Sprintf("UDP connect %v: Success", t.endpoint()))
+	case silent:
+		return passed(fmt.Sprintf("UDP %v: sent, and no error within %v", t.endpoint(), t.timeout))
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return failed("UDP %v: no response to %d bytes within %v; set udp.send to a payload that the server responds to, or udp.one_way if it never responds",
-			t.addr, len(t.udp.send), t.timeout)
+			t.endpoint(), len(t.udp.send), t.timeout)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return failed("UDP %v: nothing is listening on this port", t.addr)
+		return failed("UDP %v: nothing is listening on this port", t.endpoint())
 	case err != nil:
-		return failed("UDP %v: %s", t.addr, reason(ctx, t, err))
+		return failed("UDP %v: %s", t.endpoint(), reason(ctx, t, err))
 	case !strings.HasPrefix(got, t.udp.expect):
-		return failed("UDP %v: the response starts with %.*q, expected %.*q", t.addr, shownBody, got, shownBody, t.udp.expect)
+		return failed("UDP %v: the response starts with %.*q, expected %.*q", t.endpoint(), shownBody, got, shownBody, t.udp.expect)
 	}
-	return passed(fmt.Sprintf("UDP %v: response received", t.addr))
+	return passed(fmt.Sprintf("UDP %v: response received", t.endpoint()))
 }

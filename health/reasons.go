@@ -37,6 +37,13 @@ func (w *writer) offerReason(k registry.CheckKey, health pb.Health, output strin
 	w.reasons[k] = latestReason{health: health, output: output, notBefore: w.reasons[k].notBefore}
 }
 
+// dropReason drops an output that a newer result has replaced.
+func (w *writer) dropReason(k registry.CheckKey) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.reasons, k)
+}
+
 // queueReasons queues the outputs that differ from what the view shows. It never changes a health.
 func (w *writer) queueReasons(now time.Duration, view *registry.View) {
 	w.mu.Lock()
@@ -48,9 +55,9 @@ func (w *writer) queueReasons(now time.Duration, view *registry.View) {
 		if pending || inFlight || now < r.notBefore {
 			continue
 		}
-		stored, exists := storedStatus(view, k)
+		def, stored := checkOf(view, k)
 		switch {
-		case !exists || stored.GetHealth() == r.health && stored.GetOutput() == r.output:
+		case def == nil || stored.GetHealth() == r.health && stored.GetOutput() == r.output:
 			delete(w.reasons, k)
 		case stored.GetHealth() == r.health:
 			state := check.Resume(stored)
@@ -62,16 +69,4 @@ func (w *writer) queueReasons(now time.Duration, view *registry.View) {
 			}
 		}
 	}
-}
-
-// storedStatus returns the status of a check, which is nil before its first result.
-func storedStatus(view *registry.View, k registry.CheckKey) (status *pb.CheckStatus, exists bool) {
-	if in, ok := view.Instance(k.Instance); ok {
-		for i, def := range in.Checks {
-			if def.GetId() == k.ID {
-				return in.Status[i], true
-			}
-		}
-	}
-	return nil, false
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -49,11 +48,30 @@ type criticalSince struct {
 
 // observe records the state of an instance; in is nil if it does not exist.
 func (r *removals) observe(now time.Duration, k registry.InstanceKey, in *registry.InstanceView) {
-	if in == nil || in.Health != pb.Health_HEALTH_CRITICAL || in.Instance.GetDraining() || in.Instance.GetDeregisterAfter().AsDuration() <= 0 {
+	if in == nil || in.Instance.GetDraining() || in.Instance.GetDeregisterAfter().AsDuration() <= 0 || !failsOwnCheck(in) {
 		delete(r.since, k)
 	} else if c, ok := r.since[k]; !ok || c.revision != in.ModifyRevision {
 		r.since[k] = criticalSince{at: now, revision: in.ModifyRevision}
 	}
+}
+
+// failsOwnCheck reports whether a check of the instance is critical. Maintenance and the health of its node do not
+// count.
+func failsOwnCheck(in *registry.InstanceView) bool {
+	for i, def := range in.Checks {
+		if def.GetType() != pb.CheckType_CHECK_TYPE_MAINTENANCE && healthOf(in.Status[i]) == pb.Health_HEALTH_CRITICAL {
+			return true
+		}
+	}
+	return false
+}
+
+// healthOf returns the health of a status. A check without a result is critical.
+func healthOf(s *pb.CheckStatus) pb.Health {
+	if h := s.GetHealth(); h == pb.Health_HEALTH_PASSING || h == pb.Health_HEALTH_WARNING {
+		return h
+	}
+	return pb.Health_HEALTH_CRITICAL
 }
 
 // removeDue removes the instances that were critical for their deregister_after, unless too many would be removed at
@@ -74,7 +92,7 @@ func (l *loop) removeDue(now time.Duration) {
 		return
 	}
 	var due, replaced []*registry.InstanceView
-	latest := map[registry.ServiceKey]map[netip.AddrPort]uint64{}
+	latest := map[registry.ServiceKey]map[hostPort]uint64{}
 	leaving := map[registry.ServiceKey]int{}
 	for k, c := range r.since {
 		in, ok := l.services[k.Service].Instance(k.ID)
@@ -114,13 +132,19 @@ func (l *loop) removeDue(now time.Duration) {
 	})
 }
 
-func addressOf(in *registry.InstanceView) netip.AddrPort {
-	return netip.AddrPortFrom(in.Addr, uint16(in.Instance.GetPort()))
+// hostPort is the IP address or host name of an instance, and its port.
+type hostPort struct {
+	host string
+	port uint32
+}
+
+func addressOf(in *registry.InstanceView) hostPort {
+	return hostPort{in.Instance.GetAddress(), in.Instance.GetPort()}
 }
 
 // latestByAddress returns the revision of the latest registration of each address.
-func latestByAddress(instances []*registry.InstanceView) map[netip.AddrPort]uint64 {
-	latest := make(map[netip.AddrPort]uint64, len(instances))
+func latestByAddress(instances []*registry.InstanceView) map[hostPort]uint64 {
+	latest := make(map[hostPort]uint64, len(instances))
 	for _, in := range instances {
 		latest[addressOf(in)] = max(latest[addressOf(in)], in.ModifyRevision)
 	}

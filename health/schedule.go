@@ -25,6 +25,8 @@ type job struct {
 	started time.Duration
 	stale   bool
 	dropped bool
+	// initial is true while the status is the one that the check was registered with.
+	initial bool
 	// jitterNext makes the next interval random, half to all of the usual one, so that checks that started together
 	// spread out.
 	jitterNext bool

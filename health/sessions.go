@@ -2,9 +2,12 @@ package health
 
 import (
 	"cmp"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/health/check"
@@ -20,8 +23,7 @@ type session struct {
 	// next expiry counts.
 	held int64
 	// in is the instance as the view last showed it.
-	in  *registry.InstanceView
-	ttl uint32 // milliseconds
+	in *registry.InstanceView
 	// next and prev link the sessions of one slot of the wheel, sibling those of one instance.
 	next, prev, sibling uint32
 	slot                int16
@@ -46,8 +48,8 @@ const (
 
 // Limits of a TTL. The API validates it, but a stored record may hold any value.
 const (
-	minTTL     = time.Second
-	maxTTL     = 24 * time.Hour
+	minTTL     = tick
+	maxTTL     = 100 * 365 * 24 * time.Hour
 	defaultTTL = 15 * time.Second
 )
 
@@ -57,6 +59,8 @@ type transition struct {
 	state check.State
 	// sameHealth marks a write that changes only the output.
 	sameHealth bool
+	// waiters receive the revision of the write. Each has room for it.
+	waiters []chan<- uint64
 }
 
 // sessions are the TTL checks that this node owns. A heartbeat takes only the read lock, unless it changes the
@@ -99,12 +103,23 @@ func (s *sessions) put(now time.Duration, in *registry.InstanceView, index int) 
 	}
 	if i != none {
 		x := s.at(i)
-		x.in, x.check, x.ttl, x.written = in, uint8(index), ttlOf(def), uint8(written)
+		ttl, status := x.timeout(), x.in.Status[x.check]
+		x.in, x.check, x.written = in, uint8(index), uint8(written)
+		if isInitial(in.Status[index]) && !proto.Equal(status, in.Status[index]) {
+			s.become(x, check.State{Health: written})
+			x.seen.Store(int64(now))
+		}
+		if x.timeout() < ttl {
+			// The instance gets the shorter TTL in full, since it may have kept to the longer one.
+			x.seen.Store(int64(now))
+			s.unlink(i)
+			s.link(i, now+x.timeout())
+		}
 		return
 	}
 	i = s.take()
 	x := s.at(i)
-	x.in, x.check, x.ttl = in, uint8(index), ttlOf(def)
+	x.in, x.check = in, uint8(index)
 	x.health, x.written, x.mismatches, x.held = uint8(written), uint8(written), 0, -1
 	x.seen.Store(int64(now))
 	x.sibling = s.byInstance[in.Key]
@@ -202,6 +217,21 @@ func (s *sessions) setHealth(k registry.InstanceKey, t *pb.HeartbeatTarget, repo
 	return changed
 }
 
+// renew applies a report. It returns whether the health changed, and whether this node has the session.
+func (s *sessions) renew(now time.Duration, k registry.CheckKey, health pb.Health) (changed, known bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := s.find(k.Instance, k.ID)
+	if i == none {
+		return false, false
+	}
+	x := s.at(i)
+	x.seen.Store(int64(now))
+	changed = x.health != uint8(health)
+	s.become(x, check.State{Health: health})
+	return changed, true
+}
+
 func outputOf(t *pb.HeartbeatTarget) string { return cmp.Or(t.GetOutput(), "heartbeat") }
 
 func (s *sessions) become(x *session, next check.State) transition {
@@ -248,13 +278,30 @@ func (s *sessions) take() uint32 {
 	return i
 }
 
-func (x *session) id() string             { return x.in.Checks[x.check].GetId() }
-func (x *session) timeout() time.Duration { return time.Duration(x.ttl) * time.Millisecond }
+func (x *session) id() string { return x.in.Checks[x.check].GetId() }
 
-func ttlOf(def *pb.Check) uint32 {
-	ttl := def.GetTtl().AsDuration()
+func (x *session) timeout() time.Duration {
+	ttl := x.in.Checks[x.check].GetTtl().AsDuration()
 	if ttl <= 0 {
 		ttl = defaultTTL
 	}
-	return uint32(min(max(ttl, minTTL), maxTTL) / time.Millisecond)
+	return min(max(ttl, minTTL), maxTTL)
+}
+
+// expired returns the state of a session whose TTL ended.
+func (x *session) expired() check.State {
+	const prefix = "TTL expired"
+	state, _ := check.State{}.Expire(time.Now(), x.timeout())
+	if x.in.Checks[x.check].GetConsul() == nil {
+		return state
+	}
+	switch last := x.in.Status[x.check].GetOutput(); {
+	case last == "":
+		state.Output = prefix
+	case strings.HasPrefix(last, prefix):
+		state.Output = last
+	default:
+		state.Output = check.Clip(prefix + " (last output before timeout follows): " + last)
+	}
+	return state
 }

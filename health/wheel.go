@@ -59,8 +59,7 @@ func (s *sessions) advance(now, gap time.Duration) (changed []transition, held i
 			s.link(i, now+x.timeout())
 			continue
 		}
-		next, _ := check.State{Health: pb.Health(x.health)}.Expire(time.Now(), x.timeout())
-		changed = append(changed, s.become(x, next))
+		changed = append(changed, s.become(x, x.expired()))
 		s.link(i, now+x.timeout())
 	}
 	return changed, held
@@ -86,7 +85,7 @@ func (s *sessions) visit(now time.Duration, changed *[]transition) (expired []ui
 				continue
 			}
 			if deadline <= now {
-				silent, _ := check.State{}.Expire(time.Time{}, x.timeout())
+				silent := x.expired()
 				s.reason(x.in.Key.Check(x.id()), silent.Health, silent.Output)
 				deadline = now + x.timeout()
 			}

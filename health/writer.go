@@ -17,9 +17,11 @@ const (
 	maxPerWrite = 64
 	// maxConcurrentWrites bounds the operations proposed at a time.
 	maxConcurrentWrites = 16
-	writeTimeout        = 5 * time.Second
-	minBackoff          = 100 * time.Millisecond
-	maxBackoff          = 2 * time.Second
+	// maxWaiters bounds the reports that wait for the write of one check. The oldest ones time out.
+	maxWaiters   = 1024
+	writeTimeout = 5 * time.Second
+	minBackoff   = 100 * time.Millisecond
+	maxBackoff   = 2 * time.Second
 )
 
 // written reports that a transition is in the store.
@@ -60,6 +62,9 @@ func (w *writer) add(ts ...transition) {
 	}
 	w.mu.Lock()
 	for _, t := range ts {
+		if older := w.pending[t.key].waiters; len(older) > 0 {
+			t.waiters = append(older[max(0, len(older)-maxWaiters):], t.waiters...)
+		}
 		w.pending[t.key] = t
 		delete(w.reasons, t.key)
 	}
@@ -78,6 +83,7 @@ func (w *writer) signal() {
 func (w *writer) forget(k registry.CheckKey) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.pending[k].notify(0)
 	delete(w.pending, k)
 	delete(w.reasons, k)
 	delete(w.inFlight, k)
@@ -166,7 +172,7 @@ func (w *writer) group(queued []transition) [][]item {
 	for _, t := range queued {
 		in, ok := view.Instance(t.key.Instance)
 		if !ok {
-			w.done(t.key)
+			w.done(t, 0)
 			continue
 		}
 		op, err := registry.CheckStatusOp(in, t.state.Status(t.key.ID, w.cfg.Node), registry.Write{
@@ -174,7 +180,7 @@ func (w *writer) group(queued []transition) [][]item {
 		})
 		if err != nil {
 			w.log.Debug("health: dropping a transition whose check no longer exists", "check", t.key, "error", err)
-			w.done(t.key)
+			w.done(t, 0)
 			continue
 		}
 		i, ok := open[op.Tenant]
@@ -197,7 +203,7 @@ func (w *writer) write(ctx context.Context, items []item) []item {
 		w.logWritten(items, revision)
 		w.report(ctx, items, revision)
 		for _, it := range items {
-			w.done(it.key)
+			w.done(it.transition, revision)
 		}
 		return nil
 	case !lasting(err):
@@ -212,7 +218,7 @@ func (w *writer) write(ctx context.Context, items []item) []item {
 		return again
 	default:
 		w.log.Debug("health: cannot write a transition because its check was deleted", "check", items[0].key, "error", err)
-		w.done(items[0].key)
+		w.done(items[0].transition, 0)
 		return nil
 	}
 }
@@ -266,11 +272,19 @@ func merge(items []item) record.Op {
 	return op
 }
 
-// done removes a check from inFlight.
-func (w *writer) done(k registry.CheckKey) {
+// done removes a check from inFlight. revision is 0 if the transition was dropped.
+func (w *writer) done(t transition, revision uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.inFlight, k)
+	delete(w.inFlight, t.key)
+	t.notify(revision)
+}
+
+// notify tells the waiters of a transition its revision, or 0 if it was dropped.
+func (t transition) notify(revision uint64) {
+	for _, waiter := range t.waiters {
+		waiter <- revision
+	}
 }
 
 // putBack queues failed transitions again, unless the check was forgotten or has a newer one.
@@ -279,10 +293,16 @@ func (w *writer) putBack(items []item) {
 	defer w.mu.Unlock()
 	for _, it := range items {
 		_, inFlight := w.inFlight[it.key]
-		_, newer := w.pending[it.key]
+		next, newer := w.pending[it.key]
 		delete(w.inFlight, it.key)
-		if inFlight && !newer {
+		switch {
+		case newer:
+			next.waiters = append(it.waiters, next.waiters...)
+			w.pending[it.key] = next
+		case inFlight:
 			w.pending[it.key] = it.transition
+		default:
+			it.notify(0)
 		}
 	}
 }

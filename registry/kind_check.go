@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/consulname"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
@@ -29,8 +30,11 @@ const (
 	minTTL      = time.Second
 	maxTTL      = 24 * time.Hour
 	maxChecks   = 16 // per instance
-	maxStreak   = 10
+	maxStreak   = 100
 	maxDatagram = 1024 // bytes of a UDP check
+
+	// maxConsulDuration bounds the interval and TTL of a check from the Consul API, for which Consul has no limit.
+	maxConsulDuration = 100 * 365 * 24 * time.Hour
 )
 
 // CheckTypeName is the short name of a type of check: the default id of such a check.
@@ -38,14 +42,33 @@ func CheckTypeName(t pb.CheckType) string {
 	return strings.ToLower(strings.TrimPrefix(t.String(), "CHECK_TYPE_"))
 }
 
-// normalChecks checks the checks of an instance and gives them with defaults, ordered by id.
+// Probes reports whether checks of a type connect to an address.
+func Probes(t pb.CheckType) bool {
+	switch t {
+	case pb.CheckType_CHECK_TYPE_UNSPECIFIED, pb.CheckType_CHECK_TYPE_TTL, pb.CheckType_CHECK_TYPE_ALIAS,
+		pb.CheckType_CHECK_TYPE_EXTERNAL, pb.CheckType_CHECK_TYPE_MAINTENANCE:
+		return false
+	default:
+		return true
+	}
+}
+
+func marksMaintenance(c *pb.Check) bool {
+	return c.GetType() == pb.CheckType_CHECK_TYPE_MAINTENANCE && c.GetId() == consulname.MaintenanceCheck
+}
+
+// normalChecks checks the checks of an instance and gives them with defaults, ordered by id. It leaves
+// out the maintenance check, so that an instance can be registered again as it was read.
 func normalChecks(field string, in []*pb.Check) ([]*pb.Check, error) {
-	if len(in) > maxChecks {
-		return nil, fault.Field(field, "has %d checks, the limit is %d", len(in), maxChecks)
+	if n := len(slices.DeleteFunc(slices.Clone(in), marksMaintenance)); n > maxChecks {
+		return nil, fault.Field(field, "has %d checks, the limit is %d", n, maxChecks)
 	}
 	out := make([]*pb.Check, 0, len(in))
 	at := make(map[string]int, len(in))
 	for i, c := range in {
+		if marksMaintenance(c) {
+			continue
+		}
 		n, err := normalCheck(valid.Indexed(field, i), c)
 		if err != nil {
 			return nil, err
@@ -61,32 +84,41 @@ func normalChecks(field string, in []*pb.Check) ([]*pb.Check, error) {
 	return out, nil
 }
 
+// NormalCheck validates a check as a registration does, and returns a copy with its defaults.
+func NormalCheck(in *pb.Check) (*pb.Check, error) { return normalCheck("check", in) }
+
 // normalCheck checks one check and fills in its defaults.
 func normalCheck(field string, in *pb.Check) (*pb.Check, error) {
-	out := &pb.Check{
-		Id: in.GetId(), Type: in.GetType(), Path: in.GetPath(), Port: in.GetPort(), Host: in.GetHost(),
-		Interval: in.GetInterval(), Timeout: in.GetTimeout(), Rise: in.GetRise(), Fall: in.GetFall(), Ttl: in.GetTtl(),
-		Tls: proto.CloneOf(in.GetTls()), Udp: proto.CloneOf(in.GetUdp()),
-	}
-	if _, known := pb.CheckType_name[int32(in.GetType())]; !known || in.GetType() == pb.CheckType_CHECK_TYPE_UNSPECIFIED {
+	switch _, known := pb.CheckType_name[int32(in.GetType())]; {
+	case !known || in.GetType() == pb.CheckType_CHECK_TYPE_UNSPECIFIED:
 		return nil, fault.Field(field+".type", "%d is not a valid check type", in.GetType()).
-			WithHint("use http, https, tcp, tls, udp, grpc or ttl")
+			WithHint("use http, https, tcp, tls, udp, grpc, h2ping, ttl, alias or external")
+	case in.GetType() == pb.CheckType_CHECK_TYPE_MAINTENANCE:
+		return nil, fault.Field(field+".type", "a registration cannot add a maintenance check").WithHint("use `supercluster service maintenance`")
 	}
+	out := proto.CloneOf(in)
+	out.ProtoReflect().SetUnknown(nil)
 	if out.Id == "" {
 		out.Id = CheckTypeName(in.GetType())
 	}
 	if err := valid.Label(field+".id", out.Id); err != nil {
 		return nil, err
 	}
-	if in.GetType() == pb.CheckType_CHECK_TYPE_TTL {
-		return out, normalTTL(field, out)
+	if err := validConsulCheck(field+".consul", out); err != nil {
+		return nil, err
 	}
-	return out, normalProbe(field, out)
+	if err := validAlias(field+".alias", out); err != nil {
+		return nil, err
+	}
+	if Probes(out.GetType()) {
+		return out, normalProbe(field, out)
+	}
+	return out, normalPassive(field, out)
 }
 
-// normalTTL checks a TTL check: it has a time to live and nothing that belongs to probes. One late heartbeat
-// is enough, and so is one in time.
-func normalTTL(field string, c *pb.Check) error {
+// normalPassive checks a check that sends no probe. Each of its results decides at once.
+func normalPassive(field string, c *pb.Check) error {
+	ttl := c.GetType() == pb.CheckType_CHECK_TYPE_TTL
 	for _, f := range [...]struct {
 		name string
 		set  bool
@@ -98,16 +130,44 @@ func normalTTL(field string, c *pb.Check) error {
 		{"timeout", c.GetTimeout() != nil},
 		{"rise", c.GetRise() > 1},
 		{"fall", c.GetFall() > 1},
+		{"warn", c.GetWarn() != 0},
 		{"tls", c.GetTls() != nil},
 		{"udp", c.GetUdp() != nil},
+		{"address", c.GetAddress() != ""},
+		{requestField(c), requestField(c) != ""},
+		{"ttl", c.GetTtl() != nil && !ttl},
 	} {
-		if f.set {
-			return fault.Field(field+"."+f.name, "is not valid for ttl checks").
-				WithHint("a ttl check waits for heartbeats and supports only `ttl`")
+		if !f.set {
+			continue
 		}
+		err := fault.Field(field+"."+f.name, "is not valid for %s checks", CheckTypeName(c.GetType()))
+		if ttl {
+			return err.WithHint("a ttl check waits for heartbeats and supports only `ttl`")
+		}
+		return err
 	}
 	c.Rise, c.Fall = 1, 1
-	return valid.Duration(field+".ttl", &c.Ttl, DefaultTTL, minTTL, maxTTL)
+	switch {
+	case !ttl:
+		return nil
+	case c.GetConsul() != nil:
+		return valid.Duration(field+".ttl", &c.Ttl, DefaultTTL, time.Nanosecond, maxConsulDuration)
+	default:
+		return valid.Duration(field+".ttl", &c.Ttl, DefaultTTL, minTTL, maxTTL)
+	}
+}
+
+// normalTimes checks the interval and the timeout of a probe.
+func normalTimes(field string, c *pb.Check) error {
+	shortest, longest := minInterval, maxInterval
+	if c.GetConsul() != nil {
+		shortest, longest = time.Nanosecond, maxConsulDuration
+	}
+	if err := valid.Duration(field+".interval", &c.Interval, DefaultInterval, shortest, longest); err != nil {
+		return err
+	}
+	fallback := min(DefaultTimeout, max(c.GetInterval().AsDuration(), minInterval))
+	return valid.Duration(field+".timeout", &c.Timeout, fallback, min(minTimeout, shortest), longest)
 }
 
 // normalProbe checks a check that probes.
@@ -115,20 +175,22 @@ func normalProbe(field string, c *pb.Check) error {
 	if c.GetTtl() != nil {
 		return fault.Field(field+".ttl", "is only valid for ttl checks").WithHint("use `interval`")
 	}
-	if err := valid.Duration(field+".interval", &c.Interval, DefaultInterval, minInterval, maxInterval); err != nil {
+	if err := normalTimes(field, c); err != nil {
 		return err
-	}
-	interval := c.GetInterval().AsDuration()
-	if err := valid.Duration(field+".timeout", &c.Timeout, min(DefaultTimeout, interval), minTimeout, maxInterval); err != nil {
-		return err
-	}
-	if timeout := c.GetTimeout().AsDuration(); timeout > interval {
-		return fault.Field(field+".timeout", "%v is longer than the interval of %v", timeout, interval)
 	}
 	if err := streak(field+".rise", &c.Rise, DefaultRise); err != nil {
 		return err
 	}
 	if err := streak(field+".fall", &c.Fall, DefaultFall); err != nil {
+		return err
+	}
+	if c.GetWarn() >= c.GetFall() {
+		return fault.Field(field+".warn", "%d must be less than `fall`, which is %d", c.GetWarn(), c.GetFall())
+	}
+	if err := normalProbeAddress(field+".address", c); err != nil {
+		return err
+	}
+	if err := normalRequest(field, c); err != nil {
 		return err
 	}
 	if c.GetPort() != 0 {
@@ -173,10 +235,12 @@ func isNewCheck(c *pb.Check) bool { return c.GetType() >= pb.CheckType_CHECK_TYP
 
 // normalQuestion checks how a probe verifies certificates, and the datagram that it sends.
 func normalQuestion(field string, c *pb.Check) error {
-	tls := c.GetType() == pb.CheckType_CHECK_TYPE_HTTPS || c.GetType() == pb.CheckType_CHECK_TYPE_TLS
+	tls := slices.Contains([]pb.CheckType{
+		pb.CheckType_CHECK_TYPE_HTTPS, pb.CheckType_CHECK_TYPE_TLS, pb.CheckType_CHECK_TYPE_GRPC, pb.CheckType_CHECK_TYPE_H2PING,
+	}, c.GetType())
 	switch {
 	case c.GetTls() != nil && !tls:
-		return fault.Field(field+".tls", "is only valid for https and tls checks")
+		return fault.Field(field+".tls", "is only valid for https, tls, grpc and h2ping checks")
 	case c.GetUdp() != nil && c.GetType() != pb.CheckType_CHECK_TYPE_UDP:
 		return fault.Field(field+".udp", "is only valid for udp checks")
 	case c.GetTls().GetCertificate() != "" || c.GetTls().GetKey() != "":

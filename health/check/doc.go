@@ -9,6 +9,7 @@
 //   - The first result of a check that has no health yet decides at once.
 //   - A passing or warning check becomes critical after Fall failures in a row. Any success in between restarts the
 //     count.
+//   - With Warn, a passing check becomes warning after that many failures in a row, on its way to critical.
 //   - A critical check becomes passing or warning, whichever came last, after Rise successes in a row. Warning counts
 //     as a success, since the instance still gets traffic. Rise also applies between passing and warning.
 //   - A TTL check becomes critical when no heartbeat came for its TTL. Its next heartbeat sets the health at once.

@@ -12,7 +12,7 @@ import (
 )
 
 // MaxOutput bounds the stored output of a result, in bytes.
-const MaxOutput = 512
+const MaxOutput = 4096
 
 // Policy sets how many results in a row change the health. With the zero Policy each result decides.
 type Policy struct {
@@ -20,6 +20,8 @@ type Policy struct {
 	Rise uint32
 	// Fall is how many failures in a row make a check critical; 0 means 1.
 	Fall uint32
+	// Warn is how many failures in a row make a passing check warning; 0 means never.
+	Warn uint32
 	// Damping delays recoveries of a check that flaps. The zero value is off.
 	Damping Damping
 }
@@ -77,6 +79,11 @@ func (s State) ObserveHealth(now time.Time, result pb.Health, output string, p P
 	// A result that damping suppresses is not counted beyond the threshold, so the count cannot overflow.
 	s.streak = min(s.streak+1, need)
 	if s.streak < need {
+		if down && p.Warn > 0 && s.streak >= p.Warn && s.Health == pb.Health_HEALTH_PASSING {
+			// The failures so far keep counting towards Fall.
+			s.Health, s.Output, s.Since = pb.Health_HEALTH_WARNING, Clip(output), now
+			return s, true
+		}
 		return s, false
 	}
 	if s.Health == pb.Health_HEALTH_CRITICAL && s.flaps.suppressed(now, p.Damping) {
