@@ -43,6 +43,7 @@ type loop struct {
 	inFlight int // number of probes
 	idleCost int // sum of connCost over the idle connections
 
+	aliases  aliases
 	removals removals
 	// applied is true once a first view was applied.
 	applied bool
@@ -58,7 +59,7 @@ func (r *Runner) newLoop(ctx context.Context) *loop {
 	l := &loop{
 		Runner: r, ctx: ctx, view: r.cfg.Views.View(), last: now, nodesRead: now,
 		services: map[registry.ServiceKey]*registry.ServiceView{}, jobs: map[registry.CheckKey]*job{},
-		removals: removals{since: map[registry.InstanceKey]criticalSince{}},
+		aliases: newAliases(), removals: removals{since: map[registry.InstanceKey]criticalSince{}},
 	}
 	l.nodes = newNodeSet(r.alive())
 	r.nodes.Store(l.nodes)
@@ -85,6 +86,7 @@ func (l *loop) run() error {
 		case c := <-l.changes:
 			l.detectPause(l.now())
 			l.apply(c)
+			l.evaluateAliases()
 			l.adopted.broadcast()
 		case res := <-l.results:
 			l.detectPause(l.now())
@@ -140,6 +142,7 @@ func (l *loop) onTick(now time.Duration) {
 		for _, sv := range l.services {
 			l.update(sv, sv, atOnce)
 		}
+		l.evaluateAliases()
 		l.adopted.broadcast()
 	}
 }
@@ -246,6 +249,8 @@ func (l *loop) wrote(done []written) {
 	for _, w := range done {
 		if j, ok := l.jobs[w.key]; ok {
 			j.wrote = w.revision
+		} else if a, ok := l.aliases.byKey[w.key]; ok {
+			a.wrote = w.revision
 		}
 	}
 }

@@ -54,6 +54,7 @@ func (l *loop) update(before, now *registry.ServiceView, when timing) {
 		if next != nil {
 			l.adopt(definition, next, when)
 		}
+		l.aliases.changed(cmp.Or(next, old))
 		l.removals.observe(l.now(), cmp.Or(next, old).Key, next)
 	})
 }
@@ -102,6 +103,12 @@ func (l *loop) adopt(service *pb.Service, in *registry.InstanceView, when timing
 		switch t := def.GetType(); {
 		case t == pb.CheckType_CHECK_TYPE_TTL:
 			l.updateSession(in, i)
+		case t == pb.CheckType_CHECK_TYPE_ALIAS:
+			if key := in.Key.Check(def.GetId()); l.owns(checkHash(key), in) {
+				l.aliases.put(key)
+			} else {
+				l.drop(key)
+			}
 		case registry.Probes(t):
 			l.updateJob(service, in, i, when)
 		}
@@ -123,6 +130,7 @@ func (l *loop) dropRemoved(in, next *registry.InstanceView) {
 // drop removes a check that was deleted, drains, or has another owner.
 func (l *loop) drop(k registry.CheckKey) {
 	l.writer.forget(k)
+	l.aliases.drop(k)
 	if l.sessions.drop(k.Instance, k.ID) {
 		return
 	}

@@ -11,7 +11,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/registry/consulname"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
@@ -53,22 +52,14 @@ func Probes(t pb.CheckType) bool {
 	}
 }
 
-func marksMaintenance(c *pb.Check) bool {
-	return c.GetType() == pb.CheckType_CHECK_TYPE_MAINTENANCE && c.GetId() == consulname.MaintenanceCheck
-}
-
-// normalChecks checks the checks of an instance and gives them with defaults, ordered by id. It leaves
-// out the maintenance check, so that an instance can be registered again as it was read.
+// normalChecks checks the checks of an instance and gives them with defaults, ordered by id.
 func normalChecks(field string, in []*pb.Check) ([]*pb.Check, error) {
-	if n := len(slices.DeleteFunc(slices.Clone(in), marksMaintenance)); n > maxChecks {
+	if n := len(in); n > maxChecks {
 		return nil, fault.Field(field, "has %d checks, the limit is %d", n, maxChecks)
 	}
 	out := make([]*pb.Check, 0, len(in))
 	at := make(map[string]int, len(in))
 	for i, c := range in {
-		if marksMaintenance(c) {
-			continue
-		}
 		n, err := normalCheck(valid.Indexed(field, i), c)
 		if err != nil {
 			return nil, err
@@ -102,9 +93,6 @@ func normalCheck(field string, in *pb.Check) (*pb.Check, error) {
 		out.Id = CheckTypeName(in.GetType())
 	}
 	if err := valid.Label(field+".id", out.Id); err != nil {
-		return nil, err
-	}
-	if err := validConsulCheck(field+".consul", out); err != nil {
 		return nil, err
 	}
 	if err := validAlias(field+".alias", out); err != nil {

@@ -13,7 +13,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
-	"supercluster/registry/consulname"
 	"supercluster/registry/valid"
 )
 
@@ -26,21 +25,15 @@ const (
 )
 
 // normalProbeAddress checks the address of a probe, which is an IP address or a host name.
-func normalProbeAddress(field string, c *pb.Check) error {
+func normalProbeAddress(field string, c *pb.Check) (err error) {
 	if c.GetAddress() == "" {
 		return nil
 	}
-	name := strings.ToLower(strings.TrimSuffix(c.GetAddress(), "."))
-	if strings.Trim(name, "0123456789.") != "" && valid.IsHostName(name) {
-		c.Address = name
-		return nil
-	}
-	if _, err := netip.ParseAddr(c.GetAddress()); err != nil {
+	if strings.ContainsAny(c.GetAddress(), "/@") {
 		// The value is not quoted, because a URL may contain a password.
 		return fault.Field(field, "is neither an IP address nor a host name").WithHint("specify it without a scheme, port or path")
 	}
-	addr, err := valid.Address(field, c.GetAddress())
-	c.Address = addr.String()
+	c.Address, err = valid.AddressOrHost(field, c.GetAddress())
 	return err
 }
 
@@ -123,21 +116,6 @@ func validAlias(field string, c *pb.Check) error {
 		return fault.Field(field+".service", "is missing").WithHint("only an instance with an ID of the form ID@NODE can be found without its service")
 	}
 	return valid.InstanceID(field+".instance", c.GetAlias().GetInstance())
-}
-
-// validConsulCheck checks that the Consul ID of a check maps to its native ID.
-func validConsulCheck(field string, c *pb.Check) error {
-	if c.GetConsul() == nil {
-		return nil
-	}
-	id := c.GetConsul().GetId()
-	if id == "" {
-		return fault.Field(field+".id", "is empty")
-	}
-	if want := consulname.Check(id); want != c.GetId() {
-		return fault.Field(field+".id", "%s requires the check ID %q", valid.Quote(id), want)
-	}
-	return nil
 }
 
 // SameQuestion reports whether a check asks the same in two states of its instance, so that its status

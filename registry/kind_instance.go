@@ -108,14 +108,6 @@ func hasCheck(checks []*pb.Check, id string) bool {
 	return slices.ContainsFunc(checks, func(c *pb.Check) bool { return c.GetId() == id })
 }
 
-// SameQuestion reports whether a check asks the same in two states of its instance, so that what it was answered still
-// counts. How often and how patiently it asks is no part of that.
-func SameQuestion(was, now *pb.Instance, old, next *pb.Check) bool {
-	return was.GetAddress() == now.GetAddress() && was.GetPort() == now.GetPort() && old.GetType() == next.GetType() &&
-		old.GetPath() == next.GetPath() && old.GetPort() == next.GetPort() && old.GetHost() == next.GetHost() &&
-		proto.Equal(old.GetTls(), next.GetTls()) && proto.Equal(old.GetUdp(), next.GetUdp())
-}
-
 // asksAnew gives the ids of the checks that the instance has already and that ask something else once it is
 // registered as in.
 func (i *InstanceView) asksAnew(in *pb.Instance) map[string]bool {

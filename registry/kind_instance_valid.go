@@ -223,7 +223,7 @@ func instanceLevel(in *pb.Instance) uint32 {
 func levelOfChecks(checks []*pb.Check) (level uint32) {
 	for _, c := range checks {
 		switch {
-		case c.GetType() >= pb.CheckType_CHECK_TYPE_ALIAS || c.GetConsul() != nil:
+		case isHardenedCheck(c):
 			return record.LevelHardened
 		case isNewCheck(c):
 			level = record.LevelBackendTLS
