@@ -45,6 +45,9 @@ type API struct {
 // New assembles the API. It starts nothing.
 func New(cfg Config) (*API, error) {
 	a := &API{}
+	if err := a.addKeys(cfg, nil); err != nil {
+		return nil, err
+	}
 	return a, nil
 }
 

@@ -31,5 +31,8 @@ func (h *hub) count() (watching, behind int) {
 	for s := range h.streams {
 		watching, behind = watching+len(s.watchers), behind+len(s.behind)
 	}
+	for _, x := range h.notices {
+		watching += len(x.all())
+	}
 	return watching, behind
 }

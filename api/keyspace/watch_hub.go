@@ -21,6 +21,7 @@ type hub struct {
 	mu      sync.Mutex
 	streams map[*Stream]struct{}
 	indexes map[place]*index
+	notices map[subject]*index
 	// pending has the streams that wait for the hub to reach a revision.
 	pending map[*Stream]struct{}
 	// revision is the last one that has been delivered.
@@ -39,6 +40,7 @@ func (h *hub) open(at place, stopping <-chan struct{}) *Stream {
 		ctx, h.stop = context.WithCancel(context.Background())
 		from := h.region.Freshness().Positions
 		h.streams, h.indexes, h.pending, h.revision = map[*Stream]struct{}{}, map[place]*index{}, map[*Stream]struct{}{}, from.Data
+		h.notices = map[subject]*index{}
 		go h.follow(ctx, from)
 	}
 	h.streams[s] = struct{}{}
@@ -49,8 +51,10 @@ func (h *hub) open(at place, stopping <-chan struct{}) *Stream {
 // watchers catch up on their own.
 func (h *hub) follow(ctx context.Context, from record.Positions) {
 	for {
-		_ = h.region.Follow(ctx, from, 0, func(commits []record.Commit, at record.Positions) error {
-			h.deliver(ctx, commits, at.Data)
+		_ = h.region.Follow(ctx, from, leaderlessNotice, func(commits []record.Commit, at record.Positions) error {
+			if h.deliver(ctx, commits, at.Data); len(commits) == 0 {
+				h.notifyLeaderless()
+			}
 			return nil
 		})
 		select {
@@ -87,6 +91,7 @@ func (h *hub) deliver(ctx context.Context, commits []record.Commit, revision uin
 		case ctx.Err() != nil:
 		case c.Position.Shard == record.ShardData && c.Position.Revision > h.revision:
 			h.deliverCommit(c)
+			h.notify(c)
 			h.revision = c.Position.Revision
 		case c.Position.Shard == record.ShardSystem && slices.ContainsFunc(c.Events, deletesNamespace):
 			h.doubtNamespaces()

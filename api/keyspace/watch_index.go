@@ -19,6 +19,8 @@ type group struct {
 	// all has the collected events. The others are filled when a watcher with a filter needs them.
 	all, puts, deletes run
 	filtered           bool
+	// notified is the last revision for which a group of notices has fired.
+	notified uint64
 }
 
 // run is events in the order of their revisions, and their size.

@@ -22,6 +22,8 @@ func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.
 	switch {
 	case op.Txn != nil:
 		op.Txn.Writer, op.Txn.Trace = w.Writer, w.Trace
+	case op.Grant != nil && op.Grant.Session != nil:
+		op.Grant.Session.Writer = w.Writer
 	case op.Revoke != nil:
 		op.Revoke.Writer, op.Revoke.Trace = w.Writer, w.Trace
 	case op.Advance != nil:

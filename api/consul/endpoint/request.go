@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
@@ -29,6 +30,13 @@ func (r *Request) Bool(name string) (bool, error) {
 	}
 	return on, nil
 }
+
+// NodeHeader is the header in which an agent names its node in the requests that it passes on.
+const NodeHeader = "X-Supercluster-Node"
+
+// Node returns the node that the client talks to: that of its agent, or else this server. It is the default node
+// of a session and the node that events are filtered for, and grants nothing.
+func (r *Request) Node(server string) string { return cmp.Or(r.HTTP.Header.Get(NodeHeader), server) }
 
 // Block runs a blocking query. read returns the current response and a channel that is closed, or
 // receives, when it may have changed. Block returns the first response with an index above that of the

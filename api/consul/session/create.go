@@ -1,0 +1,184 @@
+package session
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"supercluster/api/consul/endpoint"
+	"supercluster/api/consul/kv"
+	"supercluster/api/consul/wire"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/keyspace"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/consulname"
+)
+
+// Consul's limits and defaults.
+const (
+	minTTL           = 10 * time.Second
+	maxTTL           = 24 * time.Hour
+	defaultLockDelay = 15 * time.Second
+	// A lock delay below secondsBelow nanoseconds is a number of seconds.
+	secondsBelow = 1000
+
+	behaviorRelease = "release"
+	behaviorDelete  = "delete"
+)
+
+// request is the body of a creation. A list that is missing stays nil.
+type request struct {
+	Name, Node, Behavior, TTL string
+	LockDelay                 *wire.Duration
+	Checks, NodeChecks        []string
+	ServiceChecks             []ServiceCheck
+	Namespace, Partition      string
+}
+
+// invalid returns an error with status 500, which clients expect for an invalid session.
+func invalid(format string, args ...any) error {
+	return endpoint.Errorf(http.StatusInternalServerError, format, args...)
+}
+
+func (s *Sessions) create(ctx context.Context, r *endpoint.Request) (res endpoint.Response, err error) {
+	space := kv.Space(s.cfg.Keys, r)
+	if err := space.AllowSession(); err != nil {
+		return res, err
+	}
+	session, ttl, err := parse(r, r.Node(s.cfg.Node))
+	if err != nil {
+		return res, err
+	}
+	requires, err := s.resolve(ctx, r, session)
+	if err != nil {
+		return res, err
+	}
+	session.ID = wire.NewUUID()
+	value, err := json.Marshal(stored{Session: *session, Requires: requires})
+	if err != nil {
+		return res, err
+	}
+	_, err = space.CreateSession(ctx, &keyspace.Session{
+		ID: session.ID, TTL: 2 * ttl, Release: session.Behavior == behaviorRelease, Value: value,
+		LockDelay: time.Duration(min(max(session.LockDelay, 0), record.MaxLockDelay)),
+	})
+	return endpoint.Response{Value: struct{ ID string }{session.ID}}, err
+}
+
+// parse returns the session that a request describes, without an ID, and its TTL.
+func parse(r *endpoint.Request, node string) (s *Session, ttl time.Duration, err error) {
+	var in request
+	if len(bytes.TrimSpace(r.Body)) > 0 {
+		if err := wire.DecodeLenient(r.Body, &in); err != nil {
+			return nil, 0, endpoint.Errorf(http.StatusBadRequest, "Request decode failed: %v", err)
+		}
+	}
+	other := func(namespace string) bool { return namespace != "" && namespace != r.Namespace.Namespace }
+	if other(in.Namespace) || in.Partition != "" && in.Partition != r.Namespace.Tenant ||
+		slices.ContainsFunc(in.ServiceChecks, func(c ServiceCheck) bool { return other(c.Namespace) }) {
+		return nil, 0, endpoint.Errorf(http.StatusBadRequest, "A session and its checks must be in the namespace and partition of the request: select them with ?ns= and ?partition=")
+	}
+	s = &Session{
+		Name: in.Name, Node: cmp.Or(in.Node, node), LockDelay: int64(defaultLockDelay), Behavior: cmp.Or(in.Behavior, behaviorRelease),
+		TTL: in.TTL, NodeChecks: in.NodeChecks, ServiceChecks: in.ServiceChecks, Checks: in.Checks,
+	}
+	if in.LockDelay != nil {
+		if s.LockDelay = int64(*in.LockDelay); s.LockDelay > 0 && s.LockDelay < secondsBelow {
+			s.LockDelay *= int64(time.Second)
+		}
+	}
+	switch onlySerf := slices.Equal(in.Checks, []string{wire.SerfCheck}); {
+	case in.NodeChecks == nil && in.Checks != nil && len(in.Checks) == 0: // how older clients ask for no checks
+		s.NodeChecks = []string{}
+	case in.NodeChecks == nil:
+		if s.NodeChecks = []string{wire.SerfCheck}; onlySerf {
+			s.Checks = nil
+		}
+	}
+	if s.Behavior != behaviorRelease && s.Behavior != behaviorDelete {
+		return nil, 0, invalid("Invalid Behavior setting '%s'", s.Behavior)
+	}
+	if ttl, err = time.ParseDuration(cmp.Or(s.TTL, "0")); err != nil {
+		return nil, 0, invalid("Session TTL '%s' invalid: %v", s.TTL, err)
+	}
+	if ttl != 0 && (ttl < minTTL || ttl > maxTTL) {
+		return nil, 0, invalid("Invalid Session TTL '%d', must be between [%v=%v]", ttl, minTTL, maxTTL)
+	}
+	return s, ttl, nil
+}
+
+// resolve finds the node and the checks of a session. If they are not healthy in this node's view, it looks again in
+// one that has every acknowledged write.
+func (s *Sessions) resolve(ctx context.Context, r *endpoint.Request, session *Session) (requirements, error) {
+	if requires, err := s.find(s.cfg.Views.View(), r, session); err == nil {
+		return requires, nil
+	}
+	if err := s.cfg.Core.Reads.CatchUp(ctx); err != nil {
+		return requirements{}, err
+	}
+	return s.find(s.cfg.Views.View(), r, session)
+}
+
+func (s *Sessions) find(v *registry.View, r *endpoint.Request, session *Session) (requires requirements, err error) {
+	nodes := []string{consulname.Node(session.Node)}
+	servers := s.cfg.Servers()
+	if i := slices.IndexFunc(servers, func(s wire.Server) bool { return strings.EqualFold(s.Name, session.Node) }); i >= 0 {
+		requires.Server = servers[i].Name
+		for _, other := range slices.Delete(slices.Clone(servers), i, i+1) { // a load balancer may have sent the registration there
+			nodes = append(nodes, consulname.Node(other.Name))
+		}
+	} else if _, ok := nodeInstance(v, r.Namespace, nodes[0]); ok {
+		requires.Node = registry.InstanceName(consulname.NodeService, nodes[0])
+	} else {
+		return requires, invalid("Missing node registration")
+	}
+	ids := slices.Concat(session.Checks, session.NodeChecks)
+	for _, c := range session.ServiceChecks {
+		ids = append(ids, c.ID)
+	}
+	for _, id := range ids {
+		if id == wire.SerfCheck && requires.Server != "" {
+			continue
+		}
+		in, i := findCheck(v, r, nodes, consulname.Check(id))
+		if in == nil {
+			return requires, invalid("Missing check '%s' registration", id)
+		}
+		if critical(in.Status[i]) {
+			return requires, invalid("Check '%s' is in critical state", id)
+		}
+		requires.Checks = append(requires.Checks, registry.CheckName(in.Key.Service.Name, in.Key.ID, in.Checks[i].GetId()))
+	}
+	return requires, nil
+}
+
+func critical(s *pb.CheckStatus) bool {
+	return s.GetHealth() != pb.Health_HEALTH_PASSING && s.GetHealth() != pb.Health_HEALTH_WARNING
+}
+
+func nodeInstance(v *registry.View, ns registry.NamespaceKey, node string) (*registry.InstanceView, bool) {
+	service := registry.ServiceOf(ns.Tenant, ns.Namespace, consulname.NodeService)
+	return v.Instance(registry.InstanceKey{Service: service, Scope: record.ScopeRegion, ID: node})
+}
+
+// findCheck returns the first instance on some nodes that has a check, and the index of the check.
+func findCheck(v *registry.View, r *endpoint.Request, nodes []string, id string) (*registry.InstanceView, int) {
+	for _, node := range nodes {
+		instances := slices.Collect(v.NodeInstances(r.Namespace, record.ScopeRegion, node))
+		if in, ok := nodeInstance(v, r.Namespace, node); ok {
+			instances = slices.Insert(instances, 0, in)
+		}
+		for _, in := range instances {
+			if i := slices.IndexFunc(in.Checks, func(c *pb.Check) bool { return c.GetId() == id }); i >= 0 {
+				return in, i
+			}
+		}
+	}
+	return nil, 0
+}
