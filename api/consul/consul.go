@@ -10,6 +10,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"supercluster/api/consul/catalog"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
@@ -45,6 +46,13 @@ type API struct {
 // New assembles the API. It starts nothing.
 func New(cfg Config) (*API, error) {
 	a := &API{}
+	cat, err := catalog.New(catalog.Config{
+		Core: cfg.Core, Views: cfg.Views, Follower: cfg.Follower, Servers: cfg.Servers, Node: cfg.Node, Meter: cfg.Meter,
+	})
+	if err != nil {
+		return nil, err
+	}
+	a.endpoints, a.tasks = append(a.endpoints, cat.Endpoints()...), append(a.tasks, cat.Run)
 	if err := a.addKeys(cfg, nil); err != nil {
 		return nil, err
 	}

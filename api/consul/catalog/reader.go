@@ -1,0 +1,163 @@
+package catalog
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"supercluster/api/consul/convert"
+	"supercluster/api/consul/endpoint"
+	"supercluster/api/consul/wire"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/registry/consulname"
+)
+
+// Reader reads one namespace of one region from one view. Names ignore letter case. Results share
+// maps and slices with the view, so their fields can be replaced, but not changed in place.
+type Reader struct {
+	catalog *Catalog
+	view    *registry.View
+	place
+	region *registry.RegionView
+	// viewer is nil if everything is visible.
+	viewer *viewer
+}
+
+// Read returns a reader that shows everything. datacenter is empty for this region. A namespace that
+// does not exist is empty, apart from the servers.
+func (c *Catalog) Read(v *registry.View, ns registry.NamespaceKey, datacenter string) (Reader, error) {
+	region, ok := v.RegionAt(record.ScopeRegion)
+	if datacenter != "" {
+		region, ok = v.RegionNamed(strings.ToLower(datacenter))
+	}
+	if !ok {
+		return Reader{}, endpoint.Errorf(http.StatusInternalServerError, "No path to datacenter")
+	}
+	return Reader{catalog: c, view: v, place: place{ns: ns, scope: region.Alias}, region: region}, nil
+}
+
+// For returns a reader that omits what a principal may not read. It is not safe for concurrent use.
+func (r Reader) For(p *access.Principal) Reader {
+	r.viewer = &viewer{principal: p, ns: r.ns}
+	return r
+}
+
+// Region returns the region that the reader shows.
+func (r Reader) Region() *registry.RegionView { return r.region }
+
+// Service returns the instances of a service with their nodes and checks, ordered by node and ID.
+func (r Reader) Service(name string) []wire.ServiceEntry {
+	var instances []*registry.InstanceView
+	for _, in := range instancesOf(r.view, r.ns.Service(consulname.Service(name))) {
+		if in.Key.Scope == r.scope && strings.EqualFold(convert.ServiceName(in.Instance), name) {
+			instances = append(instances, in)
+		}
+	}
+	entries := r.entries(instances)
+	if strings.EqualFold(name, serverService) {
+		entries = append(entries, r.serverEntries()...)
+	}
+	return sorted(entries)
+}
+
+// Connect is Service for the instances that accept mesh connections for a service: its proxies, and its
+// instances that need none.
+func (r Reader) Connect(name string) []wire.ServiceEntry {
+	var instances []*registry.InstanceView
+	for in := range r.instances() {
+		if target, ok := connectTarget(in.Instance); ok && strings.EqualFold(target, name) {
+			instances = append(instances, in)
+		}
+	}
+	return sorted(r.entries(instances))
+}
+
+// connectTarget returns the service for which an instance accepts mesh connections.
+func connectTarget(in *pb.Instance) (string, bool) {
+	// Most instances are neither, and need no decoding.
+	if fields := in.GetConsul().GetFields(); !strings.Contains(fields, `"connect-proxy"`) && !strings.Contains(fields, `"Native"`) {
+		return "", false
+	}
+	s := convert.ServiceOf(in)
+	if s.Kind == "connect-proxy" {
+		return s.Proxy.DestinationServiceName, true
+	}
+	return s.Service, s.Connect.Native
+}
+
+// Services returns the names of the services as they were written, each with the tags of its instances.
+func (r Reader) Services() map[string][]string {
+	services := tagSets{}
+	for in := range r.instances() {
+		if r.viewer.of(in) != hidden {
+			services.add(convert.ServiceName(in.Instance), convert.Tags(in.Instance))
+		}
+	}
+	if len(r.serverEntries()) > 0 {
+		services.add(serverService, nil)
+	}
+	return services.lists()
+}
+
+// tagSets collects the tags of each service.
+type tagSets map[string]map[string]struct{}
+
+func (s tagSets) add(service string, tags []string) {
+	if s[service] == nil {
+		s[service] = map[string]struct{}{}
+	}
+	for _, tag := range tags {
+		s[service][tag] = struct{}{}
+	}
+}
+
+func (s tagSets) lists() map[string][]string {
+	lists := make(map[string][]string, len(s))
+	for service, set := range s {
+		tags := slices.AppendSeq(make([]string, 0, len(set)), maps.Keys(set))
+		slices.Sort(tags)
+		lists[service] = tags
+	}
+	return lists
+}
+
+// instances lists all instances, except for the records of nodes.
+func (r Reader) instances() iter.Seq[*registry.InstanceView] {
+	return func(yield func(*registry.InstanceView) bool) {
+		for in := range r.view.Instances(r.ns.Tenant, r.ns.Namespace, registry.Filter{Scope: r.scope}) {
+			if in.Key.Service.Name != consulname.NodeService && !yield(in) {
+				return
+			}
+		}
+	}
+}
+
+// entries converts the instances that are visible.
+func (r Reader) entries(instances []*registry.InstanceView) []wire.ServiceEntry {
+	entries := make([]wire.ServiceEntry, 0, len(instances))
+	for _, in := range instances {
+		level := r.viewer.of(in)
+		if level == hidden {
+			continue
+		}
+		node := r.NodeOf(in)
+		checks := append(node.Checks, level.checks(convert.Checks(in, node.Node.Node))...)
+		entries = append(entries, wire.ServiceEntry{Node: node.Node, Service: convert.Service(in), Checks: checks})
+	}
+	return entries
+}
+
+func sorted(entries []wire.ServiceEntry) []wire.ServiceEntry {
+	slices.SortStableFunc(entries, func(a, b wire.ServiceEntry) int {
+		return cmp.Or(compareNames(a.Node.Node, b.Node.Node), compareNames(a.Service.ID, b.Service.ID))
+	})
+	return entries
+}
+
+func compareNames(a, b string) int { return strings.Compare(strings.ToLower(a), strings.ToLower(b)) }
