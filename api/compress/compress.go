@@ -74,6 +74,9 @@ func NewWriter(w http.ResponseWriter, r *http.Request) *Writer {
 	return &Writer{ResponseWriter: w, accepted: Accepted(r)}
 }
 
+// Skip sends the response uncompressed. It has no effect after the first write.
+func (w *Writer) Skip() { w.accepted = false }
+
 // Unwrap lets an http.ResponseController set deadlines.
 func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 

@@ -46,7 +46,7 @@ func (r *Reads) Plan(ctx context.Context, q Question) (*Planned, error) {
 	if err := regionsAsked(v.View, q); err != nil {
 		return nil, err
 	}
-	p, ok := plan.For(v.View, r.reach(), plan.Client{Region: r.cfg.RegionName, Zone: q.GetZone()}, plan.Query{
+	p, ok := plan.For(v.View, r.Reach(), plan.Client{Region: r.cfg.RegionName, Zone: q.GetZone()}, plan.Query{
 		Service: sv.Key, Port: q.GetPort(), Tag: q.GetTag(), Region: q.GetRegion(), AllRegions: q.GetAllRegions(),
 	})
 	if !ok {
@@ -116,8 +116,8 @@ func FindKnown(v *registry.View, tenant, namespace, name string) (*registry.Serv
 	return FindService(v, tenant, namespace, "name", name)
 }
 
-// reach is how this region reaches the others; nil: nothing is known.
-func (r *Reads) reach() *plan.Reach {
+// Reach returns how this region reaches the others, or nil if nothing is known.
+func (r *Reads) Reach() *plan.Reach {
 	if r.cfg.Reach == nil {
 		return nil
 	}

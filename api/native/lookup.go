@@ -14,14 +14,20 @@ func (r registryService) Lookup(ctx context.Context, req *pb.LookupRequest) (*pb
 	if err := core.CallFrom(ctx).Decide(core.On(access.VerbDiscover, access.KindService, req.GetTenant(), req.GetNamespace(), req.GetService())); err != nil {
 		return nil, err
 	}
-	p, err := r.api.core.Reads.Plan(ctx, req)
+	_, resp, err := r.api.Lookup(ctx, req)
+	return resp, err
+}
+
+// Lookup answers a lookup that is already authorized, and returns the plan behind the response.
+func (a *API) Lookup(ctx context.Context, req *pb.LookupRequest) (*core.Planned, *pb.LookupResponse, error) {
+	p, err := a.core.Reads.Plan(ctx, req)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if !seesCheckOutput(ctx, req.GetTenant(), req.GetNamespace(), req.GetService()) {
 		hideCheckOutput(&p.Plan)
 	}
-	return planAnswer(p.Reading, p.Plan, p.Header), p.Bounded()
+	return p, planAnswer(p.Reading, p.Plan, p.Header), p.Bounded()
 }
 
 func hideCheckOutput(p *plan.Plan) {

@@ -36,6 +36,7 @@ type httpHandler struct {
 	pages   http.Handler // nil if the web UI is disabled
 	gateway http.Handler
 	ofrep   http.Handler
+	lookup  *unaryMethod // Lookup, answered with encoded JSON
 	routes  map[string]*row
 }
 
@@ -45,6 +46,7 @@ func (s *Server) newHTTP() (http.Handler, error) {
 		return nil, err
 	}
 	h := &httpHandler{s: s, guard: s.newGuard(), gateway: gateway, ofrep: s.newOFREP(), routes: s.rowsByRoute()}
+	h.lookup = s.newLookup()
 	if s.cfg.UI {
 		h.pages = ui.New(ui.Config{Dir: s.cfg.UIDir, Region: s.cfg.RegionName, Node: s.cfg.Node, Servers: h.guard.Others})
 	}
@@ -106,7 +108,7 @@ func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // route serves a request that has passed the guard. Streams write to plain, which sets no deadlines.
-func (h *httpHandler) route(ctx context.Context, w, plain http.ResponseWriter, r *http.Request, id string) {
+func (h *httpHandler) route(ctx context.Context, w http.ResponseWriter, plain *compress.Writer, r *http.Request, id string) {
 	call := &httpCall{requestID: id, header: r.Header}
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
 		call.writeQuery = r.URL.RawQuery
@@ -124,7 +126,9 @@ func (h *httpHandler) route(ctx context.Context, w, plain http.ResponseWriter, r
 	case ofrep.Serves(path):
 		h.ofrep.ServeHTTP(w, r)
 	case strings.HasPrefix(path, "/api/v1/"):
-		h.api(w, r)
+		if !h.serveLookup(w, plain, r, call) {
+			h.api(w, r)
+		}
 	default:
 		writeError(w, r, fault.New(fault.NotFound, "path %s not found", path).
 			WithHint("the API is served under /api/v1 and described at /openapi.yaml"), id)

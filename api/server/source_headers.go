@@ -40,21 +40,26 @@ func setReadHeaders(_ context.Context, w http.ResponseWriter, msg proto.Message)
 	if !ok || answer.GetHeader() == nil {
 		return nil
 	}
-	read, h := answer.GetHeader(), w.Header()
-	h.Set(headerRegion, read.GetRegion())
-	h.Set(headerNode, read.GetNode())
+	shown := setPosition(w.Header(), answer.GetHeader())
+	eachSource(msg, shown.add)
+	shown.set(w.Header())
+	return nil
+}
+
+// setPosition sets the headers that mirror the header of a read, and returns the collector of its sources.
+// The names of the headers are canonical, so they are assigned directly.
+func setPosition(h http.Header, read *pb.ReadHeader) sourcesShown {
+	h[headerRegion] = []string{read.GetRegion()}
+	h[headerNode] = []string{read.GetNode()}
 	setNumber(h, headerRevision, read.GetRevision())
 	setNumber(h, headerIncarnation, read.GetIncarnation())
-	h.Set(headerAge, ageText(read.GetAge().AsDuration()))
-	shown := sourcesShown{own: read.GetRegion(), age: read.GetAge()}
-	eachSource(msg, shown.add)
-	shown.set(h)
-	return nil
+	h[headerAge] = []string{ageText(read.GetAge().AsDuration())}
+	return sourcesShown{own: read.GetRegion(), age: read.GetAge()}
 }
 
 func setNumber(h http.Header, name string, n uint64) {
 	if n != 0 {
-		h.Set(name, strconv.FormatUint(n, 10))
+		h[name] = []string{strconv.FormatUint(n, 10)}
 	}
 }
 
