@@ -3,11 +3,12 @@
 # a wrong count or a lost order. Its figures go beside the others, never over them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-name=${1:?"which benchmark: write, read, etcd, xds, envoy, traffic, mesh, guard, waf, client, secrets, start, federation, ui or gate"}
+name=${1:?"which benchmark: write, read, etcd, registry, xds, envoy, traffic, mesh, guard, waf, client, secrets, start, federation, ui or gate"}
 shift
 if [ "$name" = ui ]; then exec tools/ui.sh bench; fi
 mkdir -p .tools/bench
-if [ "$name" = secrets ] || [ "$name" = mesh ]; then
+if [ "$name" = registry ]; then tools/third-party.sh consul; fi
+if [ "$name" = registry ] || [ "$name" = secrets ] || [ "$name" = mesh ]; then
   (cd bench && go build -o ../.tools/bench/ ./run)
   PATH=$PWD/.tools/bin:$PATH exec .tools/bench/run "$@" "$name"
 fi

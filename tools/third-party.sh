@@ -2,6 +2,7 @@
 # Tests the server with unmodified third-party programs, which it installs into .tools/third-party.
 #
 #   tools/third-party.sh install  installs kube-apiserver, etcdctl, Traefik, Patroni, PostgreSQL and the etcd clients for Python and Node.js
+#   tools/third-party.sh consul   installs only Consul, and links it into .tools/bin
 #   tools/third-party.sh short    also runs the short form of their tests against bin/supercluster
 #   tools/third-party.sh          runs the full form, with the current etcdctl as well, and single sign-on with kube-apiserver
 #
@@ -35,8 +36,14 @@ python_environment() {
 	once Python /usr/bin/python3 -m venv --without-pip "$(realpath "$to/python")"
 }
 
+install_consul() {
+	mkdir -p "$to/installed" .tools/bin
+	once Consul micromamba create -y -q -p "$to/consul" --override-channels -c conda-forge consul=1.7.3
+	ln -sfn "$to/consul/bin/consul" .tools/bin/consul
+}
+
 install() {
-	mkdir -p "$to/installed"
+	install_consul
 	once "kube-apiserver, etcdctl and Traefik" micromamba create -y -q -p "$to/servers" --override-channels -c conda-forge \
 		kubernetes-server=1.34.3 etcd=3.4.16 traefik=3.7.1
 	tools/install.sh --postgres
@@ -54,6 +61,7 @@ form=${1:-full}
 shift || true
 case "$form" in
 install) install ;;
+consul) install_consul ;;
 short)
 	install
 	run ./internal/dev/programs -short "$@"
@@ -64,5 +72,5 @@ full)
 	go -C bench build -ldflags=-w -o "$to/go/" ./peer/etcdctl
 	run -p 1 ./internal/dev/programs ./cmd/supercluster "$@"
 	;;
-*) echo "usage: tools/third-party.sh [install|short|full] [FLAG...]" >&2 && exit 2 ;;
+*) echo "usage: tools/third-party.sh [install|consul|short|full] [FLAG...]" >&2 && exit 2 ;;
 esac

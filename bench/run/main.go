@@ -1,4 +1,4 @@
-// Command run measures SuperCluster against its peers: `run write read etcd xds envoy traffic mesh guard waf client secrets start federation`, or some of them. It
+// Command run measures SuperCluster against its peers: `run write read etcd registry xds envoy traffic mesh guard waf client secrets start federation`, or some of them. It
 // prints a table and writes <out>/<name>.json. Every server, ours and the peers', is a process of its own on loopback; ours
 // and the peer are measured in alternating order in one run; floors are measured beside them.
 //
@@ -27,7 +27,7 @@ type options struct {
 	peers    string        // folder with the peers' binaries
 	out      string        // folder of the JSON files
 	baseline string        // an earlier build of ours, for `etcd`
-	profile  string        // folder of the CPU profiles of `secrets`
+	profile  string        // folder of the CPU profiles of `secrets` and `registry`
 	round    time.Duration // length of one load round
 	servers  int           // of a region; 0: each kind
 	mirror   bool
@@ -50,6 +50,7 @@ func benchmarks() []benchmark {
 		{"write", "durable puts over gRPC, 128 B values, 10,000 keys, against etcd", benchWrite, writeRules},
 		{"read", "reads over gRPC, 128 B values, 10,000 keys, against etcd", benchRead, readRules},
 		{"etcd", "the etcd API with etcd's Go client, 256 callers, 128 B values, 10,000 keys, against etcd", benchEtcd, etcdRules},
+		{"registry", "lookups, registrations, DNS and blocking queries with 64 connections, against Consul", benchRegistry, registryRules},
 		{"xds", "one endpoint changes, until every client has it, against go-control-plane", benchXDS, xdsRules},
 		{"envoy", "one real Envoy under HTTP load: an endpoint change until its acknowledgement", benchEnvoy, envoyRules},
 		{"traffic", "requests through Envoy as we configure it, against the same job written by hand", benchTraffic, trafficRules},
@@ -72,10 +73,10 @@ func main() {
 	flag.IntVar(&opt.rounds, "rounds", 4, "rounds of each side, in alternating order")
 	flag.BoolVar(&opt.quick, "quick", false, "few sizes and short rounds: to see that it runs, and for -gate")
 	flag.BoolVar(&opt.gate, "gate", false, "fail when a count is wrong, or when ours is not ahead of the peer in two measurements")
-	flag.IntVar(&opt.servers, "servers", 0, "federation: only regions of so many servers, without the mirror; 0: all")
+	flag.IntVar(&opt.servers, "servers", 0, "federation: only regions of so many servers, without the mirror; registry: only clusters of so many servers; 0: all")
 	flag.BoolVar(&opt.mirror, "mirror", false, "federation with -servers: with make-mirror between etcd of as many servers")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
-	flag.StringVar(&opt.profile, "profile", "", "secrets: write CPU profiles of our server to this folder")
+	flag.StringVar(&opt.profile, "profile", "", "secrets and registry: write CPU profiles of our server to this folder")
 	flag.StringVar(&opt.baseline, "baseline", "", "etcd: also compare native puts with this earlier build of the server")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -99,12 +100,12 @@ func runAll(ctx context.Context, opt options, names []string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(benchmarks(), func(b benchmark) bool { return b.name == name })
 		if i < 0 {
-			return fmt.Errorf("no benchmark %q; there are write, read, etcd, xds, envoy, traffic, mesh, guard, waf, client, secrets, start and federation", name)
+			return fmt.Errorf("no benchmark %q; there are write, read, etcd, registry, xds, envoy, traffic, mesh, guard, waf, client, secrets, start and federation", name)
 		}
 		chosen = append(chosen, benchmarks()[i])
 	}
 	if len(chosen) == 0 {
-		return errors.New("name a benchmark: write, read, etcd, xds, envoy, traffic, mesh, guard, waf, client, secrets, start or federation")
+		return errors.New("name a benchmark: write, read, etcd, registry, xds, envoy, traffic, mesh, guard, waf, client, secrets, start or federation")
 	}
 	var failed error
 	for _, b := range chosen {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,12 +18,13 @@ import (
 // Region is one running region of ours: its processes and the gRPC address of the node that leads.
 type Region struct {
 	Servers []*Process
-	Nodes   []string // node names
-	GRPC    []string // gRPC addresses, in the order of Nodes
-	Etcd    []string // addresses of the etcd API, if the place has it
-	Folders []string // data folders
-	Configs []string // configuration files
-	Leader  string   // gRPC address of the node that led at the start
+	Nodes   []string            // node names
+	GRPC    []string            // gRPC addresses, in the order of Nodes
+	Listen  []map[string]string // all listeners of each node, by their keys in the configuration
+	Etcd    []string            // addresses of the etcd API, if the place has it
+	Folders []string            // data folders
+	Configs []string            // configuration files
+	Leader  string              // gRPC address of the node that led at the start
 
 	group *Group
 	place Place
@@ -35,6 +37,8 @@ type Place struct {
 	Identity string // folder of its identity; none if empty
 	// Etcd makes the nodes serve the etcd API.
 	Etcd bool
+	// Settings are further top-level keys of each node's configuration.
+	Settings map[string]any
 	// Data gives the data folder of node n; nil: one in the folder of the group.
 	Data func(n int) string
 	// Reach gives the address under which node from finds node to, which listens on address; nil: that address.
@@ -190,6 +194,8 @@ func (r *Region) configure(i int, ports []int, members map[string]string) (path 
 		"region": r.place.Name, "node": r.Nodes[i], "data-dir": r.Folders[i], "members": members, "listen": listen,
 		"log": map[string]string{"level": "warn"},
 	}
+	maps.Copy(config, r.place.Settings)
+	r.Listen = append(r.Listen, listen)
 	if r.place.Identity != "" {
 		var public string
 		if listen["federation"], public, err = r.place.Federation(i); err != nil {
