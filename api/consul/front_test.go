@@ -6,5 +6,5 @@ import (
 )
 
 func TestFront_UnknownPath(t *testing.T) {
-	newClient(t).as("viewer").do(http.MethodGet, "/v1/nothing", nil).want(http.StatusNotFound, "Invalid URL path")
+	newClient(t).as("reader").do(http.MethodGet, "/v1/nothing", nil).want(http.StatusNotFound, "Invalid URL path")
 }
