@@ -3,6 +3,7 @@ package registry
 import (
 	"encoding/binary"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -22,6 +23,7 @@ const (
 	byHealth  = 'h'
 	byAddress = 'a'
 	byNode    = 'n' // see nodeKey, which has another layout
+	byCheck   = 'c' // see checkKey
 )
 
 func healthValue(h pb.Health) string { return string(rune('0' + h)) }
@@ -53,6 +55,10 @@ func (x index) replace(old, now *InstanceView) {
 			x.labels(old, func(k string) { x.keys.Delete(k) })
 			x.labels(now, func(k string) { x.keys.Set(k, struct{}{}) })
 		}
+		if !slices.Equal(old.Checks, now.Checks) || old.Instance != now.Instance {
+			x.checks(old, func(k string) { x.keys.Delete(k) })
+			x.checks(now, func(k string) { x.keys.Set(k, struct{}{}) })
+		}
 		if old.Health != now.Health {
 			x.keys.Delete(x.health(old))
 			x.keys.Set(x.health(now), struct{}{})
@@ -62,6 +68,7 @@ func (x index) replace(old, now *InstanceView) {
 
 func (x index) each(i *InstanceView, do func(key string)) {
 	x.labels(i, do)
+	x.checks(i, do)
 	do(x.health(i))
 }
 

@@ -86,6 +86,59 @@ func (x index) scanNode(scope uint32, node, idPrefix string, visit func(slot) bo
 	})
 }
 
+// InstanceByCheck finds the instance on a node that has a check with an ID of the Consul API. The checks of the node
+// itself do not count.
+func (v *View) InstanceByCheck(ns NamespaceKey, scope uint32, node, checkID string) (found *InstanceView, ok bool) {
+	native := consulname.Check(checkID)
+	for _, serviceID := range defaultCheckOwners(checkID) {
+		if serviceID == "" {
+			continue
+		}
+		if i, ok := v.InstanceByID(ns, scope, consulname.Instance(serviceID, node)); ok && hasCheck(i.Checks, native) {
+			return i, true
+		}
+	}
+	s, ok := v.contents(ns.Tenant, ns.Namespace)
+	if !ok {
+		return nil, false
+	}
+	prefix := checkKey(scope, node, native)
+	s.index.keys.Ascend(prefix, func(k string, _ struct{}) bool {
+		if rest, ok := strings.CutPrefix(k, prefix); ok {
+			id, service, _ := strings.Cut(rest, "\x00")
+			found, _ = s.instance(slot{scope, service, id})
+		}
+		return false
+	})
+	return found, found != nil
+}
+
+// defaultCheckOwners returns the service IDs for which a check ID can be a default: `service:ID` or `service:ID:N`.
+func defaultCheckOwners(checkID string) (ids [2]string) {
+	if rest, ok := strings.CutPrefix(checkID, "service:"); ok {
+		ids[0], ids[1] = rest, rest[:max(strings.LastIndexByte(rest, ':'), 0)]
+	}
+	return ids
+}
+
+// checkKey is the prefix of the index keys of a check on a node. The instance's ID, a NUL and the service follow.
+func checkKey(scope uint32, node, check string) string {
+	return string(binary.BigEndian.AppendUint32([]byte{byCheck}, scope)) + node + "\x00" + check + "\x00"
+}
+
+// checks are the keys of the checks whose IDs do not name their instance.
+func (x index) checks(i *InstanceView, do func(key string)) {
+	owner := i.Instance.GetConsul().GetId()
+	if owner == "" {
+		return
+	}
+	for _, c := range i.Checks {
+		if ids := defaultCheckOwners(c.GetConsul().GetId()); c.GetConsul() != nil && ids[0] != owner && ids[1] != owner {
+			do(checkKey(i.Key.Scope, i.Instance.GetNode(), c.GetId()) + i.Key.ID + "\x00" + i.Key.Service.Name)
+		}
+	}
+}
+
 // nodeChange is a change of a catalog node, one of its checks or a status.
 type nodeChange struct {
 	at       slot
