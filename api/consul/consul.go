@@ -12,6 +12,7 @@ import (
 
 	"supercluster/api/consul/catalog"
 	"supercluster/api/consul/endpoint"
+	"supercluster/api/consul/register"
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
 	"supercluster/api/keyspace"
@@ -53,7 +54,9 @@ func New(cfg Config) (*API, error) {
 		return nil, err
 	}
 	a.endpoints, a.tasks = append(a.endpoints, cat.Endpoints()...), append(a.tasks, cat.Run)
-	if err := a.addKeys(cfg, nil); err != nil {
+	registrar := register.New(register.Config{Core: cfg.Core, Views: cfg.Views, Catalog: cat, Datacenter: cfg.RegionName, Node: cfg.Node})
+	a.endpoints = append(a.endpoints, registrar.Endpoints()...)
+	if err := a.addKeys(cfg, registrar.Plan); err != nil {
 		return nil, err
 	}
 	return a, nil

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -15,6 +16,8 @@ const serverService = "consul"
 type server struct {
 	wire.Server
 	key string
+	// node caches the result of bareServerNode.
+	node atomic.Pointer[wire.Node]
 }
 
 // serverList is the servers at a revision of the system shard.
@@ -58,9 +61,13 @@ func (r Reader) serverNode(s *server) Node {
 	if record, ok := r.view.CatalogNode(r.ns, r.scope, s.key); ok {
 		return r.recordedNode(record)
 	}
+	return Node{Node: r.bareServerNode(s), Checks: []*wire.Check{serfCheck(s.Name)}, Server: &s.Server, key: s.key}
+}
+
+func (r Reader) bareServerNode(s *server) *wire.Node {
 	node := r.unrecordedNode(s.ID, s.Name, s.Address)
 	node.Meta["consul-network-segment"] = ""
-	return Node{Node: node, Checks: []*wire.Check{serfCheck(s.Name)}, Server: &s.Server, key: s.key}
+	return node
 }
 
 // serverService returns the service that a server offers, or nil if it is not visible.

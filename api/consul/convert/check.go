@@ -2,6 +2,7 @@ package convert
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -66,7 +67,7 @@ func ExternalCheck(c *wire.Check) *pb.Check {
 	f := checkFields{Type: c.Type, Interval: c.Interval, Timeout: c.Timeout, ExposedPort: c.ExposedPort}
 	out := &pb.Check{Id: consulname.Check(c.CheckID), Type: pb.CheckType_CHECK_TYPE_EXTERNAL}
 	if c.CheckID == wire.SerfCheck && c.Definition.TTL > 0 {
-		out.Type, out.Ttl = pb.CheckType_CHECK_TYPE_TTL, durationpb.New(max(time.Duration(c.Definition.TTL), minInterval))
+		out.Type, out.Ttl = pb.CheckType_CHECK_TYPE_TTL, durationpb.New(time.Duration(c.Definition.TTL))
 	} else if !reflect.ValueOf(&c.Definition).Elem().IsZero() {
 		f.Definition = &c.Definition
 	}
@@ -124,6 +125,17 @@ func DeregisterAfter(checks []*pb.Check) *durationpb.Duration {
 // OutputMaxSize returns the limit that a check sets for its output, or 0.
 func OutputMaxSize(c *pb.Check) int {
 	return decode[checkFields](c.GetConsul().GetFields()).OutputMaxSize
+}
+
+// LimitOutput cuts the output of a check to limit bytes, with a note that says so. A limit of 0 is the default.
+func LimitOutput(output string, limit int) string {
+	limit = min(cmp.Or(limit, registry.MaxOutput), registry.MaxOutput)
+	if len(output) <= limit {
+		return output
+	}
+	const maxNote = 48
+	kept := strings.ToValidUTF8(output[:min(limit, registry.MaxOutput-maxNote)], "")
+	return fmt.Sprintf("%s ... (captured %d of %d bytes)", kept, len(kept), len(output))
 }
 
 // CheckID returns the ID that a check of an instance has in Consul's API.

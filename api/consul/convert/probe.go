@@ -60,7 +60,7 @@ func NativeCheck(d *wire.CheckDefinition, node, service string) (*pb.Check, erro
 	f := checkFields{Timeout: durationText(d.Timeout), DeregisterAfter: d.DeregisterCriticalServiceAfter, OutputMaxSize: d.OutputMaxSize}
 	switch kind := CheckType(&d.CheckProbe); kind {
 	case "ttl":
-		c.Type, c.Ttl = pb.CheckType_CHECK_TYPE_TTL, durationpb.New(max(time.Duration(d.TTL), minInterval))
+		c.Type, c.Ttl = pb.CheckType_CHECK_TYPE_TTL, durationpb.New(time.Duration(d.TTL))
 	case "alias":
 		c.Type, c.Alias = pb.CheckType_CHECK_TYPE_ALIAS, alias(d, node)
 	case "http", "tcp", "udp", "grpc", "h2ping":

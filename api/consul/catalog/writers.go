@@ -1,0 +1,31 @@
+package catalog
+
+import (
+	"supercluster/api/consul/wire"
+	"supercluster/api/core"
+	"supercluster/registry"
+)
+
+// Admit returns an error if a caller may read nothing of the catalog in a namespace.
+func Admit(c *core.Caller, ns registry.NamespaceKey) error { return admit(c, ns) }
+
+// ServerNodes returns the nodes of the servers as they are without a record. They are shared, and must not be changed.
+func (r Reader) ServerNodes() []*wire.Node {
+	servers := r.servers()
+	nodes := make([]*wire.Node, len(servers))
+	for i, s := range servers {
+		if nodes[i] = s.node.Load(); nodes[i] == nil {
+			nodes[i] = r.bareServerNode(s)
+			s.node.Store(nodes[i])
+		}
+	}
+	return nodes
+}
+
+// Shows reports whether the reader shows a service or a node. It removes the details that it does not show
+// from the given checks of that instance.
+func (r Reader) Shows(key registry.InstanceKey, checks ...*wire.Check) bool {
+	level := r.viewer.ofName(key.Service.Name, key.ID)
+	level.checks(checks)
+	return level != hidden
+}

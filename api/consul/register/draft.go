@@ -1,0 +1,199 @@
+package register
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"supercluster/api/consul/catalog"
+	"supercluster/api/consul/convert"
+	"supercluster/api/consul/wire"
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/registry/consulname"
+)
+
+// draft is the view of one namespace with the changes of a request. It is used by one goroutine.
+type draft struct {
+	view    *registry.View
+	ns      registry.NamespaceKey
+	caller  *core.Caller
+	servers []*wire.Node
+	// reader shows the view without the changes.
+	reader catalog.Reader
+
+	// entries are the instances that the request has read or changed. The transaction depends on all of them.
+	entries []*entry
+	// unsettled names the nodes that were deleted or got another address.
+	unsettled []string
+	// overflow is set if some services of these nodes did not fit into the transaction.
+	overflow bool
+}
+
+// entry is a node or a service in a draft.
+type entry struct {
+	key registry.InstanceKey
+	// was is the instance in the view, or nil.
+	was *registry.InstanceView
+	// in is the instance in the draft, or nil. It has no checks, and is replaced instead of changed.
+	in *pb.Instance
+	// checks does not include the maintenance check.
+	checks      []*pb.Check
+	statuses    []registry.StatusEdit
+	maintenance *registry.MaintenanceEdit
+}
+
+// at returns the entry for an instance, which may not exist.
+func (d *draft) at(key registry.InstanceKey) *entry {
+	for _, e := range d.entries {
+		if e.key == key {
+			return e
+		}
+	}
+	e := &entry{key: key}
+	if was, ok := d.view.Instance(key); ok {
+		e.was, e.in, e.checks = was, was.Instance, ordinaryChecks(was)
+	}
+	d.entries = append(d.entries, e)
+	return e
+}
+
+func ordinaryChecks(in *registry.InstanceView) []*pb.Check {
+	return slices.DeleteFunc(slices.Clone(in.Checks), func(c *pb.Check) bool { return c.GetType() == pb.CheckType_CHECK_TYPE_MAINTENANCE })
+}
+
+// allow returns an error unless the caller may do something with an instance.
+func (d *draft) allow(verb access.Verb, key registry.InstanceKey) error {
+	return d.caller.Decide(about(verb, key))
+}
+
+func about(verb access.Verb, key registry.InstanceKey) access.Request {
+	return core.On(verb, access.KindInstance, key.Service.Tenant, key.Service.Namespace, registry.InstanceName(key.Service.Name, key.ID))
+}
+
+// remove deletes the instance with its checks.
+func (e *entry) remove() {
+	e.in, e.checks, e.statuses, e.maintenance = nil, nil, nil, nil
+	if _, on := e.was.Maintenance(); on { // in case the transaction registers it again
+		e.setMaintenance(false, "")
+	}
+}
+
+func (e *entry) isNode() bool { return e.key.Service.Name == consulname.NodeService }
+
+// check returns the check with a native ID, or nil.
+func (e *entry) check(id string) *pb.Check {
+	if at := indexOf(e.checks, id); at >= 0 {
+		return e.checks[at]
+	}
+	return nil
+}
+
+func indexOf(checks []*pb.Check, id string) int {
+	return slices.IndexFunc(checks, func(c *pb.Check) bool { return c.GetId() == id })
+}
+
+func (e *entry) removeCheck(id string) {
+	e.checks = slices.DeleteFunc(e.checks, func(c *pb.Check) bool { return c.GetId() == id })
+	e.statuses = slices.DeleteFunc(e.statuses, func(s registry.StatusEdit) bool { return s.Status.GetCheckId() == id })
+}
+
+// setStatus sets the status of a check. An initial status does not replace one that the check keeps.
+func (e *entry) setStatus(status *pb.CheckStatus, initial bool) {
+	if initial && slices.ContainsFunc(e.statuses, func(s registry.StatusEdit) bool { return s.Status.GetCheckId() == status.GetCheckId() }) {
+		return
+	}
+	e.statuses = slices.DeleteFunc(e.statuses, func(s registry.StatusEdit) bool { return s.Status.GetCheckId() == status.GetCheckId() })
+	e.statuses = append(e.statuses, registry.StatusEdit{Key: e.key, Status: status, Initial: initial})
+}
+
+// status returns the status of a check in the draft, or nil.
+func (e *entry) status(id string) *pb.CheckStatus {
+	for _, s := range e.statuses {
+		if s.Status.GetCheckId() == id {
+			return s.Status
+		}
+	}
+	return e.storedStatus(id)
+}
+
+func (e *entry) storedStatus(id string) *pb.CheckStatus {
+	if e.was != nil {
+		if at := indexOf(e.was.Checks, id); at >= 0 {
+			return e.was.Status[at]
+		}
+	}
+	return nil
+}
+
+func (e *entry) setMaintenance(enable bool, reason string) {
+	e.maintenance = &registry.MaintenanceEdit{Key: e.key, Enable: enable, Reason: reason}
+}
+
+// inMaintenance reports whether the instance is in maintenance in the draft, and why.
+func (e *entry) inMaintenance() (reason string, ok bool) {
+	if e.maintenance != nil {
+		return e.maintenance.Reason, e.maintenance.Enable
+	}
+	return e.was.Maintenance()
+}
+
+// checksChanged reports whether the checks differ from those in the view.
+func (e *entry) checksChanged() bool {
+	if e.was == nil {
+		return true
+	}
+	stored := ordinaryChecks(e.was)
+	return len(stored) != len(e.checks) || slices.ContainsFunc(stored, func(c *pb.Check) bool { return !proto.Equal(c, e.check(c.GetId())) })
+}
+
+// changed reports whether the instance has to be registered.
+func (e *entry) changed() bool {
+	if e.was == nil {
+		return true
+	}
+	return e.in != e.was.Instance && !proto.Equal(e.in, e.was.Instance) || e.checksChanged()
+}
+
+func (e *entry) statusChanged(s registry.StatusEdit) bool {
+	stored := e.storedStatus(s.Status.GetCheckId())
+	return stored == nil || !s.Initial && (stored.GetHealth() != s.Status.GetHealth() || stored.GetOutput() != s.Status.GetOutput())
+}
+
+// edit returns the difference between the draft and its view.
+func (d *draft) edit() (edit registry.Edit) {
+	for _, e := range d.entries {
+		if e.in == nil && e.was != nil {
+			edit.Deregister = append(edit.Deregister, e.key)
+			continue
+		}
+		register := e.in != nil && e.changed()
+		if register {
+			edit.Register = append(edit.Register, e.registration())
+		} else {
+			edit.Unchanged = append(edit.Unchanged, e.key)
+		}
+		if register || slices.ContainsFunc(e.statuses, e.statusChanged) {
+			edit.Status = append(edit.Status, e.statuses...)
+		}
+		if e.in != nil && e.maintenance != nil {
+			edit.Maintenance = append(edit.Maintenance, *e.maintenance)
+		}
+	}
+	return edit
+}
+
+// registration returns the instance with its checks. It ends the changes to the draft.
+func (e *entry) registration() *pb.Instance {
+	in := e.in
+	if e.was != nil && in == e.was.Instance {
+		in = proto.CloneOf(in)
+	}
+	in.Checks = e.checks
+	if !e.isNode() && e.checksChanged() {
+		in.DeregisterAfter = convert.DeregisterAfter(e.checks)
+	}
+	return in
+}
