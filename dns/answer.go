@@ -185,7 +185,7 @@ func (r *responder) resolveNative(s *scratch, v *registry.View, z zone) rcode {
 // nativeSet returns the records of a service's name. For other names it returns nil, and what they identify.
 func (r *responder) nativeSet(s *scratch, v *registry.View, z zone, q *query) (*rrset, subject) {
 	key := r.keyOf(s, q)
-	if set, ok := r.cache.get(v, s.reach, key); ok && s.client.Sees(set.key) {
+	if set, ok := r.cache.get(v, s.reach, key); ok && s.client.sees(set.key) {
 		return set, subject{}
 	}
 	sub := parseName(q, q.depth-z.depth)
@@ -194,7 +194,7 @@ func (r *responder) nativeSet(s *scratch, v *registry.View, z zone, q *query) (*
 	}
 	home := r.home(s)
 	sv, ok := v.Service(registry.ServiceOf(home.Tenant, cmp.Or(sub.namespace, home.Namespace), sub.service))
-	if !ok || sub.service == consulname.NodeService || !s.client.Sees(sv.Key) {
+	if !ok || sub.service == consulname.NodeService || !s.client.sees(sv.Key) {
 		return nil, subject{}
 	}
 	set := r.build.build(v, s.reach, sv, sub, q.kind, z.wire)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"supercluster/registry"
+	"supercluster/registry/access"
 	"supercluster/registry/plan"
 )
 
@@ -32,12 +33,15 @@ type Client struct {
 	// Addr is the address of the client, and Node its node. Prepared queries order their results by them.
 	Addr netip.Addr
 	Node string
-	// May reports whether the client may see a service. nil allows all services of the tenant.
-	May func(registry.ServiceKey) bool
+	// Principal limits the response to what it may discover. nil sees the whole tenant.
+	Principal *access.Principal
 }
 
-// Sees reports whether the client may see a service.
-func (c *Client) Sees(k registry.ServiceKey) bool { return c.May == nil || c.May(k) }
+func (c *Client) sees(k registry.ServiceKey) bool {
+	return c.Principal == nil || c.Principal.Allows(access.Request{
+		Verb: access.VerbDiscover, Kind: access.KindService, Tenant: k.Tenant, Namespace: k.Namespace, Name: k.Name,
+	})
+}
 
 // Lookup is a question to a Catalog. Names are in lower case.
 type Lookup struct {
@@ -94,6 +98,9 @@ func (a Addresses) forType(kind uint16) string {
 
 // SetCatalog provides the data behind Consul's names. Until it is called, they get SERVFAIL.
 func (s *Server) SetCatalog(c Catalog) { s.catalog.Store(&c) }
+
+// ServesConsul reports whether the listener serves Consul's names.
+func (s *Server) ServesConsul() bool { return s.cfg.Consul }
 
 // Exchange returns the response to a query as it would be sent over TCP, or nil if the packet is not a query. It serves
 // Consul's names even if the listener does not. Listen must have succeeded.

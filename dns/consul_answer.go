@@ -45,7 +45,7 @@ func (r *responder) resolveConsul(s *scratch, v *registry.View, z zone) rcode {
 
 // consulSet returns the records of a name in the catalog. For other names it returns nil, and what they identify.
 func (r *responder) consulSet(s *scratch, v *registry.View, z zone, q *query) (*rrset, consulName) {
-	key, cacheable := r.keyOf(s, q), s.client.May == nil
+	key, cacheable := r.keyOf(s, q), s.client.Principal == nil
 	if cacheable {
 		if set, ok := r.consulCache.get(v, s.reach, key); ok {
 			return set, consulName{}

@@ -17,6 +17,8 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/keyspace"
 	"supercluster/api/mesh"
+	"supercluster/dns"
+	"supercluster/registry/plan"
 )
 
 // Config holds the dependencies of the API.
@@ -36,6 +38,10 @@ type Config struct {
 	Version string
 	Dev     bool
 	Mesh    mesh.Parts
+	// DNS, if set, gets the data of Consul's names, and answers the queries of agents.
+	DNS *dns.Server
+	// Reach orders the other regions by distance. It can be nil.
+	Reach func() *plan.Reach
 }
 
 // API is the Consul API of a server.
@@ -54,6 +60,7 @@ func New(cfg Config) (*API, error) {
 		return nil, err
 	}
 	a.endpoints, a.tasks = append(a.endpoints, cat.Endpoints()...), append(a.tasks, cat.Run)
+	a.addQueries(cfg, cat)
 	registrar := register.New(register.Config{Core: cfg.Core, Views: cfg.Views, Catalog: cat, Datacenter: cfg.RegionName, Node: cfg.Node})
 	a.endpoints = append(a.endpoints, registrar.Endpoints()...)
 	if err := a.addKeys(cfg, registrar.Plan); err != nil {

@@ -19,6 +19,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/server"
+	"supercluster/dns"
 	"supercluster/health"
 	"supercluster/region"
 	"supercluster/registry/live"
@@ -63,6 +64,7 @@ type testServer struct {
 	conn   *grpc.ClientConn
 	region *region.Region
 	views  *live.Runner
+	dns    *dns.Server
 	// stop may be called more than once.
 	stop func() error
 }
@@ -139,8 +141,13 @@ func (s *testServer) start(ctx context.Context, group *errgroup.Group, dir strin
 			return errors.Join(err, s.views.Wait(ctx, at))
 		},
 	}
+	s.dns = dns.New(dns.Config{View: s.views.View, Region: regionName, Addr: "127.0.0.1:0", Consul: true})
+	if err := s.dns.Listen(); err != nil {
+		return err
+	}
+	group.Go(func() error { return s.dns.Run(ctx) })
 	cfg := server.Config{
-		Region: s.region, Views: s.views, Heartbeats: checks, Principal: tokens.Or(authn.Dev()), Consul: true,
+		Region: s.region, Views: s.views, Heartbeats: checks, Principal: tokens.Or(authn.Dev()), Consul: true, DNS: s.dns,
 		RegionName: regionName, Node: serverName, Version: "test",
 		Log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
 	}

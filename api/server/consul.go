@@ -37,10 +37,10 @@ type consulHandler struct {
 	blocking *blockingQueries
 }
 
-// createConsul creates the Consul API, if it is enabled.
+// createConsul creates the Consul API, if it is enabled or Consul's DNS names need it.
 func (s *Server) createConsul() (err error) {
 	cfg := &s.cfg
-	if !cfg.Consul {
+	if !cfg.Consul && (cfg.DNS == nil || !cfg.DNS.ServesConsul()) {
 		return nil
 	}
 	h := &consulHandler{s: s, guard: s.newGuard(), rows: map[*endpoint.Endpoint]*row{}}
@@ -49,7 +49,7 @@ func (s *Server) createConsul() (err error) {
 		Core: s.core, Keys: s.keys, Region: store, Views: cfg.Views, Follower: cfg.Views,
 		RegionName: cfg.RegionName, Node: cfg.Node, Log: s.log, Meter: cfg.Meter,
 		Servers: func() []wire.Server { return consul.Servers(cfg.RegionName, cfg.Region.Nodes()) },
-		Version: cfg.Version, Dev: cfg.Dev, Mesh: cfg.Mesh,
+		Version: cfg.Version, Dev: cfg.Dev, Mesh: cfg.Mesh, DNS: cfg.DNS, Reach: cfg.Reach,
 	}); err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (h *consulHandler) Serve(ctx context.Context, e *endpoint.Endpoint, r *endp
 }
 
 func (h *httpHandler) serveConsul(w http.ResponseWriter, r *http.Request) {
-	if h.s.consul != nil {
+	if h.s.cfg.Consul {
 		h.s.consul.ServeHTTP(w, r)
 		return
 	}

@@ -28,6 +28,7 @@ import (
 	"supercluster/api/sso"
 	"supercluster/api/streams"
 	"supercluster/api/subscribe"
+	"supercluster/dns"
 	"supercluster/federation"
 	"supercluster/federation/adoption"
 	"supercluster/internal/fault"
@@ -99,6 +100,8 @@ type Config struct {
 	UIDir string
 	// Consul enables the Consul API on the HTTP listener.
 	Consul bool
+	// DNS, if set, gets the data of Consul's names from that API.
+	DNS *dns.Server
 	// Metrics serves /metrics; nil: not found.
 	Metrics http.Handler
 	// Audit is the audit log; the zero value records nothing.

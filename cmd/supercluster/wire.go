@@ -260,6 +260,7 @@ func (p *process) makeParts() error {
 	trusted, _ := c.DNS.TrustedNetworks() // Check has rejected an invalid list
 	p.dns = dns.New(dns.Config{
 		View: p.live.View, Reach: p.reaches().Reach, Region: c.Region, Domain: c.DNS.Domain, Aliases: c.DNS.Aliases, Addr: c.Listen.DNS,
+		Consul: c.DNS.Consul, ConsulDomain: c.DNS.ConsulDomain,
 		TTL: c.DNS.TTL, RatePerSource: c.DNS.Rate, Trusted: trusted, Ages: p.ages, Log: t.Log().With("part", "dns"), Meter: t.Meter("dns"),
 	})
 	if err := p.dns.Listen(); fault.Is(err, fault.Invalid) {
@@ -300,7 +301,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),
 			Watches: c.Limits.Watches,
 		}, BlockingQueries: c.Consul.BlockingQueries},
-		Hosts: c.HTTP.Hosts, Names: ownNames(c), OFREPOrigins: c.OFREP.Origins, UI: c.UI.Enabled, UIDir: c.UI.Dir, Consul: c.Consul.Enabled,
+		Hosts: c.HTTP.Hosts, Names: ownNames(c), OFREPOrigins: c.OFREP.Origins, UI: c.UI.Enabled, UIDir: c.UI.Dir, Consul: c.Consul.Enabled, DNS: p.dns,
 		Audit: p.apiAudit(), SecretParts: p.secret, Mesh: p.mesh,
 		Log: t.Log().With("part", "api"), Meter: t.Meter("api"), Tracer: t.Tracer("api"),
 	})

@@ -104,8 +104,8 @@ func (v *viewer) request(verb access.Verb, kind access.Thing, name string, match
 	return access.Request{Verb: verb, Kind: kind, Tenant: v.ns.Tenant, Namespace: v.ns.Namespace, Name: name, Match: match}
 }
 
-// admit rejects a caller who may read nothing in a namespace, and charges the others to its tenant.
-func admit(c *core.Caller, ns registry.NamespaceKey) error {
+// Admit rejects a caller who may read nothing in a namespace, and charges the others to its tenant.
+func Admit(c *core.Caller, ns registry.NamespaceKey) error {
 	v := viewer{principal: c.Current(), ns: ns}
 	list := v.request(access.VerbList, access.KindInstance, "", access.MatchAny)
 	for _, r := range [...]access.Request{

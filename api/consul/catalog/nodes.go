@@ -153,8 +153,7 @@ func (r Reader) checksOn(n Node, hosted []*registry.InstanceView) []*wire.Check 
 	return checks
 }
 
-// hosted returns the instances on a node. The view has no index of derived nodes, so their names require
-// a scan of the namespace.
+// hosted returns the instances on a node. Those of a derived node are found by their address.
 func (r Reader) hosted(key, name string) []*registry.InstanceView {
 	hosted := slices.Collect(r.view.NodeInstances(r.ns, r.scope, key))
 	name = strings.ToLower(name)
@@ -163,8 +162,11 @@ func (r Reader) hosted(key, name string) []*registry.InstanceView {
 	if !isHost && !addr.IsValid() {
 		return hosted
 	}
-	for in := range r.instances() {
-		if in.Addr == addr && in.Instance.GetNode() == "" && (!isHost || strings.EqualFold(in.Instance.GetAddress(), host)) {
+	if !isHost {
+		host = addr.String()
+	}
+	for in := range r.view.InstancesAt(r.ns, host) {
+		if in.Key.Scope == r.scope && in.Instance.GetNode() == "" && in.Key.Service.Name != consulname.NodeService {
 			hosted = append(hosted, in)
 		}
 	}

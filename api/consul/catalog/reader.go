@@ -39,7 +39,12 @@ func (c *Catalog) Read(v *registry.View, ns registry.NamespaceKey, datacenter st
 	if !ok {
 		return Reader{}, endpoint.Errorf(http.StatusInternalServerError, "No path to datacenter")
 	}
-	return Reader{catalog: c, view: v, place: place{ns: ns, scope: region.Alias}, region: region}, nil
+	return c.ReadRegion(v, ns, region), nil
+}
+
+// ReadRegion is Read for a region that is already known.
+func (c *Catalog) ReadRegion(v *registry.View, ns registry.NamespaceKey, region *registry.RegionView) Reader {
+	return Reader{catalog: c, view: v, place: place{ns: ns, scope: region.Alias}, region: region}
 }
 
 // For returns a reader that omits what a principal may not read. It is not safe for concurrent use.
@@ -47,6 +52,12 @@ func (r Reader) For(p *access.Principal) Reader {
 	r.viewer = &viewer{principal: p, ns: r.ns}
 	return r
 }
+
+// Sees reports whether the reader shows an instance or the record of a node.
+func (r Reader) Sees(in *registry.InstanceView) bool { return r.viewer.of(in) != hidden }
+
+// Filtered reports whether the reader has omitted anything that its principal may not read.
+func (r Reader) Filtered() bool { return r.viewer != nil && r.viewer.filtered }
 
 // Region returns the region that the reader shows.
 func (r Reader) Region() *registry.RegionView { return r.region }

@@ -41,10 +41,7 @@ type buildFunc func(r Reader, req *endpoint.Request, o *options) (any, error)
 
 // serve runs a query, and blocks if the request has an index.
 func (c *Catalog) serve(ctx context.Context, req *endpoint.Request, q *query) (endpoint.Response, error) {
-	if err := admit(req.Caller, req.Namespace); err != nil {
-		return endpoint.Response{}, err
-	}
-	r, err := c.begin(ctx, req)
+	r, err := c.Begin(ctx, req)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -60,7 +57,7 @@ func (c *Catalog) serve(ctx context.Context, req *endpoint.Request, q *query) (e
 		}
 	}
 	// The age is taken first: the view can then be newer than reported, but not older.
-	res := c.describe(region, req)
+	res := c.Describe(region, req)
 	if _, err := c.indexes.current(ctx); err != nil {
 		return endpoint.Response{}, err
 	}
@@ -83,8 +80,11 @@ func (c *Catalog) serve(ctx context.Context, req *endpoint.Request, q *query) (e
 	return res, nil
 }
 
-// begin waits until this node is as current as the request requires.
-func (c *Catalog) begin(ctx context.Context, req *endpoint.Request) (Reader, error) {
+// Begin admits a request, and waits until this node is as current as it requires. The reader shows everything.
+func (c *Catalog) Begin(ctx context.Context, req *endpoint.Request) (Reader, error) {
+	if err := Admit(req.Caller, req.Namespace); err != nil {
+		return Reader{}, err
+	}
 	if !req.Stale {
 		if err := c.catchUp(ctx, req.Consistent); err != nil {
 			return Reader{}, err
@@ -176,8 +176,8 @@ func (c *Catalog) block(ctx context.Context, req *endpoint.Request, q *query, t 
 	return nil
 }
 
-// describe returns a response with the age of the region that is read.
-func (c *Catalog) describe(region *registry.RegionView, req *endpoint.Request) endpoint.Response {
+// Describe returns a response with the age of the region that is read.
+func (c *Catalog) Describe(region *registry.RegionView, req *endpoint.Request) endpoint.Response {
 	if region.IsLocal() {
 		if !req.Stale {
 			return endpoint.Response{}
@@ -216,7 +216,7 @@ func (c *Catalog) encode(state topicState, req *endpoint.Request, q *query) (enc
 		if err != nil {
 			return encoded{}, fault.Wrap(fault.Internal, err, "cannot encode the response")
 		}
-		return encoded{body: body, filtered: r.viewer != nil && r.viewer.filtered}, nil
+		return encoded{body: body, filtered: r.Filtered()}, nil
 	}
 	if !key.sight.shared() {
 		c.cache.misses.Add(1)

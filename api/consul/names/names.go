@@ -1,0 +1,170 @@
+// Package names provides the data behind Consul's DNS names, and answers the DNS queries that local
+// agents pass on.
+//
+// Package dns parses the names and encodes the records. It caches them while Result.Current holds,
+// which compares the pointers of the services that a result was made from.
+//
+// All methods are safe for concurrent use.
+package names
+
+import (
+	"slices"
+
+	"supercluster/api/consul/catalog"
+	"supercluster/api/consul/convert"
+	"supercluster/api/consul/query"
+	"supercluster/api/consul/wire"
+	"supercluster/dns"
+	"supercluster/registry"
+	"supercluster/registry/consulname"
+)
+
+// serverService is the service that the servers offer.
+const serverService = "consul"
+
+// Names is the dns.Catalog of a server.
+type Names struct {
+	Catalog *catalog.Catalog
+	Queries *query.Queries
+}
+
+// Lookup implements dns.Catalog.
+func (n *Names) Lookup(v *registry.View, l *dns.Lookup) dns.Result {
+	res := dns.Result{Namespace: l.Namespace, Region: l.Region}
+	if _, ok := v.Namespace(l.Namespace.Tenant, l.Namespace.Namespace); !ok {
+		return res
+	}
+	reader := n.Catalog.ReadRegion(v, l.Namespace, l.Region)
+	if l.Client.Principal != nil {
+		reader = reader.For(l.Client.Principal)
+	}
+	switch l.Kind {
+	case dns.LookupService:
+		entries := reader.Service(l.Name)
+		if res.Targets = serving(entries, l.Tag); len(entries) > 0 {
+			res.Current = sameService(v, l.Name, l.Namespace)
+		}
+	case dns.LookupConnect:
+		res.Targets, res.Current = serving(reader.Connect(l.Name), ""), sameView(v)
+	case dns.LookupNode:
+		if node, ok := reader.Node(l.Name); ok {
+			res.Targets, res.Current = []dns.Target{nodeTarget(node.Node)}, sameView(v)
+		}
+	case dns.LookupQuery:
+		n.execute(v, l, &res)
+	case dns.LookupAddress:
+		res.Targets = owner(v, reader, l)
+	}
+	return res
+}
+
+func (n *Names) execute(v *registry.View, l *dns.Lookup, res *dns.Result) {
+	d, ok := n.Queries.Resolve(v, l.Namespace, l.Name)
+	if !ok {
+		return
+	}
+	selected := n.Queries.Execute(v, d, &query.Execution{
+		Namespace: l.Namespace, Region: l.Region, Reach: l.Reach, Principal: l.Client.Principal, Node: l.Client.Node, Addr: l.Client.Addr,
+	})
+	for _, e := range selected.Entries {
+		res.Targets = append(res.Targets, target(e))
+	}
+	res.Nearest, res.Namespace, res.Region, res.Personal = selected.Nearest, selected.Namespace, selected.Region, selected.Personal
+	if ttl, err := d.DNS.Duration(); err == nil && d.DNS.TTL != "" {
+		res.TTL = &ttl
+	}
+	switch {
+	case d.Service.Connect:
+		res.Current = sameView(v)
+	case len(res.Targets) > 0:
+		ns, queries, same := l.Namespace, v.Queries(l.Namespace), sameService(v, d.Service.Service, selected.Tried...)
+		res.Current = func(now *registry.View) bool { return now.Queries(ns) == queries && same(now) }
+	}
+}
+
+// owner returns the node that has an address, or else a service whose instance has it.
+func owner(v *registry.View, reader catalog.Reader, l *dns.Lookup) (found []dns.Target) {
+	address := l.Addr.String()
+	for _, e := range reader.Service(serverService) {
+		if e.Node.Address == address {
+			return []dns.Target{nodeTarget(e.Node)}
+		}
+	}
+	for in := range v.InstancesAt(l.Namespace, address) {
+		switch {
+		case found != nil && in.Key.Service.Name > consulname.NodeService: // the order is by service
+			return found
+		case !in.Key.IsLocal() || !reader.Sees(in):
+		case in.IsNode():
+			return []dns.Target{{Node: convert.NodeName(in.Instance)}}
+		case in.Instance.GetConsul().GetNodeAddress():
+			return []dns.Target{{Node: reader.NodeName(in)}}
+		case found == nil:
+			found = []dns.Target{{Service: convert.ServiceName(in.Instance)}}
+		}
+	}
+	return found
+}
+
+// sameView holds while nothing changes.
+func sameView(v *registry.View) func(*registry.View) bool {
+	at := v.At()
+	return func(now *registry.View) bool { return now.At() == at }
+}
+
+// sameService holds while a service is unchanged in some namespaces. A change of a node replaces its instances, and the
+// servers and regions are in the system shard.
+func sameService(v *registry.View, name string, namespaces ...registry.NamespaceKey) func(*registry.View) bool {
+	native := consulname.Service(name)
+	if native == serverService {
+		return sameView(v)
+	}
+	system, services := v.At().System, make([]*registry.ServiceView, len(namespaces))
+	for i, ns := range namespaces {
+		services[i], _ = v.Service(ns.Service(native))
+	}
+	return func(now *registry.View) bool {
+		for i, ns := range namespaces {
+			if service, _ := now.Service(ns.Service(native)); service != services[i] {
+				return false
+			}
+		}
+		return now.At().System == system
+	}
+}
+
+// serving returns the instances that have a tag, if there is one, and no critical check.
+func serving(entries []wire.ServiceEntry, tag string) []dns.Target {
+	targets := make([]dns.Target, 0, len(entries))
+	for _, e := range entries {
+		if !hasStatus(e, wire.Critical) && (tag == "" || query.HasTag(e.Service, tag)) {
+			targets = append(targets, target(e))
+		}
+	}
+	return targets
+}
+
+func hasStatus(e wire.ServiceEntry, status string) bool {
+	return slices.ContainsFunc(e.Checks, func(c *wire.Check) bool { return c.Status == status })
+}
+
+func target(e wire.ServiceEntry) dns.Target {
+	t, s := nodeTarget(e.Node), e.Service
+	t.Service, t.Port = s.Service, uint16(s.Port)
+	t.Address = dns.Addresses{Default: s.Address, IPv4: s.TaggedAddresses["lan_ipv4"].Address, IPv6: s.TaggedAddresses["lan_ipv6"].Address}
+	switch {
+	case hasStatus(e, wire.Critical): // a prepared query ignores the check
+	case hasStatus(e, wire.Warning):
+		t.Weight = uint16(s.Weights.Warning)
+	default:
+		t.Weight = uint16(s.Weights.Passing)
+	}
+	return t
+}
+
+func nodeTarget(n *wire.Node) dns.Target {
+	return dns.Target{
+		Node: n.Node, NodeMeta: n.Meta,
+		NodeAddress: dns.Addresses{Default: n.Address, IPv4: n.TaggedAddresses["lan_ipv4"], IPv6: n.TaggedAddresses["lan_ipv6"]},
+	}
+}
