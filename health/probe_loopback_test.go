@@ -21,10 +21,10 @@ func TestProbe_TenantBoundCannotReachLoopback(t *testing.T) {
 	p := (&addressFilter{local: onThisMachine}).prober()
 	for number := range pb.CheckType_name {
 		kind, address := pb.CheckType(number), tcp
-		switch kind {
-		case pb.CheckType_CHECK_TYPE_UNSPECIFIED, pb.CheckType_CHECK_TYPE_TTL:
+		switch {
+		case !registry.Probes(kind):
 			continue
-		case pb.CheckType_CHECK_TYPE_UDP:
+		case kind == pb.CheckType_CHECK_TYPE_UDP:
 			address = udp.LocalAddr().String()
 		}
 		to := targetAt(address, kind, "")

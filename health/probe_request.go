@@ -28,6 +28,8 @@ type request struct {
 	follow  bool
 	// foreign is set after a redirect to another host, which does not get the headers.
 	foreign bool
+	// relocated is set after a redirect to another host or port, for which the Host header does not apply.
+	relocated bool
 	// bodyless is set after a redirect that changed the method to GET.
 	bodyless bool
 }
@@ -108,6 +110,8 @@ func httpRequest(t target) ([]byte, error) {
 	}
 	if !t.request.foreign {
 		req.Header = t.request.header()
+	}
+	if !t.request.relocated {
 		req.Host = cmp.Or(t.host, req.Header.Get("Host"), req.Host)
 	}
 	agent, accept := "supercluster-health/1", "*/*"
@@ -161,6 +165,9 @@ func (t target) redirected(res *http.Response) (*target, error) {
 	next := t.at(strings.ToLower(to.Hostname()), uint16(port))
 	next.kind, next.path = kind, to.RequestURI()
 	next.verify.ca = cmp.Or(t.verify.ca, registry.SystemCA)
+	if next.endpoint() != t.endpoint() {
+		next.request.relocated = true
+	}
 	if next.hostname() != t.hostname() {
 		next.request.foreign, next.verify.name, next.verify.sni = true, "", ""
 	}

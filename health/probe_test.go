@@ -88,7 +88,7 @@ func TestHTTP(t *testing.T) {
 		{"/missing", "", critical, "404 Not Found, expected 2xx"},
 		{"", "", critical, "404 Not Found, expected 2xx"},
 		{"/broken", "", critical, "500 Internal Server Error, expected 2xx: oh"},
-		{"/moved", "", critical, "302 Found to /target; checks do not follow redirects"},
+		{"/moved", "", critical, "302 Found to /target; set follow_redirects to follow it"},
 		{"/hang", "", critical, "connected, but the response timed out after 300ms"},
 		{"/ok\r\nX-Smuggled: 1", "", critical, "invalid"},
 	}

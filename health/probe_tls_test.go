@@ -76,7 +76,7 @@ func TestTLS(t *testing.T) {
 		{https, web, "/", "shop.example", trust("web.internal"), passing, `HTTP/1.1 shop.example "web.internal"`},
 		{https, web, "/", "web.internal:443", trust(""), passing, `HTTP/1.1 web.internal:443 "web.internal"`},
 		{https, web, "/", "", trust(""), passing, `""`},
-		{https, web, "/moved", "", trust(""), critical, "302 Found to /; checks do not follow redirects"},
+		{https, web, "/moved", "", trust(""), critical, "302 Found to /; set follow_redirects to follow it"},
 		{https, named, "/", "", trust(""), critical, "the certificate is not valid for 127.0.0.1, only for web.internal; set the expected name in tls.name"},
 		{https, web, "/", "", nil, critical, "not signed by a CA that this machine trusts; set tls.ca on the service or the check"},
 		{https, web, "/", "", &pb.BackendTLS{Ca: pemOf(other.Certificate)}, critical, "is not signed by the CA in tls.ca"},

@@ -160,7 +160,7 @@ func TestRegisterOp_RefusesChecks(t *testing.T) {
 		field string // below instance.checks[1]
 		text  string
 	}{
-		{"no type", &pb.Check{}, ".type", "use http, https, tcp, tls, udp, grpc or ttl"},
+		{"no type", &pb.Check{}, ".type", "use http, https, tcp, tls, udp, grpc, h2ping, ttl, alias or external"},
 		{"unknown type", &pb.Check{Type: 99}, ".type", "99 is not a valid check type"},
 		{"id", &pb.Check{Type: tcp, Id: "A"}, ".id", "not a valid DNS label"},
 		{"same id", &pb.Check{Type: tcp, Id: "first"}, ".id", `"first" is already the id of instance.checks[0]`},
@@ -174,10 +174,10 @@ func TestRegisterOp_RefusesChecks(t *testing.T) {
 		{"interval too short", &pb.Check{Type: tcp, Interval: ms(99)}, ".interval", "99ms is below the minimum of 100ms"},
 		{"interval too long", &pb.Check{Type: tcp, Interval: ms(3600_001)}, ".interval", "exceeds the maximum of 1h0m0s"},
 		{"interval malformed", &pb.Check{Type: tcp, Interval: &durationpb.Duration{Seconds: 1, Nanos: -1}}, ".interval", "not a valid duration"},
-		{"timeout above interval", &pb.Check{Type: tcp, Interval: ms(200), Timeout: ms(201)}, ".timeout", "longer than the interval"},
+		{"timeout above interval", &pb.Check{Type: tcp, Interval: ms(200), Timeout: ms(201)}, "", ""},
 		{"timeout zero", &pb.Check{Type: tcp, Timeout: ms(0)}, ".timeout", "0s is below the minimum of 1ms"},
-		{"rise", &pb.Check{Type: tcp, Rise: 11}, ".rise", "11 exceeds the maximum of 10"},
-		{"fall", &pb.Check{Type: tcp, Fall: 11}, ".fall", "11 exceeds the maximum of 10"},
+		{"rise", &pb.Check{Type: tcp, Rise: 101}, ".rise", "101 exceeds the maximum of 100"},
+		{"fall", &pb.Check{Type: tcp, Fall: 101}, ".fall", "101 exceeds the maximum of 100"},
 		{"ttl of tcp", &pb.Check{Type: tcp, Ttl: ms(1000)}, ".ttl", "is only valid for ttl checks"},
 		{"ttl too short", &pb.Check{Type: ttl, Ttl: ms(999)}, ".ttl", "below the minimum of 1s"},
 		{"ttl too long", &pb.Check{Type: ttl, Ttl: ms(86400_001)}, ".ttl", "exceeds the maximum of 24h"},
@@ -187,7 +187,7 @@ func TestRegisterOp_RefusesChecks(t *testing.T) {
 		{"grpc with a service", &pb.Check{Type: grpc, Path: "my.Service", Port: 9000}, "", ""},
 		{"path of tls", &pb.Check{Type: tls, Path: "/"}, ".path", "is only valid for http, https and grpc checks"},
 		{"path of https", &pb.Check{Type: https, Path: "healthz"}, ".path", "must start with `/`"},
-		{"tls of http", &pb.Check{Type: http, Tls: &pb.BackendTLS{}}, ".tls", "is only valid for https and tls checks"},
+		{"tls of http", &pb.Check{Type: http, Tls: &pb.BackendTLS{}}, ".tls", "is only valid for https, tls, grpc and h2ping checks"},
 		{"tls of ttl", &pb.Check{Type: ttl, Tls: &pb.BackendTLS{}}, ".tls", "is not valid for ttl checks"},
 		{"client certificate", &pb.Check{Type: https, Tls: &pb.BackendTLS{Certificate: "/c.pem", Key: "/c.key"}}, ".tls.certificate", "checks do not support client certificates"},
 		{"ca", &pb.Check{Type: https, Tls: &pb.BackendTLS{Ca: "/etc/ca.pem"}}, ".tls.ca", "contains no certificate (provide the certificates in PEM"},

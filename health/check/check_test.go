@@ -168,8 +168,8 @@ func TestClip(t *testing.T) {
 	tests := []struct{ in, want string }{
 		{"200 OK\r\nbody\x00", "200 OK  body"},
 		{"bad \xff utf-8", "bad ? utf-8"},
-		{strings.Repeat("a", 600), strings.Repeat("a", 512)},
-		{"a" + strings.Repeat("é", 300), "a" + strings.Repeat("é", 255)},
+		{strings.Repeat("a", 5000), strings.Repeat("a", 4096)},
+		{"a" + strings.Repeat("é", 3000), "a" + strings.Repeat("é", 2047)},
 		{"", ""},
 	}
 	for _, tt := range tests {

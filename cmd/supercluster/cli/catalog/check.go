@@ -2,7 +2,7 @@ package catalog
 
 import (
 	"cmp"
-	"net"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -14,15 +14,17 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
+	"supercluster/registry"
 )
 
 // checkForms lists the values that --check accepts.
-const checkForms = "http:/PATH, https:/PATH, tcp[:PORT], tls[:PORT], udp[:PORT], grpc[:SERVICE] or ttl:DURATION"
+const checkForms = "http:/PATH, https:/PATH, tcp[:PORT], tls[:PORT], udp[:PORT], grpc[:SERVICE], h2ping[:PORT], " +
+	"TYPE://HOST:PORT[/PATH], ttl:DURATION, alias:SERVICE/ID or external"
 
 // checkOptions are the flags that hold for every check of a registration.
 type checkOptions struct {
 	interval, timeout time.Duration
-	rise, fall        uint32
+	rise, warn, fall  uint32
 }
 
 // parseChecks reads every --check of an instance.
@@ -39,9 +41,9 @@ func parseChecks(address string, specs []string, o checkOptions) ([]*pb.Check, e
 		if used[c.Id]++; used[c.Id] > 1 {
 			c.Id += "-" + strconv.Itoa(used[c.Id])
 		}
-		if c.Type != pb.CheckType_CHECK_TYPE_TTL {
+		if registry.Probes(c.GetType()) {
 			c.Interval, c.Timeout = cli.OptionalDuration(o.interval), cli.OptionalDuration(o.timeout)
-			c.Rise, c.Fall = o.rise, o.fall
+			c.Rise, c.Warn, c.Fall = o.rise, o.warn, o.fall
 		}
 		checks = append(checks, c)
 	}
@@ -50,22 +52,28 @@ func parseChecks(address string, specs []string, o checkOptions) ([]*pb.Check, e
 
 // used fails if options were given and no check takes them.
 func (o checkOptions) used(checks []*pb.Check) error {
-	probes := func(c *pb.Check) bool { return c.GetType() != pb.CheckType_CHECK_TYPE_TTL }
+	probes := func(c *pb.Check) bool { return registry.Probes(c.GetType()) }
 	if o == (checkOptions{}) || slices.ContainsFunc(checks, probes) {
 		return nil
 	}
-	return fault.Field("--check", "--check-interval, -timeout, -rise and -fall require an active (non-TTL) check").WithHint("add a check such as --check tcp")
+	return fault.Field("--check", "--check-interval, -timeout, -rise, -warn and -fall require an active (non-TTL) check").WithHint("add a check such as --check tcp")
 }
 
 func parseCheck(address, spec string) (*pb.Check, error) {
 	kind, rest, _ := strings.Cut(spec, ":")
+	checkType := pb.CheckType(pb.CheckType_value["CHECK_TYPE_"+strings.ToUpper(kind)])
+	if strings.HasPrefix(rest, "//") && registry.Probes(checkType) {
+		return parseCheckURL(address, spec, checkType)
+	}
 	switch kind {
-	case "http":
-		return parseHTTPCheck(address, spec, rest, pb.CheckType_CHECK_TYPE_HTTP)
-	case "https":
-		return parseHTTPCheck(address, spec, rest, pb.CheckType_CHECK_TYPE_HTTPS)
-	case "tcp", "tls", "udp":
-		c := &pb.Check{Type: pb.CheckType(pb.CheckType_value["CHECK_TYPE_"+strings.ToUpper(kind)])}
+	case "http", "https":
+		c := &pb.Check{Type: checkType, Path: cmp.Or(rest, "/")}
+		if !strings.HasPrefix(c.Path, "/") {
+			return nil, badCheck(spec, "path %q must start with /", c.Path)
+		}
+		return c, nil
+	case "tcp", "tls", "udp", "h2ping":
+		c := &pb.Check{Type: checkType}
 		if rest != "" {
 			port, err := strconv.ParseUint(rest, 10, 16)
 			if err != nil || port == 0 {
@@ -77,9 +85,20 @@ func parseCheck(address, spec string) (*pb.Check, error) {
 	case "grpc":
 		if _, err := strconv.ParseUint(rest, 10, 16); err == nil {
 			return nil, fault.Field("--check", "%q: grpc: must be followed by a gRPC service name, not a port", spec).
-				WithHint("to check another port, `apply` an instance with checks: [{type: grpc, port: %s}]", rest)
+				WithHint("to check another port, use grpc://:%s", rest)
 		}
 		return &pb.Check{Type: pb.CheckType_CHECK_TYPE_GRPC, Path: rest}, nil
+	case "alias":
+		service, id, ok := strings.Cut(rest, "/")
+		if !ok || service == "" || id == "" {
+			return nil, badCheck(spec, "alias: must be followed by SERVICE/ID")
+		}
+		return &pb.Check{Type: pb.CheckType_CHECK_TYPE_ALIAS, Alias: &pb.CheckAlias{Service: service, Instance: id}}, nil
+	case "external":
+		if rest != "" {
+			return nil, badCheck(spec, "an external check has no argument")
+		}
+		return &pb.Check{Type: pb.CheckType_CHECK_TYPE_EXTERNAL}, nil
 	case "ttl":
 		ttl, err := time.ParseDuration(rest)
 		if err != nil {
@@ -95,26 +114,30 @@ func parseCheck(address, spec string) (*pb.Check, error) {
 	}
 }
 
-// parseHTTPCheck takes http:/path, and http://address:port/path when the address is the instance's own; the same with https.
-func parseHTTPCheck(address, spec, rest string, kind pb.CheckType) (*pb.Check, error) {
-	c := &pb.Check{Type: kind, Path: cmp.Or(rest, "/")}
-	if !strings.HasPrefix(rest, "//") {
-		if !strings.HasPrefix(c.Path, "/") {
-			return nil, badCheck(spec, "path %q must start with /", c.Path)
-		}
-		return c, nil
-	}
+// parseCheckURL reads TYPE://HOST:PORT/PATH. Without a host, the check probes the instance. Without a port, it probes
+// the instance's port, or the usual port of HTTP or HTTPS on another host.
+func parseCheckURL(address, spec string, kind pb.CheckType) (*pb.Check, error) {
 	u, err := url.Parse(spec)
-	if err != nil {
-		return nil, badCheck(spec, "not a valid URL")
-	}
-	if own, other := net.ParseIP(address), net.ParseIP(u.Hostname()); own == nil || !own.Equal(other) {
-		return nil, badCheck(spec, "a check must use the instance's own address, %s", address)
+	if err != nil { // the URL is not quoted, because it may contain a password
+		return nil, fault.Field("--check", "is not a valid URL").WithHint("use %s", checkForms)
 	}
 	if u.User != nil {
-		return nil, fault.Field("--check", "the URL must not contain a user name or password, because checks do not send them").WithHint("omit the flag")
+		return nil, fault.Field("--check", "the URL must not contain a user name or password").
+			WithHint("send them with --check-header 'Authorization: Basic ...'")
 	}
-	c.Path = cmp.Or(u.RequestURI(), "/")
+	c := &pb.Check{Type: kind}
+	if host := u.Hostname(); host != "" && !sameHost(host, address) {
+		c.Address = host
+		c.Port = map[pb.CheckType]uint32{pb.CheckType_CHECK_TYPE_HTTP: 80, pb.CheckType_CHECK_TYPE_HTTPS: 443}[kind]
+	}
+	switch path := strings.TrimPrefix(u.RequestURI(), "/"); {
+	case isHTTP(c):
+		c.Path = u.RequestURI()
+	case kind == pb.CheckType_CHECK_TYPE_GRPC && u.RawQuery == "":
+		c.Path = strings.TrimPrefix(u.Path, "/")
+	case path != "":
+		return nil, badCheck(spec, "only http and https checks have a path and a query")
+	}
 	if u.Port() != "" {
 		port, err := strconv.ParseUint(u.Port(), 10, 16)
 		if err != nil || port == 0 {
@@ -123,6 +146,18 @@ func parseHTTPCheck(address, spec, rest string, kind pb.CheckType) (*pb.Check, e
 		c.Port = uint32(port)
 	}
 	return c, nil
+}
+
+func sameHost(a, b string) bool {
+	if addr, err := netip.ParseAddr(a); err == nil {
+		other, _ := netip.ParseAddr(b)
+		return addr.Unmap() == other.Unmap()
+	}
+	return strings.EqualFold(a, b)
+}
+
+func isHTTP(c *pb.Check) bool {
+	return c.GetType() == pb.CheckType_CHECK_TYPE_HTTP || c.GetType() == pb.CheckType_CHECK_TYPE_HTTPS
 }
 
 func badCheck(spec, format string, args ...any) error {

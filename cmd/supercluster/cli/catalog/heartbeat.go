@@ -17,9 +17,10 @@ import (
 
 func heartbeatCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "heartbeat SERVICE ID [CHECK]", Short: "Send a heartbeat for an instance with TTL checks",
+		Use: "heartbeat SERVICE ID [CHECK]", Short: "Send a heartbeat for an instance with TTL checks, or set the status of an external check",
 		Example: `  supercluster service heartbeat web 127.0.0.1-9001
-  supercluster service heartbeat web 127.0.0.1-9001 --every 5s`,
+  supercluster service heartbeat web 127.0.0.1-9001 --every 5s
+  supercluster service heartbeat db db-1 external --health critical --output-text 'replication stopped'`,
 		Args: cli.Args(2, 3),
 	}
 	health := cmd.Flags().String("health", "passing", "health to report: passing, warning or critical")

@@ -46,7 +46,9 @@ func registerCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "register SERVICE", Short: "Register or replace an instance of a service",
 		Example: `  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz
-  supercluster service register db --id db-1 --address 10.0.0.7 --port 5432 --zone a --tag primary --meta version=17 --check tcp`,
+  supercluster service register db --id db-1 --address 10.0.0.7 --port 5432 --zone a --tag primary --meta version=17 --check tcp
+  supercluster service register api --address 10.0.0.8 --port 8080 --check http://:9090/ready --check-method POST --check-header 'X-Probe: deep'
+  supercluster service register rpc --address 10.0.0.9 --port 8443 --check grpc --check-tls --check alias:db/db-1`,
 		Args: cli.Args(1, 1),
 	}
 	f := cmd.Flags()
@@ -65,6 +67,7 @@ func registerCommand(a *cli.App) *cobra.Command {
 	f.DurationVar(&r.options.timeout, "check-timeout", 0, "timeout of each probe (default 1s)")
 	f.Uint32Var(&r.options.rise, "check-rise", 0, "consecutive successes before a check is passing (default 1)")
 	f.Uint32Var(&r.options.fall, "check-fall", 0, "consecutive failures before a check is critical (default 3)")
+	f.Uint32Var(&r.options.warn, "check-warn", 0, "consecutive failures before a check is warning, fewer than --check-fall (default never)")
 	r.probes.add(f)
 	f.DurationVar(&r.after, "deregister-after", 0, "deregister the instance after it has been critical for this long (default never)")
 	r.message = cli.MessageFlag(cmd)

@@ -15,5 +15,9 @@ checks:
     interval: 5s
     timeout: 1s
     rise: 2
+    warn: 1
     fall: 3
+  - id: database
+    type: alias
+    alias: {service: db, instance: db-1}
 deregister_after: 1h
