@@ -76,14 +76,19 @@ func TestView_TLSWithoutDefaults(t *testing.T) {
 func TestRegisterOp_NewChecksNeedNewNodes(t *testing.T) {
 	s := newStore(t)
 	for number, name := range pb.CheckType_name {
-		if number == 0 {
+		if number == 0 || pb.CheckType(number) == pb.CheckType_CHECK_TYPE_MAINTENANCE { // a registration adds none
 			continue
 		}
 		in := web("a")
 		in.Checks = []*pb.Check{tcpCheck("first"), {Type: pb.CheckType(number)}}
+		if pb.CheckType(number) == pb.CheckType_CHECK_TYPE_ALIAS {
+			in.Checks[1].Alias = &pb.CheckAlias{Service: "db", Instance: "a"}
+		}
 		op, _, err := RegisterOp(s.view, in, Write{})
 		want := uint32(1)
-		if pb.CheckType(number) >= pb.CheckType_CHECK_TYPE_HTTPS {
+		if pb.CheckType(number) >= pb.CheckType_CHECK_TYPE_ALIAS {
+			want = record.LevelHardened
+		} else if pb.CheckType(number) >= pb.CheckType_CHECK_TYPE_HTTPS {
 			want = record.LevelBackendTLS
 		}
 		if err != nil || op.Level() != want {
@@ -95,10 +100,11 @@ func TestRegisterOp_NewChecksNeedNewNodes(t *testing.T) {
 // What a check was answered does not count for another certificate or another datagram.
 func TestSameQuestion_OfNewChecks(t *testing.T) {
 	in := web("a")
-	was := &pb.Check{Tls: &pb.BackendTLS{Name: "a"}, Udp: &pb.UDPProbe{Send: "a"}}
+	const udp = pb.CheckType_CHECK_TYPE_UDP
+	was := &pb.Check{Type: udp, Tls: &pb.BackendTLS{Name: "a"}, Udp: &pb.UDPProbe{Send: "a"}}
 	for name, next := range map[string]*pb.Check{
-		"name":     {Tls: &pb.BackendTLS{Name: "b"}, Udp: was.GetUdp()},
-		"datagram": {Tls: was.GetTls(), Udp: &pb.UDPProbe{Send: "b"}},
+		"name":     {Type: udp, Tls: &pb.BackendTLS{Name: "b"}, Udp: was.GetUdp()},
+		"datagram": {Type: udp, Tls: was.GetTls(), Udp: &pb.UDPProbe{Send: "b"}},
 	} {
 		if SameQuestion(in, in, was, next) {
 			t.Errorf("another %s is the same question", name)
