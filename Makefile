@@ -9,7 +9,7 @@ FROM  ?= 1
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags run demo build quick test test-all test-full test-etcd test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
+.PHONY: help lean-flags run demo build quick test test-all test-full test-etcd test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -66,12 +66,16 @@ test-full: test-all test-ui test-clients test-programs ## make test-all, test-ui
 	tools/test.sh long
 	tools/etcd-differential.sh
 	$(MAKE) test-etcd
+	$(MAKE) test-consul
 	$(MAKE) test-deploy
 	$(MAKE) bench BENCH=gate
 	$(MAKE) chaos
 
 test-etcd: build ## run etcd's own tests/common against bin/supercluster
 	cd conformance/etcd && go vet ./... && SUPERCLUSTER_BINARY=$(CURDIR)/bin/supercluster go test -count=1 -timeout 30m -v .
+
+test-consul: build ## run the tests of Consul's Go client against bin/supercluster; SHORT=1 runs a sixth of them
+	cd conformance/consul && go vet ./... && SUPERCLUSTER_BINARY=$(CURDIR)/bin/supercluster go test -count=1 -timeout 30m -parallel 8 $(if $(SHORT),-short) -v .
 
 race: ## run the tests of one package tree with the race detector: make race PKGS=./region/...
 	go test -race -count=1 -timeout 600s $(PKGS)

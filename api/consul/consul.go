@@ -7,10 +7,12 @@ package consul
 import (
 	"context"
 	"log/slog"
+	"net/http"
 
 	"go.opentelemetry.io/otel/metric"
 
 	"supercluster/api/consul/catalog"
+	"supercluster/api/consul/cluster"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/register"
 	"supercluster/api/consul/wire"
@@ -42,6 +44,8 @@ type Config struct {
 	DNS *dns.Server
 	// Reach orders the other regions by distance. It can be nil.
 	Reach func() *plan.Reach
+	// Metrics serves the metrics of the node. It may be nil.
+	Metrics http.Handler
 }
 
 // API is the Consul API of a server.
@@ -52,7 +56,9 @@ type API struct {
 
 // New assembles the API. It starts nothing.
 func New(cfg Config) (*API, error) {
-	a := &API{}
+	a := &API{endpoints: cluster.Endpoints(cluster.Config{
+		Region: cfg.Region, Servers: cfg.Servers, Datacenter: cfg.RegionName, Version: cfg.Version, CA: cfg.Mesh.CA, Metrics: cfg.Metrics,
+	})}
 	cat, err := catalog.New(catalog.Config{
 		Core: cfg.Core, Views: cfg.Views, Follower: cfg.Follower, Servers: cfg.Servers, Node: cfg.Node, Meter: cfg.Meter,
 	})

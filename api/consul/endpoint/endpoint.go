@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"reflect"
 	"time"
 
+	"supercluster/api/consul/filter"
 	"supercluster/api/core"
 	"supercluster/api/rpc"
 	"supercluster/registry"
@@ -59,6 +61,9 @@ type Request struct {
 
 	// selected is the tenant and namespace as the request names them. Either can be empty.
 	selected registry.NamespaceKey
+	// filter is the `filter` expression, compiled for the type filtered.
+	filter   *filter.Filter
+	filtered reflect.Type
 }
 
 // Response is the result of an endpoint. The zero value is status 200 without a body.

@@ -28,7 +28,7 @@ func (e *Error) Unwrap() error {
 		kind = fault.TooLarge
 	case http.StatusTooManyRequests:
 		kind = fault.Busy
-	case http.StatusNotImplemented:
+	case http.StatusNotImplemented, http.StatusUnauthorized: // the latter is Consul's for a disabled feature
 		kind = fault.Unsupported
 	case http.StatusServiceUnavailable:
 		kind = fault.Unavailable

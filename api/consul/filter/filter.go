@@ -1,0 +1,146 @@
+// Package filter evaluates the `filter` expressions of the Consul API.
+//
+// go-bexpr parses them. Its evaluator is not used, because it differs from the one in Consul: there,
+// a selector continues through a list and matches if any element does, and an expression is checked
+// against the type before there is any value.
+//
+// A Filter is safe for concurrent use.
+package filter
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/hashicorp/go-bexpr/grammar"
+)
+
+// Limits on the cost of an expression.
+const (
+	maxLength = 8 << 10
+	// maxSteps bounds the parser, whose time grows exponentially with the depth of parentheses.
+	maxSteps = 300_000
+	// maxInstructions bounds the compiled size of all regular expressions together.
+	maxInstructions = 5000
+)
+
+// Filter is an expression that has been checked against a type.
+type Filter struct{ matches predicate }
+
+type predicate func(reflect.Value) bool
+
+// Compile returns the filter for values of a type.
+func Compile(expression string, t reflect.Type) (*Filter, error) {
+	if len(expression) > maxLength {
+		return nil, fmt.Errorf("the expression has %d bytes, and the limit is %d", len(expression), maxLength)
+	}
+	parsed, err := grammar.Parse("", withoutPointers(expression), grammar.MaxExpressions(maxSteps))
+	if err != nil && strings.Contains(err.Error(), "max number of expr") {
+		return nil, errors.New("the expression is too complex: use fewer terms or nested parentheses")
+	} else if err != nil {
+		return nil, err
+	}
+	c := &compiler{root: t}
+	matches, err := c.expression(parsed)
+	if err != nil {
+		return nil, err
+	}
+	return &Filter{matches}, nil
+}
+
+// Matches reports whether a value of the filter's type matches.
+func (f *Filter) Matches(value any) bool { return f.matches(reflect.ValueOf(value)) }
+
+// withoutPointers escapes the slash at the start of a quoted string. The parser would take the string
+// for a JSON pointer, which Consul does not have, and drop the slash.
+func withoutPointers(expression string) []byte {
+	out := make([]byte, 0, len(expression))
+	var quote byte
+	for i := range len(expression) {
+		b := expression[i]
+		switch {
+		case quote == '"' && b == '/' && expression[i-1] == '"':
+			out = append(out, `\x2f`...)
+			continue
+		case quote == 0 && (b == '"' || b == '`'):
+			quote = b
+		case b == quote:
+			quote = 0
+		}
+		out = append(out, b)
+	}
+	return out
+}
+
+type compiler struct {
+	root         reflect.Type
+	instructions int
+}
+
+func (c *compiler) expression(parsed any) (predicate, error) {
+	switch e := parsed.(type) {
+	case *grammar.UnaryExpression:
+		operand, err := c.expression(e.Operand)
+		return func(v reflect.Value) bool { return !operand(v) }, err
+	case *grammar.BinaryExpression:
+		left, err := c.expression(e.Left)
+		if err != nil {
+			return nil, err
+		}
+		right, err := c.expression(e.Right)
+		if e.Operator == grammar.BinaryOpAnd {
+			return func(v reflect.Value) bool { return left(v) && right(v) }, err
+		}
+		return func(v reflect.Value) bool { return left(v) || right(v) }, err
+	case *grammar.MatchExpression:
+		return c.selector(e, c.root, 0)
+	default:
+		return nil, errors.New("`any` and `all` are not supported: a selector that leads through a list matches if any element does")
+	}
+}
+
+// selector compiles the part of a match from one element of its selector on, for values of type t.
+func (c *compiler) selector(e *grammar.MatchExpression, t reflect.Type, depth int) (predicate, error) {
+	path := e.Selector.Path
+	switch {
+	case t.Kind() == reflect.Pointer:
+		next, err := c.selector(e, t.Elem(), depth)
+		absent := e.Operator.NotPresentDisposition()
+		return func(v reflect.Value) bool { return v.IsNil() && absent || !v.IsNil() && next(v.Elem()) }, err
+	case depth == len(path):
+		return c.operator(e, t)
+	case t.Kind() == reflect.Slice:
+		next, err := c.selector(e, t.Elem(), depth)
+		return anyElement(next), err
+	case t.Kind() == reflect.Map && t.Key().Kind() == reflect.String:
+		next, err := c.selector(e, t.Elem(), depth+1)
+		key, absent := reflect.ValueOf(path[depth]).Convert(t.Key()), e.Operator.NotPresentDisposition()
+		return func(v reflect.Value) bool {
+			if v = v.MapIndex(key); v.IsValid() {
+				return next(v)
+			}
+			return absent
+		}, err
+	case t.Kind() == reflect.Struct:
+		if field, ok := t.FieldByName(path[depth]); ok && field.IsExported() && !field.Anonymous && field.Tag.Get("bexpr") != "-" {
+			next, err := c.selector(e, field.Type, depth+1)
+			return func(v reflect.Value) bool {
+				v, err := v.FieldByIndexErr(field.Index)
+				return err == nil && next(v)
+			}, err
+		}
+	}
+	return nil, fmt.Errorf("Selector %q is not valid", strings.Join(path[:depth+1], ".")) //nolint:staticcheck // Consul's text
+}
+
+func anyElement(matches predicate) predicate {
+	return func(list reflect.Value) bool {
+		for i := range list.Len() {
+			if matches(list.Index(i)) {
+				return true
+			}
+		}
+		return false
+	}
+}
