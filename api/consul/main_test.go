@@ -61,6 +61,7 @@ func TestMain(m *testing.M) {
 type testServer struct {
 	url    string
 	http   *http.Client
+	api    *server.Server
 	conn   *grpc.ClientConn
 	region *region.Region
 	views  *live.Runner
@@ -167,6 +168,7 @@ func (s *testServer) start(ctx context.Context, group *errgroup.Group, dir strin
 			return errors.New("the server did not become ready")
 		}
 	}
+	s.api = api
 	group.Go(func() error { return checks.Run(ctx) })
 	group.Go(func() error { return api.Run(ctx, rpc, web) })
 	s.conn, err = grpc.NewClient(rpc.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))

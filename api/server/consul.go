@@ -79,6 +79,14 @@ func (s *Server) createConsul() (err error) {
 	return err
 }
 
+// ConsulEndpoints returns the endpoints of the Consul API, or nil if it is disabled.
+func (s *Server) ConsulEndpoints() []endpoint.Endpoint {
+	if s.consul == nil {
+		return nil
+	}
+	return s.consul.api.Endpoints()
+}
+
 // tasks returns the background work of the API. h may be nil.
 func (h *consulHandler) tasks() []func(context.Context) error {
 	if h == nil {

@@ -132,7 +132,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			location += "?" + r.URL.RawQuery
 		}
 		w.Header().Set("Location", location)
-		w.WriteHeader(http.StatusMovedPermanently)
+		if r.Method == http.MethodPut || r.Method == http.MethodPost {
+			// After Consul's 301, some clients repeat the request without its body, and store an empty value.
+			w.WriteHeader(http.StatusPermanentRedirect)
+		} else {
+			w.WriteHeader(http.StatusMovedPermanently)
+		}
 		return
 	}
 	endpoints, rest := h.route(r.URL.Path)
