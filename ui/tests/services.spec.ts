@@ -53,7 +53,7 @@ test("an instance is registered, drained and deregistered, and the commands do t
   await page.goto(dev.url("services/oven?namespace=kitchen"));
   await expect(page.getByText("This service does not exist")).toBeVisible();
   await page.getByRole("button", { name: "Register instance" }).click();
-  await page.getByLabel("IP address").fill("not an address");
+  await page.getByLabel("Address", { exact: true }).fill("not an address");
   await page.getByLabel("Port").fill(new URL(dev.url()).port);
   await page.getByLabel("ID", { exact: true }).fill("-a:1");
   await page.getByLabel("Zone").fill("east");
@@ -61,7 +61,7 @@ test("an instance is registered, drained and deregistered, and the commands do t
   await page.getByLabel("Health check").selectOption("http");
   await page.getByRole("button", { name: "Register", exact: true }).click();
   await expect(page.getByRole("dialog").getByRole("alert")).toContainText("address");
-  await page.getByLabel("IP address").fill("127.0.0.1");
+  await page.getByLabel("Address", { exact: true }).fill("127.0.0.1");
   await page.getByLabel("Path").fill("/healthz");
   await review(page, "services-register");
   const register = await confirm(page, "Register");
@@ -207,4 +207,53 @@ test("the search finds a proxy", async ({ page, demo }) => {
   await page.getByRole("dialog").getByRole("combobox").fill(id);
   await page.getByRole("option", { name: `proxy ${id}` }).click();
   await expect(page.getByRole("heading", { level: 1 })).toHaveText(id);
+});
+
+test("instances from Consul show their node and long tags, and enter and leave maintenance", async ({ page, dev }) => {
+  await dev.sh("supercluster namespace create depot");
+  const tag = `traefik.http.routers.shop.rule=Host(\`${hostile.long}\`)`;
+  const registered = await page.request.put(dev.url("../v1/catalog/register?ns=depot"), {
+    data: {
+      Node: "rack-1",
+      Address: "127.0.0.1",
+      Service: {
+        ID: "shop:1",
+        Service: "Web_Shop",
+        Address: "shop-1.eu-west-1.compute.example.com",
+        Tags: [tag, "v1"],
+      },
+      Checks: [
+        { CheckID: "disk", Name: "Disk space", Status: "passing" },
+        { CheckID: "service:shop:1", Name: "Shop is ready", ServiceID: "shop:1", Status: "passing" },
+      ],
+    },
+  });
+  expect(registered.status()).toBe(200);
+  await page.goto(dev.url("services/web-shop?namespace=depot"));
+  const row = page.getByRole("row", { name: /shop:1/ });
+  await expect(row).toContainText(/Node rack-1.*Consul name Web_Shop.*Passing.*example\.com(?!:)/s);
+  await expect(row).not.toContainText(tag);
+
+  await row.getByRole("button", { name: "Start maintenance" }).click();
+  await page.getByLabel("Reason").fill(hostile.markup);
+  const start = await confirm(page, "Start maintenance");
+  await expect(row).toContainText(hostile.markup);
+  await review(page, "services-consul");
+  await row.getByRole("button", { name: "Show all" }).click();
+  await expect(row).toContainText(tag);
+  await row.getByRole("button", { name: "End maintenance" }).click();
+  const end = await confirm(page, "End maintenance");
+  await expect(row).toContainText("Passing");
+  await dev.sh(start);
+  await expect(row).toContainText(hostile.markup);
+  await dev.sh(end);
+  await page.getByRole("link", { name: /^Checks/ }).click();
+  await expect(page.getByRole("row", { name: /Shop is ready/ })).toContainText("status reported by a client");
+
+  await page.getByRole("link", { name: /^Instances/ }).click();
+  await dev.sh("supercluster service maintenance catalog-nodes rack-1 --enable --reason reboot -n depot");
+  await row.getByRole("link", { name: "Caused by its node" }).click();
+  await expect(page.getByRole("heading", { name: "Catalog nodes" })).toBeVisible();
+  await expect(page.getByRole("table", { name: "Nodes" })).toContainText("reboot");
+  await expect(page.getByRole("button", { name: /Register instance|Drain/ })).toHaveCount(0);
 });

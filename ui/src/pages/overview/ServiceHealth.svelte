@@ -9,6 +9,7 @@
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import { href, scope } from "../../shell/router.svelte";
+  import { serviceTitle } from "../services/catalog";
 
   let { services }: { services: Query<{ counts?: ServiceCounts; unhealthy: ServiceSummary[] }> } = $props();
 
@@ -49,7 +50,7 @@
         >
           {#snippet cells(row)}
             {@const critical = row.health === "SERVICE_HEALTH_CRITICAL"}
-            <td><a href={href(["services", row.name])}><Name value={row.name} /></a></td>
+            <td><a href={href(["services", row.name])}><Name value={serviceTitle(row.name)} /></a></td>
             <td><Badge tone={critical ? "bad" : "warning"}>{critical ? "critical" : "warning"}</Badge></td>
             <td class="number">{row.passing} of {row.instances}</td>
           {/snippet}

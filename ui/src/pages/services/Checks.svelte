@@ -4,10 +4,11 @@
   import Card from "../../components/Card.svelte";
   import { cli, scopeFlags } from "../../components/cli";
   import Empty from "../../components/Empty.svelte";
-  import { duration, enumText } from "../../components/format";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
+  import { instanceTitle, nodeService } from "./catalog";
+  import { describe } from "./describe";
   import { stateOf, states } from "./health";
   import Health from "./Health.svelte";
 
@@ -24,11 +25,8 @@
       .sort((a, b) => states.indexOf(b.state) - states.indexOf(a.state)),
   );
 
-  function describe(check: Check): string {
-    if (check.type === "CHECK_TYPE_TTL") return `heartbeat within ${duration(check.ttl)}`;
-    const parts = [enumText(check.type, "CHECK_TYPE_"), check.path, check.port && `on port ${check.port}`];
-    return [...parts, check.interval && `every ${duration(check.interval)}`].filter(Boolean).join(" ");
-  }
+  const title = (check: Check): string =>
+    check.type === "CHECK_TYPE_MAINTENANCE" ? "Maintenance" : check.consul?.name || check.consul?.id || check.id;
 
   const description = $derived(
     may("list", "instance", name) === false
@@ -40,36 +38,43 @@
 <Card title="Health checks" {description} flush>
   <Table
     label="Health checks"
-    columns={["Instance", "Check", "Status", "Since", "Output"]}
+    columns={[name === nodeService ? "Node" : "Instance", "Check", "Status", "Since", "Output"]}
     {rows}
     key={({ instance, check }) => `${instance.region}/${instance.id}/${check.id}`}
   >
     {#snippet cells({ instance, check, status, state })}
       <td class="id">
-        <strong><Name value={instance.id} /></strong>
-        <div><small class="muted">{instance.region}</small></div>
+        <strong><Name value={instanceTitle(instance)} /></strong>
+        <div>
+          <small class="muted"><Name value={[instance.node, instance.region].filter(Boolean).join(" in ")} /></small>
+        </div>
       </td>
       <td class="check">
-        <Name value={check.id} />
-        <div><small class="muted"><Name value={describe(check)} /></small></div>
+        <Name value={title(check)} />
+        <div><small class="muted"><Name value={describe(check, instance)} /></small></div>
+        {#if check.consul?.notes}<div><small class="muted"><Name value={check.consul.notes} /></small></div>{/if}
       </td>
       <td><Health value={state} /></td>
       <td><Time value={status?.since} /></td>
       <td class="mono output"><Name value={status?.output || "–"} /></td>
     {/snippet}
     {#snippet empty()}
-      <Empty
-        title="No instance has a health check"
-        command={cli(
-          "service",
-          "register",
-          name,
-          ["--address", "10.0.0.1", "--port", "8080", "--check", "tcp"],
-          scopeFlags(),
-        )}
-      >
-        An instance without checks always counts as passing. Register it again with a check.
-      </Empty>
+      {#if name === nodeService}<Empty title="No node has a health check">
+          A node without checks counts as passing.
+        </Empty>{:else}
+        <Empty
+          title="No instance has a health check"
+          command={cli(
+            "service",
+            "register",
+            name,
+            ["--address", "10.0.0.1", "--port", "8080", "--check", "tcp"],
+            scopeFlags(),
+          )}
+        >
+          An instance without checks always counts as passing. Register it again with a check.
+        </Empty>
+      {/if}
     {/snippet}
   </Table>
 </Card>

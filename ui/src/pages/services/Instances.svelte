@@ -12,17 +12,36 @@
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
-  import { route, scope, setParams } from "../../shell/router.svelte";
-  import { hostPort, stateOf } from "./health";
+  import { href, route, scope, setParams } from "../../shell/router.svelte";
+  import { instanceTitle, nodeService } from "./catalog";
+  import { hostPort, maintenanceOf, stateOf } from "./health";
   import Health from "./Health.svelte";
+  import Maintenance from "./Maintenance.svelte";
+  import Tags from "./Tags.svelte";
 
   let { name, data }: { name: string; data: GetServiceResponse } = $props();
 
+  const ofNodes = $derived(name === nodeService);
   const text = $derived(route.param("instance").trim().toLowerCase());
-  const words = (i: Instance): string => [i.id, hostPort(i), i.region, i.zone, stateOf(i.health), ...i.tags].join(" ");
+  const words = (i: Instance): string =>
+    [
+      i.id,
+      instanceTitle(i),
+      i.node,
+      hostPort(i),
+      i.region,
+      i.zone,
+      stateOf(i.health),
+      maintenanceOf(i) && "maintenance",
+      ...i.tags,
+    ].join(" ");
   const rows = $derived(text ? data.instances.filter((i) => words(i).toLowerCase().includes(text)) : data.instances);
   const zones = $derived(data.summaries.flatMap(({ source, zones }) => zones.map((zone) => ({ ...zone, source }))));
   const isLocal = (instance: Instance): boolean => instance.region === data.header?.region;
+
+  /** Reports whether an instance is less healthy than its own checks, which only its node can cause. */
+  const failsWithNode = (i: Instance): boolean =>
+    !!i.node && stateOf(i.health) !== "passing" && i.check_status.every(({ health }) => health !== i.health);
 
   let seconds = $state(30);
 
@@ -53,9 +72,11 @@
   function deregister(instance: Instance): void {
     void act({
       title: `Deregister ${instance.id}?`,
-      text: "The instance and its checks are removed at once. To let requests in flight finish, drain it instead.",
+      text: ofNodes
+        ? "The node and its checks are removed. The instances on it stay registered."
+        : "The instance and its checks are removed at once. To let requests in flight finish, drain it instead.",
       confirm: "Deregister",
-      done: "The instance was deregistered.",
+      done: `The ${ofNodes ? "node" : "instance"} was deregistered.`,
       ...removal(instance),
     });
   }
@@ -65,32 +86,59 @@
   <Field label="Period in seconds"><input required type="number" min="1" max="3600" bind:value={seconds} /></Field>
 {/snippet}
 
-<Card title="Instances" description="An instance can be changed only in its own region." flush>
+<Card
+  title={ofNodes ? "Nodes" : "Instances"}
+  description={ofNodes
+    ? "Hosts that were registered through the Consul API. An instance is never healthier than its node."
+    : "An instance can be changed only in its own region."}
+  flush
+>
   {#snippet actions()}
     <input
       type="search"
-      aria-label="Filter the instances"
-      placeholder="ID, address, zone or tag"
+      aria-label={ofNodes ? "Filter the nodes" : "Filter the instances"}
+      placeholder={ofNodes ? "Name or address" : "ID, node, address or tag"}
       bind:value={() => route.param("instance"), (instance) => setParams({ instance })}
     />
   {/snippet}
   <Table
-    label="Instances"
-    columns={["ID", "Health", "Address", "Region", "Zone", ">Weight", "Tags and metadata", "Actions"]}
+    label={ofNodes ? "Nodes" : "Instances"}
+    columns={ofNodes
+      ? ["Node", "Health", "Address", "Region", "Metadata", "Actions"]
+      : ["ID", "Health", "Address", "Region", "Zone", ">Weight", "Tags and metadata", "Actions"]}
     {rows}
     key={(row) => `${row.region}/${row.id}`}
   >
     {#snippet cells(row)}
-      <td class="id"><strong><Name value={row.id} /></strong></td>
+      {@const maintenance = maintenanceOf(row)}
+      <td class="id">
+        <strong title={row.id}><Name value={instanceTitle(row)} /></strong>
+        {#if row.node}
+          <div><small class="muted">Node <Name value={row.node} /></small></div>
+        {/if}
+        {#if row.consul?.name && row.consul.name !== name}
+          <div><small class="muted">Consul name <Name value={row.consul.name} /></small></div>
+        {/if}
+      </td>
       <td class="nowrap">
         <Health value={stateOf(row.health)} />
+        {#if maintenance}
+          <div class="maintenance">
+            <Badge tone="info">Maintenance</Badge>
+            {#if maintenance.output}<div><small class="muted"><Name value={maintenance.output} /></small></div>{/if}
+          </div>
+        {:else if failsWithNode(row)}
+          <div>
+            <small><a href={href(["services", nodeService], { instance: row.node })}>Caused by its node</a></small>
+          </div>
+        {/if}
         {#if row.draining}
           <Badge tone="info">Draining</Badge>
           {#if row.drain_until}<div><small class="muted">Removal <Time value={row.drain_until} /></small></div>{/if}
         {/if}
       </td>
       <td class="nowrap">
-        <span class="mono">{hostPort(row)}</span>
+        <span class="mono" class:host={hostPort(row).length > 24}><Name value={hostPort(row)} /></span>
         {#if row.sidecar_port}<div><small class="muted">Sidecar port {row.sidecar_port}</small></div>{/if}
         {#if row.proxyless}<div><small class="muted">Proxyless mutual TLS</small></div>{/if}
       </td>
@@ -98,19 +146,15 @@
         {row.region}
         {#if !isLocal(row) && row.source?.age}<small class="muted">{duration(row.source.age)} old</small>{/if}
       </td>
-      <td class="nowrap"><Name value={row.zone || "–"} /></td>
-      <td class="number">{number(row.weight)}</td>
-      <td>
-        <div class="row labels">
-          {#each row.tags as tag (tag)}<Badge><Name value={tag} /></Badge>{/each}
-          {#each Object.entries(row.metadata) as [key, value] (key)}
-            <small class="muted"><Name value="{key}={value}" /></small>
-          {/each}
-        </div>
-      </td>
+      {#if !ofNodes}
+        <td class="nowrap"><Name value={row.zone || "–"} /></td>
+        <td class="number">{number(row.weight)}</td>
+      {/if}
+      <td><Tags instance={row} /></td>
       <td class="actions">
+        {#if isLocal(row) && may("put", "instance", `${name}/${row.id}`)}<Maintenance instance={row} />{/if}
         {#if isLocal(row) && may("delete", "instance", `${name}/${row.id}`)}
-          {#if !row.draining}
+          {#if !row.draining && !ofNodes}
             <button class="small" aria-label="Drain {row.id}" onclick={() => drain(row)}>Drain</button>
           {/if}
           <button class="small" aria-label="Deregister {row.id}" onclick={() => deregister(row)}>Deregister</button>
@@ -119,7 +163,7 @@
     {/snippet}
     {#snippet empty()}
       {#if data.instances.length}
-        <Empty title="No instance matches the filter">Change or clear the filter.</Empty>
+        <Empty title="No {ofNodes ? 'node' : 'instance'} matches the filter">Change or clear the filter.</Empty>
       {:else}
         <Empty
           title="This service has no instances"
@@ -152,11 +196,16 @@
 {/if}
 
 <style>
-  .id :global(bdi),
-  .labels :global(bdi) {
+  .id :global(bdi) {
     max-width: 22ch;
   }
-  .labels {
-    gap: 4px 8px;
+  .maintenance {
+    margin-top: 4px;
+  }
+  .maintenance :global(bdi),
+  .host :global(bdi) {
+    width: max-content;
+    max-width: 24ch;
+    white-space: normal;
   }
 </style>

@@ -57,7 +57,7 @@
     </Field>
   {/if}
   <div class="grid">
-    <Field label="IP address"><input required placeholder="10.0.0.1" bind:value={draft.address} /></Field>
+    <Field label="Address"><input required placeholder="IP address or host name" bind:value={draft.address} /></Field>
     <Field label="Port"><input required inputmode="numeric" pattern="[1-9][0-9]*" bind:value={draft.port} /></Field>
     <Field label="ID"><input placeholder="ADDRESS-PORT" bind:value={draft.id} /></Field>
     <Field label="Zone"><input placeholder="Optional" bind:value={draft.zone} /></Field>

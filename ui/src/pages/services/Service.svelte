@@ -13,6 +13,7 @@
   import Tabs, { selectedTab } from "../../components/Tabs.svelte";
   import History from "../../editor/History.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
+  import { nodeService, serviceTitle } from "./catalog";
   import Checks from "./Checks.svelte";
   import Definition from "./Definition.svelte";
   import { stateOfAll } from "./health";
@@ -26,7 +27,10 @@
 
   let { name }: { name: string } = $props();
 
-  const concerns = (change: Change): boolean => inScope(change) && serviceOf(change) === name;
+  const ofNodes = $derived(name === nodeService);
+  // The health of an instance includes that of its node.
+  const concerns = (change: Change): boolean =>
+    inScope(change) && [name, nodeService].includes(serviceOf(change) ?? "");
 
   async function read(): Promise<GetServiceResponse> {
     const pages = await listAll(`/services/${encodeURIComponent(name)}`, { ...scope }, (p: GetServiceResponse) => [p]);
@@ -44,14 +48,14 @@
   const explains = $derived(may("list", "route"));
   const tabs = $derived(
     [
-      { id: "instances", title: "Instances", count: service.data?.instances.length },
+      { id: "instances", title: ofNodes ? "Nodes" : "Instances", count: service.data?.instances.length },
       { id: "checks", title: "Checks", count: service.data?.instances.reduce((n, i) => n + i.checks.length, 0) },
       { id: "regions", title: "Regions", allowed: explains },
       { id: "traffic", title: "Traffic", allowed: may("list", "proxy") },
       { id: "routes", title: "Routes", allowed: explains },
       { id: "policies", title: "Policies" },
       { id: "history", title: "History", allowed: may("list", "service", name) },
-    ].filter(({ allowed }) => allowed !== false),
+    ].filter(({ id, allowed }) => allowed !== false && (!ofNodes || id === "instances" || id === "checks")),
   );
   const tab = $derived(selectedTab(tabs));
 
@@ -63,16 +67,20 @@
   );
 </script>
 
-<Page title={name} trail={[{ title: "Services", href: href(["services"]) }]}>
+<Page title={serviceTitle(name)} trail={[{ title: "Services", href: href(["services"]) }]}>
   {#snippet actions()}
-    {#if service.data && may("put", "service", name)}
+    {#if !ofNodes && service.data && may("put", "service", name)}
       <a class="button" href={href(["resources", "service", name])}>
         {service.data.defined ? "Edit definition" : "Add definition"}
       </a>
     {/if}
-    <Register service={name} />
+    {#if !ofNodes}<Register service={name} />{/if}
   {/snippet}
-  {#if service.error?.kind === "not-found"}
+  {#if service.error?.kind === "not-found" && ofNodes}
+    <Card flush>
+      <Empty title="This namespace has no catalog nodes">Consul clients and agents register them.</Empty>
+    </Card>
+  {:else if service.error?.kind === "not-found"}
     <Card flush>
       <Empty title="This service does not exist">
         It has neither instances nor a definition in this namespace. Register an instance, or return to the
@@ -84,13 +92,13 @@
       {#snippet children(data)}
         <p class="row muted summary">
           <Health value={stateOfAll(data.instances)} />
-          <span>{count(data.instances.length, "instance")}</span>
+          <span>{count(data.instances.length, ofNodes ? "node" : "instance")}</span>
           <span>{count(new Set(data.instances.map(({ region }) => region)).size, "region")}</span>
         </p>
         <Tabs {tabs} />
         {#if tab === "instances"}
           <Instances {name} {data} />
-          <Definition {data} />
+          {#if !ofNodes}<Definition {data} />{/if}
         {:else if tab === "checks"}
           <Checks {name} instances={data.instances} />
         {:else if tab === "regions"}

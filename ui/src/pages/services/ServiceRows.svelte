@@ -4,6 +4,7 @@
   import { enumText, number } from "../../components/format";
   import Name from "../../components/Name.svelte";
   import { href } from "../../shell/router.svelte";
+  import { nodeService, serviceTitle } from "./catalog";
   import Health from "./Health.svelte";
   import type { Row } from "./mirror.svelte";
 
@@ -84,7 +85,7 @@
                 onfocus={() => (focused = start + i)}
                 onkeydown={(event) => move(event, start + i)}
               >
-                <Name value={row.name} />
+                <Name value={serviceTitle(row.name)} />
               </a>
             </td>
             {#if allNamespaces}<td title={row.namespace}><Name value={row.namespace} /></td>{/if}
@@ -92,12 +93,16 @@
             <td class="instances">
               {#if row.instances}
                 {number(row.passing)} of {number(row.instances)}
-                <span class="muted">passing{row.draining ? `, ${number(row.draining)} draining` : ""}</span>
+                <span class="muted">
+                  {row.name === nodeService ? "nodes " : ""}passing{row.draining
+                    ? `, ${number(row.draining)} draining`
+                    : ""}
+                </span>
               {:else}
                 <span class="muted">–</span>
               {/if}
             </td>
-            <td class="wide muted">{enumText(row.protocol, "PROTOCOL_")}</td>
+            <td class="wide muted">{row.name === nodeService ? "–" : enumText(row.protocol, "PROTOCOL_")}</td>
             <td class="wide" title={row.regions}><Name value={row.regions} /></td>
             <td class="wide muted" title={row.tags}><Name value={row.tags} /></td>
           </tr>

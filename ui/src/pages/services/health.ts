@@ -1,5 +1,5 @@
 // The health of services, instances and checks.
-import type { Instance } from "../../api/types";
+import type { CheckStatus, Instance } from "../../api/types";
 
 export const states = ["passing", "warning", "critical", "empty"] as const;
 export type State = (typeof states)[number];
@@ -21,5 +21,14 @@ export function stateOfAll(instances: Instance[]): State {
   return all("passing") ? "passing" : all("critical") ? "critical" : "warning";
 }
 
-export const hostPort = ({ address, port }: { address: string; port: number }): string =>
-  address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+/** Formats an address. Catalog nodes and some instances from the Consul API have no port. */
+export function hostPort({ address, port }: { address: string; port: number }): string {
+  if (!port) return address;
+  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+}
+
+/** Returns the status of an instance's maintenance check, whose output is the reason. */
+export function maintenanceOf({ checks, check_status }: Instance): CheckStatus | undefined {
+  const check = checks.find(({ type }) => type === "CHECK_TYPE_MAINTENANCE");
+  return check && check_status.find(({ check_id }) => check_id === check.id);
+}

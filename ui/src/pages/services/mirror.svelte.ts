@@ -3,6 +3,7 @@ import { onChange, type Change } from "../../api/changes.svelte";
 import { api, ApiError, listAll, type Params } from "../../api/http";
 import { session } from "../../api/session.svelte";
 import type { ListServicesResponse, ServiceSummary } from "../../api/types";
+import { nodeService } from "./catalog";
 import { stateOf, type State } from "./health";
 
 /** A longer list is not copied, and the server filters it instead. */
@@ -57,6 +58,8 @@ export class Mirror {
       for (const change of changes === "all" ? [] : changes) {
         const name = serviceOf(change);
         if (name && this.#changed.size <= maxChanged && covers(change)) this.#changed.add(name);
+        // A node affects the health of any service that has an instance on it.
+        this.#stale ||= name === nodeService && covers(change);
       }
       this.#stale ||= changes === "all";
       work();
