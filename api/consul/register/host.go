@@ -59,6 +59,11 @@ func (h host) Register(ctx context.Context, r *endpoint.Request, def *wire.Servi
 		if old != nil && (def.Address == "" || old.in.GetConsul().GetNodeAddress() || old.key.Service.Name != consulname.Service(def.Name)) {
 			node = d.server(h.cfg.Node)
 		}
+		if old == nil && def.Address != "" && len(d.servers) > 1 {
+			for _, other := range d.servers { // the view may not show such a registration yet
+				d.at(d.ns.Service(consulname.Service(def.Name)).Instance(consulname.Instance(def.ID, consulname.Node(other.Node))))
+			}
+		}
 		e, err := d.setService(node.Node, service)
 		if err != nil {
 			return err
