@@ -25,7 +25,7 @@ func NodeInstance(ns registry.NamespaceKey, n *wire.Node) *pb.Instance {
 		Tenant: ns.Tenant, Namespace: ns.Namespace, Service: consulname.NodeService, Id: consulname.Node(n.Node),
 		Address: address, Weight: registry.DefaultWeight, Metadata: n.Meta,
 		ConsulNode: &pb.ConsulNode{
-			Name: n.Node, Id: n.ID, Address: unless(n.Address, address),
+			Name: n.Node, Id: n.ID, Address: unless(n.Address, unless(address, NoAddress)),
 			Fields: encode(nodeFields{TaggedAddresses: n.TaggedAddresses, Locality: n.Locality}),
 		},
 	}
