@@ -2,12 +2,8 @@ package catalog
 
 import (
 	"supercluster/api/consul/wire"
-	"supercluster/api/core"
 	"supercluster/registry"
 )
-
-// Admit returns an error if a caller may read nothing of the catalog in a namespace.
-func Admit(c *core.Caller, ns registry.NamespaceKey) error { return admit(c, ns) }
 
 // ServerNodes returns the nodes of the servers as they are without a record. They are shared, and must not be changed.
 func (r Reader) ServerNodes() []*wire.Node {
