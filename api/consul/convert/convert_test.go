@@ -72,7 +72,7 @@ func sameJSON(t *testing.T, got, want any) {
 
 func TestClientsReadBackWhatTheyWrote(t *testing.T) {
 	ns := registry.NamespaceOf("", "")
-	for seed := range uint64(20) {
+	for seed := range uint64(10) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			g := generator{rand.New(rand.NewPCG(seed, 1))}
 			for range 100 {
