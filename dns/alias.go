@@ -1,7 +1,9 @@
 package dns
 
 import (
+	"bytes"
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"supercluster/registry"
@@ -42,8 +44,14 @@ func (s *scratch) oneAlias(set *rrset) *rr { return &set.records[s.order.random.
 // follow adds the addresses of the host name in a CNAME or SRV record, if this server has them. Stub resolvers do not follow
 // aliases themselves. It returns false if the records do not fit.
 func (r *responder) follow(s *scratch, v *registry.View, section int, from *rr, kind uint16) bool {
-	for range maxAliasDepth {
+	var visited [maxAliasDepth][]byte
+	for depth := range maxAliasDepth {
 		name := from.data[from.target:]
+		again := func(earlier []byte) bool { return bytes.EqualFold(earlier, name) }
+		if section == sectionAnswer && again(s.query.name[:s.query.size]) || slices.ContainsFunc(visited[:depth], again) {
+			return true // the aliases form a loop
+		}
+		visited[depth] = name
 		set := r.setOfName(s, v, name, kind)
 		switch {
 		case set == nil || len(set.records) == 0:

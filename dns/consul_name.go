@@ -30,7 +30,7 @@ func parseConsulName(q *query, depth int) consulName {
 		return consulName{kind: subjectServer}
 	case !n.setPlace(place):
 		return consulName{}
-	case len(subject) == 0, word == "service" && len(subject) == 1 && subject[0] == "_tcp":
+	case len(subject) == 0, word != "node" && len(subject) == 1 && subject[0] == "_tcp":
 		n.kind = subjectEmpty
 		return n
 	}
@@ -70,6 +70,9 @@ func splitAtKeyword(labels []string) (word string, subject, place []string) {
 		case label[0] == '_':
 			return "service", labels[:i+1], labels[i+1:]
 		}
+	}
+	if len(labels) > 1 && labels[0] == "ns" { // the parent of `NAMESPACE.ns`
+		labels = labels[1:]
 	}
 	return "", nil, labels
 }

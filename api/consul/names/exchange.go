@@ -1,7 +1,6 @@
 package names
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"mime"
@@ -45,7 +44,7 @@ func Exchange(server *dns.Server, node string) endpoint.Endpoint {
 
 // clientOf has no principal if the caller may discover the whole tenant, so that it shares cached records with others.
 func clientOf(r *endpoint.Request, node string) dns.Client {
-	c := dns.Client{Namespace: r.Namespace, Node: cmp.Or(r.HTTP.Header.Get(query.NodeHeader), node), Addr: query.Source(r.HTTP)}
+	c := dns.Client{Namespace: r.Namespace, Node: r.Node(node), Addr: query.Source(r.HTTP)}
 	everything := access.Request{Verb: access.VerbDiscover, Kind: access.KindService, Tenant: r.Namespace.Tenant, Match: access.MatchPrefix}
 	if p := r.Caller.Current(); !p.Allows(everything) {
 		c.Principal = p

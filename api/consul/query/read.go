@@ -14,9 +14,6 @@ import (
 	"supercluster/registry/access"
 )
 
-// NodeHeader names the node of a local agent that passes a request on. `_agent` then stands for that node.
-const NodeHeader = "X-Supercluster-Agent-Node"
-
 func (q *Queries) list(ctx context.Context, r *endpoint.Request) (endpoint.Response, error) {
 	return q.block(ctx, r, access.VerbList, func(v *registry.View) (res endpoint.Response, err error) {
 		s, principal := spaceOf(v, r.Namespace), r.Caller.Current()
@@ -143,7 +140,7 @@ func (q *Queries) execute(ctx context.Context, r *endpoint.Request, idOrName str
 	}
 	result := q.Execute(v, d, &Execution{
 		Namespace: r.Namespace, Region: reader.Region(), Reach: q.cfg.Reach(), Principal: r.Caller.Current(), Connect: connect,
-		Near: r.Query.Get("near"), Node: r.HTTP.Header.Get(NodeHeader), Addr: Source(r.HTTP),
+		Near: r.Query.Get("near"), Node: r.Node(""), Addr: Source(r.HTTP),
 	})
 	for _, part := range [...][]wire.ServiceEntry{result.Entries[:result.Nearest], result.Entries[result.Nearest:]} {
 		rand.Shuffle(len(part), func(i, j int) { part[i], part[j] = part[j], part[i] })
