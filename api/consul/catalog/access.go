@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"weak"
+
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
 	"supercluster/registry"
@@ -31,10 +33,14 @@ func (l level) checks(checks []*wire.Check) []*wire.Check {
 }
 
 // sight is what a caller may see of the instances and nodes in a response. Callers with the same sight
-// get the same response, unless it is mixed.
-type sight struct{ instances, nodes level }
-
-func (s sight) shared() bool { return s.instances != mixed && s.nodes != mixed }
+// get the same response.
+type sight struct {
+	instances, nodes level
+	// The other fields are set if a level is mixed. They are all that a decision depends on.
+	role   access.Role
+	within registry.NamespaceKey
+	rights weak.Pointer[access.Rights]
+}
 
 // viewer decides what a principal may see in a namespace. A nil viewer sees everything.
 type viewer struct {
@@ -93,7 +99,11 @@ func (v *viewer) ofService(service string) level {
 
 // sight returns the sight of a service, or of all services if it is empty.
 func (v *viewer) sight(service string) sight {
-	return sight{instances: v.ofService(service), nodes: v.ofService(consulname.NodeService)}
+	s := sight{instances: v.ofService(service), nodes: v.ofService(consulname.NodeService)}
+	if p := v.principal; s.instances == mixed || s.nodes == mixed {
+		s.role, s.within, s.rights = p.Role, registry.NamespaceKey{Tenant: p.Tenant, Namespace: p.Namespace}, weak.Make(p.Rights)
+	}
+	return s
 }
 
 func (v *viewer) allows(verb access.Verb, kind access.Thing, name string, match access.Match) bool {

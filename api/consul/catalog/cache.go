@@ -2,8 +2,11 @@ package catalog
 
 import (
 	"container/list"
+	"strings"
 	"sync"
 	"sync/atomic"
+
+	"supercluster/internal/fault"
 )
 
 const (
@@ -12,6 +15,8 @@ const (
 	// entryOverhead is the size of an entry without its strings and body.
 	entryOverhead = 512
 )
+
+var errEncoding = fault.New(fault.Internal, "cannot encode the response")
 
 // cacheKey has everything that a response depends on, except for the view.
 type cacheKey struct {
@@ -59,8 +64,9 @@ func (c *cache) get(key cacheKey, version uint64, encode func() (encoded, error)
 	e := c.entry(key, version)
 	e.once.Do(func() {
 		c.misses.Add(1)
+		defer c.charge(e)
+		e.err = errEncoding // for the other callers, if encode panics
 		e.response, e.err = encode()
-		c.charge(e)
 	})
 	return e.response, e.err
 }
@@ -81,6 +87,8 @@ func (c *cache) entry(key cacheKey, version uint64) *cacheEntry {
 	default:
 		c.remove(e)
 	}
+	// The strings are parts of a request, which can be much larger.
+	key.name, key.ns.Tenant, key.ns.Namespace = strings.Clone(key.name), strings.Clone(key.ns.Tenant), strings.Clone(key.ns.Namespace)
 	e = &cacheEntry{key: key, version: version}
 	e.element = c.recent.PushFront(e)
 	c.entries[key] = e

@@ -108,7 +108,7 @@ func (c *Catalog) Begin(ctx context.Context, req *endpoint.Request) (Reader, err
 // share one round trip to the leader. A region's only server has acknowledged all writes itself.
 func (c *Catalog) catchUp(ctx context.Context, consistent bool) error {
 	reads := c.cfg.Core.Reads
-	if !consistent && len(c.cfg.Views.View().Nodes()) == 1 {
+	if nodes := c.cfg.Views.View().Nodes(); !consistent && len(nodes) == 1 && nodes[0].GetName() == c.cfg.Node {
 		if f := reads.Freshness(); time.Duration(f.AgeNanos) < soleServerAge {
 			return c.cfg.Views.Wait(ctx, f.Positions)
 		}
@@ -159,8 +159,6 @@ func (c *Catalog) block(ctx context.Context, req *endpoint.Request, q *query, t 
 	timer := time.NewTimer(req.Wait)
 	defer timer.Stop()
 	for state.index <= req.Index {
-		changed := state.changed
-		state = topicState{} // a waiting query must not keep a view alive
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -169,7 +167,7 @@ func (c *Catalog) block(ctx context.Context, req *endpoint.Request, q *query, t 
 				return nil
 			}
 			return c.catchUp(ctx, req.Consistent) // this node may have been cut off in the meantime
-		case <-changed:
+		case <-state.changed:
 		}
 		state = c.indexes.state(t, w)
 	}
@@ -196,7 +194,7 @@ func (c *Catalog) Describe(region *registry.RegionView, req *endpoint.Request) e
 	return endpoint.Response{Age: age, Header: header}
 }
 
-// encode returns the body for a caller, from the cache if others see the same.
+// encode returns the body for a caller.
 func (c *Catalog) encode(state topicState, req *endpoint.Request, q *query) (encoded, error) {
 	r, err := c.Read(state.view, req.Namespace, req.Datacenter)
 	if err != nil {
@@ -217,10 +215,6 @@ func (c *Catalog) encode(state topicState, req *endpoint.Request, q *query) (enc
 			return encoded{}, fault.Wrap(fault.Internal, err, "cannot encode the response")
 		}
 		return encoded{body: body, filtered: r.Filtered()}, nil
-	}
-	if !key.sight.shared() {
-		c.cache.misses.Add(1)
-		return build()
 	}
 	return c.cache.get(key, state.version, build)
 }

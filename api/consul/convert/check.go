@@ -150,6 +150,8 @@ func CheckID(in *pb.Instance, c *pb.Check) string {
 		return c.GetConsul().GetId()
 	case ofNode:
 		return c.GetId()
+	case in.GetConsul() == nil: // native instances of different services can have the same ID
+		return "service:" + in.GetService() + ":" + in.GetId() + ":" + c.GetId()
 	}
 	return "service:" + ServiceID(in) + ":" + c.GetId()
 }

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// catalogResponse is a response of a region's Consul API.
+type catalogResponse struct {
+	status int
+	header http.Header
+	body   string
+}
+
+func (r catalogResponse) number(name string) uint64 {
+	n, _ := strconv.ParseUint(r.header.Get(name), 10, 64) // 0 fails the comparisons
+	return n
+}
+
+// askCatalog sends a GET, or a PUT if there is a body. The status is 0 if that fails.
+func askCatalog(ctx context.Context, r *devRegion, path, body string) catalogResponse {
+	method := http.MethodGet
+	if body != "" {
+		method = http.MethodPut
+	}
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+r.config.Listen.HTTP+path, strings.NewReader(body))
+	if err != nil {
+		return catalogResponse{body: err.Error()}
+	}
+	req.Close = true
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return catalogResponse{body: err.Error()}
+	}
+	defer res.Body.Close()
+	data, err := io.ReadAll(res.Body)
+	if err != nil {
+		return catalogResponse{body: err.Error()}
+	}
+	return catalogResponse{status: res.StatusCode, header: res.Header, body: string(data)}
+}
+
+func TestRegions_ConsulCatalog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it takes several seconds: run it without -short")
+	}
+	d, _ := startRegions(t, 2, nil)
+	dc1, dc2, ctx := d.all[0], d.all[1], within(t, 2*time.Minute)
+	want := func(r *devRegion, path, body, text string) catalogResponse {
+		t.Helper()
+		res := askCatalog(ctx, r, path, body)
+		if res.status != http.StatusOK || !strings.Contains(res.body, text) {
+			t.Fatalf("%s: got %d %s, want %q", path, res.status, res.body, text)
+		}
+		return res
+	}
+	until := func(r *devRegion, path string, holds func(catalogResponse) bool) catalogResponse {
+		t.Helper()
+		for ; ; time.Sleep(20 * time.Millisecond) {
+			if res := askCatalog(ctx, r, path, ""); res.status == http.StatusOK && holds(res) {
+				return res
+			} else if ctx.Err() != nil {
+				t.Fatalf("%s: got %d %v %s", path, res.status, res.header, res.body)
+			}
+		}
+	}
+	register := func(r *devRegion, address string) {
+		want(r, "/v1/catalog/register", `{"Node": "Host_1", "Address": "`+address+`", "Service": {"Service": "Web", "Port": 80}}`, "")
+	}
+	const remote = "/v1/health/service/web?dc=dc2"
+
+	register(dc2, "10.2.0.1")
+	first := until(dc1, remote, func(r catalogResponse) bool {
+		return strings.Contains(r.body, `"Node":"Host_1","Address":"10.2.0.1","Datacenter":"dc2"`)
+	})
+	want(dc1, "/v1/health/service/web", "", "[]")
+	want(dc2, "/v1/catalog/datacenters", "", `["dc2","dc1"]`)
+
+	// The same service in this region has its own index.
+	register(dc1, "10.1.0.1")
+	if now := want(dc1, remote, "", "10.2.0.1"); now.number("X-Consul-Index") != first.number("X-Consul-Index") || now.body != first.body {
+		t.Errorf("a local change turned %v into %v", first, now)
+	}
+	register(dc2, "10.2.0.2")
+	want(dc1, fmt.Sprint(remote, "&index=", first.number("X-Consul-Index")), "", "10.2.0.2")
+	register(dc2, "10.2.0.3")
+	want(dc1, remote+"&consistent", "", "10.2.0.3")
+
+	if err := d.setCut("dc1", "dc2", true); err != nil {
+		t.Fatal(err)
+	}
+	if res := askCatalog(ctx, dc1, remote+"&consistent", ""); res.status != http.StatusInternalServerError {
+		t.Errorf("a consistent read of an unreachable region: %d %s", res.status, res.body)
+	}
+	cut := until(dc1, remote, func(r catalogResponse) bool { return r.header.Get("X-Consul-KnownLeader") == "false" })
+	age, err := time.ParseDuration(cut.header.Get("X-Supercluster-Source-Age"))
+	if err != nil || age < 5*time.Second || cut.number("X-Consul-LastContact") != uint64(age.Milliseconds()) || !strings.Contains(cut.body, "10.2.0.3") {
+		t.Errorf("while dc2 is unreachable: %v %s", cut.header, cut.body)
+	}
+
+	// A restart forgets deletions, but the index must not go back.
+	want(dc1, "/v1/catalog/deregister", `{"Node": "Host_1"}`, "")
+	deleted := want(dc1, "/v1/health/service/web", "", "[]").number("X-Consul-Index")
+	dc1.end()
+	if err := d.start(ctx, context.WithoutCancel(ctx), dc1, nil); err != nil {
+		t.Fatal(err)
+	}
+	if now := until(dc1, "/v1/health/service/web", func(catalogResponse) bool { return true }); now.number("X-Consul-Index") < deleted || now.body != "[]" {
+		t.Errorf("after a restart: %v %s, want index %d or higher", now.header, now.body, deleted)
+	}
+	want(dc1, remote, "", "10.2.0.3")
+}
