@@ -67,6 +67,9 @@ func FillEvent(e *pb.Event, in NamespaceKey, r *record.Record) error {
 	if err := proto.Unmarshal(r.Value, m); err != nil {
 		return fault.Wrap(fault.Corrupt, err, "cannot decode the stored %s %q", e.GetKind(), r.Key.Name)
 	}
+	if instance, ok := m.(*pb.Instance); ok {
+		instance.Weight &^= hiddenWeight
+	}
 	return nil
 }
 

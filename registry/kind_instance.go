@@ -57,6 +57,11 @@ func RegisterOp(v *View, in *pb.Instance, w Write) (record.Op, *pb.Instance, err
 	if len(r.anew) > 0 {
 		op.Txn.Compare, op.Txn.Else = expecting(r.ids.instance(r.key), r.was.ModifyRevision)
 	}
+	// The operations keep maintenance only if the view shows it.
+	mark := r.ids.check(record.KindCheck, r.key, consulname.MaintenanceCheck)
+	if revision, ordinary := r.maintenanceRevision(); !ordinary {
+		op.Txn.Compare, op.Txn.Else = append(op.Txn.Compare, unchanged(mark, revision)), append(op.Txn.Else, peek(mark))
+	}
 	if err := v.guardConsulName(r, op.Txn); err != nil {
 		return record.Op{}, nil, err
 	}
@@ -125,12 +130,21 @@ func (i *InstanceView) asksAnew(in *pb.Instance) map[string]bool {
 	return anew
 }
 
+// maintenanceRevision returns the revision of the maintenance check, or 0. ordinary reports whether a check of the
+// instance has that ID instead, which rules out maintenance.
+func (r *registration) maintenanceRevision() (revision uint64, ordinary bool) {
+	if r.was == nil {
+		return 0, false
+	}
+	meta, exists := r.was.CheckMeta(consulname.MaintenanceCheck)
+	_, on := r.was.Maintenance()
+	return meta.ModifyRevision, exists && !on
+}
+
 // puts returns the puts of the instance and its checks, in that order.
-func (r *registration) puts() ([]record.TxnOp, error) {
+func (r *registration) puts(maintenance bool) ([]record.TxnOp, error) {
 	checks := r.now.GetChecks()
-	r.now.Checks = nil
-	value, err := encode(r.now)
-	r.now.Checks = checks
+	value, err := encodeInstance(r.now, maintenance)
 	if err != nil {
 		return nil, err
 	}
@@ -145,13 +159,14 @@ func (r *registration) puts() ([]record.TxnOp, error) {
 	return ops, nil
 }
 
-// registrationOps is the most operations that replacingOps returns for a number of checks.
-func registrationOps(checks int) int { return 5 + 3*checks }
+// registrationOps is the number of operations that replacingOps returns for a number of checks, outside maintenance.
+func registrationOps(checks int) int { return 3 + 3*checks }
 
-// replacingOps returns the puts, and deletes of the ranges between the checks and statuses that stay. They
-// need no comparison: a check that this node has not seen yet goes too, and such a maintenance check stays.
+// replacingOps returns the puts, and deletes of the ranges between the checks and statuses that stay. So a check
+// that this node has not seen yet goes too.
 func (r *registration) replacingOps() ([]record.TxnOp, error) {
-	ops, err := r.puts()
+	_, maintenance := r.was.Maintenance()
+	ops, err := r.puts(maintenance)
 	if err != nil {
 		return nil, err
 	}
@@ -159,9 +174,8 @@ func (r *registration) replacingOps() ([]record.TxnOp, error) {
 	for _, c := range r.now.GetChecks() {
 		stay = append(stay, c.GetId())
 	}
-	_, maintenance := r.was.Maintenance()
-	ordinary := r.was != nil && !maintenance && hasCheck(r.was.Checks, consulname.MaintenanceCheck)
-	if at, found := slices.BinarySearch(stay, consulname.MaintenanceCheck); !found && !ordinary {
+	if maintenance {
+		at, _ := slices.BinarySearch(stay, consulname.MaintenanceCheck)
 		stay = slices.Insert(stay, at, consulname.MaintenanceCheck)
 	}
 	prefix := InstanceName(r.key.Service.Name, r.key.ID) + "/"
@@ -234,7 +248,8 @@ func DrainOp(v *View, k InstanceKey, until time.Time, w Write) (record.Op, error
 	if !ok {
 		return record.Op{}, noInstance(k.Service.Name, k.ID)
 	}
-	mark, err := i.rewrite(true, until)
+	_, maintenance := i.Maintenance()
+	mark, err := i.rewrite(true, until, maintenance)
 	if err != nil {
 		return record.Op{}, err
 	}
@@ -242,11 +257,11 @@ func DrainOp(v *View, k InstanceKey, until time.Time, w Write) (record.Op, error
 	return w.txn(ids.tenant, record.ShardData, compare, []record.TxnOp{mark}, otherwise), nil
 }
 
-// rewrite returns a put of the instance's own record, with a state of draining.
-func (i *InstanceView) rewrite(draining bool, until time.Time) (record.TxnOp, error) {
+// rewrite returns a put of the instance's own record, in a state of draining and maintenance.
+func (i *InstanceView) rewrite(draining bool, until time.Time, maintenance bool) (record.TxnOp, error) {
 	stored := proto.CloneOf(i.Instance)
 	stored.Draining, stored.Region = draining, ""
-	value, err := encode(stored)
+	value, err := encodeInstance(stored, maintenance)
 	op := put(i.ids.instance(i.Key), value)
 	if !until.IsZero() {
 		op.Attributes.Flags = uint64(max(until.UnixMilli(), 1))
@@ -271,6 +286,9 @@ func RemoveCriticalOp(in *InstanceView, w Write) (record.Op, error) {
 	if !in.Key.IsLocal() {
 		return record.Op{}, notHome(in.Key.Service.Name, in.Key.ID, in.Instance.GetRegion())
 	}
+	if in.InMaintenance() {
+		return record.Op{}, fault.New(fault.Conflict, "instance %q of service %q is in maintenance", in.Key.ID, in.Key.Service.Name)
+	}
 	key := in.ids.key(record.KindInstance, InstanceName(in.Key.Service.Name, in.Key.ID))
 	compare, otherwise := expecting(key, in.ModifyRevision)
 	for _, p := range in.parts {
@@ -292,7 +310,7 @@ func CheckStatusOp(in *InstanceView, status *pb.CheckStatus, w Write) (record.Op
 		return record.Op{}, notHome(in.Key.Service.Name, in.Key.ID, in.Instance.GetRegion())
 	}
 	meta, ok := in.CheckMeta(status.GetCheckId())
-	if !ok {
+	if _, on := in.Maintenance(); !ok || on && status.GetCheckId() == consulname.MaintenanceCheck {
 		return record.Op{}, noCheck(in.Key.Service.Name, in.Key.ID, status.GetCheckId())
 	}
 	value, err := encodeStatus(status)

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -197,7 +196,11 @@ func (b *editor) emit(x *edited) error {
 }
 
 func (b *editor) emitRegistration(x *edited) error {
-	puts, err := x.puts()
+	_, maintenance := x.was.Maintenance()
+	if x.maintenance != nil {
+		maintenance = x.maintenance.Enable
+	}
+	puts, err := x.puts(maintenance)
 	if err != nil {
 		return err
 	}
@@ -279,7 +282,7 @@ func (b *editor) emitMaintenance(x *edited) error {
 	}
 	t.Needs = record.LevelHardened
 	if x.now == nil { // its revision must rise, also when the edit only deletes records
-		again, err := x.was.rewrite(x.was.Instance.GetDraining(), x.was.DrainUntil)
+		again, err := x.was.rewrite(x.was.Instance.GetDraining(), x.was.DrainUntil, m.Enable)
 		if err != nil {
 			return err
 		}
@@ -300,54 +303,4 @@ func (b *editor) emitMaintenance(x *edited) error {
 func errMaintenanceID() error {
 	return fault.New(fault.Invalid, "an instance in maintenance cannot have its own check with the ID %q", consulname.MaintenanceCheck).
 		WithHint("give the check another ID")
-}
-
-// checkIDOnNode rejects a registration whose ID another service has on the same node, unless that instance is leaving.
-func (v *View) checkIDOnNode(r *registration, leaving func(InstanceKey) bool) error {
-	if r.now.GetNode() == "" || r.was != nil && r.was.Instance.GetNode() == r.now.GetNode() {
-		return nil
-	}
-	other, ok := v.InstanceByID(r.key.Service.In(), record.ScopeRegion, r.key.ID)
-	if !ok || other.Key == r.key || leaving != nil && leaving(other.Key) {
-		return nil
-	}
-	return fault.New(fault.Exists, "another service already has the ID %q on node %q", r.key.ID, r.now.GetNode()).
-		WithHint("deregister that instance, or use another ID")
-}
-
-// guardConsulName rejects a Consul name that maps to a service with another name, and adds the comparison that keeps
-// this true until the transaction applies: the instance that showed the name still exists, or the service is still empty.
-func (v *View) guardConsulName(r *registration, t *record.Txn) error {
-	if r.now.GetConsul() == nil {
-		return nil
-	}
-	var local []*InstanceView
-	if s, ok := v.Service(r.key.Service); ok {
-		local = s.Local()
-	}
-	if len(local) == 0 {
-		first := r.ids.key(record.KindInstance, r.key.Service.Name+"/")
-		empty, read := absent(first), peek(first)
-		empty.Ranged, empty.To = true, record.PrefixEnd(first.Name)
-		read.Range.To = empty.To
-		t.Compare, t.Else = append(t.Compare, empty), append(t.Else, read)
-		return nil
-	}
-	witness := r.was
-	if witness == nil || witness.Instance.GetConsul() == nil {
-		witness = local[max(0, slices.IndexFunc(local, func(i *InstanceView) bool { return i.Instance.GetConsul() != nil }))]
-	}
-	if !sameConsulName(witness.Instance, r.now) {
-		return nameCollision(r.now, witness.Instance)
-	}
-	key := r.ids.instance(witness.Key)
-	t.Compare, t.Else = append(t.Compare, created(key, witness.CreateRevision)), append(t.Else, peek(key))
-	return nil
-}
-
-func sameConsulName(a, b *pb.Instance) bool { return strings.EqualFold(ConsulName(a), ConsulName(b)) }
-
-func nameCollision(in, existing *pb.Instance) error {
-	return fault.New(fault.Exists, "the service name %s collides with %s: both map to %q", valid.Quote(ConsulName(in)), valid.Quote(ConsulName(existing)), in.GetService()).
-		WithHint("use the existing name, or one that differs in a letter or digit")
 }

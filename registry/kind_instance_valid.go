@@ -68,6 +68,9 @@ func normalAddress(out *pb.Instance) error {
 		return err
 	}
 	out.Address = address
+	if (out.GetSidecarPort() != 0 || out.GetProxyless()) && valid.IsResolvable(address) {
+		return fault.Field("instance.address", "%s is a host name, but an instance with `sidecar_port` or `proxyless` needs an IP address", valid.Quote(address))
+	}
 	if out.GetPort() == 0 && mayLackPort(out) {
 		if out.GetSidecarPort() != 0 || out.GetProxyless() {
 			return fault.Field("instance.port", "is required with `sidecar_port` and `proxyless`")
@@ -230,4 +233,54 @@ func levelOfChecks(checks []*pb.Check) (level uint32) {
 		}
 	}
 	return level
+}
+
+// checkIDOnNode rejects a registration whose ID another service has on the same node, unless that instance is leaving.
+func (v *View) checkIDOnNode(r *registration, leaving func(InstanceKey) bool) error {
+	if r.now.GetNode() == "" || r.was != nil && r.was.Instance.GetNode() == r.now.GetNode() {
+		return nil
+	}
+	other, ok := v.InstanceByID(r.key.Service.In(), record.ScopeRegion, r.key.ID)
+	if !ok || other.Key == r.key || leaving != nil && leaving(other.Key) {
+		return nil
+	}
+	return fault.New(fault.Exists, "another service already has the ID %q on node %q", r.key.ID, r.now.GetNode()).
+		WithHint("deregister that instance, or use another ID")
+}
+
+// guardConsulName rejects a Consul name that maps to a service with another name, and adds the comparison that keeps
+// this true until the transaction applies: the instance that showed the name still exists, or the service is still empty.
+func (v *View) guardConsulName(r *registration, t *record.Txn) error {
+	if r.now.GetConsul() == nil {
+		return nil
+	}
+	var local []*InstanceView
+	if s, ok := v.Service(r.key.Service); ok {
+		local = s.Local()
+	}
+	if len(local) == 0 {
+		first := r.ids.key(record.KindInstance, r.key.Service.Name+"/")
+		empty, read := unchanged(first, 0), peek(first)
+		empty.Ranged, empty.To = true, record.PrefixEnd(first.Name)
+		read.Range.To = empty.To
+		t.Compare, t.Else = append(t.Compare, empty), append(t.Else, read)
+		return nil
+	}
+	witness := r.was
+	if witness == nil || witness.Instance.GetConsul() == nil {
+		witness = local[max(0, slices.IndexFunc(local, func(i *InstanceView) bool { return i.Instance.GetConsul() != nil }))]
+	}
+	if !sameConsulName(witness.Instance, r.now) {
+		return nameCollision(r.now, witness.Instance)
+	}
+	key := r.ids.instance(witness.Key)
+	t.Compare, t.Else = append(t.Compare, created(key, witness.CreateRevision)), append(t.Else, peek(key))
+	return nil
+}
+
+func sameConsulName(a, b *pb.Instance) bool { return strings.EqualFold(ConsulName(a), ConsulName(b)) }
+
+func nameCollision(in, existing *pb.Instance) error {
+	return fault.New(fault.Exists, "the service name %s collides with %s: both map to %q", valid.Quote(ConsulName(in)), valid.Quote(ConsulName(existing)), in.GetService()).
+		WithHint("use the existing name, or one that differs in a letter or digit")
 }

@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry/consulname"
 )
 
 // TestView_EventsEqualRecords is invariant I1 over the real store: whatever happens, through this package's
@@ -78,7 +79,18 @@ func (h *history) step(t *rapid.T) {
 	}
 	tenant, namespace := pick(t, "tenant", someTenants), pick(t, "namespace", someNamespaces)
 	k := ServiceOf(tenant, namespace, pick(t, "service", someServices)).Instance(pick(t, "id", someIDs))
-	switch rapid.IntRange(0, 14).Draw(t, "step") {
+	if rapid.IntRange(0, 3).Draw(t, "of a node") == 0 {
+		k = k.Service.In().Service(consulname.NodeService).Instance(pick(t, "node", someIDs[:2]))
+	}
+	switch rapid.IntRange(0, 16).Draw(t, "step") {
+	case 15:
+		op, err := EditOp(v, Edit{Maintenance: []MaintenanceEdit{{Key: k, Enable: rapid.Bool().Draw(t, "enable")}}}, Write{})
+		if err == nil && len(op.Txn.Then) > 0 {
+			h.propose(t, op, err)
+		}
+	case 16:
+		op, err := EditOp(v, Edit{Register: []*pb.Instance{drawInstance(t, k)}}, Write{})
+		h.propose(t, op, err)
 	case 0:
 		op, _, err := CreateTenantOp(&pb.Tenant{Name: tenant}, [16]byte{byte(h.index + 1)}, Write{})
 		h.propose(t, op, err)
@@ -128,6 +140,11 @@ func drawInstance(t *rapid.T, k InstanceKey) *pb.Instance {
 	}
 	if rapid.Bool().Draw(t, "named port") {
 		in.Ports = map[string]uint32{"admin": 9000}
+	}
+	if k.Service.Name == consulname.NodeService {
+		in.Port, in.Ports, in.ConsulNode = 0, nil, &pb.ConsulNode{Name: k.ID}
+	} else {
+		in.Node = pick(t, "on node", []string{"", "a", "b"})
 	}
 	for _, id := range someChecks {
 		if rapid.Bool().Draw(t, "check "+id) {
@@ -223,6 +240,17 @@ func (h *history) requireNamespace(t *rapid.T, tenant, namespace string) int {
 			t.Fatalf("Instances(%+v) gives %d instances, a walk %d", f, len(got), len(want))
 		}
 	}
+	for _, name := range someIDs[:2] {
+		in := NamespaceOf(tenant, namespace)
+		node, _ := h.view.CatalogNode(in, record.ScopeRegion, name)
+		hosted := slices.Collect(h.view.NodeInstances(in, record.ScopeRegion, name))
+		for _, i := range all {
+			on := i.Instance.GetNode() == name
+			if on != slices.Contains(hosted, i) || on && (i.Node != node || node != nil && i.Health != max(i.OwnHealth, node.Health)) {
+				t.Fatalf("instance %v does not follow node %q", i.Key, name)
+			}
+		}
+	}
 	for _, tag := range someTags {
 		var want []string
 		for s := range h.view.Services(tenant, namespace) {
@@ -304,7 +332,15 @@ func drawEvent(t *rapid.T, revision uint64) record.Event {
 			r.Origin = record.Origin{Home: [16]byte{2}, HomeRevision: revision + 100}
 		}
 	}
-	switch rapid.IntRange(0, 9).Draw(t, "kind") {
+	switch rapid.IntRange(0, 12).Draw(t, "kind") {
+	case 10:
+		r.Key = regional(record.KindInstance, consulname.NodeService+"/n")
+		r.Value, _ = encode(catalogNode("n"))
+	case 11:
+		r.Key = regional(record.KindCheck, consulname.NodeService+"/n/tcp")
+	case 12:
+		r.Key = regional(record.KindInstance, "web/a")
+		r.Value, _ = encode(&pb.Instance{Address: "web.example", Port: 80, Node: "n"})
 	case 0:
 		// A tenant made again has another id; the number is never given to another name.
 		r.Attributes.Flags = uint64(tenant + 2*uint32(rapid.IntRange(0, 1).Draw(t, "again")))

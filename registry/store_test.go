@@ -183,6 +183,10 @@ func dumpService(b *strings.Builder, name string, s *ServiceView) {
 func dumpInstance(b *strings.Builder, i *InstanceView) {
 	fmt.Fprintf(b, "%+v %s %v %v %+v %v %+v %s %d:",
 		i.Key, wire(i.Instance), i.Addr, i.Health, i.Meta, i.DrainUntil.UnixMilli(), i.ids, origin(i.Origin), i.SourceRevision)
+	if i.Node != nil {
+		fmt.Fprintf(b, " %v on ", i.OwnHealth)
+		dumpInstance(b, i.Node)
+	}
 	for _, p := range i.parts {
 		fmt.Fprintf(b, " %s %s %+v %s %d %d;", p.id, wire(p.check), p.meta, wire(p.status), p.checkAt, p.statusAt)
 	}

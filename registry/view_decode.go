@@ -65,6 +65,20 @@ func decodeService(r *record.Record, in NamespaceKey) (*pb.Service, bool) {
 	return s, true
 }
 
+// hiddenWeight is a bit in the stored weight of an instance that has a node or is in maintenance. Regions below
+// LevelHardened know neither, and would send it traffic that it must not get. They skip a record with such a weight.
+const hiddenWeight = 1 << 30
+
+// encodeInstance returns the value of an instance's own record. It changes in while it runs.
+func encodeInstance(in *pb.Instance, maintenance bool) ([]byte, error) {
+	checks, weight := in.GetChecks(), in.GetWeight()
+	defer func() { in.Checks, in.Weight = checks, weight }()
+	if in.Checks = nil; maintenance || in.GetNode() != "" {
+		in.Weight |= hiddenWeight
+	}
+	return encode(in)
+}
+
 // decodeInstance reads an instance, without checks and without the name of its region.
 func decodeInstance(r *record.Record, in NamespaceKey) (*InstanceView, bool) {
 	service, id, ok := SplitInstanceName(r.Key.Name)
@@ -72,6 +86,7 @@ func decodeInstance(r *record.Record, in NamespaceKey) (*InstanceView, bool) {
 	if !ok || !storable(r.Key.Name) || proto.Unmarshal(r.Value, p) != nil {
 		return nil, false
 	}
+	p.Weight &^= hiddenWeight
 	addr, err := netip.ParseAddr(p.GetAddress())
 	if err != nil && !valid.IsResolvable(p.GetAddress()) || !instanceFits(p) {
 		return nil, false

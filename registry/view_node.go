@@ -3,6 +3,7 @@ package registry
 import (
 	"encoding/binary"
 	"iter"
+	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -12,6 +13,11 @@ import (
 // IsNode reports whether the instance is a catalog node.
 func (i *InstanceView) IsNode() bool {
 	return i.Instance.GetConsulNode() != nil && i.Key.Service.Name == consulname.NodeService
+}
+
+// HoldsNodes reports whether the service is the list of catalog nodes, which receives no traffic.
+func (s *ServiceView) HoldsNodes() bool {
+	return s.Key.Name == consulname.NodeService && slices.ContainsFunc(s.Instances, (*InstanceView).IsNode)
 }
 
 // Maintenance reports whether the instance itself is in maintenance, and why. i may be nil.

@@ -176,6 +176,8 @@ func unmetCompare(c record.Compare, now record.Record) error {
 			return nil
 		}
 		return fault.New(fault.Exists, "%s already exists", thing(c.Key)).WithRevision(now.ModifyRevision)
+	case c.Target == record.CompareModifyRevision && now.ModifyRevision == c.Number:
+		return nil
 	case now.ModifyRevision == 0:
 		return fault.New(fault.Conflict, "%s does not exist", thing(c.Key)).
 			WithHint("expected revision %d", c.Number)

@@ -16,7 +16,7 @@
 // Updates are make before break: clusters are sent before the routes to them, which wait until the client acknowledged
 // the clusters, and clusters are removed when nothing refers to them. Endpoints never wait for clusters: Envoy acknowledges a
 // warming cluster only after it has its endpoints, so they follow at once on the same stream, and again after each change of
-// their cluster.
+// their cluster. A cluster with host names contains its endpoints instead (ir.Cluster.Resolved).
 //
 // An Envoy subscribes to the virtual hosts of its namespace and role, one for each host. Its route configuration only says so
 // and never changes. A changed route causes the hosts that it names to be built and sent, and those that inherit from them. An

@@ -35,10 +35,12 @@ func (s *gatewayStep) copyCluster(name string, whole bool) {
 	if c.Name, e.Name = name, name; hashed {
 		c.Policies = c.Policies.Hashed()
 	}
-	if whole {
+	if whole || datagrams { // the copy for UDP has its own plan, and may contain it
 		s.p.put(&s.b, resources.Cluster)(resources.EnvoyCluster(c))
 	}
-	s.p.put(&s.b, resources.Endpoint)(resources.ByZone(resources.EnvoyEndpoints, &e))
+	if !keepsAssignment(&e) {
+		s.p.put(&s.b, resources.Endpoint)(resources.ByZone(resources.EnvoyEndpoints, &e))
+	}
 }
 
 // copiedForwards returns the copies that the listeners of a gateway forward to.

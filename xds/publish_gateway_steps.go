@@ -261,7 +261,9 @@ func (s *gatewayStep) borrow(name string, m *ir.Mesh, cluster string, whole bool
 	if whole {
 		s.p.put(&s.b, resources.Cluster)(resources.EnvoyCluster(c))
 	}
-	s.p.put(&s.b, resources.Endpoint)(resources.ByZone(resources.EnvoyEndpoints, &e))
+	if !keepsAssignment(&e) {
+		s.p.put(&s.b, resources.Endpoint)(resources.ByZone(resources.EnvoyEndpoints, &e))
+	}
 }
 
 // borrowed returns a cluster as the gateway of another tenant has it. The files of a client certificate are on the machines of its own

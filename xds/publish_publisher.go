@@ -272,7 +272,9 @@ func (p *publisher) changes(m *ir.Mesh, ks *kindState, d ir.Diff) batch {
 			if c, _ := m.Cluster(name); ks.kind.grpc() {
 				e = resources.GRPCReachable(c, e)
 			}
-			all = append(all, e)
+			if ks.kind.grpc() || !keepsAssignment(e) {
+				all = append(all, e)
+			}
 		} else {
 			b.drops = append(b.drops, drop{resources.Endpoint, ks.kind.name(name)})
 		}
@@ -323,6 +325,10 @@ func (p *publisher) cluster(b *batch, ks *kindState, m *ir.Mesh, c ir.Cluster) {
 		p.put(b, resources.Listener)(resources.GRPCListener(c))
 	}
 }
+
+// keepsAssignment reports whether Envoy's last EDS assignment stays in place of an empty one. The cluster that replaces
+// it has its endpoints inside, but the previous cluster serves until their names are resolved.
+func keepsAssignment(e *ir.Endpoints) bool { return e.OnlyHostNames() }
 
 // minParallelBuilds is the number of resources from which they are built on several cores.
 const minParallelBuilds = 8

@@ -183,6 +183,12 @@ func (e *explainer) records(ep *plan.Endpoint) []*pb.ExplainedRecord {
 func (e *explainer) recordSays(in *registry.InstanceView, w registry.Written) string {
 	if w.Kind == record.KindInstance {
 		text := fmt.Sprintf("%s port %d, weight %d", in.Instance.GetAddress(), in.Instance.GetPort(), in.Instance.GetWeight())
+		if in.Host() != "" {
+			text += ", a host name that Envoy resolves and gRPC xDS clients skip"
+		}
+		if node := in.Instance.GetNode(); node != "" {
+			text += ", on node " + node
+		}
 		if port := in.Instance.GetSidecarPort(); port != 0 {
 			text += fmt.Sprintf(", proxies use sidecar port %d", port)
 		}

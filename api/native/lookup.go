@@ -38,7 +38,7 @@ func hideCheckOutput(p *plan.Plan) {
 
 func endpointAnswer(v *core.Reading, e *plan.Endpoint, priority uint32) *pb.Endpoint {
 	return &pb.Endpoint{
-		Instance: e.Instance, Address: e.Addr.Addr().String(), Port: uint32(e.Addr.Port()), Weight: e.Weight,
+		Instance: e.Instance, Address: e.Address(), Port: uint32(e.Addr.Port()), Weight: e.Weight,
 		Health: e.Health, Draining: e.Draining, Region: e.Region, Zone: e.Zone, Priority: priority, SidecarPort: uint32(e.SidecarPort),
 		Source: v.Source(e.Scope, e.Region, e.Revision, e.Incarnation),
 	}

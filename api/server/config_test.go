@@ -290,7 +290,7 @@ func TestBadInput(t *testing.T) {
 		{"unknown format", put(&pb.Config{Name: "a", Format: 99}), fault.Invalid, "config.format"},
 		{"port 0", reg(&pb.Instance{Service: "web", Address: "10.0.0.1"}), fault.Invalid, "instance.port"},
 		{"port 70000", reg(&pb.Instance{Service: "web", Address: "10.0.0.1", Port: 70000}), fault.Invalid, "instance.port"},
-		{"host name as address", reg(&pb.Instance{Service: "web", Address: "host.example", Port: 80}), fault.Invalid, "instance.address"},
+		{"URL as address", reg(&pb.Instance{Service: "web", Address: "http://host.example", Port: 80}), fault.Invalid, "instance.address"},
 		{"upper case service", reg(&pb.Instance{Service: "Web", Address: "10.0.0.1", Port: 80}), fault.Invalid, "instance.service"},
 		{"unspecified check", reg(&pb.Instance{Service: "web", Address: "10.0.0.1", Port: 80, Checks: []*pb.Check{{}}}), fault.Invalid, "instance.checks[0].type"},
 	}

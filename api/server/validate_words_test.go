@@ -31,8 +31,8 @@ func TestValidate_SaysItInWords(t *testing.T) {
 		},
 		{&pb.CreateTenantRequest{Tenant: &pb.Tenant{Name: long}}, "tenant.name: is 70 bytes long, the limit is 63"},
 		{
-			&pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "a", Address: "10.0.0.1", Port: 1, Tags: []string{"x", long}}},
-			"instance.tags[1]: is 70 bytes long, the limit is 63",
+			&pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "a", Address: "10.0.0.1", Port: 1, Tags: []string{"x", strings.Repeat("x", 4097)}}},
+			"instance.tags[1]: is 4097 bytes long, the limit is 4096",
 		},
 		{
 			&pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "a", Address: "10.0.0.1", Port: 70000}},

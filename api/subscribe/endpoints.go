@@ -42,7 +42,7 @@ func serviceEntry(name string, p *plan.Plan) *pb.TargetEntry {
 			for i := range l.Endpoints {
 				e := &l.Endpoints[i]
 				value.Endpoints = append(value.Endpoints, endpoint{
-					Instance: e.Instance, Address: e.Addr.Addr().String(), Port: e.Addr.Port(),
+					Instance: e.Instance, Address: e.Address(), Port: e.Addr.Port(),
 					Weight: e.Weight, Share: float64(e.Weight) / total, Priority: priority,
 					Health: strings.ToLower(strings.TrimPrefix(e.Health.String(), "HEALTH_")), Region: e.Region, Zone: e.Zone,
 				})

@@ -89,7 +89,7 @@ func (s *Summaries) space(ctx context.Context, v *registry.View, space summarySp
 	var ops []record.TxnOp
 	live := map[string]bool{}
 	for sv := range v.Services(tenant, space.name) {
-		if sv.LocalCounts.Instances == 0 {
+		if sv.LocalCounts.Instances == 0 || sv.HoldsNodes() {
 			continue
 		}
 		name := sv.Key.Name
@@ -157,7 +157,7 @@ func summaryOf(sv *registry.ServiceView) *pb.CapacitySummary {
 			out.Zones = append(out.Zones, z)
 		}
 		z.Instances++
-		if i.Health != pb.Health_HEALTH_CRITICAL && !i.Instance.GetDraining() {
+		if i.Health != pb.Health_HEALTH_CRITICAL && !i.Instance.GetDraining() && i.Instance.GetPort() != 0 {
 			z.Serving++
 			z.Weight += uint64(i.Instance.GetWeight())
 		}

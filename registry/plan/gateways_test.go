@@ -179,3 +179,23 @@ func TestFor_NoAddressBehindAGatewayIsUsed(t *testing.T) {
 		}
 	})
 }
+
+// Cloud load balancers have names instead of fixed addresses.
+func TestFor_HostNamesAreDistinctAddresses(t *testing.T) {
+	v := view(t, nil,
+		instance{id: "a", address: "a.example", port: 80},
+		instance{id: "b", address: "b.example", port: 80},
+		instance{id: "c", address: "b.example", port: 80},
+		instance{id: "far", address: "10.0.0.1", port: 80, sidecar: 21000, scope: 2},
+		instance{id: "gw", service: MeshGatewayService, address: "lb.example", port: 443, scope: 2})
+	p, _ := For(v, nil, Client{}, Query{Service: web, Via: Mutual})
+	var got []string
+	for _, tier := range p.Tiers {
+		for _, e := range tier.Localities[0].Endpoints {
+			got = append(got, e.Address())
+		}
+	}
+	if !slices.Equal(got, []string{"a.example", "b.example", "lb.example"}) || len(p.Excluded) != 1 || p.Excluded[0].Endpoint.Instance != "c" {
+		t.Errorf("serving %q, excluded %+v", got, p.Excluded)
+	}
+}

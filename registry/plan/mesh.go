@@ -42,8 +42,6 @@ func (b *builder) throughMesh(e *Endpoint, i *registry.InstanceView) (reason str
 	e.SidecarPort = sidecar
 	switch {
 	case via == Direct || e.Addr.Port() == 0:
-	case e.Host != "":
-		return "the address is a host name"
 	case via == Plaintext && (b.strict || proxyless):
 		return "the instance requires mutual TLS, and the client has no workload identity"
 	case proxyless:

@@ -37,8 +37,9 @@ func CutCopy(name string) (cluster string, copied bool) {
 // Packets carry no identity, so there are no endpoints where the mesh requires one.
 func (m *Mesh) Datagrams(v *registry.View, c Cluster) (Cluster, Endpoints) {
 	p, _ := plan.For(v, m.reach, m.client, plan.Query{Service: c.Service, Port: c.Port, Via: plan.Plaintext, Datagrams: true})
-	c.Peer = nil
-	return c, Endpoints{
+	e := Endpoints{
 		Name: c.Name, Tiers: p.Tiers, Draining: p.Draining, Unhealthy: unhealthy(p.Excluded), Regions: names(p.Regions), Near: m.endpoints[c.Name].Near,
 	}
+	c.Peer, c.Resolved = nil, e.toResolve()
+	return c, e
 }

@@ -1,6 +1,7 @@
 package ir
 
 import (
+	"reflect"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -28,11 +29,15 @@ type Cluster struct {
 	Policies Policies
 	// Peer is how the endpoints that are in the mesh are verified; nil for clients without a workload identity.
 	Peer *Peer
+	// Resolved are the serving endpoints if any of them is a host name, and nil otherwise. EDS cannot carry host names, so
+	// Envoy then gets all of them inside the cluster.
+	Resolved *Endpoints
 }
 
 // Same reports whether two clusters are equal.
 func (c Cluster) Same(o Cluster) bool {
-	same := c.Policies.Same(o.Policies) && sameMessage(c.TLS, o.TLS) && c.Peer.same(o.Peer)
+	same := c.Policies.Same(o.Policies) && sameMessage(c.TLS, o.TLS) && c.Peer.same(o.Peer) && reflect.DeepEqual(c.Resolved, o.Resolved)
+	c.Resolved, o.Resolved = nil, nil
 	c.Policies, o.Policies, c.TLS, o.TLS, c.Peer, o.Peer = Policies{}, Policies{}, nil, nil, nil, nil
 	return same && c == o
 }

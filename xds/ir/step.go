@@ -52,6 +52,9 @@ func (s *step) service(k registry.ServiceKey) {
 	m := s.mesh
 	var names []string
 	sv, ok := s.view.Service(k)
+	if ok && sv.HoldsNodes() {
+		sv, ok = nil, false
+	}
 	m.indexRegions(k, sv)
 	if ok {
 		in := k.In()
@@ -86,18 +89,17 @@ func (s *step) cluster(c Cluster, p plan.Plan) {
 	c.Peer = m.peer(c.Service, c.Port)
 	zones := c.Policies.Resilience.GetBalance().GetZoneAware()
 	c.Tiered = zones || c.Region == "" && (m.several || len(p.Regions) > 1)
+	e := &Endpoints{Name: c.Name, Tiers: p.Tiers, Draining: p.Draining, Unhealthy: unhealthy(p.Excluded), Regions: names(p.Regions)}
+	if zones {
+		e.Near = m.client.Region
+	}
+	c.Resolved = e.toResolve()
 	if old, ok := m.clusters[c.Name]; !ok || !old.Same(c) {
 		m.clusters[c.Name] = c
 		s.clusters[c.Name] = true
 		s.changeOf(c.Service.Namespace).clusters[c.Name] = true
 	}
-	m.endpoints[c.Name] = &Endpoints{
-		Name: c.Name, Tiers: p.Tiers, Draining: p.Draining, Unhealthy: unhealthy(p.Excluded), Regions: names(p.Regions),
-	}
-	if zones {
-		m.endpoints[c.Name].Near = m.client.Region
-	}
-	s.endpoints[c.Name] = true
+	m.endpoints[c.Name], s.endpoints[c.Name] = e, true
 }
 
 // names returns the regions of a plan; nil if there is only one.

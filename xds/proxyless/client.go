@@ -36,10 +36,12 @@ type Assignments struct {
 // Divide returns the assignments of a cluster for clients with a workload identity.
 func Divide(c ir.Cluster, e *ir.Endpoints) Assignments {
 	// Only the backend's own certificate could secure a call to a service with `tls` outside the mesh.
-	plain := func(ep plan.Endpoint) bool { return !ep.Mutual && c.TLS == nil }
+	plain := func(ep plan.Endpoint) bool { return !ep.Mutual && c.TLS == nil && ep.Host == "" }
 	// gRPC sends SNI only with an experimental option, of which xDS says nothing. Without SNI, a sidecar
 	// forwards to the default port, whereas a mesh gateway closes the connection.
-	mutual := func(ep plan.Endpoint) bool { return ep.Mutual && (c.Port == "" || ep.Addr.Port() != ep.SidecarPort) }
+	mutual := func(ep plan.Endpoint) bool {
+		return ep.Mutual && ep.Host == "" && (c.Port == "" || ep.Addr.Port() != ep.SidecarPort)
+	}
 	a := Assignments{Plain: only(e, e.Name, plain), Mutual: only(e, MutualName(e.Name), mutual), UseMutual: true}
 	for _, tier := range e.Tiers {
 		if p, m := weight(tier, plain), weight(tier, mutual); p+m > 0 {

@@ -39,7 +39,20 @@ const (
 
 // EnvoyCluster returns a cluster for Envoy.
 func EnvoyCluster(c ir.Cluster) (*Resource, error) {
-	m := edsCluster(EnvoyName(c.Name))
+	if c.Resolved == nil {
+		return envoyCluster(c, edsCluster(EnvoyName(c.Name)))
+	}
+	return ByZone(func(e *ir.Endpoints) (*Resource, error) {
+		m, err := dnsCluster(EnvoyName(c.Name), e)
+		if err != nil {
+			return nil, err
+		}
+		return envoyCluster(c, m)
+	}, c.Resolved)
+}
+
+// envoyCluster adds everything to m but how it discovers its endpoints.
+func envoyCluster(c ir.Cluster, m *clusterv3.Cluster) (*Resource, error) {
 	m.AltStatName = statName(m.GetName())
 	if base, copied := ir.CutCopy(c.Name); copied { // metrics and logs name the service
 		m.AltStatName = cmp.Or(statName(EnvoyName(base)), base)

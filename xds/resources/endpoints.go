@@ -44,6 +44,9 @@ func (a *assignment) overprovisioning() uint32 {
 	if most == 0 {
 		return 0
 	}
+	if a.resolves {
+		most *= addressesPerName
+	}
 	return uint32(min(100*most, math.MaxUint32/most))
 }
 
@@ -121,11 +124,13 @@ const maxPriority = 127
 type assignment struct {
 	name       string
 	localities []*endpointv3.LocalityLbEndpoints
-	seen       map[netip.AddrPort]bool
+	seen       map[plan.Target]bool
+	// resolves is set for the assignment inside a DNS cluster. Others omit host names, which clients would reject.
+	resolves bool
 }
 
 func newAssignment(name string) *assignment {
-	return &assignment{name: name, seen: map[netip.AddrPort]bool{}}
+	return &assignment{name: name, seen: map[plan.Target]bool{}}
 }
 
 // tiers adds the tiers of a plan. Empty localities and tiers are skipped, so that priorities stay contiguous.
@@ -147,8 +152,8 @@ func (a *assignment) locality(l plan.Locality, priority uint32) {
 	endpoints := make([]plan.Endpoint, 0, len(l.Endpoints))
 	total := uint64(0)
 	for _, ep := range l.Endpoints {
-		if !a.seen[ep.Addr] {
-			a.seen[ep.Addr] = true
+		if !a.seen[ep.Target()] && (ep.Host == "" || a.resolves) {
+			a.seen[ep.Target()] = true
 			endpoints = append(endpoints, ep)
 			total += uint64(max(ep.Weight, 1))
 		}
@@ -179,13 +184,16 @@ func (a *assignment) group(region, zone string, priority uint32) *endpointv3.Loc
 
 // add adds an inactive endpoint to its locality.
 func (a *assignment) add(ep plan.Endpoint, health corev3.HealthStatus) {
+	if ep.Host != "" {
+		return
+	}
 	for _, group := range a.localities {
 		if group.Locality.Region == ep.Region && group.Locality.Zone == ep.Zone {
 			a.put(group, ep, health)
 			return
 		}
 	}
-	if a.seen[ep.Addr] {
+	if a.seen[ep.Target()] {
 		return
 	}
 	a.put(a.group(ep.Region, ep.Zone, a.priorityOf(ep.Region)), ep, health)
@@ -206,8 +214,8 @@ func (a *assignment) priorityOf(region string) uint32 {
 
 // put adds an endpoint unless its address was added before, since clients refuse duplicates.
 func (a *assignment) put(group *endpointv3.LocalityLbEndpoints, ep plan.Endpoint, health corev3.HealthStatus) {
-	if !a.seen[ep.Addr] {
-		a.seen[ep.Addr] = true
+	if !a.seen[ep.Target()] {
+		a.seen[ep.Target()] = true
 		group.LbEndpoints = append(group.LbEndpoints, new(endpointMessage).of(ep, health))
 	}
 }
@@ -227,7 +235,7 @@ type endpointMessage struct {
 
 func (m *endpointMessage) of(ep plan.Endpoint, health corev3.HealthStatus) *endpointv3.LbEndpoint {
 	m.port.PortValue = uint32(ep.Addr.Port())
-	m.at.Address, m.at.PortSpecifier = ep.Addr.Addr().String(), &m.port
+	m.at.Address, m.at.PortSpecifier = ep.Address(), &m.port
 	m.socket.SocketAddress = &m.at
 	m.address.Address = &m.socket
 	m.endpoint.Address = &m.address

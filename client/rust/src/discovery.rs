@@ -3,7 +3,8 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
 
 use crate::watch::EntryView;
 use crate::wire::Selector;
@@ -14,12 +15,20 @@ use crate::{Client, Handle, Result, random};
 #[serde(default)]
 #[non_exhaustive]
 pub struct Service {
-    /// The endpoints, sorted by priority. The list is empty if the service is unknown.
+    /// The endpoints, sorted by priority. The list is empty if the service is unknown. It omits
+    /// instances whose address is a host name.
+    #[serde(deserialize_with = "without_host_names")]
     pub endpoints: Vec<Endpoint>,
     /// The protocol of the port, such as `http`.
     pub protocol: String,
     /// Whether no instance is healthy, and these are the last known endpoints.
     pub last_known: bool,
+}
+
+fn without_host_names<'de, D: Deserializer<'de>>(from: D) -> std::result::Result<Vec<Endpoint>, D::Error> {
+    let is_host_name = |entry: &Value| entry["address"].as_str().is_some_and(|a| a.parse::<IpAddr>().is_err());
+    let entries = Vec::<Value>::deserialize(from)?.into_iter().filter(|entry| !is_host_name(entry));
+    entries.map(|entry| Endpoint::deserialize(entry).map_err(serde::de::Error::custom)).collect()
 }
 
 /// An address of a service.
@@ -124,5 +133,18 @@ impl Client {
     pub fn watch_service(&self, name: &str, options: ServiceOptions) -> Result<Handle<Service>> {
         let ServiceOptions { port, tag, zone } = options;
         self.handle(Selector { port, tag, zone, ..Selector::name("service", name) }, EntryView::new(name, None))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Service;
+
+    #[test]
+    fn host_names_do_not_hide_the_other_endpoints() {
+        let text = r#"{"endpoints": [{"address": "db.example", "port": 1}, {"address": "10.0.0.1", "port": 2}]}"#;
+        let service: Service = serde_json::from_str(text).unwrap();
+        assert_eq!(service.endpoints.len(), 1);
+        assert_eq!(service.pick().unwrap().socket_addr().to_string(), "10.0.0.1:2");
     }
 }

@@ -26,7 +26,7 @@ func ServiceCommand(a *cli.App) *cobra.Command {
 		func(name, service string) bool { return name == service || strings.HasPrefix(name, service+"/") })
 	return cli.Group("service", "Manage services and their instances",
 		"  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz\n  supercluster service ls",
-		registerCommand(a), deregisterCommand(a), heartbeatCommand(a), servicePutCommand(a), serviceDeleteCommand(a),
+		registerCommand(a), deregisterCommand(a), maintenanceCommand(a), heartbeatCommand(a), servicePutCommand(a), serviceDeleteCommand(a),
 		serviceListCommand(a), serviceGetCommand(a), watch)
 }
 
@@ -52,7 +52,7 @@ func registerCommand(a *cli.App) *cobra.Command {
 		Args: cli.Args(1, 1),
 	}
 	f := cmd.Flags()
-	f.StringVar(&r.instance.Address, "address", "", "IP address of the instance")
+	f.StringVar(&r.instance.Address, "address", "", "IP address or host name of the instance")
 	f.Uint32Var(&r.instance.Port, "port", 0, "port of the instance")
 	f.StringToIntVar(&r.ports, "named-port", nil, "additional port as NAME=PORT")
 	f.StringVar(&r.instance.Id, "id", "", "instance ID, unique within the service (default <address>-<port>)")
@@ -323,6 +323,9 @@ func serviceTable(t *cli.Table, r *pb.GetServiceResponse) {
 func joined(list []string) string { return cli.OrDash(strings.Join(list, ",")) }
 
 func instanceHealth(in *pb.Instance) string {
+	if _, on := maintenanceOf(in); on {
+		return "maintenance"
+	}
 	if in.GetDraining() {
 		return "draining"
 	}
@@ -342,12 +345,22 @@ func checksText(in *pb.Instance) string {
 				text += " (" + strings.Join(strings.Fields(s.GetOutput()), " ") + ")"
 			}
 		}
+		if c.GetType() == pb.CheckType_CHECK_TYPE_MAINTENANCE {
+			text = strings.Replace(text, c.GetId()+" critical", "maintenance", 1)
+		}
 		all = append(all, text)
+	}
+	own := slices.ContainsFunc(in.GetCheckStatus(), func(s *pb.CheckStatus) bool { return s.GetHealth() >= in.GetHealth() })
+	if !own && in.GetNode() != "" && in.GetHealth() > pb.Health_HEALTH_PASSING {
+		all = append(all, "node "+in.GetNode()+" "+cli.HealthText(in.GetHealth()))
 	}
 	return strings.Join(all, "; ")
 }
 
 func hostPort(address string, port uint32) string {
+	if port == 0 {
+		return address
+	}
 	if strings.Contains(address, ":") {
 		return fmt.Sprintf("[%s]:%d", address, port)
 	}

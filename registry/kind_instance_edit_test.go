@@ -1,0 +1,218 @@
+package registry
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/consulname"
+)
+
+var defaultNamespace = NamespaceOf("", "")
+
+func catalogNode(name string) *pb.Instance {
+	return &pb.Instance{Service: consulname.NodeService, Id: consulname.Node(name), Address: "10.0.0.1", ConsulNode: &pb.ConsulNode{Name: name}}
+}
+
+func consulService(name, id, node string) *pb.Instance {
+	return &pb.Instance{
+		Service: consulname.Service(name), Id: consulname.Instance(id, node), Address: "10.0.0.1", Port: 80, Node: node,
+		Consul: &pb.ConsulService{Name: name, Id: id},
+	}
+}
+
+func keyOfInstance(in *pb.Instance) InstanceKey {
+	return defaultNamespace.Service(in.GetService()).Instance(in.GetId())
+}
+
+func (s *store) edit(t failer, e Edit) {
+	t.Helper()
+	s.must(t, made(t)(EditOp(s.view, e, Write{})))
+}
+
+func (s *store) viewOf(t failer, in *pb.Instance) *InstanceView {
+	t.Helper()
+	i, ok := s.view.Instance(keyOfInstance(in))
+	if !ok {
+		t.Fatalf("there is no instance %s", in.GetId())
+	}
+	return i
+}
+
+func maintenanceEdit(in *pb.Instance, enable bool, reason string) Edit {
+	return Edit{Maintenance: []MaintenanceEdit{{Key: keyOfInstance(in), Enable: enable, Reason: reason}}}
+}
+
+func TestEdit_NodeDecidesTheHealthOfItsInstances(t *testing.T) {
+	s := newStore(t)
+	node, in, other := catalogNode("N1"), consulService("Web", "w", "n1"), consulService("db", "d", "n2")
+	node.Checks = []*pb.Check{tcpCheck("alive")}
+	status := func(h pb.Health, initial bool) []StatusEdit {
+		return []StatusEdit{{Key: keyOfInstance(node), Status: &pb.CheckStatus{CheckId: "alive", Health: h}, Initial: initial}}
+	}
+	expect := func(want pb.Health) {
+		t.Helper()
+		if i := s.viewOf(t, in); i.Health != want || i.OwnHealth != pb.Health_HEALTH_PASSING {
+			t.Fatalf("health %v, own %v, want %v", i.Health, i.OwnHealth, want)
+		}
+	}
+	s.edit(t, Edit{Register: []*pb.Instance{in, node, other}, Status: status(pb.Health_HEALTH_WARNING, true)})
+	expect(pb.Health_HEALTH_WARNING)
+	s.edit(t, Edit{Register: []*pb.Instance{node}, Status: status(pb.Health_HEALTH_PASSING, true)})
+	expect(pb.Health_HEALTH_WARNING)
+	s.edit(t, Edit{Status: status(pb.Health_HEALTH_CRITICAL, false)})
+	expect(pb.Health_HEALTH_CRITICAL)
+	if _, web := s.changes.Services[keyOfInstance(in).Service]; !web || len(s.changes.Services) != 2 {
+		t.Errorf("changed services: %v, want the nodes and web", s.changes.Services)
+	}
+	node.Address = "10.0.0.2" // the check asks something else, and gets its initial status again
+	s.edit(t, Edit{Register: []*pb.Instance{node}, Status: status(pb.Health_HEALTH_PASSING, true)})
+	expect(pb.Health_HEALTH_PASSING)
+	s.edit(t, maintenanceEdit(node, true, ""))
+	expect(pb.Health_HEALTH_CRITICAL)
+	if _, err := RemoveCriticalOp(s.viewOf(t, in), Write{}); err == nil {
+		t.Error("an instance on a node in maintenance can be removed as critical")
+	}
+	s.edit(t, Edit{Deregister: []InstanceKey{keyOfInstance(node)}})
+	expect(pb.Health_HEALTH_PASSING)
+	if i, _ := s.view.InstanceByID(defaultNamespace, record.ScopeRegion, "w@n1"); i != s.viewOf(t, in) {
+		t.Errorf("by ID: %v", i)
+	}
+}
+
+// Orchestrators register their instances again at intervals, which must not end maintenance.
+func TestMaintenance_OutlivesRegistrations(t *testing.T) {
+	s := newStore(t)
+	in := web("a")
+	in.Checks = []*pb.Check{tcpCheck("a"), tcpCheck("z")}
+	s.register(t, in)
+	stale := s.view
+	s.edit(t, maintenanceEdit(in, true, "disk swap"))
+	op, _, _ := RegisterOp(stale, in, Write{})
+	if _, err := s.run(t, op); !fault.Is(err, fault.Conflict) {
+		t.Fatalf("a registration from a view without the maintenance: %v", err)
+	}
+	in.Checks = in.Checks[:1]
+	for n, write := range []func(){
+		func() { s.register(t, in) },
+		func() { s.register(t, s.viewOf(t, in).Answer()) },
+		func() { s.edit(t, Edit{Register: []*pb.Instance{in}}) },
+		func() { s.must(t, made(t)(DrainOp(s.view, keyOfInstance(in), time.UnixMilli(7), Write{}))) },
+	} {
+		write()
+		if reason, on := s.viewOf(t, in).Maintenance(); !on || reason != "disk swap" || len(s.viewOf(t, in).Checks) != 2 {
+			t.Fatalf("after write %d: %q, %v, checks %v", n, reason, on, s.viewOf(t, in).Checks)
+		}
+	}
+	before := s.viewOf(t, in)
+	if _, err := CheckStatusOp(before, &pb.CheckStatus{CheckId: consulname.MaintenanceCheck, Health: pb.Health_HEALTH_PASSING}, Write{}); err == nil {
+		t.Error("the maintenance check can be set to passing")
+	}
+	s.edit(t, maintenanceEdit(in, false, ""))
+	if i := s.viewOf(t, in); i.InMaintenance() || i.SourceRevision <= before.SourceRevision || !i.DrainUntil.Equal(before.DrainUntil) {
+		t.Errorf("after the end: %+v", i)
+	}
+	if op := made(t)(EditOp(s.view, maintenanceEdit(in, false, ""), Write{})); len(op.Txn.Then) != 0 {
+		t.Errorf("ending it twice writes %v", op.Txn.Then)
+	}
+}
+
+func TestEdit_NamesThatCollide(t *testing.T) {
+	s := newStore(t)
+	first := Edit{Register: []*pb.Instance{consulService("web_api", "a", "n")}}
+	second := Edit{Register: []*pb.Instance{consulService("web.api", "b", "n")}}
+	racing := made(t)(EditOp(s.view, second, Write{}))
+	s.edit(t, first)
+	if _, err := s.run(t, racing); !fault.Is(err, fault.Conflict) {
+		t.Errorf("the loser of a race: %v", err)
+	}
+	if _, err := EditOp(s.view, second, Write{}); !fault.Is(err, fault.Exists) {
+		t.Errorf("its retry: %v", err)
+	}
+	s.edit(t, Edit{Register: []*pb.Instance{consulService("WEB_API", "c", "n")}})
+
+	moved := Edit{Register: []*pb.Instance{consulService("db", "a", "n")}}
+	if _, err := EditOp(s.view, moved, Write{}); !fault.Is(err, fault.Exists) {
+		t.Errorf("the ID of another service: %v", err)
+	}
+	moved.Deregister = []InstanceKey{keyOfInstance(first.Register[0])}
+	s.edit(t, moved)
+}
+
+func TestRegisterOp_ConsulNamesMustMap(t *testing.T) {
+	s := newStore(t)
+	for field, change := range map[string]func(*pb.Instance){
+		"instance.consul.name":      func(in *pb.Instance) { in.Consul.Name = "payments" },
+		"instance.consul.id":        func(in *pb.Instance) { in.Node = "other" },
+		"instance.node":             func(in *pb.Instance) { in.Node = "" },
+		"instance.consul.fields":    func(in *pb.Instance) { in.Consul.Fields = `{"a":` },
+		"instance.consul_node":      func(in *pb.Instance) { in.ConsulNode = &pb.ConsulNode{Name: "n"} },
+		"instance.service":          func(in *pb.Instance) { in.Service = consulname.NodeService },
+		"instance.port":             func(in *pb.Instance) { in.Consul, in.Port = nil, 0 },
+		"instance.consul_node.name": func(in *pb.Instance) { proto.Reset(in); proto.Merge(in, catalogNode("n")); in.Id = "m" },
+		"instance.checks[c].consul.id": func(in *pb.Instance) {
+			in.Checks = []*pb.Check{tcpCheck("c")}
+			in.Checks[0].Consul = &pb.ConsulCheck{Id: "serfHealth"}
+		},
+	} {
+		in := consulService("web", "w", "n")
+		change(in)
+		_, _, err := RegisterOp(s.view, in, Write{})
+		if e, ok := fault.As(err); !ok || e.Field != field {
+			t.Errorf("%s: %v", field, err)
+		}
+	}
+}
+
+func TestRegisterOp_LevelsAndOlderRegions(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*pb.Instance)
+		level  uint32
+		hidden bool
+	}{
+		"plain":     {func(*pb.Instance) {}, 1, false},
+		"host name": {func(in *pb.Instance) { in.Id, in.Address = "", strings.Repeat("Web.", 60)+"example." }, record.LevelHardened, false},
+		"long tag":  {func(in *pb.Instance) { in.Tags = []string{strings.Repeat("Host(`a`) ", 7)} }, record.LevelHardened, false},
+		"node":      {func(in *pb.Instance) { in.Node = "n" }, record.LevelHardened, true},
+	} {
+		s, in := newStore(t), web("a")
+		c.change(in)
+		op, out, err := RegisterOp(s.view, in, Write{})
+		if err != nil || op.Level() != c.level {
+			t.Fatalf("%s: level %d, %v", name, op.Level(), err)
+		}
+		s.must(t, op)
+		var stored pb.Instance
+		if err := proto.Unmarshal(op.Txn.Then[0].Value, &stored); err != nil || stored.GetWeight() > maxWeight != c.hidden {
+			t.Errorf("%s: stored weight %d, %v", name, stored.GetWeight(), err)
+		}
+		var e pb.Event
+		if err := FillEvent(&e, defaultNamespace, &record.Record{Key: op.Txn.Then[0].Key, Value: op.Txn.Then[0].Value}); err != nil {
+			t.Fatal(err)
+		}
+		shown := []uint32{out.GetWeight(), e.GetInstance().GetWeight(), s.viewOf(t, out).Instance.GetWeight()}
+		if !slices.Equal(shown, []uint32{DefaultWeight, DefaultWeight, DefaultWeight}) {
+			t.Errorf("%s: shown weights %v", name, shown)
+		}
+	}
+}
+
+// BenchmarkView_NodeChange changes one of 10,000 nodes, each of which has an instance of one of 1,000 services.
+func BenchmarkView_NodeChange(b *testing.B) {
+	s := newStore(b)
+	for n := range 10_000 {
+		name := fmt.Sprint("n", n)
+		s.edit(b, Edit{Register: []*pb.Instance{catalogNode(name), consulService(fmt.Sprint("s", n%1000), "i", name)}})
+	}
+	commits := s.apply(b, made(b)(EditOp(s.view, maintenanceEdit(catalogNode("n7"), true, ""), Write{}))).Commits
+	for b.Loop() {
+		s.view.Next(commits)
+	}
+}

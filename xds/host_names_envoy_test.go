@@ -1,0 +1,88 @@
+package xds
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+	"supercluster/registry/consulname"
+)
+
+func atLocalhost(in *pb.Instance) { in.Address = "localhost" }
+
+func (r *registryOf) maintenance(t failer, service, id string, enable bool) {
+	t.Helper()
+	change := registry.MaintenanceEdit{Key: registry.ServiceOf("", "", service).Instance(id), Enable: enable}
+	op, err := registry.EditOp(r.View(), registry.Edit{Maintenance: []registry.MaintenanceEdit{change}}, registry.Write{})
+	r.write(t, op, err)
+}
+
+// Envoy rejects a host name in EDS, and with it all endpoints of the service.
+func TestEnvoy_ResolvesHostNames(t *testing.T) {
+	envoyBinary(t)
+	r := newRegistry(t)
+	ip, named, far := runBackend(t, "ip"), runBackend(t, "named"), runBackend(t, "far")
+	r.register(t, "web", ip.port)
+	r.route(t, "shop", "shop.example", "/", "web")
+	s := start(t, r)
+	e := runEnvoy(t, s.address)
+	// answers waits until 12 requests in a row are divided like this.
+	answers := func(what string, want map[string]int) {
+		t.Helper()
+		eventually(t, what, func() bool {
+			got := map[string]int{}
+			for range 12 {
+				_, body := e.get("shop.example", "/")
+				got[body]++
+			}
+			return fmt.Sprint(got) == fmt.Sprint(want)
+		})
+	}
+	answers("the IP address", map[string]int{"ip /": 12})
+
+	p := e.press("shop.example", 2)
+	for range 3 {
+		r.register(t, "web", ip.port, atLocalhost, func(in *pb.Instance) { in.Port = uint32(named.port) })
+		eventually(t, "the host name in its place", func() bool { _, body := e.get("shop.example", "/"); return body == "named /" })
+		r.register(t, "web", ip.port)
+		eventually(t, "the IP address again", func() bool { _, body := e.get("shop.example", "/"); return body == "ip /" })
+	}
+	p.stop()
+	if p.failed.Load() > 0 {
+		t.Errorf("%d of %d requests failed; the first: %s", p.failed.Load(), p.sent.Load(), p.first)
+	}
+
+	r.imported(t, "web", far.port)
+	r.register(t, "web", named.port, atLocalhost, func(in *pb.Instance) { in.Weight, in.Node = 300, "n" })
+	answers("both kinds by weight, and no other region", map[string]int{"ip /": 3, "named /": 9})
+	r.maintenance(t, "web", fmt.Sprint(ip.port), true)
+	answers("the host name alone", map[string]int{"named /": 12})
+
+	r.register(t, consulname.NodeService, 0, func(in *pb.Instance) { in.Id, in.ConsulNode = "n", &pb.ConsulNode{Name: "n"} })
+	r.maintenance(t, consulname.NodeService, "n", true)
+	answers("the other region", map[string]int{"far /": 12})
+	r.unimported("web", far.port)
+	eventually(t, "no last known instance", func() bool { code, _ := e.get("shop.example", "/"); return code == 503 })
+
+	r.maintenance(t, consulname.NodeService, "n", false)
+	r.register(t, "web", far.port, atLocalhost, func(in *pb.Instance) { in.Zone = "a" })
+	r.resilient(t, "web", &pb.Resilience{Balance: &pb.Balance{ZoneAware: proto.Bool(true)}})
+	answers("the zone of the proxy", map[string]int{"far /": 12})
+
+	for _, proxy := range s.Proxies() {
+		for _, pt := range proxy.GetTypes() {
+			if pt.GetNacks() != 0 {
+				t.Errorf("%s: %s", pt.GetType(), pt.GetNack())
+			}
+		}
+	}
+	s.publisher.mu.Lock()
+	defer s.publisher.mu.Unlock()
+	if names := s.publisher.tenants["default"].mesh.ClusterNames(); !slices.Equal(names, []string{"web"}) {
+		t.Errorf("clusters %q, want none for the catalog nodes", names)
+	}
+}

@@ -1,0 +1,42 @@
+package ir
+
+import "supercluster/registry/plan"
+
+// serving reports which kinds of addresses the endpoints that get requests have.
+func (e *Endpoints) serving() (ips, hosts bool) {
+	for _, tier := range e.Tiers {
+		for _, l := range tier.Localities {
+			for n := range l.Endpoints {
+				named := l.Endpoints[n].Host != ""
+				ips, hosts = ips || !named, hosts || named
+			}
+		}
+	}
+	return ips, hosts
+}
+
+// OnlyHostNames reports whether some endpoints get requests, and all of them are host names.
+func (e *Endpoints) OnlyHostNames() bool {
+	ips, hosts := e.serving()
+	return hosts && !ips
+}
+
+// toResolve returns the value of Cluster.Resolved. It has only what Envoy receives, since any difference replaces
+// the cluster and its connections.
+func (e *Endpoints) toResolve() *Endpoints {
+	if _, hosts := e.serving(); !hosts {
+		return nil
+	}
+	out := &Endpoints{Near: e.Near, Tiers: make([]plan.Tier, len(e.Tiers))}
+	for n, tier := range e.Tiers {
+		for _, l := range tier.Localities {
+			all := l.Endpoints
+			l.Endpoints = make([]plan.Endpoint, len(all))
+			for i, ep := range all {
+				l.Endpoints[i] = plan.Endpoint{Addr: ep.Addr, Host: ep.Host, Weight: ep.Weight, Mutual: ep.Mutual}
+			}
+			out.Tiers[n].Localities = append(out.Tiers[n].Localities, l)
+		}
+	}
+	return out
+}
