@@ -48,7 +48,7 @@ type criticalSince struct {
 
 // observe records the state of an instance; in is nil if it does not exist.
 func (r *removals) observe(now time.Duration, k registry.InstanceKey, in *registry.InstanceView) {
-	if in == nil || in.Instance.GetDraining() || in.Instance.GetDeregisterAfter().AsDuration() <= 0 || !failsOwnCheck(in) {
+	if in == nil || in.Instance.GetDraining() || in.Instance.GetDeregisterAfter().AsDuration() <= 0 || in.InMaintenance() || !failsOwnCheck(in) {
 		delete(r.since, k)
 	} else if c, ok := r.since[k]; !ok || c.revision != in.ModifyRevision {
 		r.since[k] = criticalSince{at: now, revision: in.ModifyRevision}
