@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
+	"supercluster/xds/ir"
 )
 
 func atLocalhost(in *pb.Instance) { in.Address = "localhost" }
@@ -80,9 +81,9 @@ func TestEnvoy_ResolvesHostNames(t *testing.T) {
 			}
 		}
 	}
-	s.publisher.mu.Lock()
-	defer s.publisher.mu.Unlock()
-	if names := s.publisher.tenants["default"].mesh.ClusterNames(); !slices.Equal(names, []string{"web"}) {
+	mesh := ir.New("default", "dc1")
+	mesh.Step(r.View(), nil, registry.Changes{All: true})
+	if names := mesh.ClusterNames(); !slices.Equal(names, []string{"web"}) {
 		t.Errorf("clusters %q, want none for the catalog nodes", names)
 	}
 }
