@@ -132,7 +132,7 @@ func TestQuery_Selection(t *testing.T) {
 	c.addToCatalog("a", "10.0.0.1", "passing", `"Service":"web","Tags":["V1","canary"],"Meta":{"build":"7"}`)
 	c.addToCatalog("b", "10.0.0.2", "warning", `"Service":"web","Tags":["v1"]`)
 	c.addToCatalog("c", "10.0.0.3", "critical", `"Service":"web"`)
-	c.addToCatalog("d", "10.0.0.4", "passing", `"Service":"web","Connect":{"Native":true}`)
+	c.addToCatalog("d", "10.0.0.4", "passing", `"Service":"web","Port":1,"Connect":{"Native":true}`)
 	c.put("/v1/catalog/register", `{"Node":"d","Address":"10.0.0.4","NodeMeta":{"rack":"r1"}}`)
 	id := c.createQuery(`{"Name":"q","Service":{"Service":"web"}}`)
 	for fields, want := range map[string]string{
