@@ -56,9 +56,7 @@ type API struct {
 
 // New assembles the API. It starts nothing.
 func New(cfg Config) (*API, error) {
-	a := &API{endpoints: cluster.Endpoints(cluster.Config{
-		Region: cfg.Region, Servers: cfg.Servers, Datacenter: cfg.RegionName, Version: cfg.Version, CA: cfg.Mesh.CA, Metrics: cfg.Metrics,
-	})}
+	a := &API{}
 	cat, err := catalog.New(catalog.Config{
 		Core: cfg.Core, Views: cfg.Views, Follower: cfg.Follower, Servers: cfg.Servers, Node: cfg.Node, Meter: cfg.Meter,
 	})
@@ -66,6 +64,10 @@ func New(cfg Config) (*API, error) {
 		return nil, err
 	}
 	a.endpoints, a.tasks = append(a.endpoints, cat.Endpoints()...), append(a.tasks, cat.Run)
+	a.endpoints = append(a.endpoints, cluster.Endpoints(cluster.Config{
+		Region: cfg.Region, Servers: cfg.Servers, Datacenter: cfg.RegionName, Version: cfg.Version, CA: cfg.Mesh.CA, Metrics: cfg.Metrics,
+		Agents: agentsOf(cat),
+	})...)
 	a.addQueries(cfg, cat)
 	registrar := register.New(register.Config{Core: cfg.Core, Views: cfg.Views, Catalog: cat, Datacenter: cfg.RegionName, Node: cfg.Node})
 	a.endpoints = append(a.endpoints, registrar.Endpoints()...)

@@ -6,6 +6,7 @@ import (
 	"supercluster/api/consul/catalog"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
+	"supercluster/internal/fault"
 )
 
 // agentsOf returns a function that lists the local agents that a caller may see: the recorded nodes
@@ -14,10 +15,12 @@ func agentsOf(cat *catalog.Catalog) func(context.Context, *endpoint.Request) ([]
 	return func(ctx context.Context, r *endpoint.Request) (agents []wire.Member, err error) {
 		r.Stale = !r.Consistent // operators list the members when there is no leader
 		reader, err := cat.Begin(ctx, r)
-		if err != nil {
+		if fault.Is(err, fault.Denied) {
+			return nil, nil
+		} else if err != nil {
 			return nil, err
 		}
-		for _, n := range reader.Nodes() {
+		for _, n := range reader.For(r.Caller.Current()).Nodes() {
 			for _, c := range n.Checks {
 				if c.CheckID == wire.SerfCheck && n.Record != nil && n.Server == nil {
 					agents = append(agents, wire.NewMember(n.Node.Node, n.Node.ID, n.Node.Address, n.Node.Datacenter, "node", c.Status != wire.Critical))

@@ -21,7 +21,7 @@ func (c *cluster) member(s *wire.Server) wire.Member {
 	return m
 }
 
-func (c *cluster) members(_ context.Context, r *endpoint.Request) (endpoint.Response, error) {
+func (c *cluster) members(ctx context.Context, r *endpoint.Request) (endpoint.Response, error) {
 	wan, err := r.Bool("wan")
 	if err != nil {
 		return endpoint.Response{}, err
@@ -33,6 +33,13 @@ func (c *cluster) members(_ context.Context, r *endpoint.Request) (endpoint.Resp
 			m.Name += "." + c.Datacenter
 		}
 		members = append(members, m)
+	}
+	if !wan {
+		agents, err := c.Agents(ctx, r)
+		if err != nil {
+			return endpoint.Response{}, err
+		}
+		members = append(members, agents...)
 	}
 	members, err = endpoint.Filter(r, members)
 	return endpoint.Response{Value: members}, err

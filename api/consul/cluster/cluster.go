@@ -24,6 +24,8 @@ import (
 type Config struct {
 	Region  core.Region
 	Servers func() []wire.Server
+	// Agents lists the local agents that the caller of a request may see.
+	Agents func(context.Context, *endpoint.Request) ([]wire.Member, error)
 	// Datacenter is the name of the region, and Version that of this program.
 	Datacenter, Version string
 	// CA is nil if the node cannot issue workload certificates.
