@@ -19,8 +19,8 @@ import (
 // Limits on the cost of an expression.
 const (
 	maxLength = 8 << 10
-	// maxSteps bounds the parser, whose time grows exponentially with the depth of parentheses.
-	maxSteps = 300_000
+	// maxSteps bounds the work of the parser.
+	maxSteps = 1_000_000
 	// maxInstructions bounds the compiled size of all regular expressions together.
 	maxInstructions = 5000
 )
@@ -35,14 +35,8 @@ func Compile(expression string, t reflect.Type) (*Filter, error) {
 	if len(expression) > maxLength {
 		return nil, fmt.Errorf("the expression has %d bytes, and the limit is %d", len(expression), maxLength)
 	}
-	parsed, err := grammar.Parse("", withoutPointers(expression), grammar.MaxExpressions(maxSteps))
-	if err != nil && strings.Contains(err.Error(), "max number of expr") {
-		return nil, errors.New("the expression is too complex: use fewer terms or nested parentheses")
-	} else if err != nil {
-		return nil, err
-	}
-	c := &compiler{root: t}
-	matches, err := c.expression(parsed)
+	c := &compiler{root: t, groups: map[string]predicate{}}
+	matches, err := c.compile(expression)
 	if err != nil {
 		return nil, err
 	}
@@ -52,30 +46,54 @@ func Compile(expression string, t reflect.Type) (*Filter, error) {
 // Matches reports whether a value of the filter's type matches.
 func (f *Filter) Matches(value any) bool { return f.matches(reflect.ValueOf(value)) }
 
-// withoutPointers escapes the slash at the start of a quoted string. The parser would take the string
-// for a JSON pointer, which Consul does not have, and drop the slash.
-func withoutPointers(expression string) []byte {
-	out := make([]byte, 0, len(expression))
-	var quote byte
-	for i := range len(expression) {
-		b := expression[i]
-		switch {
-		case quote == '"' && b == '/' && expression[i-1] == '"':
-			out = append(out, `\x2f`...)
-			continue
-		case quote == 0 && (b == '"' || b == '`'):
-			quote = b
-		case b == quote:
-			quote = 0
-		}
-		out = append(out, b)
-	}
-	return out
-}
-
 type compiler struct {
 	root         reflect.Type
 	instructions int
+	// groups has the compiled parts in parentheses, by the names that stand for them.
+	groups map[string]predicate
+}
+
+// compile gives the parser each part in parentheses separately, because its time grows exponentially
+// with their depth. In the enclosing part, a match on a generated name takes its place.
+func (c *compiler) compile(expression string) (predicate, error) {
+	var enclosing [][]byte
+	var part []byte
+	var quote byte
+	for i := range len(expression) {
+		switch b := expression[i]; {
+		case quote == '"' && b == '/' && expression[i-1] == '"':
+			// The parser would take the string for a JSON pointer, which Consul does not have, and drop the slash.
+			part = append(part, `\x2f`...)
+		case quote == 0 && b == '(':
+			enclosing, part = append(enclosing, part), nil
+		case quote == 0 && b == ')' && len(enclosing) > 0:
+			group, err := c.parse(part)
+			if err != nil {
+				return nil, err
+			}
+			name, last := fmt.Sprint("group", i), len(enclosing)-1
+			c.groups[name] = group
+			enclosing, part = enclosing[:last], fmt.Appendf(enclosing[last], " %s is empty ", name)
+		default:
+			if part = append(part, b); b == quote {
+				quote = 0
+			} else if quote == 0 && (b == '"' || b == '`') {
+				quote = b
+			}
+		}
+	}
+	if len(enclosing) > 0 {
+		return nil, errors.New("Unmatched parentheses") //nolint:staticcheck // Consul's text
+	}
+	return c.parse(part)
+}
+
+func (c *compiler) parse(part []byte) (predicate, error) {
+	parsed, err := grammar.Parse("", part, grammar.MaxExpressions(maxSteps))
+	if err != nil {
+		return nil, err
+	}
+	return c.expression(parsed)
 }
 
 func (c *compiler) expression(parsed any) (predicate, error) {
@@ -94,6 +112,11 @@ func (c *compiler) expression(parsed any) (predicate, error) {
 		}
 		return func(v reflect.Value) bool { return left(v) || right(v) }, err
 	case *grammar.MatchExpression:
+		name := e.Selector.String()
+		if group, ok := c.groups[name]; ok {
+			delete(c.groups, name) // an expression that names it again is not valid
+			return group, nil
+		}
 		return c.selector(e, c.root, 0)
 	default:
 		return nil, errors.New("`any` and `all` are not supported: a selector that leads through a list matches if any element does")

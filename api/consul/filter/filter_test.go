@@ -19,7 +19,7 @@ var (
 	}
 	results = map[string]bool{
 		`Service.ID == web`: true, `Service.ID != "web"`: false, `we in Service.ID`: true, "Service.ID matches `^w.b$`": true,
-		`Service.Port == 80`: true, `Service.Port == 81`: false, `Service.EnableTagOverride == false`: true,
+		`Service.ID matches "(web|x)"`: true, `Service.Port == 80`: true, `Service.Port == 81`: false, `Service.EnableTagOverride == false`: true,
 		`a in Service.Tags`: true, `x in Service.Tags`: false, `Service.Tags contains "x-y"`: true, `Service.Tags is empty`: false,
 		`"/api" in Service.Tags`: true, `Service.Meta["a-b"] == "/v"`: true, `k in Service.Meta`: true, `v in Service.Meta`: false,
 		`Service.Meta.x == ""`: false, `Service.Meta.x != a`: true, `a not in Service.Meta.x`: true, `Service.Meta.x not matches "a"`: true,
@@ -61,8 +61,9 @@ func TestCompile_Rejects(t *testing.T) {
 		`any Checks as c { c.Status == a }`:   "not supported",
 		`Service.ID matches "(abcdef){1000}"`: "more than 5000 terms",
 
-		strings.Repeat("(", 40) + "Service.ID == a" + strings.Repeat(")", 40): "too complex",
-		"Service.ID == " + strings.Repeat("a", maxLength):                     "the limit is 8192",
+		strings.Repeat("(", 40) + "Service.ID == a":       "Unmatched parentheses",
+		"(Service.ID == a) and group16 is empty":          `Selector "group16" is not valid`,
+		"Service.ID == " + strings.Repeat("a", maxLength): "the limit is 8192",
 	} {
 		if _, err := Compile(expression, entryType); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.60s: got %v, want %s", expression, err, want)
@@ -72,7 +73,7 @@ func TestCompile_Rejects(t *testing.T) {
 
 func TestCompile_AcceptsLongAndNestedExpressions(t *testing.T) {
 	const term = `Service.Meta.k == "other"`
-	if !matches(t, strings.Repeat(term+" or ", 200)+"Service.Port == 80") || matches(t, "((("+term+" or "+term+") and "+term+") or "+term+") and "+term) {
+	if !matches(t, strings.Repeat(term+" or ", 200)+"Service.Port == 80") || matches(t, strings.Repeat("(", 100)+term+strings.Repeat(")", 100)) {
 		t.Error("wrong result")
 	}
 }
@@ -98,7 +99,7 @@ func TestMatches_RandomCombinations(t *testing.T) {
 		}
 	}
 	for range 60 {
-		expression, want := generate(2)
+		expression, want := generate(4)
 		if got := matches(t, expression); got != want {
 			t.Errorf("%s: got %v", expression, got)
 		}

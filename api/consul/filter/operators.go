@@ -12,8 +12,12 @@ import (
 )
 
 // operator compiles the comparison of a selected value of type t.
-func (c *compiler) operator(e *grammar.MatchExpression, t reflect.Type) (matches predicate, err error) {
-	negated := false
+func (c *compiler) operator(e *grammar.MatchExpression, t reflect.Type) (predicate, error) {
+	var (
+		matches predicate
+		negated bool
+		err     error
+	)
 	switch op := e.Operator; op {
 	case grammar.MatchEqual, grammar.MatchNotEqual:
 		negated = op == grammar.MatchNotEqual
