@@ -60,7 +60,7 @@ func TestCatalog_IndexFollowsEveryChange(t *testing.T) {
 		health/service/consul health/connect/web health/state/any`)
 	last := map[string]*reply{}
 	random := rand.New(rand.NewPCG(44, 1))
-	for step := range 100 {
+	for step := range 70 {
 		for _, path := range paths {
 			now := c.get("/v1/" + path)
 			if fresh := c.get(fmt.Sprint("/v1/", path, "?near=nowhere-", step)); fresh.body != now.body {

@@ -119,6 +119,14 @@ func TestCatalog_SelectsAndOrders(t *testing.T) {
 	}
 }
 
+func TestCatalog_ServerKeepsItsMetadata(t *testing.T) {
+	c := newClient(t)
+	c.put("/v1/catalog/register", wire.Registration{Node: serverName, Address: "10.0.0.9", NodeMeta: map[string]string{"rack": "r1"}})
+	c.put("/v1/agent/check/register", `{"Name": "disk", "TTL": "1h"}`)
+	c.catalogList("/v1/health/state/any?node-meta=rack:r1", "n1/disk n1/serfHealth")
+	c.get("/v1/catalog/service/consul?node-meta=rack:r1").want(http.StatusOK, `"Address":"127.0.0.1"`)
+}
+
 func TestCatalog_RejectsBadInput(t *testing.T) {
 	c := newClient(t)
 	for path, want := range map[string]struct {

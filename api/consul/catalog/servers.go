@@ -66,7 +66,7 @@ func (r Reader) serverNode(s *server) Node {
 
 func (r Reader) bareServerNode(s *server) *wire.Node {
 	node := r.unrecordedNode(s.ID, s.Name, s.Address)
-	node.Meta["consul-network-segment"] = ""
+	node.Meta["consul-network-segment"], node.Meta["consul-version"] = "", wire.Version
 	return node
 }
 
@@ -77,7 +77,7 @@ func (r Reader) serverService(s *server) *wire.Service {
 	}
 	return &wire.Service{
 		ID: serverService, Service: serverService, Tags: []string{}, Port: s.Port, Weights: &wire.Weights{Passing: 1, Warning: 1},
-		Meta: map[string]string{}, Indexes: unrecorded,
+		Meta: map[string]string{"version": wire.Version}, Indexes: unrecorded,
 	}
 }
 

@@ -1,6 +1,7 @@
 package register
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -25,7 +26,7 @@ func (d *draft) nodeKey(name string) registry.InstanceKey {
 	return d.ns.Service(consulname.NodeService).Instance(consulname.Node(name))
 }
 
-// node returns the entry for the record of a node. A server has none until it gets a check.
+// node returns the entry for the record of a node. A server has none until it gets a check or metadata.
 func (d *draft) node(name string) *entry { return d.at(d.nodeKey(name)) }
 
 // nodeAddress returns the address of a node, and whether the node exists.
@@ -41,7 +42,7 @@ func (d *draft) nodeAddress(name string) (string, bool) {
 func (d *draft) recordedNode(name string) *entry {
 	e := d.node(name)
 	if server := d.server(name); server != nil {
-		e.in = d.nodeInstance(server)
+		e.in = d.serverInstance(server, e.in.GetMetadata())
 	}
 	if e.in == nil {
 		return nil
@@ -53,6 +54,31 @@ func (d *draft) nodeInstance(n *wire.Node) *pb.Instance {
 	in := convert.NodeInstance(d.ns, n)
 	in.Region = d.view.Region()
 	return in
+}
+
+// serverInstance returns the record of a server's node, with additional metadata.
+func (d *draft) serverInstance(server *wire.Node, meta map[string]string) *pb.Instance {
+	n := *server
+	n.Meta = make(map[string]string, len(meta)+len(server.Meta))
+	maps.Copy(n.Meta, meta)
+	maps.Copy(n.Meta, server.Meta)
+	return d.nodeInstance(&n)
+}
+
+// setServerMeta replaces the additional metadata of a server's node. A registration without any keeps it.
+func (d *draft) setServerMeta(server *wire.Node, meta map[string]string) error {
+	if len(meta) == 0 {
+		return nil
+	}
+	e, next := d.node(server.Node), d.serverInstance(server, meta)
+	if proto.Equal(e.in, next) {
+		return nil
+	}
+	if err := d.allow(access.VerbPut, e.key); err != nil {
+		return err
+	}
+	e.in = next
+	return nil
 }
 
 // nodeWithID returns the node that has a UUID, or nil.
@@ -71,13 +97,13 @@ func (d *draft) nodeWithID(id string) *entry {
 	return nil
 }
 
-// setNode creates or updates a node. The node of a server is defined by the server, and stays as it is.
+// setNode creates or updates a node. Of the node of a server, only the metadata can be set.
 func (d *draft) setNode(n *wire.Node) error {
 	if server := d.server(n.Node); server != nil {
 		if n.ID != "" && !strings.EqualFold(n.ID, server.ID) {
 			return reserved(n, server)
 		}
-		return nil
+		return d.setServerMeta(server, n.Meta)
 	}
 	e, next := d.node(n.Node), d.nodeInstance(n)
 	if e.in != nil {
