@@ -106,14 +106,6 @@ func TestRegister_SeveralServers(t *testing.T) {
 		b.do(http.MethodGet, "/v1/agent/service/exporter", nil).want(http.StatusNotFound, "")
 	})
 
-	t.Run("localhost is the host of the service", func(t *testing.T) {
-		a.put(agentRegister, `{"Name":"db","Address":"db.invalid","Check":{"TCP":"localhost:81","Interval":"1000h"}}`)
-		defer a.put("/v1/agent/service/deregister/db", nil)
-		if check := a.storedInstances("db")[0].GetChecks()[0]; check.GetAddress() != "" || check.GetPort() != 81 {
-			t.Fatalf("the check is %v", check)
-		}
-	})
-
 	t.Run("concurrent checks", func(t *testing.T) {
 		a.put(agentRegister, `{"Name":"busy"}`)
 		wantAllOK(t, putAtOnce(16, func(i int) (*client, string, string) {

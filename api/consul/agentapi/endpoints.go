@@ -29,7 +29,7 @@ func Endpoints(host Host) []endpoint.Endpoint {
 	read := func(path, name string, handle handler) endpoint.Endpoint {
 		row := rpc.Row(name, access.VerbList, access.KindInstance, core.ClassRead, rpc.Small, slog.LevelDebug)
 		row.OrVerb, row.AlsoVerb, row.AlsoKind = access.VerbGet, access.VerbDiscover, access.KindService
-		return endpoint.Endpoint{Verb: http.MethodGet, Path: "/v1/agent/" + path, Row: row, Handle: handle}
+		return endpoint.Endpoint{Verb: http.MethodGet, Path: "/v1/agent/" + path, Row: row, Verbatim: true, Handle: handle}
 	}
 	write := func(path, name string, verb access.Verb, do func(context.Context, *endpoint.Request) error) endpoint.Endpoint {
 		row := rpc.Row(name, verb, access.KindInstance, core.ClassWrite, rpc.Medium, slog.LevelInfo)
@@ -39,7 +39,7 @@ func Endpoints(host Host) []endpoint.Endpoint {
 		handle := func(ctx context.Context, r *endpoint.Request) (endpoint.Response, error) {
 			return endpoint.Response{}, do(ctx, r)
 		}
-		return endpoint.Endpoint{Verb: http.MethodPut, Path: "/v1/agent/" + path, Row: row, Handle: handle}
+		return endpoint.Endpoint{Verb: http.MethodPut, Path: "/v1/agent/" + path, Row: row, Verbatim: true, Handle: handle}
 	}
 	return []endpoint.Endpoint{
 		read("services", "AgentServices", a.services),

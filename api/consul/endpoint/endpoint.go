@@ -33,7 +33,9 @@ type Endpoint struct {
 	// Replicated marks an endpoint that serves `?dc=` from this region's replica of the other region.
 	// Other endpoints are only called for this region.
 	Replicated bool
-	Handle     func(ctx context.Context, r *Request) (Response, error)
+	// Verbatim marks an endpoint whose path ends in an ID. Repeated slashes and dots in it cause no redirect.
+	Verbatim bool
+	Handle   func(ctx context.Context, r *Request) (Response, error)
 }
 
 // Request is a request with its common parameters parsed.

@@ -85,8 +85,11 @@ func (h *Handler) route(path string) (endpoints []*Endpoint, rest string) {
 
 // redirect returns the path to which Consul redirects a request, or "": the path without dots and
 // repeated slashes, or with the slash at the end of a prefix. Escaped slashes are part of a name.
-func (h *Handler) redirect(u *url.URL) string {
+func (h *Handler) redirect(verb string, u *url.URL) string {
 	if strings.Contains(u.Path, "//") || strings.Contains(u.Path, "/.") {
+		if endpoints, _ := h.route(u.Path); slices.ContainsFunc(endpoints, func(e *Endpoint) bool { return e.Verb == verb && e.Verbatim }) {
+			return ""
+		}
 		escaped := u.EscapedPath()
 		clean := path.Clean(escaped)
 		if strings.HasSuffix(escaped, "/") && clean != "/" {
@@ -127,7 +130,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.policy != nil {
 		w.Header()["X-Consul-Default-Acl-Policy"] = h.policy
 	}
-	if location := h.redirect(r.URL); location != "" {
+	if location := h.redirect(r.Method, r.URL); location != "" {
 		if r.URL.RawQuery != "" {
 			location += "?" + r.URL.RawQuery
 		}

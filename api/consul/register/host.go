@@ -93,8 +93,7 @@ func (d *draft) setDefinedCheck(node *wire.Node, e *entry, def *wire.CheckDefini
 	if err != nil {
 		return endpoint.Errorf(http.StatusBadRequest, "Invalid check: %v", err)
 	}
-	// A client means its own host by a loopback address. That is the server's only if the region has no other.
-	if isLoopback(c.GetAddress()) && !isLoopback(node.Address) && !isLoopback(e.in.GetAddress()) {
+	if meansOwnHost(c.GetAddress(), node.Address, e.in.GetAddress()) {
 		c.Address = ""
 	}
 	if err := d.setCheck(node.Node, e, c); err != nil {
@@ -104,6 +103,12 @@ func (d *draft) setDefinedCheck(node *wire.Node, e *entry, def *wire.CheckDefini
 		e.setStatus(&pb.CheckStatus{CheckId: c.GetId(), Health: convert.Health(def.Status)}, true)
 	}
 	return nil
+}
+
+// meansOwnHost reports whether the target of a probe stands for the address of its service. A client means its own
+// host by a loopback address, and that is not the server's unless the server or the service is on loopback too.
+func meansOwnHost(target, server, service string) bool {
+	return isLoopback(target) && !isLoopback(server) && !isLoopback(service)
 }
 
 func isLoopback(host string) bool {
