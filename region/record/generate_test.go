@@ -105,6 +105,12 @@ func genTxnOp(depth int) *rapid.Generator[record.TxnOp] {
 			txn := genBranches(depth+1).Draw(t, "txn")
 			return record.TxnOp{Type: record.TxnNested, Txn: &txn}
 		}
+		if rapid.IntRange(0, 5).Draw(t, "step") == 5 {
+			return record.TxnOp{
+				Type: record.TxnStep, Verb: record.StepVerb(rapid.IntRange(1, 11).Draw(t, "verb")), Index: rapid.Uint64().Draw(t, "index"),
+				Key: genKey().Draw(t, "key"), Value: genBytes().Draw(t, "value"), Attributes: genAttributes().Draw(t, "attributes"),
+			}
+		}
 		op := record.TxnOp{Type: record.TxnOpType(rapid.IntRange(1, 5).Draw(t, "type"))}
 		op.Previous = rapid.Bool().Draw(t, "previous")
 		switch op.Type {

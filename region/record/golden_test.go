@@ -116,6 +116,8 @@ func TestGolden_Keys(t *testing.T) {
 		plain("contender-key", record.AppendContenderKey(nil, record.KVKey(1, 2, "a\x00b"), 7)),
 		plain("lease-key", record.AppendAttachedKey(nil, goldenLease, "a\x00b")),
 		plain("key-floor", record.AppendKeyFloorKey(nil, 2, 3)),
+		plain("lock-delay", record.AppendLockDelayKey(nil, record.KVKey(1, 2, "a\x00b"))),
+		plain("graves", record.AppendGravesKey(nil, 2, 3, record.KindKV)),
 	})
 }
 
@@ -156,6 +158,8 @@ func TestGolden_Rows(t *testing.T) {
 	requests := record.RequestHead{Next: 6, Count: 2, Horizon: 299}
 	age := record.RequestAge{Time: 5e9, Data: 300, ID: "id-1"}
 	lease := record.Lease{LeaseKey: goldenLease, TTL: 10e9, Deadline: 25e9, Generation: 1000, Release: true, Keys: 2, NameBytes: 7, Owner: "ada"}
+	session, graves := lease, record.Graves{record.GraveOf("a", 300), {From: "b", Revision: 2}}
+	session.Session, session.LockDelay, session.HeldBytes = "id", 15e9, 300
 	lived := goldenOrigin
 	lived.Incarnation = 3
 	checkGolden(t, "rows.golden", []golden{
@@ -184,6 +188,9 @@ func TestGolden_Rows(t *testing.T) {
 		row("quota", record.AppendQuota(nil, &limited.Quota), limited.Quota, func(b []byte) (any, error) { return record.DecodeQuota(b) }),
 		row("lease", record.AppendLease(nil, &lease), lease, func(b []byte) (any, error) { return record.DecodeLease(record.AppendLeaseKey(nil, goldenLease), b) }),
 		row("key-floor", record.AppendKeyFloor(nil, 300), uint64(300), func(b []byte) (any, error) { return record.DecodeKeyFloor(b) }),
+		row("session-lease", record.AppendLease(nil, &session), session, func(b []byte) (any, error) { return record.DecodeLease(record.AppendLeaseKey(nil, goldenLease), b) }),
+		row("lock-delay", record.AppendLockDelay(nil, 15e9), int64(15e9), func(b []byte) (any, error) { return record.DecodeLockDelay(b) }),
+		row("graves", record.AppendGraves(nil, graves), graves, func(b []byte) (any, error) { return record.DecodeGraves(b) }),
 	})
 }
 

@@ -47,6 +47,13 @@ func keyspaceOps() []namedOp {
 			Compare: []record.Compare{{Key: goldenKey, Target: record.CompareVersion, Operator: record.CompareLess, Number: 2}},
 			Else:    []record.TxnOp{{Type: record.TxnDelete, Key: goldenKey}},
 		}}}})},
+		{"grant-session", record.Op{Type: record.OpGrant, Grant: &record.Grant{
+			Lease: record.LeaseKey{Tenant: 2, Namespace: 3, ID: record.SessionLease("id")}, TTL: 20e9, Owner: "ada",
+			Session: &record.Session{ID: "id", LockDelay: 15e9, Value: []byte("{}"), Writer: goldenWriter},
+		}}},
+		{"step", txnOp(record.Txn{Then: []record.TxnOp{{
+			Type: record.TxnStep, Verb: record.StepAcquire, Key: kv, Index: 300, Value: []byte{0}, Attributes: record.Attributes{Flags: 1 << 63, Session: "id"},
+		}}})},
 	}
 }
 
@@ -61,6 +68,9 @@ func genKeyspaceOp(t *rapid.T, op *record.Op) {
 	switch op.Type {
 	case record.OpGrant:
 		op.Grant = &record.Grant{Lease: lease, TTL: int64(n), Release: rapid.Bool().Draw(t, "release"), Owner: writer.Actor}
+		if rapid.Bool().Draw(t, "session") {
+			op.Grant.Session = &record.Session{ID: genName().Draw(t, "session ID"), LockDelay: int64(n), Value: genBytes().Draw(t, "value"), Writer: writer}
+		}
 	case record.OpRevoke:
 		op.Revoke = &record.Revoke{Lease: lease, Term: n, Generation: rapid.Uint64().Draw(t, "generation"), Writer: writer, Trace: genTrace().Draw(t, "trace")}
 	case record.OpRenew:

@@ -44,6 +44,9 @@ func TestCorpus(t *testing.T) {
 		"level6-leases.txt":        func(t *testing.T) []record.Entry { return proposed(leaseHistory(t).kept) },
 		"level6-keys.txt":          func(t *testing.T) []record.Entry { return proposed(keyHistory(t).kept) },
 		"level6-keys-random.txt":   randomKeyEntries,
+
+		"level6-sessions.txt":        func(t *testing.T) []record.Entry { return proposed(sessionHistory(t).kept) },
+		"level6-sessions-random.txt": randomSessionEntries,
 	}
 	if *update {
 		for name, make := range recordings {
