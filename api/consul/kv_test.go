@@ -65,7 +65,6 @@ func TestKV_ReadsBackWhatWasWritten(t *testing.T) {
 	}
 	c.writeKey(http.MethodPut, "empty", "", true)
 	c.get("/v1/kv/empty").want(http.StatusOK, `[{"LockIndex":0,"Key":"empty","Flags":0,"Value":null,"CreateIndex":`)
-	c.get("/v1/kv//empty").want(http.StatusOK, `"Key":"empty"`) // Consul redirects this
 
 	page := "<script>" + strings.Repeat("x", kv.MaxValue-8)
 	c.writeKey(http.MethodPut, "page", page, true)
@@ -82,7 +81,7 @@ func TestKV_Listings(t *testing.T) {
 	c.get("/v1/kv/?keys").want(http.StatusOK, "[]")
 	c.setKeys("a/", "a/b/1", "a/b/2", "a/c", "ab", "b")
 	for path, want := range map[string]string{
-		"?keys&separator=/": `["a/","ab","b"]`, "a/?keys&seperator=/": `["a/","a/b/","a/c"]`, "a/b?keys": `["a/b/1","a/b/2"]`, "/?keys&separator=/": `["a/","ab","b"]`, //nolint:misspell // as in Consul
+		"?keys&separator=/": `["a/","ab","b"]`, "a/?keys&seperator=/": `["a/","a/b/","a/c"]`, "a/b?keys": `["a/b/1","a/b/2"]`, //nolint:misspell // as in Consul
 	} {
 		c.get("/v1/kv/"+path).want(http.StatusOK, want)
 	}

@@ -10,7 +10,7 @@ import (
 // Measure registers the metrics of watchers.
 func (k *Keys) Measure(meter metric.Meter) error {
 	all, err1 := meter.Int64ObservableGauge("supercluster.kv.watchers",
-		metric.WithDescription("Watchers of keys on this node, including those that wait for locks."))
+		metric.WithDescription("Watchers of keys on this node, including those that wait for locks and blocking queries on keys, sessions and events."))
 	slow, err2 := meter.Int64ObservableGauge("supercluster.kv.slow_watchers",
 		metric.WithDescription("Watchers of keys that are behind, and read their events from the disk."))
 	if err := errors.Join(err1, err2); err != nil {

@@ -105,6 +105,9 @@ const (
 
 // Sequence authorizes and runs a sequence.
 func (s Space) Sequence(ctx context.Context, q *Sequence) (SequenceResult, error) {
+	if len(q.Steps) == 0 && q.Joined == nil { // nothing is authorized, so an error must not reveal the namespace
+		return SequenceResult{Revision: s.keys.Revision(), Succeeded: true}, nil
+	}
 	var sessions []uint64
 	for i := range q.Steps {
 		st := &q.Steps[i]

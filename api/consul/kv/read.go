@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"net/http"
-	"path"
 	"strings"
 
 	"supercluster/api/consul/endpoint"
@@ -34,26 +33,7 @@ func (h handlers) get(ctx context.Context, r *endpoint.Request) (endpoint.Respon
 	case r.Rest == "":
 		return endpoint.Response{}, errMissingKey
 	}
-	key := r.Rest
-	// Consul redirects to the clean path, so its clients get away with stray slashes. Here, keys can contain them.
-	if clean := cleanPath(key); clean != key {
-		found := func(key string) bool {
-			res, err := read(ctx, key, r.Stale)
-			return err == nil && res.Status != http.StatusNotFound
-		}
-		if !found(key) && found(clean) {
-			key = clean
-		}
-	}
-	return Block(ctx, h.keys, r, record.KindKV, spanOf(key), func(local bool) (endpoint.Response, error) { return read(ctx, key, local) })
-}
-
-func cleanPath(key string) string {
-	clean := path.Clean("/" + key)[1:]
-	if clean != "" && strings.HasSuffix(key, "/") {
-		return clean + "/"
-	}
-	return clean
+	return Block(ctx, h.keys, r, record.KindKV, spanOf(r.Rest), func(local bool) (endpoint.Response, error) { return read(ctx, r.Rest, local) })
 }
 
 func notFound(l keyspace.Listing) endpoint.Response {

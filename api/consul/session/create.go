@@ -133,7 +133,7 @@ func (s *Sessions) find(v *registry.View, r *endpoint.Request, session *Session)
 		for _, other := range slices.Delete(slices.Clone(servers), i, i+1) { // a load balancer may have sent the registration there
 			nodes = append(nodes, consulname.Node(other.Name))
 		}
-	} else if _, ok := nodeInstance(v, r.Namespace, nodes[0]); ok {
+	} else if _, ok := v.CatalogNode(r.Namespace, record.ScopeRegion, nodes[0]); ok {
 		requires.Node = registry.InstanceName(consulname.NodeService, nodes[0])
 	} else {
 		return requires, invalid("Missing node registration")
@@ -162,16 +162,11 @@ func critical(s *pb.CheckStatus) bool {
 	return s.GetHealth() != pb.Health_HEALTH_PASSING && s.GetHealth() != pb.Health_HEALTH_WARNING
 }
 
-func nodeInstance(v *registry.View, ns registry.NamespaceKey, node string) (*registry.InstanceView, bool) {
-	service := registry.ServiceOf(ns.Tenant, ns.Namespace, consulname.NodeService)
-	return v.Instance(registry.InstanceKey{Service: service, Scope: record.ScopeRegion, ID: node})
-}
-
 // findCheck returns the first instance on some nodes that has a check, and the index of the check.
 func findCheck(v *registry.View, r *endpoint.Request, nodes []string, id string) (*registry.InstanceView, int) {
 	for _, node := range nodes {
 		instances := slices.Collect(v.NodeInstances(r.Namespace, record.ScopeRegion, node))
-		if in, ok := nodeInstance(v, r.Namespace, node); ok {
+		if in, ok := v.CatalogNode(r.Namespace, record.ScopeRegion, node); ok {
 			instances = slices.Insert(instances, 0, in)
 		}
 		for _, in := range instances {
