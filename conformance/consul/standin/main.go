@@ -95,7 +95,7 @@ func command(ctx context.Context, c *config) (*exec.Cmd, error) {
 	args := []string{
 		"server", "--bootstrap", "--node", c.NodeName, "--region", c.Datacenter, "--data-dir", c.DataDir, "--log-level", "warn",
 		"--http", c.serverHTTP(), "--grpc", c.address("grpc"), "--dns", c.address("dns"), "--raft", c.address("server"),
-		"--admin", c.address("serf_wan"), "--probe", c.address("https"),
+		"--admin", c.address("serf_wan"), "--probe", c.address("https"), "--member", c.NodeName + "=" + c.address("server"),
 	}
 	if c.Connect.Enabled { // the workload CA needs a key
 		key, secret := filepath.Join(filepath.Dir(c.DataDir), "secrets.key"), make([]byte, 32)
