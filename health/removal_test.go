@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/bubble"
+	"supercluster/registry"
 )
 
 // removable returns an instance that asks to be removed after a minute of being critical, and its address. Each has
@@ -121,6 +122,30 @@ func TestRemovals_ReplacedInstances(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		if got := r.registered(5); got != 0 {
 			t.Errorf("%d of 5 are left, want none", got)
+		}
+	})
+}
+
+// An instance is usually stopped during maintenance, so its checks fail.
+func TestRemovals_WaitForTheEndOfMaintenance(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, w, _ := singleNode(t)
+		in, addr := removable(0)
+		r.register(in)
+		maintenance := func(enable bool) {
+			r.edit(registry.Edit{Maintenance: []registry.MaintenanceEdit{{Key: key("web", "0"), Enable: enable}}})
+		}
+		maintenance(true)
+		w.set(critical, addr)
+		time.Sleep(3 * time.Minute)
+		maintenance(false)
+		time.Sleep(50 * time.Second)
+		if r.registered(1) != 1 {
+			t.Fatal("the time in maintenance counted")
+		}
+		time.Sleep(time.Minute)
+		if r.registered(1) != 0 {
+			t.Error("the instance was not removed after the maintenance")
 		}
 	})
 }

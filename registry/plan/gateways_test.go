@@ -181,7 +181,7 @@ func TestFor_NoAddressBehindAGatewayIsUsed(t *testing.T) {
 }
 
 // Cloud load balancers have names instead of fixed addresses.
-func TestFor_HostNamesAreDistinctAddresses(t *testing.T) {
+func TestFor_HostNamesOfInstancesAndGateways(t *testing.T) {
 	v := view(t, nil,
 		instance{id: "a", address: "a.example", port: 80},
 		instance{id: "b", address: "b.example", port: 80},
