@@ -97,7 +97,7 @@
     <input
       type="search"
       aria-label={ofNodes ? "Filter the nodes" : "Filter the instances"}
-      placeholder={ofNodes ? "Name or address" : "ID, node, address or tag"}
+      placeholder={ofNodes ? "Name or address" : "ID, node or tag"}
       bind:value={() => route.param("instance"), (instance) => setParams({ instance })}
     />
   {/snippet}
@@ -152,7 +152,9 @@
       {/if}
       <td><Tags instance={row} /></td>
       <td class="actions">
-        {#if isLocal(row) && may("put", "instance", `${name}/${row.id}`)}<Maintenance instance={row} />{/if}
+        {#if isLocal(row) && may("put", "instance", `${name}/${row.id}`)}
+          <div class="toggle"><Maintenance instance={row} /></div>
+        {/if}
         {#if isLocal(row) && may("delete", "instance", `${name}/${row.id}`)}
           {#if !row.draining && !ofNodes}
             <button class="small" aria-label="Drain {row.id}" onclick={() => drain(row)}>Drain</button>
@@ -199,13 +201,19 @@
   .id :global(bdi) {
     max-width: 22ch;
   }
+  .id {
+    min-width: 130px;
+  }
+  .toggle {
+    margin-bottom: 4px;
+  }
   .maintenance {
     margin-top: 4px;
   }
   .maintenance :global(bdi),
   .host :global(bdi) {
     width: max-content;
-    max-width: 24ch;
+    max-width: 17ch;
     white-space: normal;
   }
 </style>

@@ -32,7 +32,7 @@
     gap: 4px 8px;
   }
   .labels :global(bdi) {
-    max-width: 26ch;
+    max-width: 20ch;
     white-space: normal;
   }
 </style>
