@@ -92,7 +92,11 @@ type Sessions struct {
 func New(cfg Config) (*Sessions, error) {
 	invalidated, err := cfg.Meter.Int64Counter("supercluster.consul.sessions_invalidated",
 		metric.WithDescription("Sessions that this node ended because their node or one of their checks failed or was removed."))
-	return &Sessions{cfg: cfg, invalidated: invalidated}, err
+	if err != nil {
+		return nil, err
+	}
+	invalidated.Add(context.Background(), 0)
+	return &Sessions{cfg: cfg, invalidated: invalidated}, nil
 }
 
 // Endpoints returns the endpoints under /v1/session/.
