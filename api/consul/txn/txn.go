@@ -151,6 +151,12 @@ func (cfg Config) results(ctx context.Context, t *transaction, plan *Plan, resul
 		}
 		results, step = append(results, op.KV.results(result.Steps[step].Records)...), step+1
 	}
+	for i, r := range results {
+		if r.Check != nil && len(r.Check.ServiceTags) == 0 { // null here, unlike in the health endpoints
+			check := *r.Check
+			check.ServiceTags, results[i].Check = nil, &check
+		}
+	}
 	return results
 }
 
