@@ -33,7 +33,7 @@ var permissionSamples = map[string]permissionSample{
 	"Txn":           {body: `[{"KV": {"Verb": "delete", "Key": "private"}}, {"Node": {"Verb": "delete", "Node": {"Node": "host"}}}]`},
 	"SessionCreate": {}, "SessionDestroy": {rest: "SESSION"}, "SessionRenew": {rest: "SESSION"},
 	"SessionInfo": {rest: "SESSION"}, "SessionNode": {rest: serverName}, "EventFire": {rest: "new"},
-	"PreparedQueryCreate": {body: `{"Service": {"Service": "web"}}`}, "PreparedQueryRead": {rest: "QUERY/execute"},
+	"DNSExchange": {}, "PreparedQueryCreate": {body: `{"Service": {"Service": "web"}}`}, "PreparedQueryRead": {rest: "QUERY/execute"},
 	"PreparedQueryUpdate": {"QUERY", `{"Service": {"Service": "other"}}`}, "PreparedQueryDelete": {rest: "QUERY"},
 }
 
