@@ -16,7 +16,7 @@ import (
 )
 
 // fewestPasses is the length that passes.txt has reached. It may only be raised.
-const fewestPasses = 0
+const fewestPasses = 154
 
 // shortShare is the share of passes.txt, one in this many, that runs with -short.
 const shortShare = 6
@@ -64,9 +64,20 @@ func build(t *testing.T) suite {
 
 func (s suite) binary() string { return filepath.Join(string(s), "api.test") }
 
-// run runs one test in a process of its own, so that a panic or a changed environment does not affect
-// the others. A test that is skipped does not pass.
+// run runs one test. The harness picks a block of ports at random, and can fail to find a free one.
 func (s suite) run(t *testing.T, name string) (out []byte, pass bool) {
+	t.Helper()
+	for range 20 {
+		if out, pass = s.runOnce(t, name); !bytes.Contains(out, []byte("cannot allocate port block")) {
+			break
+		}
+	}
+	return out, pass
+}
+
+// runOnce runs one test in a process of its own, so that a panic or a changed environment does not affect
+// the others. A test that is skipped does not pass.
+func (s suite) runOnce(t *testing.T, name string) (out []byte, pass bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
