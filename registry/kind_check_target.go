@@ -2,12 +2,10 @@ package registry
 
 import (
 	"cmp"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
 
-	"golang.org/x/net/http/httpguts"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -18,7 +16,7 @@ import (
 
 // Limits of the request of an HTTP check.
 const (
-	maxCheckMethod      = 32
+	maxCheckVerbBytes   = 32
 	maxCheckHeaders     = 32
 	maxCheckHeaderBytes = 8 << 10
 	maxCheckBody        = 8 << 10
@@ -59,9 +57,9 @@ func normalRequest(field string, c *pb.Check) error {
 		return fault.Field(field+"."+f, "is only valid for http and https checks")
 	}
 	switch m := c.GetMethod(); {
-	case m == http.MethodGet:
+	case m == "GET":
 		c.Method = ""
-	case m != "" && (len(m) > maxCheckMethod || !httpguts.ValidHeaderFieldName(m)):
+	case m != "" && (len(m) > maxCheckVerbBytes || !isHTTPToken(m)):
 		return fault.Field(field+".method", "%s is not a valid HTTP method", valid.Quote(m))
 	}
 	if n := len(c.GetBody()); n > maxCheckBody {
@@ -84,19 +82,24 @@ func normalRequest(field string, c *pb.Check) error {
 }
 
 func validCheckHeader(field string, c *pb.Check, h *pb.CheckHeader) error {
-	switch name := http.CanonicalHeaderKey(h.GetName()); {
-	case !httpguts.ValidHeaderFieldName(name):
+	switch name := strings.ToLower(h.GetName()); {
+	case !isHTTPToken(h.GetName()):
 		return fault.Field(field+".name", "is not a valid header name")
-	case !httpguts.ValidHeaderFieldValue(h.GetValue()):
+	case strings.ContainsFunc(h.GetValue(), func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
 		return fault.Field(field+".value", "contains a control character")
-	case name == "Host" && c.GetHost() != "":
+	case name == "host" && c.GetHost() != "":
 		return fault.Field(field+".name", "a Host header cannot be combined with `host`").WithHint("remove one of them")
-	case name == "Host" && !valid.IsHostHeader(h.GetValue()):
+	case name == "host" && !valid.IsHostHeader(h.GetValue()):
 		return fault.Field(field+".value", "is not a valid host or host:port")
-	case c.GetConsul() == nil && (name == "Content-Length" || name == "Transfer-Encoding" || name == "Trailer"):
+	case c.GetConsul() == nil && (name == "content-length" || name == "transfer-encoding" || name == "trailer"):
 		return fault.Field(field+".name", "%s is determined by the body of the check", name).WithHint("remove the header")
 	}
 	return nil
+}
+
+// isHTTPToken reports whether s is a token of RFC 9110, as methods and header names are.
+func isHTTPToken(s string) bool {
+	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) })
 }
 
 // validAlias checks the instance that an alias check follows.
