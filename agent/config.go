@@ -31,6 +31,8 @@ type Config struct {
 	Debounce     Debounce
 	Templates    []Template
 	Certificates []Certificate
+	// Consul is nil unless the agent serves the Consul API.
+	Consul *Consul
 }
 
 // Debounce delays a render until nothing has changed for Min, but for at most Max.
@@ -161,6 +163,7 @@ func ReadConfig(path string) (Config, error) {
 		"debounce":     func(key string, n *yaml.Node) { c.Debounce = r.debounce(key, n) },
 		"templates":    func(key string, n *yaml.Node) { c.Templates = r.templates(key, n) },
 		"certificates": func(key string, n *yaml.Node) { c.Certificates = r.certificates(key, n) },
+		"consul":       func(key string, n *yaml.Node) { c.Consul = r.consul(key, n) },
 	})
 	if len(r.problems) > 0 {
 		return c, fault.List(fault.Invalid, r.problems)

@@ -11,6 +11,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"supercluster/api/consul/agents"
 	"supercluster/api/consul/catalog"
 	"supercluster/api/consul/cluster"
 	"supercluster/api/consul/endpoint"
@@ -69,6 +70,7 @@ func New(cfg Config) (*API, error) {
 		Agents: agentsOf(cat),
 	})...)
 	a.addQueries(cfg, cat)
+	a.endpoints = append(a.endpoints, agents.Endpoints(agents.Config{Core: cfg.Core, Views: cfg.Views, Datacenter: cfg.RegionName, Servers: cfg.Servers})...)
 	registrar := register.New(register.Config{Core: cfg.Core, Views: cfg.Views, Catalog: cat, Datacenter: cfg.RegionName, Node: cfg.Node})
 	a.endpoints = append(a.endpoints, registrar.Endpoints()...)
 	if err := a.addKeys(cfg, registrar.Plan); err != nil {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"supercluster/agent/consul"
 	"supercluster/auth"
 	"supercluster/internal/telemetry"
 )
@@ -63,6 +64,9 @@ func TestMetrics(t *testing.T) {
 	}
 	comparePage(t, page.String())
 	if _, err := auth.New(auth.Config{Meter: tel.Meter("auth")}); err != nil { // a process of its own, whose page names its metrics
+		t.Fatal(err)
+	}
+	if _, err := consul.NewMetrics(tel.Meter("agent")); err != nil { // likewise
 		t.Fatal(err)
 	}
 	for _, i := range tel.Instruments() {

@@ -1,10 +1,12 @@
 package sidecar
 
 import (
+	"context"
 	"os"
 	"os/signal"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -25,12 +27,15 @@ type renderer struct {
 	once, dryRun         bool
 	reloadOnStart        bool
 	certificate          agent.Certificate
+	consul               consulFlags
+	// loaded is the result of the first load until the templates take it, because a pipe can be read only once.
+	loaded atomic.Pointer[agent.Config]
 }
 
 // AgentCommand returns the command that keeps files current.
 func AgentCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "agent", Short: "Render files from templates over configuration, flags, services and secrets, and keep them current",
+		Use: "agent", Short: "Keep files current from templates, renew workload certificates, or replace the Consul agent of this host",
 		Long: `Render files from Go templates over configuration, flags, services and secrets, and keep them current.
 
 A file is replaced atomically, and only if its content has changed. Its reload command then runs with /bin/sh. If a
@@ -59,11 +64,17 @@ With --service and --cert-dir, or a list of certificates in the configuration fi
 certificate of a service fresh: cert.pem, key.pem, ca.pem and bundle-map.json. Proxyless gRPC programs read these files.
 The credential must be allowed to assume the service.
 
-See docs/guides/agent.md, and docs/reference/templates.md for all functions.`,
+With --consul, or the section consul in the configuration file, the agent replaces a Consul agent. It serves the Consul
+API on 127.0.0.1:8500 and DNS on 127.0.0.1:8600 with this host as the node, loads Consul's service and check definitions,
+runs their checks, and answers from a cache while the servers are down. Without that, it opens no port.
+
+See docs/guides/agent.md and docs/guides/consul-agent.md, and docs/reference/templates.md for all functions.`,
 		Example: `  supercluster agent --template 'upstream.tmpl:/etc/nginx/conf.d/upstream.conf:nginx -s reload'
   supercluster agent --config agent.yaml --cache-file /var/cache/supercluster-agent.json
   supercluster agent --template app.tmpl:app.conf --dry-run
-  supercluster agent --service web --cert-dir /run/web/certs`,
+  supercluster agent --service web --cert-dir /run/web/certs
+  supercluster agent --consul --config-dir /etc/consul.d --data-dir /var/lib/supercluster-agent
+  supercluster agent --consul --node web-1 --advertise 10.0.0.7 --server n1:8502,n2:8502 --ca ca.pem --token-file agent.token`,
 		Args: cli.Args(0, 0),
 	}
 	r, f := &renderer{session: newSession(a, cmd)}, cmd.Flags()
@@ -76,6 +87,7 @@ See docs/guides/agent.md, and docs/reference/templates.md for all functions.`,
 	f.BoolVar(&r.reloadOnStart, "reload-on-start", false, "run the reload commands once at the start, even if the files are unchanged")
 	f.BoolVar(&r.once, "once", false, "update the files, run their commands and exit; the exit code is not 0 if any of that fails")
 	f.BoolVar(&r.dryRun, "dry-run", false, "print the output of the templates, with placeholders for secrets, and exit, without replacing files or running commands")
+	r.consul.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return r.run(cmd) }
 	return cmd
 }
@@ -101,11 +113,18 @@ func (r *renderer) run(cmd *cobra.Command) error {
 	if err := r.prepare(cmd); err != nil {
 		return err
 	}
-	a, err := agent.New(agent.Options{Load: r.load, Log: r.log, Environ: r.environ(), Stdout: os.Stdout, Stderr: os.Stderr})
+	templates, err := r.chooseModes(cmd)
 	if err != nil {
 		return err
 	}
 	ctx := cmd.Context()
+	if !templates {
+		return r.withClient(func(c *cli.Client, _ *data.Store) error { return r.serveConsul(ctx, c, nil) })
+	}
+	a, err := agent.New(agent.Options{Load: r.loadTemplates, Log: r.log, Environ: r.environ(), Stdout: os.Stdout, Stderr: os.Stderr})
+	if err != nil {
+		return err
+	}
 	return r.withClient(func(c *cli.Client, store *data.Store) error {
 		a.UseWorkloads(agent.Workloads{Client: pb.NewWorkloadServiceClient(c.Conn), Tenant: c.Tenant, Namespace: c.Namespace, Timeout: r.app.Flags.Timeout})
 		switch {
@@ -113,12 +132,39 @@ func (r *renderer) run(cmd *cobra.Command) error {
 			return a.DryRun(ctx, store, r.app.Out)
 		case r.once:
 			return a.Once(ctx, store)
+		case r.consul.enabled:
+			return r.serveConsul(ctx, c, func(ctx context.Context) { a.Run(ctx, store, reread) })
 		}
 		r.log.Info("started")
 		a.Run(ctx, store, reread)
 		r.log.Info("stopped")
 		return nil
 	})
+}
+
+// chooseModes decides whether the agent serves the Consul API, and reports whether it also keeps files current.
+func (r *renderer) chooseModes(cmd *cobra.Command) (templates bool, err error) {
+	if err := r.consul.parse(cmd); err != nil {
+		return false, err
+	}
+	if r.once || r.dryRun {
+		if r.consul.enabled {
+			return false, fault.New(fault.Invalid, "the Consul API cannot be served with --once or --dry-run")
+		}
+		return true, nil
+	}
+	c, err := r.load()
+	if err != nil {
+		return false, err
+	}
+	r.loaded.Store(&c)
+	if r.consul.enabled = r.consul.enabled || c.Consul != nil && !cmd.Flags().Changed("consul"); !r.consul.enabled {
+		return true, nil
+	}
+	if len(c.Templates)+len(c.Certificates) > 0 {
+		return true, nil
+	}
+	return false, cli.RejectFlags(cmd, "applies only to templates", "debounce", "cache-file")
 }
 
 // checkCertificate validates the flags that describe a certificate.
@@ -135,6 +181,17 @@ func (r *renderer) checkCertificate(cmd *cobra.Command) (err error) {
 	}
 	c.Directory, err = config.Path(c.Directory)
 	return err
+}
+
+func (r *renderer) loadTemplates() (agent.Config, error) {
+	if c := r.loaded.Swap(nil); c != nil {
+		return *c, nil
+	}
+	c, err := r.load()
+	if c.Consul != nil && !r.consul.enabled {
+		r.log.Warn("the section consul has no effect on this run, which serves no Consul API")
+	}
+	return c, err
 }
 
 // load combines the configuration file and the flags.

@@ -1,0 +1,289 @@
+// Package antientropy keeps the catalog equal to the local state of the agent, and keeps its node alive.
+//
+// Invariants:
+//
+//	I1 the agent writes only after a heartbeat has confirmed that the node name is its own
+//	I2 a service appears in the catalog together with its checks
+//	I3 only a definition's own credential can register it or make it healthy; a rejected one does not delay others
+//	I4 a catalog that equals the local state causes no write
+//
+// A Syncer is safe for concurrent use. Run may be called once.
+package antientropy
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"supercluster/agent/consul/local"
+	"supercluster/agent/consul/upstream"
+	"supercluster/api/consul/agents"
+	"supercluster/api/consul/endpoint"
+	"supercluster/api/consul/wire"
+	"supercluster/internal/fault"
+	"supercluster/internal/retry"
+)
+
+const (
+	// ComparePeriod is the usual time between two full comparisons.
+	ComparePeriod  = time.Minute
+	discoverPeriod = 5 * time.Minute
+	maxPause       = 30 * time.Second
+	// flushTimeout limits how long a client waits for its change to reach the catalog.
+	flushTimeout = 5 * time.Second
+)
+
+// own is the credential of the agent.
+var own = upstream.Credential{Own: true}
+
+// Config holds the dependencies of a Syncer.
+type Config struct {
+	Servers *upstream.Servers
+	State   *local.State
+	// Node returns the node. Only its metadata and tagged addresses can change.
+	Node func() *wire.Node
+	// TTL is the time without a heartbeat after which the node is critical.
+	TTL           time.Duration
+	ComparePeriod time.Duration
+	// Request returns a request in the namespace of the agent.
+	Request func(upstream.Credential) upstream.Request
+	// Joined is called with the response to each heartbeat.
+	Joined func(agents.Membership)
+	// Count is called with the outcome of each write to the catalog.
+	Count func(err error)
+	Log   *slog.Logger
+}
+
+// Syncer syncs one node.
+type Syncer struct {
+	cfg  Config
+	wake chan struct{}
+	// beat requests a heartbeat.
+	beat chan struct{}
+	// attempted is closed after the first heartbeat.
+	attempted chan struct{}
+
+	mu sync.Mutex
+	// member is set while heartbeats succeed. compare requests a full comparison.
+	member, compare bool
+	// passed is closed at the end of the next pass to start.
+	passed chan struct{}
+	// rejected has what the servers refuse to store.
+	rejected map[key]rejection
+
+	// synced is what the catalog is known to have. Only the passes access it.
+	synced map[key]record
+}
+
+// New returns a Syncer. It starts nothing.
+func New(cfg Config) *Syncer {
+	return &Syncer{
+		cfg: cfg, wake: make(chan struct{}, 1), beat: make(chan struct{}, 1), passed: make(chan struct{}),
+		attempted: make(chan struct{}),
+		rejected:  map[key]rejection{}, synced: map[key]record{}, compare: true,
+	}
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Run syncs until ctx ends. It fails if the node name belongs to another agent.
+func (s *Syncer) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var passes sync.WaitGroup
+	defer passes.Wait()
+	defer cancel()
+	passes.Go(func() { s.runPasses(ctx) })
+	return s.runHeartbeats(ctx)
+}
+
+// Attempted is closed once the first heartbeat has succeeded, or has failed in a way that is retried.
+func (s *Syncer) Attempted() <-chan struct{} { return s.attempted }
+
+// Announce sends the node to the servers now.
+func (s *Syncer) Announce() { signal(s.beat) }
+
+// Member reports whether the last heartbeat succeeded.
+func (s *Syncer) Member() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.member
+}
+
+// Flush waits for an attempt to sync the current state, unless the servers are down.
+func (s *Syncer) Flush(ctx context.Context) {
+	s.mu.Lock()
+	member, passed := s.member, s.passed
+	s.mu.Unlock()
+	if !member || s.cfg.Servers.Down() {
+		return
+	}
+	signal(s.wake)
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	select {
+	case <-passed:
+	case <-ctx.Done():
+	}
+}
+
+func (s *Syncer) runHeartbeats(ctx context.Context) error {
+	var discovered, failingSince time.Time
+	var logged string
+	attempted := sync.OnceFunc(func() { close(s.attempted) })
+	for pause, joined := retry.FirstPause, false; ; {
+		var err error = fault.New(fault.Unavailable, "no server is known yet")
+		if s.cfg.Servers.Known() {
+			err = s.heartbeat(ctx)
+		}
+		if fault.Is(err, fault.Unavailable) || time.Since(discovered) > discoverPeriod {
+			discovered = time.Now()
+			err = s.discover(ctx, err)
+		}
+		next := s.cfg.TTL / 5
+		switch e, _ := errors.AsType[*endpoint.Error](err); {
+		case ctx.Err() != nil:
+			return nil
+		case e != nil && e.Status == http.StatusConflict:
+			return fault.New(fault.Exists, "%s", e.Text)
+		case e != nil && e.Status == http.StatusBadRequest && !joined:
+			return fault.New(fault.Invalid, "the servers reject the node: %s", e.Text)
+		case err == nil:
+			pause, failingSince, logged, joined = retry.FirstPause, time.Time{}, "", true
+			attempted()
+		default:
+			if attempted(); failingSince.IsZero() {
+				failingSince = time.Now()
+			}
+			if kind := fault.KindOf(err).String(); kind != logged && time.Since(failingSince) >= retry.ReportAfter {
+				logged = kind
+				s.cfg.Log.Warn("cannot register the node; retrying", "error", err)
+			}
+			next, pause = min(next, retry.Jitter(pause)), min(2*pause, retry.MaxPause)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-s.beat:
+		case <-time.After(next):
+		}
+	}
+}
+
+// discover updates the list of servers, and repeats a heartbeat that has failed.
+func (s *Syncer) discover(ctx context.Context, failed error) error {
+	limited, cancel := context.WithTimeout(ctx, s.probeTimeout())
+	defer cancel()
+	switch changed, err := s.cfg.Servers.Discover(limited); {
+	case failed != nil && changed:
+		return s.heartbeat(ctx)
+	case !s.cfg.Servers.Known():
+		return err
+	}
+	return failed
+}
+
+// probeTimeout leaves time to try two more servers within the TTL.
+func (s *Syncer) probeTimeout() time.Duration {
+	return min(max(s.cfg.TTL/4, time.Second), 5*time.Second)
+}
+
+func (s *Syncer) heartbeat(ctx context.Context) error {
+	r := s.cfg.Request(own)
+	r.Method, r.Path, r.Probe, r.Timeout = http.MethodPut, agents.HeartbeatPath, true, s.probeTimeout()
+	var m agents.Membership
+	err := s.cfg.Servers.Call(ctx, r, agents.Heartbeat{Node: s.cfg.Node(), TTL: wire.Duration(s.cfg.TTL)}, &m)
+	if err == nil {
+		s.cfg.Joined(m)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil && (!s.member || m.Registered) {
+		s.cfg.Log.Info("the node is registered", "datacenter", m.Datacenter)
+		s.compare = true
+		signal(s.wake)
+	}
+	if ctx.Err() == nil {
+		s.member = err == nil
+	}
+	return err
+}
+
+// Leave removes the node with its services from the catalog. Run must have returned.
+func (s *Syncer) Leave(ctx context.Context) error {
+	if !s.Member() {
+		return fault.New(fault.Unavailable, "the node is not registered")
+	}
+	if err := s.heartbeat(ctx); err != nil { // another agent may have the name by now
+		return err
+	}
+	return s.deregister(ctx, wire.Deregistration{}, own)
+}
+
+func (s *Syncer) runPasses(ctx context.Context) {
+	period, again := time.NewTimer(retry.Jitter(s.cfg.ComparePeriod)), time.NewTimer(time.Hour)
+	defer period.Stop()
+	defer again.Stop()
+	for pause, due, retrying := retry.FirstPause, false, false; ; {
+		changed, complete := s.attempt(ctx, due)
+		if due = false; complete {
+			pause = retry.FirstPause
+		} else if !retrying {
+			retrying = true
+			again.Reset(retry.Jitter(pause))
+			pause = min(2*pause, maxPause)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-s.wake:
+		case <-again.C:
+			retrying = false
+			s.retryRejected()
+		case <-period.C:
+			due = true
+			period.Reset(retry.Jitter(s.cfg.ComparePeriod))
+		}
+	}
+}
+
+// attempt makes one pass, with a full comparison if one is due. complete is false if it needs a retry.
+func (s *Syncer) attempt(ctx context.Context, due bool) (changed <-chan struct{}, complete bool) {
+	s.mu.Lock()
+	member, compare, passed := s.member, s.compare || due, s.passed
+	s.compare, s.passed = compare && !member, make(chan struct{})
+	s.mu.Unlock()
+	defer close(passed)
+	if !member { // the next successful heartbeat wakes the loop
+		return nil, true
+	}
+	var err error
+	if compare {
+		err = s.compareAll(ctx)
+	}
+	snapshot := s.cfg.State.Snapshot()
+	if err != nil && !fault.Is(err, fault.Unavailable) && ctx.Err() == nil {
+		s.cfg.Log.Warn("cannot read the node from the catalog; writing all its services again", "error", err)
+		err = nil
+		s.distrust()
+	}
+	if err == nil {
+		err = s.push(ctx, snapshot)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err != nil {
+		s.cfg.Log.Debug("cannot sync with the catalog; retrying", "error", err)
+		s.compare = true
+		return nil, false
+	}
+	return snapshot.Changed, len(s.rejected) == 0
+}

@@ -1,0 +1,179 @@
+package files
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v4"
+
+	"supercluster/api/consul/wire"
+	"supercluster/internal/syntax"
+)
+
+// fold makes the spellings of a key equal, such as service_id and ServiceID.
+func fold(key string) string { return strings.ToLower(strings.ReplaceAll(key, "_", "")) }
+
+func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Tag == "!!null" }
+
+// items returns the elements of a list. Any other value is a list of one.
+func items(n *yaml.Node) []*yaml.Node {
+	if n.Kind == yaml.SequenceNode {
+		return n.Content
+	}
+	return []*yaml.Node{n}
+}
+
+// pairs visits the keys of an object that are not null. Converters from HCL to JSON put objects into
+// lists, so it also accepts those.
+func (r *reader) pairs(n *yaml.Node, what string, visit func(key, value *yaml.Node)) {
+	for _, object := range items(n) {
+		if object.Kind != yaml.MappingNode {
+			r.problem(object, "%s must be an object", what)
+			continue
+		}
+		seen := map[string]int{}
+		for pair := range slices.Chunk(object.Content, 2) {
+			key, value := pair[0], pair[1]
+			if line, repeated := seen[key.Value]; repeated && value.Kind == yaml.ScalarNode {
+				r.problem(key, "%s is already set on line %d", key.Value, line)
+			} else if seen[key.Value] = key.Line; !isNull(value) {
+				visit(key, value)
+			}
+		}
+	}
+}
+
+// decode stores a value in what to points to. name is its key, for problems.
+func (r *reader) decode(n *yaml.Node, name string, to any) {
+	r.assign(n, name, reflect.ValueOf(to).Elem())
+}
+
+func (r *reader) assign(n *yaml.Node, name string, to reflect.Value) {
+	switch p := to.Addr().Interface().(type) {
+	case *wire.Duration:
+		d, err := time.ParseDuration(n.Value)
+		if *p = wire.Duration(d); n.Kind != yaml.ScalarNode || err != nil && n.Value != "" || d < 0 {
+			r.problem(n, `%s must be a duration with a unit, such as "10s"`, name)
+		}
+		return
+	case *json.RawMessage:
+		*p, _ = json.Marshal(r.untyped(n, camel)) // untyped returns only JSON values
+		return
+	case *any:
+		*p = r.untyped(n, func(key string) string { return key })
+		return
+	}
+	switch to.Kind() {
+	case reflect.Pointer:
+		if to.IsNil() {
+			to.Set(reflect.New(to.Type().Elem()))
+		}
+		r.assign(n, name, to.Elem())
+	case reflect.Struct:
+		r.pairs(n, name, func(key, value *yaml.Node) { r.field(key, value, name, to) })
+	case reflect.Slice:
+		for _, item := range items(n) {
+			to.Set(reflect.Append(to, reflect.Zero(to.Type().Elem())))
+			r.assign(item, name, to.Index(to.Len()-1))
+		}
+	case reflect.Map:
+		if to.IsNil() {
+			to.Set(reflect.MakeMap(to.Type()))
+		}
+		r.pairs(n, name, func(key, value *yaml.Node) {
+			element := reflect.New(to.Type().Elem()).Elem()
+			r.assign(value, name+"."+key.Value, element)
+			to.SetMapIndex(reflect.ValueOf(key.Value), element)
+		})
+	default:
+		r.scalar(n, name, to)
+	}
+}
+
+func (r *reader) field(key, value *yaml.Node, parent string, object reflect.Value) {
+	name := fold(key.Value)
+	if _, isService := object.Addr().Interface().(*wire.ServiceDefinition); isService && name == "check" {
+		name = "checks" // so that the block can be repeated
+	}
+	field := object.FieldByNameFunc(func(field string) bool { return fold(field) == name && field != "CheckProbe" })
+	switch {
+	case field.IsValid():
+		r.assign(value, key.Value, field)
+	case name == "script":
+		r.problem(key, `script is not supported; use args = ["/bin/sh", "-c", "COMMAND"]`)
+	default:
+		r.unknown(key, " in "+parent)
+	}
+}
+
+func (r *reader) unknown(key *yaml.Node, where string) {
+	if odd := syntax.OddCharacter(key.Value); odd != "" {
+		where += ": " + odd
+	}
+	r.problem(key, "unknown key %q%s", key.Value, where)
+}
+
+func (r *reader) scalar(n *yaml.Node, name string, to reflect.Value) {
+	valid, expected := n.Kind == yaml.ScalarNode && !isNull(n), "a string"
+	switch to.Kind() {
+	case reflect.Bool:
+		to.SetBool(n.Value == "true")
+		valid, expected = n.Value == "true" || n.Value == "false", "true or false"
+	case reflect.Int:
+		number, err := strconv.ParseFloat(n.Value, 64)
+		to.SetInt(int64(int32(number)))
+		// HCL reads a number with a leading zero as octal.
+		valid, expected = err == nil && number == float64(to.Int()) && syntax.Decimal(n.Value) == n.Value, "a whole number without leading zeros"
+	default:
+		to.SetString(n.Value)
+	}
+	if !valid {
+		r.problem(n, "%s must be %s", name, expected)
+	}
+}
+
+// untyped returns a value that has no schema. A repeated block becomes a list.
+func (r *reader) untyped(n *yaml.Node, rename func(string) string) any {
+	switch n.Kind {
+	case yaml.MappingNode:
+		object := map[string]any{}
+		r.pairs(n, "", func(key, value *yaml.Node) {
+			name, v := rename(key.Value), r.untyped(value, rename)
+			switch earlier := object[name].(type) {
+			case nil:
+				object[name] = v
+			case []any:
+				object[name] = append(earlier, v)
+			default:
+				object[name] = []any{earlier, v}
+			}
+		})
+		return object
+	case yaml.SequenceNode:
+		list := []any{}
+		for _, item := range n.Content {
+			list = append(list, r.untyped(item, rename))
+		}
+		return list
+	}
+	var value any
+	if n.Tag == "!!str" || json.Unmarshal([]byte(n.Value), &value) != nil {
+		return n.Value
+	}
+	return value
+}
+
+// camel converts a key such as local_path_port to the spelling of the API.
+func camel(key string) string {
+	words := strings.Split(key, "_")
+	for i, word := range words {
+		if word != "" {
+			words[i] = strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return strings.Join(words, "")
+}

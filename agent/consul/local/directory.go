@@ -1,0 +1,168 @@
+package local
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"supercluster/agent/consul/checks"
+	"supercluster/api/consul/agentapi"
+	"supercluster/internal/fault"
+)
+
+const (
+	definitionsFile = "registrations.json"
+	resultsFile     = "check-results.json"
+)
+
+// Directory is a data directory that this process has locked. A nil Directory is empty and saves nothing.
+type Directory struct{ handle *os.File }
+
+// OpenDirectory creates and locks a data directory.
+func OpenDirectory(path string) (*Directory, error) {
+	err := os.MkdirAll(path, 0o700)
+	var handle *os.File
+	if err == nil {
+		handle, err = os.Open(path)
+	}
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "cannot open the data directory: %v", err)
+	}
+	if err := syscall.Flock(int(handle.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		_ = handle.Close()
+		return nil, fault.New(fault.Conflict, "another agent is using the data directory %s", path)
+	}
+	return &Directory{handle}, nil
+}
+
+// Close unlocks the directory.
+func (d *Directory) Close() {
+	if d != nil {
+		_ = d.handle.Close()
+	}
+}
+
+// Path returns the path of a file.
+func (d *Directory) Path(name string) string { return filepath.Join(d.handle.Name(), name) }
+
+// Read returns the content of a file, or nil if it does not exist.
+func (d *Directory) Read(name string) ([]byte, error) {
+	if d == nil {
+		return nil, nil
+	}
+	content, err := os.ReadFile(d.Path(name))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fault.New(fault.Invalid, "cannot read the data directory: %v", err)
+	}
+	return content, nil
+}
+
+// Write replaces a file atomically and durably. Only the owner can read it.
+func (d *Directory) Write(name string, content []byte) error {
+	if d == nil {
+		return nil
+	}
+	next := d.Path(name + ".new")
+	_ = os.Remove(next) // a crash may have left one
+	f, err := os.OpenFile(next, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err == nil {
+		_, err = f.Write(content)
+		err = errors.Join(err, f.Sync(), f.Close())
+	}
+	if err == nil {
+		err = errors.Join(os.Rename(next, d.Path(name)), d.handle.Sync())
+	}
+	if err != nil {
+		return fault.New(fault.Unavailable, "cannot write to the data directory: %v", err)
+	}
+	return nil
+}
+
+// encode returns the definitions that are not from files.
+func encode(d definitions) ([]byte, error) {
+	d = d.clone()
+	maps.DeleteFunc(d.Services, func(_ string, v Service) bool { return v.File })
+	maps.DeleteFunc(d.Checks, func(_ string, c Check) bool { return c.File })
+	return json.Marshal(d)
+}
+
+// save writes the definitions, unless they are unchanged. The caller holds writing.
+func (s *State) save(next definitions) error {
+	content, err := encode(next)
+	switch {
+	case err != nil:
+		return fault.Wrap(fault.Internal, err, "cannot encode the registrations")
+	case len(content) > maxSaved:
+		return fault.New(fault.Exhausted, "the registrations of an agent can take at most %s", fault.Size(maxSaved))
+	case string(content) == s.saved:
+		return nil
+	}
+	if err := s.cfg.Directory.Write(definitionsFile, content); err != nil {
+		return err
+	}
+	s.saved = string(content)
+	return nil
+}
+
+func (s *State) restore() error {
+	content, err := s.cfg.Directory.Read(definitionsFile)
+	if err != nil {
+		return err
+	}
+	if content != nil && (json.Unmarshal(content, &s.defined) != nil || !s.defined.valid()) { // the error may quote a token
+		return fault.New(fault.Invalid, "%s is damaged", s.cfg.Directory.Path(definitionsFile)).
+			WithHint("delete it, and register the services again")
+	}
+	var results map[string]result
+	if content, err = s.cfg.Directory.Read(resultsFile); err != nil || content != nil && json.Unmarshal(content, &results) != nil {
+		s.cfg.Log.Warn("cannot read the last results of the checks; they start with their initial status")
+	}
+	for id, r := range results {
+		if time.Now().Before(r.Expires) && agentapi.IsStatus(r.Status) {
+			s.runs[id] = &run{result: r}
+		}
+	}
+	return nil
+}
+
+func (d definitions) valid() bool {
+	for id, v := range d.Services {
+		if v.Service == nil || v.Service.ID != id {
+			return false
+		}
+	}
+	for id, c := range d.Checks {
+		if c.Definition == nil || c.Definition.ID != id || len(checks.Command(c.Definition)) > 0 {
+			return false
+		}
+	}
+	return d.Services != nil && d.Checks != nil && d.Ended != nil
+}
+
+// saveResults saves the results of the checks, so that a restart does not make services critical.
+func (s *State) saveResults(always bool) {
+	results := map[string]result{}
+	s.mu.Lock()
+	if always || s.unsaved {
+		for id, r := range s.runs {
+			results[id] = r.result
+		}
+	}
+	s.unsaved = false
+	s.mu.Unlock()
+	if len(results) == 0 && !always {
+		return
+	}
+	content, err := json.Marshal(results)
+	if err == nil {
+		err = s.cfg.Directory.Write(resultsFile, content)
+	}
+	if err != nil {
+		s.cfg.Log.Warn("cannot save the results of the checks", "error", err)
+	}
+}

@@ -1,0 +1,192 @@
+package local
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+
+	"supercluster/agent/consul/upstream"
+	"supercluster/api/consul/convert"
+	"supercluster/api/consul/wire"
+	"supercluster/internal/fault"
+)
+
+func noService(id string) error { return fault.New(fault.NotFound, "service %q does not exist", id) }
+func noCheck(id string) error   { return fault.New(fault.NotFound, "check %q does not exist", id) }
+
+// Split returns a normalized definition as a service and its checks.
+func Split(d *wire.ServiceDefinition, o Origin) (Service, []Check) {
+	var checks []Check
+	for _, c := range d.Checks {
+		checks = append(checks, Check{Definition: c, Origin: o})
+	}
+	return Service{convert.Defined(d), o, d.Tags}, checks
+}
+
+// ReplaceFiles replaces the definitions from files. They override those from the API with the same ID. Tags
+// that the catalog has overridden stay, unless the file changes them.
+func (s *State) ReplaceFiles(services []Service, checks []Check) error {
+	return s.update(func(next definitions) error {
+		maps.DeleteFunc(next.Services, func(_ string, v Service) bool { return v.File })
+		maps.DeleteFunc(next.Checks, func(_ string, c Check) bool { return c.File })
+		for _, v := range services {
+			old := s.defined.Services[v.Service.ID]
+			if old.File && v.Service.EnableTagOverride && slices.Equal(old.fileTags, v.fileTags) {
+				v.Service = withTags(v.Service, old.Service.Tags)
+			}
+			next.Services[v.Service.ID] = v
+		}
+		for _, c := range checks {
+			next.Checks[c.Definition.ID] = c
+		}
+		return nil
+	})
+}
+
+// Register adds or replaces a service with its checks. undo restores what it has replaced, unless the
+// service has been replaced again.
+func (s *State) Register(v Service, checks []Check, replaceChecks bool) (undo func() error, err error) {
+	id := v.Service.ID
+	var before definitions
+	err = s.update(func(next definitions) error {
+		before = s.defined
+		for checkID, c := range next.Checks {
+			switch {
+			case c.Definition.ServiceID != id:
+			case replaceChecks && !c.Maintenance:
+				delete(next.Checks, checkID)
+			default: // the earlier token may be about to expire
+				c.Credential = v.Credential
+				next.Checks[checkID] = c
+			}
+		}
+		next.Services[id] = v
+		for _, c := range checks {
+			next.Checks[c.Definition.ID] = c
+		}
+		return nil
+	})
+	return func() error {
+		return s.update(func(next definitions) error {
+			if next.Services[id].Service != v.Service {
+				return nil
+			}
+			restore(next.Services, before.Services, id)
+			for checkID, c := range next.Checks {
+				if c.Definition.ServiceID == id {
+					restore(next.Checks, before.Checks, checkID)
+				}
+			}
+			for checkID, c := range before.Checks {
+				if c.Definition.ServiceID == id {
+					next.Checks[checkID] = c
+				}
+			}
+			return nil
+		})
+	}, err
+}
+
+func restore[T any](next, before map[string]T, id string) {
+	if old, existed := before[id]; existed {
+		next[id] = old
+	} else {
+		delete(next, id)
+	}
+}
+
+// Deregister removes a service and its checks.
+func (s *State) Deregister(id string) error {
+	return s.update(func(next definitions) error {
+		if next.Services[id].Service == nil {
+			return noService(id)
+		}
+		delete(next.Services, id)
+		return nil
+	})
+}
+
+// RegisterCheck adds or replaces a check. undo restores what it has replaced, unless the check has been
+// replaced again.
+func (s *State) RegisterCheck(c Check) (undo func() error, err error) {
+	d := c.Definition
+	var before definitions
+	err = s.update(func(next definitions) error {
+		if d.ServiceID != "" && next.Services[d.ServiceID].Service == nil {
+			return noService(d.ServiceID)
+		}
+		before, next.Checks[d.ID] = s.defined, c
+		delete(next.Ended, d.ID)
+		return nil
+	})
+	return func() error {
+		return s.update(func(next definitions) error {
+			if next.Checks[d.ID].Definition == d {
+				restore(next.Checks, before.Checks, d.ID)
+			}
+			return nil
+		})
+	}, err
+}
+
+// DeregisterCheck removes a check.
+func (s *State) DeregisterCheck(id string) error {
+	return s.update(func(next definitions) error {
+		if next.Checks[id].Definition == nil {
+			return noCheck(id)
+		}
+		delete(next.Checks, id)
+		return nil
+	})
+}
+
+// Maintenance starts or ends maintenance mode of a service, or of the node if serviceID is empty.
+func (s *State) Maintenance(serviceID string, enable bool, reason string, credential upstream.Credential) error {
+	id := convert.MaintenanceCheck("", serviceID, "").CheckID
+	if enable {
+		d := &wire.CheckDefinition{ID: id, CheckID: id, ServiceID: serviceID, Notes: reason}
+		_, err := s.RegisterCheck(Check{Definition: d, Maintenance: true, Origin: Origin{Credential: credential}})
+		return err
+	}
+	return s.update(func(next definitions) error {
+		if serviceID != "" && next.Services[serviceID].Service == nil {
+			return noService(serviceID)
+		}
+		delete(next.Checks, id)
+		next.Ended[id] = credential
+		return nil
+	})
+}
+
+// ForgetEnded records that the catalog no longer has a maintenance check.
+func (s *State) ForgetEnded(checkID string) error {
+	return s.update(func(next definitions) error {
+		delete(next.Ended, checkID)
+		return nil
+	})
+}
+
+// AdoptTags gives a service the tags of the catalog, unless it has been replaced.
+func (s *State) AdoptTags(service *wire.Service, tags []string) error {
+	return s.update(func(next definitions) error {
+		if v := next.Services[service.ID]; v.Service == service {
+			v.Service = withTags(service, tags)
+			next.Services[service.ID] = v
+		}
+		return nil
+	})
+}
+
+func withTags(service *wire.Service, tags []string) *wire.Service {
+	changed := *service
+	changed.Tags = tags
+	return &changed
+}
+
+// isRunning reports whether a check is already defined in the same way. The caller holds writing.
+func (s *State) isRunning(c Check) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.runs[c.Definition.ID]
+	return r != nil && reflect.DeepEqual(r.check, c)
+}

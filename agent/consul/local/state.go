@@ -1,0 +1,196 @@
+// Package local holds the services and checks of the agent's node, runs the checks, and saves what
+// the API has registered.
+//
+// Invariants:
+//
+//	I1 a change is saved before it takes effect; if that fails, nothing changes
+//	I2 every check of a service has its service
+//	I3 only definition files add script checks; a script is never saved or restored
+//	I4 a check keeps its status when it is defined again
+//
+// A State is safe for concurrent use.
+package local
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+
+	"supercluster/agent/consul/checks"
+	"supercluster/agent/consul/upstream"
+	"supercluster/api/consul/convert"
+	"supercluster/api/consul/wire"
+	"supercluster/internal/fault"
+)
+
+// The limits of one node.
+const (
+	MaxServices = 2048
+	MaxChecks   = 4096
+	// maxSaved limits the encoded size of what the API has registered.
+	maxSaved = 32 << 20
+)
+
+// Origin is who has defined a service or check.
+type Origin struct {
+	// Credential is what the definition is synced with.
+	Credential upstream.Credential
+	File       bool `json:"-"`
+}
+
+// Service is a service of the node.
+type Service struct {
+	Service *wire.Service
+	Origin
+	// fileTags are the tags of the definition file, which the catalog may have overridden.
+	fileTags []string
+}
+
+// Check is a check of the node or of one of its services.
+type Check struct {
+	// Definition of a maintenance check has only the IDs, and the reason in Notes.
+	Definition  *wire.CheckDefinition
+	Maintenance bool `json:",omitempty"`
+	Origin
+}
+
+// definitions are replaced as a whole, and their values are never changed.
+type definitions struct {
+	Services map[string]Service
+	Checks   map[string]Check
+	// Ended has the maintenance checks that were removed here, but not yet in the catalog.
+	Ended map[string]upstream.Credential
+}
+
+func (d definitions) clone() definitions {
+	return definitions{maps.Clone(d.Services), maps.Clone(d.Checks), maps.Clone(d.Ended)}
+}
+
+// Result is a check with its status.
+type Result struct {
+	Check *wire.Check
+	Origin
+}
+
+// Snapshot is the state at one time. It must not be changed.
+type Snapshot struct {
+	Services map[string]Service
+	Checks   map[string]Result
+	Ended    map[string]upstream.Credential
+	// Changed is closed when there is a newer snapshot.
+	Changed <-chan struct{}
+}
+
+// Config holds the dependencies of a State.
+type Config struct {
+	Node string
+	// Directory is nil if nothing is saved.
+	Directory *Directory
+	// Runner validates a check, and returns its runner. That is nil for a TTL check and for an alias of
+	// this node. It starts nothing.
+	Runner func(Check) (checks.Runner, error)
+	Log    *slog.Logger
+}
+
+// State is the state of the node.
+type State struct {
+	cfg Config
+	// wake tells Run that a check or a deadline has changed.
+	wake chan struct{}
+
+	// writing serializes changes of the definitions, so that reads do not wait for the disk.
+	writing sync.Mutex
+	// saved is the content of the file of definitions.
+	saved string
+
+	mu       sync.Mutex
+	defined  definitions
+	runs     map[string]*run
+	snapshot *Snapshot // nil if it is outdated
+	changed  chan struct{}
+	// unsaved is set if a status has changed since it was saved.
+	unsaved bool
+}
+
+// New returns the saved state together with the definitions of files. It starts nothing.
+func New(cfg Config, services []Service, defined []Check) (*State, error) {
+	s := &State{cfg: cfg, wake: make(chan struct{}, 1), changed: make(chan struct{}), runs: map[string]*run{}}
+	s.defined = definitions{map[string]Service{}, map[string]Check{}, map[string]upstream.Credential{}}
+	if err := s.restore(); err != nil {
+		return nil, err
+	}
+	return s, s.ReplaceFiles(services, defined)
+}
+
+// Snapshot returns the current state.
+func (s *State) Snapshot() *Snapshot {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.snapshot == nil {
+		s.snapshot = &Snapshot{Services: s.defined.Services, Checks: make(map[string]Result, len(s.runs)), Ended: s.defined.Ended, Changed: s.changed}
+		for id, c := range s.defined.Checks {
+			s.snapshot.Checks[id] = Result{s.describe(c, s.runs[id]), c.Origin}
+		}
+	}
+	return s.snapshot
+}
+
+func (s *State) describe(c Check, r *run) *wire.Check {
+	service := s.defined.Services[c.Definition.ServiceID].Service
+	out := convert.DefinedCheck(c.Definition, s.cfg.Node, service)
+	if out.Status, out.Output = r.Status, r.Output; c.Maintenance {
+		m := convert.MaintenanceCheck(s.cfg.Node, out.ServiceID, out.Notes)
+		m.ServiceName, m.ServiceTags = out.ServiceName, out.ServiceTags
+		return m
+	}
+	return out
+}
+
+// publish announces a change. The caller holds mu.
+func (s *State) publish() {
+	close(s.changed)
+	s.snapshot, s.changed = nil, make(chan struct{})
+	s.wakeUp()
+}
+
+func (s *State) wakeUp() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// update applies a change to a copy of the definitions, saves it, and makes it current.
+func (s *State) update(change func(next definitions) error) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	next := s.defined.clone()
+	if err := change(next); err != nil {
+		return err
+	}
+	maps.DeleteFunc(next.Checks, func(_ string, c Check) bool {
+		return c.Definition.ServiceID != "" && next.Services[c.Definition.ServiceID].Service == nil
+	})
+	if len(next.Services) > MaxServices || len(next.Checks) > MaxChecks {
+		return fault.New(fault.Exhausted, "an agent can have at most %d services and %d checks", MaxServices, MaxChecks)
+	}
+	runners := map[string]checks.Runner{}
+	for _, id := range slices.Sorted(maps.Keys(next.Checks)) {
+		if c := next.Checks[id]; !c.Maintenance && !s.isRunning(c) {
+			var err error
+			if runners[id], err = s.cfg.Runner(c); err != nil {
+				return err
+			}
+		}
+	}
+	if err := s.save(next); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.defined = next
+	s.adopt(runners)
+	s.publish()
+	return nil
+}

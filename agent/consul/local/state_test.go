@@ -1,0 +1,130 @@
+package local
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"supercluster/agent/consul/checks"
+	"supercluster/agent/consul/upstream"
+	"supercluster/api/consul/agentapi"
+	"supercluster/api/consul/wire"
+	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+type node struct {
+	*State
+	t    *testing.T
+	stop func()
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func start(t *testing.T, path string) *node {
+	t.Helper()
+	dir, err := OpenDirectory(path)
+	must(t, err)
+	host := &checks.Host{Node: "n"}
+	s, err := New(Config{Node: "n", Directory: dir, Log: slog.New(slog.DiscardHandler), Runner: func(c Check) (checks.Runner, error) {
+		return host.Runner(c.Definition, c.File, c.Credential)
+	}}, nil, nil)
+	must(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	go s.Run(ctx)
+	n := &node{s, t, func() { cancel(); synctest.Wait(); dir.Close() }}
+	t.Cleanup(n.stop)
+	return n
+}
+
+func (n *node) register(body string) error {
+	var d wire.ServiceDefinition
+	must(n.t, wire.Decode([]byte(body), &d))
+	must(n.t, agentapi.Normalize(&d))
+	service, checks := Split(&d, Origin{Credential: upstream.Credential{Token: "secret"}})
+	_, err := n.Register(service, checks, false)
+	return err
+}
+
+func (n *node) pass(id string) {
+	_, err := n.UpdateTTL(id, wire.Passing, "fine")
+	must(n.t, err)
+}
+
+// after requires the status of a check after some time. An empty status means that it does not exist.
+func (n *node) after(d time.Duration, id, want string) {
+	n.t.Helper()
+	time.Sleep(d)
+	synctest.Wait()
+	got := ""
+	if c := n.Snapshot().Checks[id].Check; c != nil {
+		got = c.Status
+	}
+	if got != want {
+		n.t.Fatalf("check %s is %q, want %q", id, got, want)
+	}
+}
+
+func TestState_TTLAliasAndRemoval(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		n := start(t, t.TempDir())
+		const web = `{"Name": "web", "Check": {"TTL": "10s", "DeregisterCriticalServiceAfter": "1s"}}`
+		must(t, n.register(`{"Name": "proxy", "Check": {"AliasService": "web"}}`))
+		must(t, n.register(web))
+		n.after(50*time.Second, "service:proxy", wire.Critical)
+		n.pass("service:web")
+		must(t, n.register(web))
+		n.after(9*time.Second, "service:proxy", wire.Passing)
+		n.after(time.Second, "service:web", wire.Critical)
+		n.after(59*time.Second, "service:proxy", wire.Critical)
+		n.after(0, "service:web", wire.Critical)
+		n.after(time.Second, "service:web", "")
+	})
+}
+
+func TestState_SurvivesARestart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		n := start(t, dir)
+		if _, err := OpenDirectory(dir); !fault.Is(err, fault.Conflict) {
+			t.Errorf("opening the directory twice: %v", err)
+		}
+		must(t, n.register(`{"Name": "web", "Check": {"TTL": "10s"}}`))
+		must(t, n.Maintenance("", true, "upgrade", upstream.Credential{}))
+		n.pass("service:web")
+		n.stop()
+		time.Sleep(6 * time.Second)
+		n = start(t, dir)
+		n.after(3*time.Second, "service:web", wire.Passing)
+		n.after(time.Second, "service:web", wire.Critical)
+		n.after(0, wire.NodeMaintenance, wire.Critical)
+		info, err := os.Stat(dir + "/" + definitionsFile)
+		if must(t, err); info.Mode() != 0o600 || n.Snapshot().Services["web"].Credential.Token != "secret" {
+			t.Errorf("the mode is %v, and the service is %+v", info.Mode(), n.Snapshot().Services["web"])
+		}
+	})
+}
+
+func TestState_AFailedChangeHasNoEffect(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir() + "/data"
+		n := start(t, dir)
+		script := n.register(`{"Name": "web", "Check": {"Args": ["/bin/true"], "Interval": "1s"}}`)
+		must(t, os.RemoveAll(dir))
+		if unsaved := n.register(`{"Name": "db"}`); script == nil || unsaved == nil || len(n.Snapshot().Services) > 0 {
+			t.Errorf("got %v and %v, with the services %v", script, unsaved, n.Snapshot().Services)
+		}
+	})
+}

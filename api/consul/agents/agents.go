@@ -1,0 +1,182 @@
+// Package agents serves the endpoints that local agents need besides the Consul API: the heartbeat
+// that registers a node and keeps it alive, and the permissions of their clients.
+//
+// Invariant: a node name belongs to one agent for as long as its serfHealth check passes.
+//
+// It keeps no state, and is safe for concurrent use.
+package agents
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"supercluster/api/consul/agentapi"
+	"supercluster/api/consul/convert"
+	"supercluster/api/consul/endpoint"
+	"supercluster/api/consul/wire"
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/rpc"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/registry/consulname"
+)
+
+// The paths of the endpoints.
+const (
+	HeartbeatPath   = "/v1/internal/agent/heartbeat"
+	PermissionsPath = "/v1/internal/agent/permissions"
+)
+
+// The limits of the TTL of a node.
+const (
+	MinTTL = time.Second
+	MaxTTL = time.Hour
+)
+
+// serfCheck is the native ID of the check that heartbeats renew.
+var serfCheck = consulname.Check(wire.SerfCheck)
+
+// Heartbeat is the body of a heartbeat.
+type Heartbeat struct {
+	// Node has a datacenter only if the agent requires one.
+	Node *wire.Node
+	TTL  wire.Duration
+}
+
+// Membership is the response to a heartbeat.
+type Membership struct {
+	Datacenter, Partition, Namespace string
+	// Registered is set if the node was missing, different or critical.
+	Registered bool
+}
+
+// Config holds the dependencies of the endpoints.
+type Config struct {
+	Core       *core.Core
+	Views      core.Views
+	Datacenter string
+	Servers    func() []wire.Server
+}
+
+// Endpoints returns the endpoints under /v1/internal/agent/.
+func Endpoints(cfg Config) []endpoint.Endpoint {
+	heartbeat := rpc.Row("AgentHeartbeat", access.VerbHeartbeat, access.KindInstance, core.ClassRead, rpc.Medium, slog.LevelDebug)
+	rights := rpc.Row("AgentPermissions", access.VerbGet, access.KindSelf, core.ClassRead, maxQuestion, slog.LevelDebug)
+	return []endpoint.Endpoint{
+		{Verb: http.MethodPut, Path: HeartbeatPath, Row: heartbeat, Handle: cfg.heartbeat},
+		{Verb: http.MethodPost, Path: PermissionsPath, Row: rights, Handle: permissions},
+	}
+}
+
+// decode ignores unknown fields, so that an agent can be newer than its servers.
+func decode(r *endpoint.Request, v any) error {
+	if err := wire.DecodeLenient(r.Body, v); err != nil {
+		return endpoint.Errorf(http.StatusBadRequest, "Request decode failed: %v", err)
+	}
+	return nil
+}
+
+func (cfg Config) heartbeat(ctx context.Context, r *endpoint.Request) (endpoint.Response, error) {
+	var h Heartbeat
+	if err := decode(r, &h); err != nil {
+		return endpoint.Response{}, err
+	}
+	if err := cfg.validate(h); err != nil {
+		return endpoint.Response{}, err
+	}
+	key := r.Namespace.Service(consulname.NodeService).Instance(consulname.Node(h.Node.Node))
+	if err := r.Caller.Decide(request(access.VerbHeartbeat, r.Namespace, consulname.NodeService, key.ID)); err != nil {
+		return endpoint.Response{}, err
+	}
+	m := Membership{Datacenter: cfg.Datacenter, Partition: r.Namespace.Tenant, Namespace: r.Namespace.Namespace}
+	node, _ := cfg.Views.View().Instance(key)
+	if m.Registered = !h.describes(node) || !isAlive(node); m.Registered {
+		if _, err := cfg.Core.Instances.Edit(ctx, r.Caller, func(v *registry.View) (registry.Edit, error) { return h.claim(v, r.Namespace, key) }); err != nil {
+			return endpoint.Response{}, err
+		}
+	}
+	if err := cfg.Core.Instances.Report(ctx, r.Caller, key, serfCheck, pb.Health_HEALTH_PASSING, convert.SerfCheck("").Output); err != nil {
+		return endpoint.Response{}, err
+	}
+	// This server may be cut off from the one that watches the TTL, so the agent must also try the others.
+	if !slices.ContainsFunc(cfg.Servers(), func(s wire.Server) bool { return s.Leader }) {
+		return endpoint.Response{}, fault.New(fault.Unavailable, "this server knows no leader")
+	}
+	return endpoint.Response{Value: m}, nil
+}
+
+func (cfg Config) validate(h Heartbeat) error {
+	switch n := h.Node; {
+	case n == nil || n.Node == "" || n.ID == "" || n.Address == "":
+		return endpoint.Errorf(http.StatusBadRequest, "A heartbeat requires the name, the ID and the address of the node")
+	case time.Duration(h.TTL) < MinTTL || time.Duration(h.TTL) > MaxTTL:
+		return endpoint.Errorf(http.StatusBadRequest, "The TTL of a node must be between %v and %v", MinTTL, MaxTTL)
+	case n.Datacenter != "" && !strings.EqualFold(n.Datacenter, cfg.Datacenter):
+		return endpoint.Errorf(http.StatusBadRequest, "The agent is configured for the datacenter %q, but the servers are in %q", n.Datacenter, cfg.Datacenter)
+	case slices.ContainsFunc(cfg.Servers(), func(s wire.Server) bool { return strings.EqualFold(s.Name, n.Node) }):
+		return endpoint.Errorf(http.StatusConflict, "Node name %q is reserved by a server; start the agent with another --node", n.Node)
+	}
+	if err := agentapi.ValidateMeta(h.Node.Meta, true); err != nil {
+		return endpoint.Errorf(http.StatusBadRequest, "Invalid node metadata: %v", err)
+	}
+	return nil
+}
+
+// serfIndex returns the index of the check that an agent renews, or -1 if the node has no agent.
+func serfIndex(node *registry.InstanceView) int {
+	if node == nil {
+		return -1
+	}
+	return slices.IndexFunc(node.Checks, func(c *pb.Check) bool {
+		return c.GetId() == serfCheck && c.GetType() == pb.CheckType_CHECK_TYPE_TTL
+	})
+}
+
+func isAlive(node *registry.InstanceView) bool {
+	i := serfIndex(node)
+	return i >= 0 && node.Status[i].GetHealth() == pb.Health_HEALTH_PASSING
+}
+
+// describes reports whether a node, which may be nil, is registered as the heartbeat says.
+func (h Heartbeat) describes(node *registry.InstanceView) bool {
+	i := serfIndex(node)
+	if i < 0 || node.Checks[i].GetTtl().AsDuration() != time.Duration(h.TTL) {
+		return false
+	}
+	n := convert.Node(node)
+	return n.ID == h.Node.ID && n.Node == h.Node.Node && n.Address == h.Node.Address &&
+		maps.Equal(n.Meta, h.Node.Meta) && maps.Equal(n.TaggedAddresses, h.Node.TaggedAddresses)
+}
+
+// claim registers the node as alive, and keeps its other checks. The address tells apart two hosts that were
+// cloned with one data directory.
+func (h Heartbeat) claim(v *registry.View, ns registry.NamespaceKey, key registry.InstanceKey) (registry.Edit, error) {
+	serf := convert.SerfCheck(h.Node.Node)
+	serf.Definition.TTL = h.TTL
+	next := convert.NodeInstance(ns, h.Node)
+	next.Checks = []*pb.Check{convert.ExternalCheck(serf)}
+	if node, exists := v.Instance(key); exists {
+		if n := convert.Node(node); isAlive(node) && (n.ID != h.Node.ID || n.Address != h.Node.Address) {
+			return registry.Edit{}, endpoint.Errorf(http.StatusConflict,
+				"Node name %q is reserved by the running agent with ID %s at %s; start this agent with another --node, or stop that one and wait up to %v",
+				n.Node, cmp.Or(n.ID, "none"), n.Address, node.Checks[serfIndex(node)].GetTtl().AsDuration())
+		}
+		for _, c := range node.Checks {
+			if c.GetId() != serfCheck {
+				next.Checks = append(next.Checks, proto.CloneOf(c))
+			}
+		}
+	}
+	status := &pb.CheckStatus{CheckId: serfCheck, Health: pb.Health_HEALTH_PASSING, Output: serf.Output}
+	return registry.Edit{Register: []*pb.Instance{next}, Status: []registry.StatusEdit{{Key: key, Status: status}}}, nil
+}

@@ -1,0 +1,171 @@
+package sidecar
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"os/signal"
+	"reflect"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"supercluster/agent"
+	"supercluster/agent/consul"
+	"supercluster/agent/consul/upstream"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/config"
+	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
+	"supercluster/internal/telemetry"
+	"supercluster/internal/tlsfiles"
+)
+
+// consulFlags are the flags with which the agent replaces a Consul agent.
+type consulFlags struct {
+	agent.Consul
+	enabled      bool
+	meta         []string
+	share, leave bool
+}
+
+func (c *consulFlags) add(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.BoolVar(&c.enabled, "consul", false, "serve the Consul API and DNS for this host; each flag marked (Consul) implies it")
+	f.StringVar(&c.Node, "node", "", "(Consul) name of this node, unique in the namespace (default: the host name)")
+	f.StringVar(&c.Advertise, "advertise", "", "(Consul) IP address of this node (default: the one that reaches the servers)")
+	f.StringArrayVar(&c.meta, "node-meta", nil, "(Consul) KEY:VALUE in the metadata of this node; repeatable")
+	f.DurationVar(&c.NodeTTL, "node-ttl", 0, "(Consul) time without a heartbeat after which the node's services are critical (default 15s)")
+	f.StringVar(&c.DataDir, "data-dir", "", "(Consul) directory for the node ID and for what the API has registered")
+	f.StringArrayVar(&c.ConfigDirs, "config-dir", nil, "(Consul) directory with Consul definition files, *.json and *.hcl; repeatable")
+	f.StringArrayVar(&c.ConfigFiles, "config-file", nil, "(Consul) Consul definition file in JSON or HCL; repeatable")
+	f.StringVar(&c.HTTP, "http", "", "(Consul) loopback address of the API, or off (default 127.0.0.1:8500)")
+	f.StringVar(&c.DNS, "dns", "", "(Consul) loopback address of the DNS server, or off (default 127.0.0.1:8600)")
+	f.StringSliceVar(&c.HTTPServers, "http-server", nil, "(Consul) HTTP addresses of the servers, as host:port (default: those that --server lists)")
+	f.StringSliceVar(&c.Recursors, "recursor", nil, "(Consul) DNS server for names outside of the domain consul; repeatable")
+	f.StringVar(&c.DefaultTokenFile, "default-token-file", "", "(Consul) file with the token for requests and DNS queries that have none")
+	f.StringVar(&c.DNSTokenFile, "dns-token-file", "", "(Consul) file with the token for DNS queries (default: the default token)")
+	f.BoolVar(&c.share, "share-credentials", false, "(Consul) give requests without a token the agent's own token or certificate")
+	f.BoolVar(&c.leave, "leave-on-terminate", true, "(Consul) remove the node from the catalog when the agent stops")
+	f.IntVar(&c.CacheMiB, "cache-mib", 0, "(Consul) size of the responses that are kept for outages, in MiB (default 64)")
+}
+
+// parse completes the settings, and enables the mode if any of them is given.
+func (c *consulFlags) parse(cmd *cobra.Command) error {
+	f := cmd.Flags()
+	if f.Changed("share-credentials") {
+		c.ShareCredentials = &c.share
+	}
+	if f.Changed("leave-on-terminate") {
+		c.LeaveOnTerminate = &c.leave
+	}
+	for _, name := range []string{"node", "advertise", "data-dir", "http", "dns", "default-token-file", "dns-token-file", "node-ttl", "cache-mib"} {
+		if flag := f.Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {
+			return fault.Field("--"+name, "is empty or zero").WithHint("specify a value, or omit the flag")
+		}
+	}
+	for _, pair := range c.meta {
+		at := strings.IndexAny(pair, ":=")
+		if at <= 0 {
+			return fault.Field("--node-meta", "%q is not KEY:VALUE", pair)
+		}
+		c.Consul = agent.Consul{NodeMeta: map[string]string{pair[:at]: pair[at+1:]}}.Or(c.Consul)
+	}
+	given := !reflect.ValueOf(c.Consul).IsZero()
+	if given && f.Changed("consul") && !c.enabled {
+		return fault.Field("--consul", "is false, but other flags require it")
+	}
+	c.enabled = c.enabled || given
+	return c.expandPaths()
+}
+
+func (c *consulFlags) expandPaths() (err error) {
+	paths := []*string{&c.DataDir, &c.DefaultTokenFile, &c.DNSTokenFile}
+	for _, list := range [][]string{c.ConfigDirs, c.ConfigFiles} {
+		for i := range list {
+			paths = append(paths, &list[i])
+		}
+	}
+	for _, path := range paths {
+		if *path, err = config.Path(*path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loadConsul combines the flags and the section of the configuration file.
+func (r *renderer) loadConsul() (agent.Consul, error) {
+	c, err := r.load()
+	if err != nil || c.Consul == nil {
+		return r.consul.Consul, err
+	}
+	return r.consul.Or(*c.Consul), nil
+}
+
+// serveConsul serves the Consul API until ctx ends or the agent leaves. It runs others, which may be nil, for
+// the same time.
+func (r *renderer) serveConsul(ctx context.Context, c *cli.Client, others func(context.Context)) error {
+	reread := make(chan os.Signal, 1)
+	signal.Notify(reread, syscall.SIGHUP)
+	defer signal.Stop(reread)
+	tel, err := telemetry.New(telemetry.Config{Level: r.logLevel, Format: r.logFormat, Output: r.app.Err, NoSpans: true, Version: r.app.Version})
+	if err != nil {
+		return err
+	}
+	options, err := r.consulOptions(c, tel)
+	if err != nil {
+		return err
+	}
+	a, err := consul.Open(ctx, options)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	var group errgroup.Group
+	group.Go(func() error { return tel.Run(ctx) })
+	group.Go(func() error { return tel.ExportMetrics(ctx) })
+	if others != nil {
+		group.Go(func() error { others(ctx); return nil })
+	}
+	err = a.Run(ctx, reread, func() {
+		group.Go(func() error {
+			return lifecycle.NewNotifier(r.app.Getenv, r.log).Run(ctx, func() string { return "serving " + a.HTTPAddress() })
+		})
+	})
+	cancel()
+	if waitErr := group.Wait(); err == nil {
+		err = waitErr
+	}
+	return err
+}
+
+func (r *renderer) consulOptions(c *cli.Client, tel *telemetry.Telemetry) (o consul.Options, err error) {
+	settings, err := r.app.Settings()
+	if err != nil {
+		return o, err
+	}
+	servers := upstream.Config{UserAgent: "supercluster-agent/" + r.app.Version, Discover: func(ctx context.Context) ([]string, error) {
+		listed, err := c.Cluster.ListServers(ctx, &pb.ListServersRequest{})
+		return listed.GetHttpAddresses(), err
+	}}
+	if servers.Token, err = r.app.TokenSource(); err != nil {
+		return o, err
+	}
+	if !settings.TLS.Empty() {
+		if servers.TLS, err = tlsfiles.ClientConfig(settings.TLS, time.Now()); err != nil {
+			return o, err
+		}
+	}
+	o = consul.Options{
+		Load: r.loadConsul, Servers: servers, Routes: settings.Servers, Tenant: c.Tenant, Namespace: c.Namespace,
+		Version: r.app.Version, Environ: r.environ(), Log: slog.New(plainErrors{tel.Log().Handler()}), Scrape: tel.Metrics(),
+	}
+	o.Metrics, err = consul.NewMetrics(tel.Meter("agent"))
+	return o, err
+}
