@@ -48,7 +48,7 @@ func NormalizeIntention(m *pb.Intention) error {
 	if size > maxIntentionBytes {
 		return fault.Field("intention.http", "is %d bytes long, the limit is %d", size, maxIntentionBytes).WithHint("divide the rules among several intentions")
 	}
-	return cmp.Or(noUnknownFields("intention", m), valid.Text("intention.description", m.GetDescription(), 1024))
+	return cmp.Or(noUnknownFields("intention", m), checkConsul(m), valid.Text("intention.description", m.GetDescription(), 1024))
 }
 
 func noUnknownFields(field string, m proto.Message) error {
