@@ -206,6 +206,9 @@ func (t *transaction) getCheck(node, checkID string) (*wire.Check, *entry) {
 		native, status, changed = &pb.Check{Type: pb.CheckType_CHECK_TYPE_MAINTENANCE}, &pb.CheckStatus{Output: reason}, e.maintenanceChanged()
 	}
 	c := convert.CheckOf(e.in, native, status, node)
+	if len(c.ServiceTags) == 0 {
+		c.ServiceTags = nil // unlike Consul's other endpoints, this one returns null
+	}
 	if e.was != nil {
 		for _, stored := range convert.Checks(e.was, node) {
 			if stored.CheckID == checkID {
