@@ -15,6 +15,7 @@ import (
 	"supercluster/api/consul/catalog"
 	"supercluster/api/consul/cluster"
 	"supercluster/api/consul/endpoint"
+	"supercluster/api/consul/intention"
 	"supercluster/api/consul/register"
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
@@ -70,6 +71,8 @@ func New(cfg Config) (*API, error) {
 		Agents: agentsOf(cat),
 	})...)
 	a.addQueries(cfg, cat)
+	intentions := intention.New(intention.Config{Core: cfg.Core, Views: cfg.Views, Follower: cfg.Follower, CA: cfg.Mesh.CA})
+	a.endpoints, a.tasks = append(a.endpoints, intentions.Endpoints()...), append(a.tasks, intentions.Run)
 	a.endpoints = append(a.endpoints, agents.Endpoints(agents.Config{Core: cfg.Core, Views: cfg.Views, Datacenter: cfg.RegionName, Servers: cfg.Servers})...)
 	registrar := register.New(register.Config{Core: cfg.Core, Views: cfg.Views, Catalog: cat, Datacenter: cfg.RegionName, Node: cfg.Node})
 	a.endpoints = append(a.endpoints, registrar.Endpoints()...)

@@ -14,7 +14,7 @@ import (
 )
 
 // permissionSample is the rest of the path, and the body, of a valid request about the data that
-// seedPermissions writes. SESSION and QUERY stand for IDs.
+// seedPermissions writes. SESSION, QUERY and INTENTION stand for IDs.
 type permissionSample struct{ rest, body string }
 
 // permissionSamples has a sample for each endpoint that writes or takes a name.
@@ -38,6 +38,13 @@ var permissionSamples = map[string]permissionSample{
 
 	"DNSExchange": {}, "PreparedQueryCreate": {body: `{"Service": {"Service": "web"}}`}, "PreparedQueryRead": {rest: "QUERY/execute"},
 	"PreparedQueryUpdate": {"QUERY", `{"Service": {"Service": "other"}}`}, "PreparedQueryDelete": {rest: "QUERY"},
+	"IntentionCreate": {body: `{"SourceName": "a", "DestinationName": "web", "Action": "allow"}`}, "IntentionGet": {rest: "INTENTION"},
+	"IntentionUpdate": {"INTENTION", `{"SourceName": "a", "DestinationName": "web", "Action": "allow"}`}, "IntentionDelete": {rest: "INTENTION"},
+	"IntentionGetExact": {rest: "?source=private&destination=web"}, "IntentionDeleteExact": {rest: "?source=private&destination=web"},
+	"IntentionPutExact": {"?source=private&destination=web", `{"Action": "allow"}`}, "IntentionMatch": {rest: "?by=destination&name=web"},
+	"IntentionCheck": {rest: "?source=a&destination=web"}, "ConfigEntryGet": {rest: "web"}, "ConfigEntryDelete": {rest: "web"},
+	"AgentConnectAuthorize": {body: `{"Target": "web", "ClientCertURI": "spiffe://a.consul/ns/default/dc/dc1/svc/a"}`},
+	"ConfigEntryPut":        {body: `{"Kind": "service-intentions", "Name": "web", "Sources": [{"Name": "a", "Action": "allow"}]}`},
 }
 
 // seedPermissions writes data of every kind with the word "private" in it. It returns the replacer for
@@ -50,8 +57,8 @@ func seedPermissions(c *client) (ids *strings.Replacer, state func() string) {
 	c.put("/v1/catalog/register", `{"Node": "host", "Address": "192.0.2.1", "NodeMeta": {"private": "1"}}`)
 	c.put("/v1/session/create", `{"Name": "private", "TTL": "1h"}`).into(&session)
 	c.do(http.MethodPost, "/v1/query", `{"Name": "private", "Service": {"Service": "web"}}`).want(http.StatusOK, "").into(&query)
-	return strings.NewReplacer("SESSION", session.ID, "QUERY", query.ID), func() (all string) {
-		for _, path := range []string{"kv/?recurse&", "event/list?", "health/state/any?", "health/service/web?", "catalog/nodes?", "session/list?", "query?"} {
+	return strings.NewReplacer("SESSION", session.ID, "QUERY", query.ID, "INTENTION", c.createIntention("private", "web", "deny")), func() (all string) {
+		for _, path := range []string{"kv/?recurse&", "event/list?", "health/state/any?", "health/service/web?", "catalog/nodes?", "session/list?", "query?", "connect/intentions?"} {
 			all += c.get("/v1/"+path+"consistent").body + "\n"
 		}
 		return all

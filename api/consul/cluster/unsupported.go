@@ -17,7 +17,7 @@ var unsupported = []struct{ paths, alternative string }{
 	{"agent/monitor", "read the server's log"},
 	{"agent/metrics/stream", "scrape /metrics"},
 	{"agent/connect/ connect/ca/", "the workload CA is managed with `supercluster mesh`, and proxies get certificates over xDS"},
-	{"config config/ discovery-chain/", "routes, policies and gateways are resources of `supercluster apply`"},
+	{"config config/ discovery-chain/", "only service-intentions entries are served; routes, policies and gateways are resources of `supercluster apply`"},
 	{"coordinate/update", "network coordinates are not measured"},
 	{"peering/ peerings exported-services imported-services", "connect regions with `supercluster federation`"},
 	{"namespace namespace/ namespaces", "use `supercluster namespace`"},
