@@ -161,6 +161,9 @@ func (h host) DeregisterCheck(ctx context.Context, r *endpoint.Request, checkID 
 
 // UpdateTTL renews a TTL check.
 func (h host) UpdateTTL(ctx context.Context, r *endpoint.Request, checkID, status, output string) error {
+	if err := admit(r.Caller, r.Namespace); err != nil {
+		return err
+	}
 	e, err := core.Find(ctx, h.cfg.Core.Reads, func(v *registry.View) (*entry, error) {
 		d := h.draft(v, r)
 		_, e, err := h.locate(d, checkID, d.owner)

@@ -26,6 +26,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/internal/fault"
 	"supercluster/registry"
+	"supercluster/registry/access"
 )
 
 // Config holds the dependencies of a Registrar.
@@ -52,8 +53,22 @@ func (g *Registrar) Endpoints() []endpoint.Endpoint {
 	return append(g.catalogEndpoints(), agentapi.Endpoints(host{g})...)
 }
 
+// admit rejects a caller who may change no instance in a namespace, before an error can show what exists there.
+func admit(c *core.Caller, ns registry.NamespaceKey) error {
+	some := access.Request{Kind: access.KindInstance, Tenant: ns.Tenant, Namespace: ns.Namespace, Match: access.MatchAny}
+	for _, some.Verb = range [...]access.Verb{access.VerbHeartbeat, access.VerbDelete, access.VerbPut} {
+		if c.Principal.Allows(some) {
+			return nil
+		}
+	}
+	return c.Decide(some)
+}
+
 // edit applies change to a draft of the current view, and writes the result.
 func (g *Registrar) edit(ctx context.Context, r *endpoint.Request, change func(*draft) error) error {
+	if err := admit(r.Caller, r.Namespace); err != nil {
+		return err
+	}
 	var d *draft
 	_, err := g.cfg.Core.Instances.Edit(ctx, r.Caller, func(v *registry.View) (registry.Edit, error) {
 		d = g.draft(v, r)

@@ -116,7 +116,7 @@ func (t *transaction) begin(kind, verb, partition, namespace string) error {
 		return catalog.Admit(t.caller, t.ns)
 	case verbSet, verbCAS, verbDelete, verbDeleteCAS:
 		t.writes = true
-		return nil
+		return admit(t.caller, t.ns)
 	}
 	return rejected("unknown %s verb %q", kind, verb)
 }
