@@ -118,26 +118,41 @@ func (a *api) service(ctx context.Context, r *endpoint.Request) (endpoint.Respon
 	timer := time.NewTimer(r.Wait)
 	defer timer.Stop()
 	for known := r.Query.Get("hash"); ; {
-		state, s, changed, err := a.find(ctx, r, r.Rest)
+		round, release := context.WithCancel(ctx) // the host keeps its watch until the context ends
+		out, changed, err := a.hashed(round, r)
 		if err != nil {
+			release()
 			return endpoint.Response{}, err
 		}
-		if s == nil {
-			return endpoint.Response{}, endpoint.Errorf(http.StatusNotFound, "unknown service ID: %s", r.Rest)
-		}
-		out, hash := describe(s, state.Node), fnv.New64a()
-		if err := json.NewEncoder(hash).Encode(out); err != nil {
-			return endpoint.Response{}, err
-		}
-		if out.ContentHash = strconv.FormatUint(hash.Sum64(), 16); out.ContentHash != known {
+		if out.ContentHash != known {
+			release()
 			return endpoint.Response{Value: out, Header: http.Header{"X-Consul-Contenthash": {out.ContentHash}}}, nil
 		}
 		select {
 		case <-ctx.Done():
-			return endpoint.Response{}, context.Cause(ctx)
 		case <-timer.C:
 			known = ""
 		case <-changed:
 		}
+		if release(); ctx.Err() != nil {
+			return endpoint.Response{}, context.Cause(ctx)
+		}
 	}
+}
+
+// hashed returns the service of a request with its ContentHash.
+func (a *api) hashed(ctx context.Context, r *endpoint.Request) (_ *agentService, changed <-chan struct{}, _ error) {
+	state, s, changed, err := a.find(ctx, r, r.Rest)
+	if err != nil {
+		return nil, nil, err
+	}
+	if s == nil {
+		return nil, nil, endpoint.Errorf(http.StatusNotFound, "unknown service ID: %s", r.Rest)
+	}
+	out, hash := describe(s, state.Node), fnv.New64a()
+	if err := json.NewEncoder(hash).Encode(out); err != nil {
+		return nil, nil, err
+	}
+	out.ContentHash = strconv.FormatUint(hash.Sum64(), 16)
+	return out, changed, nil
 }

@@ -203,7 +203,18 @@ func (g *Registrar) deregister(ctx context.Context, r *endpoint.Request) (endpoi
 		return endpoint.Response{}, err
 	}
 	agentapi.UseNamespace(r, req.Partition, req.Namespace)
-	return accepted, g.edit(ctx, r, func(d *draft) error { return d.deregister(&req) })
+	// A server's node always exists, so settle does not delete the services that one transaction leaves on it.
+	for more := true; more; {
+		err := g.edit(ctx, r, func(d *draft) error {
+			err := d.deregister(&req)
+			more = d.overflow && d.server(req.Node) != nil
+			return err
+		})
+		if err != nil {
+			return endpoint.Response{}, err
+		}
+	}
+	return accepted, nil
 }
 
 // deregister deletes a service, a check or a node. As in Consul, one that does not exist is an error only for

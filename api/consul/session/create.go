@@ -146,7 +146,7 @@ func (s *Sessions) find(v *registry.View, r *endpoint.Request, session *Session)
 		if id == wire.SerfCheck && requires.Server != "" {
 			continue
 		}
-		in, i := findCheck(v, r, nodes, consulname.Check(id))
+		in, i := findCheck(v, r, nodes, id)
 		if in == nil {
 			return requires, invalid("Missing check '%s' registration", id)
 		}
@@ -164,15 +164,15 @@ func critical(s *pb.CheckStatus) bool {
 
 // findCheck returns the first instance on some nodes that has a check, and the index of the check.
 func findCheck(v *registry.View, r *endpoint.Request, nodes []string, id string) (*registry.InstanceView, int) {
+	native := consulname.Check(id)
+	matches := func(c *pb.Check) bool { return c.GetId() == native }
 	for _, node := range nodes {
-		instances := slices.Collect(v.NodeInstances(r.Namespace, record.ScopeRegion, node))
-		if in, ok := v.CatalogNode(r.Namespace, record.ScopeRegion, node); ok {
-			instances = slices.Insert(instances, 0, in)
+		in, ok := v.CatalogNode(r.Namespace, record.ScopeRegion, node)
+		if !ok || !slices.ContainsFunc(in.Checks, matches) {
+			in, ok = v.InstanceByCheck(r.Namespace, record.ScopeRegion, node, id)
 		}
-		for _, in := range instances {
-			if i := slices.IndexFunc(in.Checks, func(c *pb.Check) bool { return c.GetId() == id }); i >= 0 {
-				return in, i
-			}
+		if ok {
+			return in, slices.IndexFunc(in.Checks, matches)
 		}
 	}
 	return nil, 0
