@@ -24,6 +24,8 @@ const (
 
 	// holdPause is how often a blocking query looks for a server during an outage.
 	holdPause = 500 * time.Millisecond
+	// consistentHold is how long a consistent query does so, unless a quarter of the node's TTL is less.
+	consistentHold = 7 * time.Second
 	// cachedTimeout is how long a read waits for each server if the cache has an answer.
 	cachedTimeout = 3 * time.Second
 )
@@ -81,13 +83,15 @@ func respond(status int, from http.Header, body []byte) endpoint.Response {
 }
 
 // read is proxy for a GET. During an outage, a blocking query waits for a server until its time ends, unless
-// the cache has something newer than the client.
+// the cache has something newer than the client. A consistent one fails early: that is how the holder of a lock
+// learns that it is cut off, before its session ends.
 func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Request) (endpoint.Response, error) {
 	key, cacheable := a.cacheKey(out), slices.ContainsFunc(cachedPaths, func(p string) bool { return strings.HasPrefix(out.Path, p) })
 	deadline := time.Now()
 	if r.Blocks() {
 		deadline = deadline.Add(r.Wait)
 	}
+	var failed time.Time
 	for first := true; ; first = false {
 		last, usable := a.cache.Get(key)
 		usable = usable && accepts(r, time.Since(last.Received)) && last.Index >= r.Index
@@ -112,7 +116,10 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 		if left = time.Until(deadline); usable && (last.Index > r.Index || left <= 0) {
 			return a.fromCache(last), nil
 		}
-		if left <= 0 {
+		if first {
+			failed = time.Now()
+		}
+		if left <= 0 || r.Query.Has("consistent") && time.Since(failed) >= min(consistentHold, a.initial.NodeTTL/4) {
 			return a.relay(res, err)
 		}
 		if !lifecycle.Sleep(ctx, min(left, retry.Jitter(holdPause))) {

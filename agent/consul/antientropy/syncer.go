@@ -69,6 +69,9 @@ type Syncer struct {
 	mu sync.Mutex
 	// member is set while heartbeats succeed. compare requests a full comparison.
 	member, compare bool
+	// moved requests that everything is written again. A comparison does not show that a service has an earlier
+	// address of the node.
+	moved bool
 	// passed is closed at the end of the next pass to start.
 	passed chan struct{}
 	// rejected has what the servers refuse to store.
@@ -210,6 +213,9 @@ func (s *Syncer) heartbeat(ctx context.Context) error {
 		s.compare = true
 		signal(s.wake)
 	}
+	if s.moved = m.Moved; s.moved {
+		signal(s.wake)
+	}
 	if ctx.Err() == nil {
 		s.member = err == nil
 	}
@@ -259,7 +265,8 @@ func (s *Syncer) runPasses(ctx context.Context) {
 func (s *Syncer) attempt(ctx context.Context, due bool) (changed <-chan struct{}, complete bool) {
 	s.mu.Lock()
 	member, compare, passed := s.member, s.compare || due, s.passed
-	s.compare, s.passed = compare && !member, make(chan struct{})
+	moved := s.moved
+	s.compare, s.moved, s.passed = compare && !member, false, make(chan struct{})
 	s.mu.Unlock()
 	defer close(passed)
 	if !member { // the next successful heartbeat wakes the loop
@@ -273,6 +280,8 @@ func (s *Syncer) attempt(ctx context.Context, due bool) (changed <-chan struct{}
 	if err != nil && !fault.Is(err, fault.Unavailable) && ctx.Err() == nil {
 		s.cfg.Log.Warn("cannot read the node from the catalog; writing all its services again", "error", err)
 		err = nil
+		s.distrust()
+	} else if moved {
 		s.distrust()
 	}
 	if err == nil {

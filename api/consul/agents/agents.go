@@ -58,6 +58,9 @@ type Membership struct {
 	Datacenter, Partition, Namespace string
 	// Registered is set if the node was missing, different or critical.
 	Registered bool
+	// Moved is set while a service has an earlier address of the node. The agent must register it again, because
+	// that takes the credential of the service.
+	Moved bool
 }
 
 // Config holds the dependencies of the endpoints.
@@ -112,7 +115,18 @@ func (cfg Config) heartbeat(ctx context.Context, r *endpoint.Request) (endpoint.
 	if !slices.ContainsFunc(cfg.Servers(), func(s wire.Server) bool { return s.Leader }) {
 		return endpoint.Response{}, fault.New(fault.Unavailable, "this server knows no leader")
 	}
+	m.Moved = hasMoved(cfg.Views.View(), key)
 	return endpoint.Response{Value: m}, nil
+}
+
+// hasMoved reports whether a service that takes its address from a node has another one.
+func hasMoved(v *registry.View, node registry.InstanceKey) bool {
+	for in := range v.NodeInstances(node.Service.In(), node.Scope, node.ID) {
+		if in.Node != nil && in.Instance.GetConsul().GetNodeAddress() && in.Instance.GetAddress() != in.Node.Instance.GetAddress() {
+			return true
+		}
+	}
+	return false
 }
 
 func (cfg Config) validate(h Heartbeat) error {
