@@ -12,8 +12,9 @@ import (
 
 // Command returns the `import` command.
 func Command(a *cli.App) *cobra.Command {
-	return cli.Group("import", "Copy data from another system", "  supercluster import etcd --snapshot backup.db\n  supercluster import vault --dry-run",
-		etcdCommand(a), vaultCommand(a))
+	return cli.Group("import", "Copy data from another system",
+		"  supercluster import consul --dry-run\n  supercluster import etcd --snapshot backup.db\n  supercluster import vault --dry-run",
+		consulCommand(a), etcdCommand(a), vaultCommand(a))
 }
 
 // progressEvery is the time between two lines of progress.

@@ -1,0 +1,247 @@
+package consul
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"supercluster/api/consul/wire"
+	"supercluster/internal/fault"
+	"supercluster/registry/consulname"
+)
+
+// serverService is the service that the servers of both products offer.
+const serverService = "consul"
+
+// catalogCopy copies nodes with their services. Its maps do not change once the copy has started.
+type catalogCopy struct {
+	*importer
+	// labels has the name that each native service stands for.
+	labels map[string]string
+	// holders has the names of the nodes here by their IDs.
+	holders map[string]string
+	// copied has the IDs of the services in the ledger by node.
+	copied map[string][]string
+}
+
+func (m *importer) copyCatalog(ctx context.Context) error {
+	c := &catalogCopy{importer: m, labels: map[string]string{}, holders: map[string]string{}, copied: map[string][]string{}}
+	names, err := c.survey(ctx)
+	if err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrency)
+	for _, name := range names {
+		group.Go(func() error {
+			err := c.copyNode(ctx, name)
+			if e, ok := fault.As(err); ok && e.Kind == fault.Conflict {
+				m.note(subject{Kind: KindNode, Name: name}, Failed, e.Text())
+				return nil
+			}
+			return err
+		})
+	}
+	err = group.Wait()
+	if n := m.report.StaticChecks; n > 0 {
+		m.report.warn("nothing runs the imported checks here: %d of them stay passing or warning even if their services fail; "+
+			"repeat the import with --prune until `supercluster agent` runs on their nodes", n)
+	}
+	return err
+}
+
+// survey fills in the maps, and returns the lowercase names of the nodes that Consul has or had.
+func (c *catalogCopy) survey(ctx context.Context) (names []string, err error) {
+	for _, side := range []*API{c.target, c.source} { // a name that is in use here keeps its service
+		var nodes []wire.Node
+		var services map[string][]string
+		hidesNodes, err := side.get(ctx, "catalog/nodes", &nodes)
+		if err != nil {
+			return nil, err
+		}
+		hidesServices, err := side.get(ctx, "catalog/services", &services)
+		if err != nil {
+			return nil, err
+		}
+		if side == c.target && (hidesNodes || hidesServices) {
+			return nil, fault.New(fault.Denied, "an import needs the permission to list all instances of the namespace")
+		}
+		c.hidden(PartServices, hidesNodes || hidesServices)
+		for _, name := range slices.Sorted(maps.Keys(services)) {
+			if label := consulname.Service(name); c.labels[label] == "" {
+				c.labels[label] = name
+			}
+		}
+		for _, n := range nodes {
+			if side == c.source {
+				names = append(names, strings.ToLower(n.Node))
+			} else if n.ID != "" {
+				c.holders[strings.ToLower(n.ID)] = n.Node
+			}
+		}
+	}
+	for _, s := range slices.Concat(c.ledger.subjects(KindNode), c.ledger.subjects(KindService)) {
+		if names = append(names, s.Name); s.Kind == KindService {
+			c.copied[s.Name] = append(c.copied[s.Name], s.Part)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+func (c *catalogCopy) copyNode(ctx context.Context, name string) error {
+	there, filtered, err := c.source.readNode(ctx, name)
+	if err != nil {
+		return err
+	}
+	c.hidden(PartServices, filtered)
+	there.dropLiveness()
+	here, _, err := c.target.readNode(ctx, name)
+	if err != nil || there.Node == nil && !c.seesAll(PartServices) {
+		return err
+	}
+	s := subject{Kind: KindNode, Name: name}
+	if reason := c.obstacle(there, here); reason != "" {
+		if there.Node != nil {
+			c.note(s, Skipped, reason)
+			c.skipServices(name, there)
+		}
+		return nil
+	}
+	if there.Node == nil {
+		return c.removeNode(ctx, name, there, here)
+	}
+	result, err := c.copyItem(ctx, s, there, here)
+	if err != nil {
+		return err
+	}
+	// Without the checks of their node, the services could be healthier than they are.
+	if result == Failed || result == Kept && here.Node == nil {
+		c.skipServices(name, there)
+		return nil
+	}
+	_, err = c.copyServices(ctx, name, there, here)
+	return err
+}
+
+// obstacle returns the reason to leave a node alone, if there is one.
+func (c *catalogCopy) obstacle(there, here *node) string {
+	switch {
+	case here.isManaged():
+		return "it belongs to an agent or a server here"
+	case there.Node == nil:
+		return ""
+	case here.Node == nil && len(there.Services) == 1 && there.Services[serverService] != nil:
+		return "it is a Consul server without other services"
+	}
+	// The write would rename that node, and delete its services.
+	if holder := c.holders[strings.ToLower(there.Node.ID)]; holder != "" && !strings.EqualFold(holder, there.Node.Node) {
+		return fmt.Sprintf("the node %s has its ID here; remove that node, and repeat the import", holder)
+	}
+	return ""
+}
+
+func (c *catalogCopy) skipServices(name string, there *node) {
+	for id, s := range there.Services {
+		if s.Service != serverService {
+			c.note(subject{KindService, name, id}, Skipped, "its node is not copied")
+		}
+	}
+}
+
+// removeNode handles a node that Consul no longer has. Deleting it would also delete the services that are left on it.
+func (c *catalogCopy) removeNode(ctx context.Context, name string, there, here *node) error {
+	deleted, err := c.copyServices(ctx, name, there, here)
+	if err != nil {
+		return err
+	}
+	s := subject{Kind: KindNode, Name: name}
+	if c.Prune && deleted < len(here.Services) {
+		c.note(s, Kept, "it was removed from Consul, but has other services here")
+		return nil
+	}
+	_, err = c.copyItem(ctx, s, there, here)
+	return err
+}
+
+func (c *catalogCopy) copyServices(ctx context.Context, name string, there, here *node) (deleted int, err error) {
+	ids := slices.Collect(maps.Keys(there.Services))
+	if c.seesAll(PartServices) {
+		ids = append(ids, c.copied[name]...)
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		s := subject{KindService, name, id}
+		if result, reason := c.unfit(there.Services[id]); result != "" {
+			c.note(s, result, reason)
+			continue
+		}
+		result, err := c.copyItem(ctx, s, there, here)
+		if err != nil {
+			return deleted, err
+		}
+		if result == Deleted {
+			deleted++
+		}
+	}
+	return deleted, nil
+}
+
+// unfit returns a result for a service that cannot be copied.
+func (c *catalogCopy) unfit(s *wire.Service) (result, reason string) {
+	switch {
+	case s == nil:
+		return "", ""
+	case s.Service == serverService:
+		return Skipped, "it stands for a Consul server"
+	case s.Kind != "":
+		return Skipped, fmt.Sprintf("it is a %s of Consul's mesh; use `supercluster proxy` instead", s.Kind)
+	}
+	label := consulname.Service(s.Service)
+	if owner := c.labels[label]; owner != "" && !strings.EqualFold(owner, s.Service) {
+		return Failed, fmt.Sprintf("the names %q and %q both become the service %s; rename one of them", s.Service, owner, label)
+	}
+	return "", ""
+}
+
+// copyItem writes a node or a service together with its checks, and returns the result.
+func (c *catalogCopy) copyItem(ctx context.Context, s subject, there, here *node) (string, error) {
+	want, have := there.version(s.Part), here.version(s.Part)
+	result := c.decide(state{subject: s, inConsul: want != "", version: have, equal: want == have})
+	if isWrite(result) {
+		if failure, err := c.write(ctx, here.operations(there, s.Name, s.Part)); err != nil {
+			return "", err
+		} else if failure != "" {
+			c.note(s, Failed, failure)
+			return Failed, nil
+		}
+		c.done(s, result, want)
+		here = there
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, check := range here.checks[s.Part] {
+		if check.Status != wire.Critical {
+			c.report.StaticChecks++
+		}
+	}
+	return result, nil
+}
+
+func (c *catalogCopy) write(ctx context.Context, ops []operation) (failure string, err error) {
+	if !c.writes() {
+		return "", nil
+	}
+	result, err := c.target.txn(ctx, ops)
+	if reason := rejection(err); reason != "" {
+		return reason, nil
+	}
+	if err != nil || len(result.Errors) == 0 {
+		return "", err
+	}
+	return explainFailure(result.Errors[0].What), nil
+}

@@ -1,0 +1,239 @@
+package consul
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+
+	"supercluster/internal/fault"
+)
+
+// The parts of Consul's data.
+const (
+	PartKV         = "kv"
+	PartServices   = "services"
+	PartIntentions = "intentions"
+)
+
+// concurrency is the number of nodes, or of batches of keys, that are copied at a time.
+const concurrency = 4
+
+// Options select what an import does.
+type Options struct {
+	Parts []string
+	// Prefix selects the keys.
+	Prefix string
+	// Overwrite replaces what was written here, except for locked keys and the nodes of agents and servers.
+	Overwrite bool
+	// Prune deletes what an import has copied and Consul no longer has.
+	Prune      bool
+	DryRun     bool
+	VerifyOnly bool
+	// Progress is called after each item, never concurrently. It may be nil.
+	Progress func(kind string, done int)
+}
+
+// importer is one import. mu guards the report and the ledger while several goroutines run.
+type importer struct {
+	Options
+	source, target *API
+	native         *Target
+	// mayBeFiltered is set if Consul's ACLs could hide results without saying so.
+	mayBeFiltered bool
+
+	mu     sync.Mutex
+	report *Report
+	ledger *ledger
+}
+
+// Import copies from source to target. The report is nil if the import could not start. An error with a
+// complete report means that something important is missing here.
+func Import(ctx context.Context, source *API, to *Target, o Options) (*Report, error) {
+	m := &importer{Options: o, source: source, target: to.API, native: to, report: &Report{
+		DryRun: o.DryRun, VerifyOnly: o.VerifyOnly, Counts: map[string]map[string]int{},
+		Items: []Item{}, Filtered: []string{}, NotCopied: []NotCopied{}, Warnings: []string{},
+	}}
+	err := m.identify(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if m.ledger, err = loadLedger(ctx, to.API, m.report.Datacenter); err != nil {
+		return nil, err
+	}
+	// Intentions come before the services that they protect.
+	for _, part := range []struct {
+		name string
+		run  func(context.Context) error
+	}{{PartIntentions, m.copyIntentions}, {PartKV, m.copyKeys}, {PartServices, m.copyCatalog}} {
+		if err == nil && slices.Contains(o.Parts, part.name) {
+			err = part.run(ctx)
+		}
+	}
+	if m.writes() {
+		err = cmp.Or(err, m.ledger.save(context.WithoutCancel(ctx), to.API))
+	}
+	if err == nil {
+		err = m.listRest(ctx)
+	}
+	if m.report.sort(); err != nil {
+		return m.report, err
+	}
+	m.report.Complete = true
+	return m.report, m.report.verdict()
+}
+
+// identify finds the datacenter, and whether the token sees everything.
+func (m *importer) identify(ctx context.Context) error {
+	var nodes []struct{ Datacenter string }
+	if _, err := m.source.get(ctx, "catalog/nodes", &nodes); err != nil {
+		return err
+	}
+	var datacenters []string // the agent's own is first
+	if _, err := m.source.get(ctx, "catalog/datacenters", &datacenters); err != nil {
+		return err
+	}
+	if len(datacenters) == 0 {
+		return fault.New(fault.Unavailable, "Consul knows no datacenter")
+	}
+	name := cmp.Or(m.source.Query.Get("dc"), datacenters[0])
+	if len(nodes) > 0 {
+		name = cmp.Or(nodes[0].Datacenter, name)
+	}
+	m.report.Datacenter = name
+	m.leave("other datacenters", "import each into its own region", slices.DeleteFunc(datacenters, func(dc string) bool { return dc == name }))
+	return m.inspectToken(ctx)
+}
+
+func (m *importer) writes() bool { return !m.DryRun && !m.VerifyOnly }
+
+// state describes an item on both sides.
+type state struct {
+	subject
+	inConsul bool
+	// version is that of the item here, or empty if it does not exist.
+	version string
+	equal   bool
+}
+
+// decide returns Created, Updated or Deleted if the item has to be written, and the caller then reports the
+// result. It reports any other result itself. The result is empty for an item that neither side has.
+func (m *importer) decide(s state) string {
+	m.mu.Lock()
+	copied := m.ledger.versions[s.subject]
+	m.mu.Unlock()
+	result, reason := m.compare(s, copied)
+	switch {
+	case result == "":
+		m.remember(s.subject, "")
+	case result == Unchanged:
+		m.done(s.subject, Unchanged, s.version)
+	case m.VerifyOnly:
+		m.note(s.subject, Different, reason)
+		return Different
+	case result == Kept:
+		m.note(s.subject, Kept, reason)
+	}
+	return result
+}
+
+// compare returns what to do with an item whose version in the ledger is copied.
+func (m *importer) compare(s state, copied string) (result, reason string) {
+	ours := s.version == copied || m.Overwrite
+	switch {
+	case !s.inConsul && s.version == "":
+		return "", ""
+	case !s.inConsul && !ours:
+		return Kept, "it was removed from Consul, but changed here"
+	case !s.inConsul && !m.Prune:
+		return Kept, "it was removed from Consul; --prune deletes it here"
+	case !s.inConsul:
+		return Deleted, ""
+	case s.equal:
+		return Unchanged, ""
+	case ours && s.version == "":
+		return Created, "it is missing here"
+	case ours:
+		return Updated, "it has changed in Consul"
+	case s.version == "":
+		return Kept, "it was deleted here after an import; --overwrite restores it"
+	case copied == "":
+		return Kept, "it exists here with other content; --overwrite replaces it"
+	}
+	return Kept, "it was changed here after an import; --overwrite replaces it"
+}
+
+func isWrite(result string) bool { return result == Created || result == Updated || result == Deleted }
+
+// done reports an item that now equals Consul's. version is empty if it was deleted.
+func (m *importer) done(s subject, result, version string) {
+	m.remember(s, version)
+	if result == Deleted {
+		m.note(s, result, "it was removed from Consul")
+	} else {
+		m.note(s, result, "")
+	}
+}
+
+func (m *importer) remember(s subject, version string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.ledger.versions[s] = version; version == "" {
+		delete(m.ledger.versions, s)
+	}
+}
+
+func (m *importer) note(s subject, result, reason string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.report.add(Item{Kind: s.Kind, Name: s.String(), Result: result, Reason: reason})
+	if m.Progress != nil {
+		done := 0
+		for _, n := range m.report.Counts[s.Kind] {
+			done += n
+		}
+		m.Progress(s.Kind, done)
+	}
+}
+
+// hidden records that Consul's ACLs have removed results of a part.
+func (m *importer) hidden(part string, filtered bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if filtered && !slices.Contains(m.report.Filtered, part) {
+		m.report.Filtered = append(m.report.Filtered, part)
+		m.report.warn("Consul's ACLs hide some of the %s data from the token; that data is not copied, and nothing is pruned", part)
+	}
+}
+
+// seesAll reports whether an item that Consul has not listed is known not to exist.
+func (m *importer) seesAll(part string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !m.mayBeFiltered && !slices.Contains(m.report.Filtered, part)
+}
+
+func compareSubjects(a, b subject) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Part, b.Part))
+}
+
+func isDenial(what string) bool { return strings.Contains(strings.ToLower(what), "permission denied") }
+
+// explainFailure rewords the error of a conditional write.
+func explainFailure(what string) string {
+	if strings.Contains(what, "index is stale") {
+		return "it changed here during the import"
+	}
+	return what
+}
+
+// digest returns the version of some content. It is stored, so the encoding of the content must not change.
+func digest(content ...any) string {
+	data, _ := json.Marshal(content) // it was decoded from JSON
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:12])
+}

@@ -1,0 +1,162 @@
+package consul
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"supercluster/api/consul/intention"
+	"supercluster/api/consul/wire"
+	"supercluster/internal/fault"
+)
+
+const wildcard = "*"
+
+func has(in *wire.Intention, action string) bool {
+	return in.Action == action || slices.ContainsFunc(in.Permissions, func(p wire.Permission) bool { return p.Action == action })
+}
+
+// order puts an intention before the broader ones that allow what it denies.
+func order(in *wire.Intention) int {
+	switch {
+	case !has(in, "allow"):
+		return 0
+	case in.SourceName != wildcard:
+		return 1
+	case in.DestinationName != wildcard:
+		return 2
+	}
+	return 3
+}
+
+// readIntentions returns Consul's intentions in the order in which they are copied. If Consul's default is to deny,
+// they include `* => *` in its place.
+func (m *importer) readIntentions(ctx context.Context) (all []wire.Intention, err error) {
+	filtered, err := m.source.get(ctx, "connect/intentions", &all)
+	if e, ok := responded(err, http.StatusInternalServerError); ok && e.kind() == fault.Invalid {
+		return nil, nil // Connect is off
+	}
+	if m.hidden(PartIntentions, filtered); err != nil || len(all) == 0 {
+		return nil, err
+	}
+	if !slices.ContainsFunc(all, func(in wire.Intention) bool { return in.SourceName == wildcard && in.DestinationName == wildcard }) {
+		const unknown = "supercluster-import-probe"
+		var check struct{ Allowed bool }
+		query := url.Values{"source": {unknown}, "destination": {unknown}}
+		if _, err := m.source.call(ctx, http.MethodGet, "connect/intentions/check", query, nil, &check); err != nil {
+			return nil, err
+		}
+		if !check.Allowed {
+			all = append(all, wire.Intention{SourceName: wildcard, DestinationName: wildcard, Action: "deny"})
+			m.report.warn("Consul denies the calls that match no intention, which is copied as * => *: the mesh policy %s", intention.DefaultPolicy)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b wire.Intention) int { return order(&a) - order(&b) })
+	return all, nil
+}
+
+// intentionCopy copies intentions one at a time.
+type intentionCopy struct {
+	*importer
+	all  []wire.Intention
+	here map[subject]policies
+	// seen has the Consul name of each native source and destination so far.
+	seen map[subject]subject
+	// missing has the intentions that deny something and are not in effect.
+	missing []*wire.Intention
+}
+
+func (m *importer) copyIntentions(ctx context.Context) (err error) {
+	c := &intentionCopy{importer: m, seen: map[subject]subject{}}
+	if c.all, err = m.readIntentions(ctx); err != nil {
+		return err
+	}
+	if c.here, err = m.native.list(ctx); err != nil {
+		return err
+	}
+	for i := range c.all {
+		in := &c.all[i]
+		result, err := c.copyIntention(ctx, in)
+		if err != nil {
+			return err
+		}
+		if result != Unchanged && !isWrite(result) && has(in, "deny") {
+			c.missing = append(c.missing, in)
+			m.report.MissingDenies++
+		}
+	}
+	// An intention that can no longer be translated has no native name, and must not look removed.
+	if !m.seesAll(PartIntentions) || len(c.missing) > 0 {
+		return nil
+	}
+	for _, s := range m.ledger.subjects(KindIntention) {
+		if _, listed := c.seen[s]; !listed {
+			if _, err := c.replace(ctx, s, nil); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *intentionCopy) copyIntention(ctx context.Context, in *wire.Intention) (string, error) {
+	written := subject{KindIntention, in.SourceName, in.DestinationName}
+	want, err := intention.Translate(*in, c.native.Namespace)
+	if err == nil && len(in.Permissions) > 0 {
+		for i := 0; err == nil && i < len(c.all); i++ {
+			err = intention.CheckTogether(*in, c.all[i])
+		}
+	}
+	if err != nil {
+		c.note(written, Skipped, describe(in)+err.Error())
+		return Skipped, nil
+	}
+	s := subjectOf(want[0])
+	if first, taken := c.seen[s]; taken {
+		c.note(written, Failed, fmt.Sprintf("%sit has the same names here as %s", describe(in), first))
+		return Failed, nil
+	}
+	c.seen[s] = written
+	if deny := c.exception(in); deny != nil && c.here[s].version() != policies(want).version() {
+		c.note(written, Skipped, fmt.Sprintf("%sit would admit calls that %s => %s denies in Consul", describe(in), deny.SourceName, deny.DestinationName))
+		return Skipped, nil
+	}
+	return c.replace(ctx, s, want)
+}
+
+func describe(in *wire.Intention) string {
+	if has(in, "deny") {
+		return "deny: "
+	}
+	return "allow: "
+}
+
+// exception returns a missing intention that takes precedence over one that allows calls, or nil.
+func (c *intentionCopy) exception(in *wire.Intention) *wire.Intention {
+	for _, deny := range c.missing {
+		if has(in, "allow") && in.SourceName == wildcard && (in.DestinationName == wildcard || in.DestinationName == deny.DestinationName) {
+			return deny
+		}
+	}
+	return nil
+}
+
+func (c *intentionCopy) replace(ctx context.Context, s subject, want policies) (string, error) {
+	have := c.here[s]
+	result := c.decide(state{subject: s, inConsul: len(want) > 0, version: have.version(), equal: have.version() == want.version()})
+	if !isWrite(result) {
+		return result, nil
+	}
+	if c.writes() {
+		if failure, err := c.native.replace(ctx, have, want); err != nil {
+			return "", err
+		} else if failure != "" {
+			c.note(s, Failed, failure)
+			return Failed, nil
+		}
+	}
+	c.done(s, result, want.version())
+	return result, nil
+}
