@@ -196,7 +196,8 @@ func TestLocalAgent_RevokedToken(t *testing.T) {
 	a.with(writer).put("/v1/agent/service/register", `{"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}`)
 	var self struct{ Description string }
 	writer.get("/v1/acl/token/self").into(&self)
-	_, err := pb.NewRBACServiceClient(server.conn).RevokeToken(t.Context(), &pb.RevokeTokenRequest{Tenant: server.tenant, Name: strings.TrimPrefix(self.Description, "token:")})
+	_, name, _ := strings.Cut(self.Description, "token:")
+	_, err := pb.NewRBACServiceClient(server.conn).RevokeToken(t.Context(), &pb.RevokeTokenRequest{Tenant: server.tenant, Name: name})
 	a.must(err)
 	a.put("/v1/agent/check/fail/service:web", nil)
 	server.shows("/v1/health/checks/web", `"critical"`)
