@@ -218,7 +218,8 @@ func (b *editor) emitRegistration(x *edited) error {
 			continue
 		case at < 0:
 			own.Then = append(own.Then, remove(x.ids.check(record.KindCheck, x.key, id)))
-		case x.was.CheckTenantBound(id) && !x.anew[id]: // a writer with more rights only carries it along
+		case x.was.CheckTenantBound(id) && (!x.anew[id] || proto.Equal(old, x.now.GetChecks()[at])):
+			// A writer with more rights only carries the check along, also to a new address.
 			own.Then[1+at].Attributes.Flags = checkTenantBound
 		}
 		replaced := slices.ContainsFunc(x.status, func(s StatusEdit) bool { return s.Status.GetCheckId() == id })

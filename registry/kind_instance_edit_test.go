@@ -216,3 +216,20 @@ func BenchmarkView_NodeChange(b *testing.B) {
 		s.view.Next(commits)
 	}
 }
+
+func TestEdit_MovedCheckStaysTenantBound(t *testing.T) {
+	s := newStore(t)
+	in := consulService("web", "w", "n1")
+	in.Checks = []*pb.Check{tcpCheck("alive")}
+	s.must(t, made(t)(EditOp(s.view, Edit{Register: []*pb.Instance{in}}, Write{TenantBound: true})))
+	in.Address = "10.0.0.2"
+	s.edit(t, Edit{Register: []*pb.Instance{in}})
+	if !s.viewOf(t, in).CheckTenantBound("alive") {
+		t.Error("a move by a region-wide writer lifts the restriction")
+	}
+	in.Checks[0].Port = 81
+	s.edit(t, Edit{Register: []*pb.Instance{in}})
+	if s.viewOf(t, in).CheckTenantBound("alive") {
+		t.Error("a check that a region-wide writer has defined is restricted")
+	}
+}
