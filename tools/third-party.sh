@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Tests the server with unmodified third-party programs, which it installs into .tools/third-party.
 #
-#   tools/third-party.sh install  installs kube-apiserver, etcdctl, Traefik, Patroni, PostgreSQL and the etcd clients for Python and Node.js
+#   tools/third-party.sh install  installs kube-apiserver, etcdctl, Consul, Traefik, Prometheus, Patroni, PostgreSQL and client libraries
 #   tools/third-party.sh consul   installs only Consul, and links it into .tools/bin
 #   tools/third-party.sh short    also runs the short form of their tests against bin/supercluster
-#   tools/third-party.sh          runs the full form, with the current etcdctl as well, and single sign-on with kube-apiserver
+#   tools/third-party.sh          runs the full form, which adds the current etcdctl, consul-template, Spring Cloud Consul and single sign-on with kube-apiserver
 #
 # Further arguments go to `go test`: tools/third-party.sh short -run TestThirdParty_Etcd/Patroni
 set -euo pipefail
@@ -42,20 +42,39 @@ install_consul() {
 	ln -sfn "$to/consul/bin/consul" .tools/bin/consul
 }
 
+# install_java NAME copies the dependencies of a project in the tests' data. The checksum makes `once` notice a new version.
+install_java() {
+	local pom=internal/dev/programs/testdata/$1/pom.xml
+	once "the Java libraries of $1" copy_jars "$pom" "$to/$1" "$(cksum <"$pom")"
+}
+
+copy_jars() {
+	rm -rf "$2"
+	MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS:-}" mvn -B -q -f "$1" \
+		org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies -DoutputDirectory="$2"
+}
+
 install() {
 	install_consul
+	install_java ecwid &
+	local java=$!
+	once Prometheus micromamba create -y -q -p "$to/prometheus" --override-channels -c conda-forge prometheus=2.34.0
 	once "kube-apiserver, etcdctl and Traefik" micromamba create -y -q -p "$to/servers" --override-channels -c conda-forge \
 		kubernetes-server=1.34.3 etcd=3.4.16 traefik=3.7.1
 	tools/install.sh --postgres
 	python_environment
 	once "Patroni and the Python clients" python3 -m pip --python "$(realpath "$to/python")/bin/python" install --quiet --no-compile \
-		--disable-pip-version-check 'patroni[etcd3]==4.1.5' psycopg2-binary==2.9.11 aetcd==1.0.0 etcd3gw==2.7.0 grpcio==1.85.1
+		--disable-pip-version-check 'patroni[etcd3,consul]==4.1.5' py-consul==1.8.0 psycopg2-binary==2.9.11 aetcd==1.0.0 etcd3gw==2.7.0 grpcio==1.85.1
 	# This compiles only the modules that are used, which Patroni cannot do when it runs as another user.
-	once "Patroni's modules" "$to/python/bin/python" -c 'import patroni.api, patroni.config, patroni.dcs.etcd3, patroni.ha'
+	once "Patroni's modules" "$to/python/bin/python" -c 'import patroni.api, patroni.config, patroni.dcs.consul, patroni.dcs.etcd3, patroni.ha'
 	once "the Node.js client" npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$to/node" etcd3@1.1.2
+	wait "$java"
 }
 
-run() { go test -count=1 -vet=off -ldflags=-w -timeout 1200s -v -run '^TestThirdParty' "$@"; }
+run() {
+	go -C conformance/consul build -ldflags=-w -o "$to/go/consul-client" ./client
+	go test -count=1 -vet=off -ldflags=-w -timeout 1200s -v -run '^TestThirdParty' "$@"
+}
 
 form=${1:-full}
 shift || true
@@ -70,6 +89,9 @@ full)
 	install
 	# conda-forge has only etcdctl 3.4, and compiling the current one takes too long for the short form.
 	go -C bench build -ldflags=-w -o "$to/go/" ./peer/etcdctl
+	# The same goes for compiling consul-template, and for downloading and starting Spring.
+	once consul-template env GOBIN="$to/go" go install -ldflags=-w github.com/hashicorp/consul-template@v0.41.1
+	install_java spring
 	run -p 1 ./internal/dev/programs ./cmd/supercluster "$@"
 	;;
 *) echo "usage: tools/third-party.sh [install|consul|short|full] [FLAG...]" >&2 && exit 2 ;;

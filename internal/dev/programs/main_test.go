@@ -17,7 +17,7 @@ type program struct {
 	test         func(*session)
 }
 
-func allPrograms() []program {
+func etcdPrograms() []program {
 	all := []program{
 		{name: "Patroni", tenant: "patroni", rules: patroniRules, test: testPatroni},
 		{name: "KubernetesWithCache", tenant: cachedCluster, test: testKubernetes},
@@ -34,6 +34,25 @@ func allPrograms() []program {
 	return all
 }
 
+func consulPrograms() []program {
+	all := []program{
+		// A server's DNS answers for the default tenant.
+		{name: "Patroni", tenant: defaultTenant, rules: consulPatroniRules, test: withConsul(testPatroniOnConsul)},
+		{name: "CLI", tenant: "cli", rules: consulCLIRules, test: withConsul(testConsulCLI)},
+		{name: "Traefik", tenant: "traefik", rules: consulReaderRules, test: withConsul(testTraefikOnConsul)},
+		{name: "Prometheus", tenant: "prometheus", rules: discoveryRules, test: withConsul(testPrometheus)},
+		{name: "Go", tenant: "go", rules: consulClientRules, test: withConsul(testConsulGoClient)},
+		{name: "Python", tenant: "python", rules: consulClientRules, test: withConsul(testConsulPythonClient)},
+		{name: "Java", tenant: "java", rules: consulClientRules, test: withConsul(testConsulJavaClient)},
+	}
+	if !testing.Short() {
+		all = append(all,
+			program{name: "Template", tenant: "template", rules: consulReaderRules, test: withConsul(testConsulTemplate)},
+			program{name: "Spring", tenant: "spring", rules: consulClientRules, test: withConsul(testSpring)})
+	}
+	return all
+}
+
 // outageCount is how often the leader of the region is killed.
 func outageCount() int {
 	if testing.Short() {
@@ -42,7 +61,15 @@ func outageCount() int {
 	return 3
 }
 
-func TestThirdParty_Etcd(t *testing.T) { testPrograms(t, allPrograms()...) }
+func TestThirdParty_Etcd(t *testing.T) {
+	t.Parallel()
+	testPrograms(t, etcdPrograms()...)
+}
+
+func TestThirdParty_Consul(t *testing.T) {
+	t.Parallel()
+	testPrograms(t, consulPrograms()...)
+}
 
 func TestThirdParty_NoMajority(t *testing.T) {
 	if testing.Short() {

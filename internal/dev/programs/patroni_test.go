@@ -20,25 +20,44 @@ import (
 	"supercluster/internal/testutil/testpg"
 )
 
-const (
-	patroniScope = "/service/shop/"
-	patroniTTL   = 20 * time.Second // the lowest that Patroni accepts
-)
+const patroniTTL = 20 * time.Second // the lowest that Patroni accepts
+
+// patroniStore is the API through which Patroni reaches the region. The tests read the keys of both through the etcd API.
+type patroniStore struct {
+	section  string // of Patroni's configuration
+	settings object
+	scope    string // the prefix of the keys
+	// published, if set, waits until clients are directed to the primary, and to the replica unless it is nil.
+	published func(primary, replica *patroni)
+}
+
+func etcdStore(s *session) patroniStore {
+	// Patroni knows only the node that is killed first, so it must find the others in the member list.
+	return patroniStore{section: "etcd3", scope: "/service/shop/", settings: object{
+		"hosts": []string{s.region.etcd[s.region.leader.Load()]}, "protocol": "https",
+		"cacert": s.path("ca.pem"), "cert": s.path("client.pem"), "key": s.path("client.key"),
+	}}
+}
 
 // patroni is one member of a Patroni cluster.
 type patroni struct {
 	*session
+	patroniStore
 	name, address string
 	process       *procs.Process
 }
 
-func testPatroni(s *session) {
-	a, b := startPatroni(s, false)
+func testPatroni(s *session) { testPatroniFailover(s, etcdStore(s)) }
+
+func testPatroniFailover(s *session, store patroniStore) {
+	a, b := startPatroni(s, store, false)
+	a.awaitPublished(b)
 	for outage := range outageCount() {
 		tenure := a.awaitLeader()
 		s.loseLeader()
 		a.changeSetting(b, 5+outage)
 		a.replicate(b, 1+outage)
+		a.awaitPublished(b)
 		if a.awaitLeader() != tenure {
 			s.Fatal("the primary lost its leader key when the region lost a node")
 		}
@@ -48,6 +67,7 @@ func testPatroni(s *session) {
 	// A primary that shuts down deletes the leader key.
 	a.process.Stop()
 	b.awaitLeader()
+	b.awaitPublished(nil)
 	b.await("select count(*) from orders", fmt.Sprint(1+outageCount()))
 	b.await("insert into orders values (100) on conflict do nothing; select 1", "1")
 	if testing.Short() {
@@ -57,6 +77,7 @@ func testPatroni(s *session) {
 	// A primary that crashes keeps it until its lease expires.
 	a.launch()
 	b.replicate(a, 101)
+	b.awaitPublished(a)
 	b.crash()
 	crashed := time.Now()
 	a.awaitLeader()
@@ -64,14 +85,22 @@ func testPatroni(s *session) {
 		s.Fatalf("the replica took over after %v, although the lease has a TTL of %v", waited, patroniTTL)
 	}
 	a.await("insert into orders values (102) on conflict do nothing; select count(*) from orders where id >= 100", "3")
+	a.awaitPublished(nil)
+}
+
+func (p *patroni) awaitPublished(replica *patroni) {
+	p.Helper()
+	if p.published != nil {
+		p.published(p, replica)
+	}
 }
 
 // testPatroniFailsafe checks the errors of a node that has no majority. Patroni enters its failsafe mode only after errors that it
 // recognizes, and demotes the primary after any other (patroni/patroni#3572 and #3403).
 func testPatroniFailsafe(s *session) {
-	a, b := startPatroni(s, true)
+	a, b := startPatroni(s, etcdStore(s), true)
 	s.eventually("both members in the failsafe key", func(ctx context.Context) error {
-		res, err := s.etcd.Get(ctx, patroniScope+"failsafe")
+		res, err := s.etcd.Get(ctx, a.scope+"failsafe")
 		if err != nil {
 			return err
 		}
@@ -97,8 +126,8 @@ func testPatroniFailsafe(s *session) {
 }
 
 // startPatroni returns a primary and its replica.
-func startPatroni(s *session, failsafe bool) (a, b *patroni) {
-	a, b = newPatroni(s, "a", failsafe), newPatroni(s, "b", failsafe)
+func startPatroni(s *session, store patroniStore, failsafe bool) (a, b *patroni) {
+	a, b = newPatroni(s, store, "a", failsafe), newPatroni(s, store, "b", failsafe)
 	a.launch()
 	a.awaitLeader()
 	b.launch()
@@ -107,11 +136,7 @@ func startPatroni(s *session, failsafe bool) (a, b *patroni) {
 	return a, b
 }
 
-func (p *patroni) log() string {
-	text, err := os.ReadFile(p.process.Log)
-	p.check(err)
-	return string(text)
-}
+func (p *patroni) log() string { return p.output(p.process) }
 
 func (p *patroni) checkNeverDemoted() {
 	p.Helper()
@@ -120,16 +145,12 @@ func (p *patroni) checkNeverDemoted() {
 	}
 }
 
-func newPatroni(s *session, name string, failsafe bool) *patroni {
+func newPatroni(s *session, store patroniStore, name string, failsafe bool) *patroni {
 	addresses := freeAddresses(s.T, 2)
-	p := &patroni{session: s, name: name, address: addresses[0]}
+	p := &patroni{session: s, patroniStore: store, name: name, address: addresses[0]}
 	text, err := json.Marshal(object{
 		"scope": "shop", "name": name, "restapi": object{"listen": addresses[1], "connect_address": addresses[1]},
-		// Patroni knows only the node that is killed first, so it must find the others in the member list.
-		"etcd3": object{
-			"hosts": []string{s.region.etcd[s.region.leader.Load()]}, "protocol": "https",
-			"cacert": s.path("ca.pem"), "cert": s.path("client.pem"), "key": s.path("client.key"),
-		},
+		store.section: store.settings,
 		"bootstrap": object{
 			"dcs":    object{"ttl": int(patroniTTL.Seconds()), "loop_wait": 1, "retry_timeout": 9, "failsafe_mode": failsafe},
 			"initdb": []any{"no-sync", object{"encoding": "UTF8"}},
@@ -186,7 +207,7 @@ func (p *patroni) crash() {
 func (p *patroni) awaitLeader() (since int64) {
 	p.Helper()
 	p.eventually(p.name+" to lead", func(ctx context.Context) error {
-		res, err := p.etcd.Get(ctx, patroniScope+"leader")
+		res, err := p.etcd.Get(ctx, p.scope+"leader")
 		if err != nil {
 			return err
 		}
@@ -226,7 +247,7 @@ func (p *patroni) replicate(replica *patroni, id int) {
 func (p *patroni) changeSetting(replica *patroni, megabytes int) {
 	value := fmt.Sprint(megabytes, "MB")
 	p.eventually("the configuration", func(ctx context.Context) error {
-		res, err := p.etcd.Get(ctx, patroniScope+"config")
+		res, err := p.etcd.Get(ctx, p.scope+"config")
 		if err != nil {
 			return err
 		}
@@ -236,7 +257,7 @@ func (p *patroni) changeSetting(replica *patroni, megabytes int) {
 		config["postgresql"] = object{"parameters": object{"work_mem": value}}
 		text, err := json.Marshal(config)
 		p.check(err)
-		_, err = p.etcd.Put(ctx, patroniScope+"config", string(text))
+		_, err = p.etcd.Put(ctx, p.scope+"config", string(text))
 		return err
 	})
 	p.await("show work_mem", value)

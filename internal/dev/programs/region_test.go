@@ -23,22 +23,24 @@ import (
 )
 
 const (
-	nodeCount = 3
-	operator  = "ops"
+	nodeCount     = 3
+	defaultTenant = "default"
+	operator      = "ops"
+	datacenter    = "dc1"
 )
 
-// region is three server processes that serve the etcd API over TLS.
+// region is three server processes that serve the etcd and Consul APIs over TLS.
 type region struct {
-	binary       string
-	group        *procs.Group
-	ca           *testca.Authority
-	native, etcd []string // the addresses of the nodes
-	servers      []*procs.Process
-	killed       atomic.Int32 // the node that is down, or -1
-	leader       atomic.Int32 // the leader before the first outage
+	binary                  string
+	group                   *procs.Group
+	ca                      *testca.Authority
+	native, etcd, http, dns []string // the addresses of the nodes
+	servers                 []*procs.Process
+	killed                  atomic.Int32 // the node that is down, or -1
+	leader                  atomic.Int32 // the leader before the first outage
 }
 
-// startRegion also creates a tenant for each program, and binds the certificate of the same name to it.
+// startRegion also creates a tenant for each program, and binds the certificate and the token of the same name to it.
 func startRegion(t *testing.T, programs []program) *region {
 	group, err := procs.NewGroup()
 	check(t, err)
@@ -68,7 +70,9 @@ func startRegion(t *testing.T, programs []program) *region {
 
 	var tenants, bindings []string
 	for _, p := range programs {
-		tenants = append(tenants, "kind: tenant\nname: "+p.tenant+"\n")
+		if p.tenant != defaultTenant {
+			tenants = append(tenants, "kind: tenant\nname: "+p.tenant+"\n")
+		}
 		bindings = append(bindings, fmt.Sprintf(binding, p.tenant, cmp.Or(p.rules, kubernetesRules)))
 	}
 	for _, documents := range [][]string{tenants, bindings} {
@@ -93,15 +97,15 @@ const (
 
 const binding = `kind: role
 tenant: %[1]s
-name: etcd-client
+name: program
 rules: %[2]s
 ---
 kind: binding
 tenant: %[1]s
-name: etcd-client
+name: program
 namespaces: [default]
-roles: [etcd-client]
-subjects: [{certificate: %[1]s}]
+roles: [program]
+subjects: [{certificate: %[1]s}, {token: %[1]s}]
 `
 
 // writeCredentials writes ca.pem, and client.pem and client.key for a name.
@@ -127,11 +131,13 @@ func (r *region) configure(t *testing.T) {
 		}
 		members[nodeName(i)] = listen[i]["raft"]
 		r.native, r.etcd = append(r.native, listen[i]["grpc"]), append(r.etcd, listen[i]["etcd"])
+		r.http, r.dns = append(r.http, listen[i]["http"]), append(r.dns, listen[i]["dns"])
 	}
 	for i := range nodeCount {
 		text, err := json.Marshal(object{
 			"node": nodeName(i), "data-dir": nodeName(i), "members": members, "listen": listen[i], "operators": []string{operator},
 			"tls": object{"cert": "node.pem", "key": "node.key", "client-ca": "ca.pem"}, "log": object{"level": "warn"},
+			"region": datacenter, "dns": object{"consul": true},
 		})
 		check(t, err)
 		check(t, os.WriteFile(filepath.Join(r.group.Dir, nodeName(i)+".json"), text, 0o600))
@@ -203,13 +209,16 @@ func (r *region) killLeader() error {
 	return r.servers[leader].Kill()
 }
 
-// follower returns the etcd address of a running node that was not the first leader.
-func (r *region) follower() string {
+// follower returns the etcd address of followerNode.
+func (r *region) follower() string { return r.etcd[r.followerNode()] }
+
+// followerNode returns a running node that was not the first leader.
+func (r *region) followerNode() int32 {
 	node := (r.leader.Load() + 1) % nodeCount
 	if node == r.killed.Load() {
 		node = (r.leader.Load() + 2) % nodeCount
 	}
-	return r.etcd[node]
+	return node
 }
 
 // urls returns the client URLs of all nodes.

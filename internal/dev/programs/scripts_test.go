@@ -44,10 +44,15 @@ func testScript(s *session, command func(address string) []string) {
 
 // tunnel returns an address that forwards connections to a node over TLS, as stunnel would. aetcd does not support TLS.
 func tunnel(s *session, address string) string {
-	listener, err := new(net.ListenConfig).Listen(s.Context(), "tcp", "127.0.0.1:0")
-	s.check(err)
 	dialer := tls.Dialer{Config: s.region.tlsConfig(s.tenant)}
 	dialer.Config.NextProtos = []string{"h2"}
+	return forward(s, func() (net.Conn, error) { return dialer.DialContext(s.Context(), "tcp", address) })
+}
+
+// forward returns an address that joins each of its connections to one from dial. The calls of dial do not overlap.
+func forward(s *session, dial func() (net.Conn, error)) string {
+	listener, err := new(net.ListenConfig).Listen(s.Context(), "tcp", "127.0.0.1:0")
+	s.check(err)
 	var running sync.WaitGroup
 	s.Cleanup(func() {
 		_ = listener.Close()
@@ -63,7 +68,7 @@ func tunnel(s *session, address string) string {
 			if err != nil {
 				return
 			}
-			server, err := dialer.DialContext(s.Context(), "tcp", address)
+			server, err := dial()
 			if err != nil {
 				_ = client.Close()
 				continue

@@ -85,6 +85,18 @@ func (s *session) start(name string, args ...string) *procs.Process {
 	return p
 }
 
+// output returns everything that a process has printed.
+func (s *session) output(p *procs.Process) string {
+	text, err := os.ReadFile(p.Log)
+	s.check(err)
+	return string(text)
+}
+
+func (s *session) writeFile(name, text string) {
+	s.Helper()
+	s.check(os.WriteFile(s.path(name), []byte(text), 0o600))
+}
+
 // run returns the output of a command that must succeed.
 func (s *session) run(cmd *exec.Cmd) string {
 	s.Helper()

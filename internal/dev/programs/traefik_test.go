@@ -3,7 +3,6 @@ package programs
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -12,33 +11,15 @@ import (
 )
 
 func testTraefik(s *session) {
-	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) }))
-	defer backend.Close()
-	address := freeAddresses(s.T, 1)[0]
+	backend := startBackend(s, http.StatusAccepted)
 	route := func(name string) {
 		s.put("traefik/http/routers/"+name+"/service", "web")
 		s.put("traefik/http/routers/"+name+"/rule", "Path(`/"+name+"`) && Method(`GET`)")
 	}
 	s.put("traefik/http/services/web/loadbalancer/servers/0/url", backend.URL)
 	route("initial")
-	traefik := s.start("traefik", s.installed("servers/bin/traefik"), "--global.checknewversion=false", "--global.sendanonymoususage=false",
-		"--entrypoints.web.address="+address, "--providers.providersthrottleduration=100ms",
-		"--providers.etcd.endpoints="+strings.Join(s.region.etcd, ","),
+	await := startTraefik(s, "--providers.etcd.endpoints="+strings.Join(s.region.etcd, ","),
 		"--providers.etcd.tls.ca=ca.pem", "--providers.etcd.tls.cert=client.pem", "--providers.etcd.tls.key=client.key")
-	await := func(name string, status int) {
-		s.Helper()
-		s.eventually("the route "+name, func(ctx context.Context) error {
-			req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/"+name, nil)
-			s.check(err)
-			res, err := backend.Client().Do(req)
-			if err != nil {
-				return err
-			}
-			defer func() { _ = res.Body.Close() }()
-			_, _ = io.Copy(io.Discard, res.Body)
-			return same(res.StatusCode, status)
-		}, traefik)
-	}
 	await("initial", http.StatusAccepted)
 	route("added")
 	await("added", http.StatusAccepted)
@@ -50,5 +31,32 @@ func testTraefik(s *session) {
 		name := fmt.Sprint("after-", outage)
 		route(name)
 		await(name, http.StatusAccepted)
+	}
+}
+
+// startBackend returns a server that responds with a status and no body.
+func startBackend(s *session, status int) *httptest.Server {
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+	s.Cleanup(backend.Close)
+	return backend
+}
+
+// startTraefik returns a function that waits until Traefik responds to a path with a status.
+func startTraefik(s *session, providers ...string) (await func(path string, status int)) {
+	address := freeAddresses(s.T, 1)[0]
+	traefik := s.start("traefik", append([]string{
+		s.installed("servers/bin/traefik"), "--global.checknewversion=false", "--global.sendanonymoususage=false",
+		"--entrypoints.web.address=" + address, "--providers.providersthrottleduration=100ms",
+	}, providers...)...)
+	client := s.httpClient()
+	return func(path string, want int) {
+		s.Helper()
+		s.eventually("the route "+path, func(ctx context.Context) error {
+			status, _, err := request(ctx, client, http.MethodGet, "http://"+address+"/"+path, "")
+			if err != nil {
+				return err
+			}
+			return same(status, want)
+		}, traefik)
 	}
 }

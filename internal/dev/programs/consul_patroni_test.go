@@ -1,0 +1,57 @@
+package programs
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/miekg/dns"
+)
+
+func testPatroniOnConsul(s *consulSession) {
+	testPatroniFailover(s.session, patroniStore{
+		section: "consul", scope: "service/shop/",
+		settings: object{
+			"url": "https://" + s.address, "cacert": s.path("ca.pem"), "token": s.token,
+			"register_service": true, "service_check_interval": "1s",
+		},
+		published: func(primary, replica *patroni) {
+			s.Helper()
+			var replicas string
+			if replica != nil {
+				replicas = replica.address
+			}
+			s.awaitRecords("primary.shop.service.consul.", primary.address)
+			s.awaitRecords("master.shop.service.consul.", primary.address) // patroni/patroni#2517
+			s.awaitRecords("replica.shop.service.consul.", replicas)
+		},
+	})
+}
+
+// awaitRecords waits until the A and SRV records of a name are those of one address, or until there are none if it is empty.
+func (s *consulSession) awaitRecords(name, address string) {
+	s.Helper()
+	host, port, _ := net.SplitHostPort(address)
+	for kind, want := range map[uint16]string{dns.TypeA: host, dns.TypeSRV: port} {
+		s.eventually(name, func(ctx context.Context) error {
+			res, err := dns.ExchangeContext(ctx, new(dns.Msg).SetQuestion(name, kind), s.region.dns[s.region.followerNode()])
+			if err != nil {
+				return err
+			}
+			if res.Rcode != dns.RcodeSuccess && res.Rcode != dns.RcodeNameError {
+				return fmt.Errorf("got %s", dns.RcodeToString[res.Rcode])
+			}
+			var got []string
+			for _, record := range res.Answer {
+				switch record := record.(type) {
+				case *dns.A:
+					got = append(got, record.A.String())
+				case *dns.SRV:
+					got = append(got, fmt.Sprint(record.Port))
+				}
+			}
+			return same(strings.Join(got, " "), want)
+		})
+	}
+}
