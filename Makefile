@@ -56,7 +56,7 @@ test-ui: tools build ## test the web UI in Chromium; SHORT=1 skips the tests tha
 test-clients: tools build ## test the Python, Node.js and Rust libraries and their packages, then run the scenarios against all four clients
 	tools/clients.sh test
 
-test-programs: build ## test the etcd API with kube-apiserver, Patroni, etcdctl, Traefik and etcd clients (requires micromamba); SHORT=1 runs the short form
+test-programs: build ## test the etcd and Consul APIs with kube-apiserver, Patroni, Traefik, Prometheus, consul-template, both CLIs and client libraries (requires micromamba and Maven); SHORT=1 runs the short form
 	tools/third-party.sh $(if $(SHORT),short,full)
 
 clients-check: ## lint and type-check the Python, Node.js and Rust libraries

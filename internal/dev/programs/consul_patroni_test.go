@@ -9,11 +9,29 @@ import (
 	"github.com/miekg/dns"
 )
 
+const regionWideBinding = `kind: role
+tenant: "*"
+name: patroni
+rules: ` + consulPatroniRules + `
+  - {verbs: [put], kinds: [instance]}
+---
+kind: binding
+tenant: "*"
+name: patroni
+roles: [patroni]
+subjects: [{token: patroni}]
+`
+
 func testPatroniOnConsul(s *consulSession) {
+	// Patroni's checks name loopback addresses here, which the region accepts only from a token that may register any instance.
+	token := s.run(s.region.command(s.ctx(), s.region.group.Dir, "token", "create", "patroni", "--region-wide"))
+	apply := s.region.command(s.ctx(), s.region.group.Dir, "apply", "-f", "-")
+	apply.Stdin = strings.NewReader(regionWideBinding)
+	s.run(apply)
 	testPatroniFailover(s.session, patroniStore{
 		section: "consul", scope: "service/shop/",
 		settings: object{
-			"url": "https://" + s.address, "cacert": s.path("ca.pem"), "token": s.token,
+			"url": "https://" + s.address, "cacert": s.path("ca.pem"), "token": strings.TrimSpace(token),
 			"register_service": true, "service_check_interval": "1s",
 		},
 		published: func(primary, replica *patroni) {

@@ -1,6 +1,5 @@
 """Tries py-consul. testConsulClient describes the steps."""
 
-import base64
 import os
 import time
 from urllib.parse import urlparse
@@ -26,7 +25,7 @@ def try_keys() -> None:
     same(client.kv.put("app/größe 1", "other", cas=0), False)
     entry = client.kv.get("app/größe 1")[1]
     same((entry["Value"], entry["Flags"]), (b"\x00\xff", 7))
-    client.txn.put([{"KV": {"Verb": "set", "Key": "app/folder/a", "Value": base64.b64encode(b"a").decode()}}])
+    same(client.kv.put("app/folder/a", "a"), True)
     same(client.kv.get("app/", keys=True, separator="/")[1], ["app/folder/", "app/größe 1"])
     same(client.kv.delete("app/", recurse=True), True)
     same(client.kv.get("app/", recurse=True)[1], None)
