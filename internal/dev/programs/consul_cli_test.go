@@ -32,6 +32,7 @@ func testConsulCLI(s *consulSession) {
 	c := consulCLI{s, s.address}
 	c.testKeys()
 	c.testCatalog()
+	c.testIntentions()
 
 	// `consul lock` gives up when its connection breaks, so it uses a server that is not the leader.
 	node := s.region.followerNode()
@@ -95,4 +96,15 @@ func (c consulCLI) testCatalog() {
 	c.expect(0, "Deregistered service: db", "services", "deregister", "db.hcl")
 	c.expect(0, "^My_App\nconsul\n$", "catalog", "services")
 	c.expect(1, `403 \(ACL not found`, "catalog", "services", "-token=wrong")
+}
+
+func (c consulCLI) testIntentions() {
+	c.expect(0, "Created", "intention", "create", "-deny", "*", "*")
+	c.expect(2, "Denied", "intention", "check", "web", "db")
+	c.expect(0, `Created: .*web => .*db \(allow\)`, "intention", "create", "-meta=team=blue", "web", "db")
+	c.expect(0, "Allowed", "intention", "check", "web", "db")
+	c.expect(0, `(?s)Action: +allow.*Meta\[team\]: +blue`, "intention", "get", "web", "db")
+	c.expect(0, `^.*web => .*db \(allow\)\n.*\* => .*\* \(deny\)\n$`, "intention", "match", "db")
+	c.expect(0, "Intention deleted", "intention", "delete", "web", "db")
+	c.expect(2, "Denied", "intention", "check", "web", "db")
 }

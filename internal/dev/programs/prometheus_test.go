@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 )
@@ -18,10 +19,11 @@ scrape_configs:
 
 // testPrometheus makes few rounds of changes, because Prometheus applies them only every 5 seconds.
 func testPrometheus(s *consulSession) {
-	backend := startBackend(s.session, http.StatusOK)
-	s.register("Web_App", "web-1", backend, "metrics", "v1")
-	s.register("db", "db-0", backend, "metrics")
-	s.register("hidden", "hidden", backend)
+	// Prometheus merges targets that have the same address.
+	backend := func() *httptest.Server { return startBackend(s.session, http.StatusOK) }
+	s.register("Web_App", "web-1", backend(), "metrics", "v1")
+	s.register("db", "db-0", backend(), "metrics")
+	s.register("hidden", "hidden", backend())
 	s.writeFile("prometheus.yaml", fmt.Sprintf(prometheusConfig, s.address, s.token))
 	address := freeAddresses(s.T, 1)[0]
 	prometheus := s.start("prometheus", s.installed("prometheus/bin/prometheus"), "--config.file=prometheus.yaml", "--web.listen-address="+address)
@@ -39,7 +41,7 @@ func testPrometheus(s *consulSession) {
 	for outage := range outageCount() {
 		s.loseLeader()
 		id := fmt.Sprint("db-", outage+1)
-		s.register("db", id, backend, "metrics")
+		s.register("db", id, backend(), "metrics")
 		s.deregister(fmt.Sprint("db-", outage))
 		s.setMaintenance("web-1", outage%2 == 0)
 		await("dc1 Web_App web-1 "+[]string{"maintenance", "passing"}[outage%2]+" ,metrics,v1, blue", "dc1 db "+id+" passing ,metrics, blue")
