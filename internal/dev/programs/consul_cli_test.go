@@ -100,11 +100,11 @@ func (c consulCLI) testCatalog() {
 
 func (c consulCLI) testIntentions() {
 	c.expect(0, "Created", "intention", "create", "-deny", "*", "*")
-	c.expect(2, "Denied", "intention", "check", "web", "db")
+	c.expect(1, "^Denied\n$", "intention", "check", "web", "db")
 	c.expect(0, `Created: .*web => .*db \(allow\)`, "intention", "create", "-meta=team=blue", "web", "db")
 	c.expect(0, "Allowed", "intention", "check", "web", "db")
 	c.expect(0, `(?s)Action: +allow.*Meta\[team\]: +blue`, "intention", "get", "web", "db")
 	c.expect(0, `^.*web => .*db \(allow\)\n.*\* => .*\* \(deny\)\n$`, "intention", "match", "db")
 	c.expect(0, "Intention deleted", "intention", "delete", "web", "db")
-	c.expect(2, "Denied", "intention", "check", "web", "db")
+	c.expect(1, "^Denied\n$", "intention", "check", "web", "db")
 }
