@@ -228,8 +228,19 @@ func (b *editor) emitRegistration(x *edited) error {
 		}
 	}
 	t := b.op.Txn
-	t.Then, t.Needs = append(t.Then, own.Then...), max(t.Needs, own.Needs)
+	t.Needs = max(t.Needs, own.Needs)
+	for i, op := range own.Then {
+		if checks := x.now.GetChecks(); i == 0 || i > len(checks) || !x.stores(checks[i-1], op.Attributes.Flags) {
+			t.Then = append(t.Then, op)
+		}
+	}
 	return nil
+}
+
+// stores reports whether the instance already has a check, so that the edit need not write it.
+func (x *edited) stores(c *pb.Check, flags uint64) bool {
+	return !x.anew[c.GetId()] && slices.ContainsFunc(x.oldChecks(), func(old *pb.Check) bool { return proto.Equal(old, c) }) &&
+		x.was.CheckTenantBound(c.GetId()) == (flags == checkTenantBound)
 }
 
 func (x *edited) oldChecks() []*pb.Check {
@@ -253,10 +264,20 @@ func (b *editor) emitStatus(x *edited, s StatusEdit) error {
 		return noCheck(x.key.Service.Name, x.key.ID, id)
 	}
 	old := slices.IndexFunc(x.oldChecks(), func(c *pb.Check) bool { return c.GetId() == id })
-	if s.Initial && old >= 0 && x.was.Status[old] != nil && !x.anew[id] {
+	if old < 0 || x.was.Status[old] == nil || x.anew[id] {
+		return b.putStatus(x, s.Status)
+	}
+	if s.Initial {
 		return nil
 	}
-	return b.putStatus(x, s.Status)
+	if stored := x.was.Status[old]; stored.GetHealth() != s.Status.GetHealth() || stored.GetOutput() != s.Status.GetOutput() {
+		return b.putStatus(x, s.Status)
+	}
+	// A status changes without its instance, so skipping the write takes a comparison of its own.
+	t, key := b.op.Txn, x.ids.check(record.KindCheckStatus, x.key, id)
+	at, _ := x.was.findPart(id)
+	t.Compare, t.Else = append(t.Compare, unchanged(key, x.was.parts[at].statusAt.revision)), append(t.Else, peek(key))
+	return nil
 }
 
 func (b *editor) putStatus(x *edited, status *pb.CheckStatus) error {

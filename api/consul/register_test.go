@@ -145,6 +145,11 @@ func TestRegister_UnchangedRegistrationWritesNothing(t *testing.T) {
 	if first, second := register(), register(); first != second || strings.Count(first, " 1 ") != 3 {
 		t.Fatalf("the revisions changed from\n%sto\n%s", first, second)
 	}
+	checks := c.get("/v1/health/checks/db").body
+	c.put(catalogRegister, `{"Node":"db1","SkipNodeUpdate":true,"Service":{"Service":"db","Port":1},"Check":{"Name":"up","ServiceID":"db","Status":"passing"}}`)
+	if after := c.get("/v1/health/checks/db").body; after != checks {
+		t.Fatalf("a change of the service has changed its check from %s to %s", checks, after)
+	}
 }
 
 func TestRegister_ServicesFollowTheirNode(t *testing.T) {

@@ -157,11 +157,6 @@ func (e *entry) changed() bool {
 	return e.in != e.was.Instance && !proto.Equal(e.in, e.was.Instance) || e.checksChanged()
 }
 
-func (e *entry) statusChanged(s registry.StatusEdit) bool {
-	stored := e.storedStatus(s.Status.GetCheckId())
-	return stored == nil || !s.Initial && (stored.GetHealth() != s.Status.GetHealth() || stored.GetOutput() != s.Status.GetOutput())
-}
-
 // edit returns the difference between the draft and its view.
 func (d *draft) edit() (edit registry.Edit) {
 	for _, e := range d.entries {
@@ -175,9 +170,7 @@ func (d *draft) edit() (edit registry.Edit) {
 		} else {
 			edit.Unchanged = append(edit.Unchanged, e.key)
 		}
-		if register || slices.ContainsFunc(e.statuses, e.statusChanged) {
-			edit.Status = append(edit.Status, e.statuses...)
-		}
+		edit.Status = append(edit.Status, e.statuses...)
 		if e.in != nil && e.maintenance != nil {
 			edit.Maintenance = append(edit.Maintenance, *e.maintenance)
 		}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/txn"
 	"supercluster/api/consul/wire"
@@ -41,6 +43,16 @@ func (e *entry) indexes() (indexes wire.Indexes) {
 		indexes.ModifyIndex = e.was.ModifyRevision
 	}
 	return indexes
+}
+
+// checkChanged reports whether a check or its status differs from the view.
+func (e *entry) checkChanged(id string) bool {
+	stored, status := e.storedStatus(id), e.status(id)
+	if e.was == nil || stored.GetHealth() != status.GetHealth() || stored.GetOutput() != status.GetOutput() {
+		return true
+	}
+	at := indexOf(e.was.Checks, id)
+	return at < 0 || !proto.Equal(e.was.Checks[at], e.check(id))
 }
 
 func (e *entry) maintenanceChanged() bool {
@@ -200,7 +212,7 @@ func (t *transaction) getCheck(node, checkID string) (*wire.Check, *entry) {
 		node = n.Node
 	}
 	id := consulname.Check(checkID)
-	native, status, changed := e.check(id), e.status(id), e.changed()
+	native, status, changed := e.check(id), e.status(id), e.checkChanged(id)
 	if _, ok := maintenanceOf(checkID); ok {
 		reason, _ := e.inMaintenance()
 		native, status, changed = &pb.Check{Type: pb.CheckType_CHECK_TYPE_MAINTENANCE}, &pb.CheckStatus{Output: reason}, e.maintenanceChanged()
@@ -216,7 +228,7 @@ func (t *transaction) getCheck(node, checkID string) (*wire.Check, *entry) {
 			}
 		}
 	}
-	if changed || slices.ContainsFunc(e.statuses, e.statusChanged) && e.status(id) != e.storedStatus(id) {
+	if changed {
 		c.ModifyIndex = 0
 	}
 	return c, e
