@@ -170,6 +170,9 @@ func (p *catalogPair) alternate(turns int, fn func(side int) error) error {
 
 func (p *catalogPair) compare(paths []catalogPath) error {
 	for _, path := range paths {
+		if err := p.alternate(2, func(side int) error { return p.warm(p.sides[side], path.jobs[side]) }); err != nil {
+			return fmt.Errorf("%s: %w", path.name, err)
+		}
 		var rate, p99, cpu [2][]float64
 		err := p.alternate(2*p.opt.rounds, func(side int) error {
 			s := p.sides[side]
@@ -192,6 +195,21 @@ func (p *catalogPair) compare(paths []catalogPath) error {
 	return nil
 }
 
+// warm makes one request about each service, which is not measured.
+func (p *catalogPair) warm(s *catalogServer, job catalogJob) error {
+	return concurrently(catalogConnections, func(first int) error {
+		request, done, err := job(s)
+		if err != nil {
+			return err
+		}
+		defer done()
+		for service := first; service < p.services && err == nil; service += catalogConnections {
+			err = request(service)
+		}
+		return err
+	})
+}
+
 // load runs a job for a time. Each connection waits for a response before it sends its next request.
 func (p *catalogPair) load(s *catalogServer, job catalogJob, length time.Duration) (measure.Sample, error) {
 	took, began := make([][]time.Duration, catalogConnections), time.Now()
@@ -211,7 +229,7 @@ func (p *catalogPair) load(s *catalogServer, job catalogJob, length time.Duratio
 	return measure.Summary(slices.Concat(took...), elapsed), err
 }
 
-// profile writes a CPU profile of our server under a job, in a round that is not measured.
+// profile writes a CPU profile and a heap profile of our server under a job, in a round that is not measured.
 func (p *catalogPair) profile(path catalogPath) error {
 	const seconds = 3
 	c, err := dialHTTP(p.sides[0].admin)
@@ -227,5 +245,10 @@ func (p *catalogPair) profile(path catalogPath) error {
 	if err := errors.Join(loadErr, err, os.MkdirAll(p.opt.profile, 0o750)); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(p.opt.profile, filepath.Base(path.row(p.nodes))+".pprof"), profile, 0o600)
+	name := filepath.Join(p.opt.profile, filepath.Base(path.row(p.nodes)))
+	if err := os.WriteFile(name+".pprof", profile, 0o600); err != nil {
+		return err
+	}
+	heap, err := c.do(http.MethodGet, "/debug/pprof/heap?gc=1", "")
+	return errors.Join(err, os.WriteFile(name+".heap", heap, 0o600))
 }

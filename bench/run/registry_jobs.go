@@ -86,6 +86,7 @@ func resolve(domain string) catalogJob {
 		query, response := make([]byte, 512), make([]byte, 2048)
 		return func(service int) error {
 			question := dns.Msg{Question: []dns.Question{{Name: serviceName(service) + ".service." + domain, Qtype: dns.TypeA, Qclass: dns.ClassINET}}}
+			question.SetEdns0(uint16(len(response)), false) // without EDNS, Consul returns at most 8 records
 			packed, err := question.PackBuffer(query)
 			if err != nil {
 				return err

@@ -71,7 +71,6 @@ func startConsul(ctx context.Context, group *procs.Group, nodes int) (*catalogSe
 			"ports":       map[string]int{"http": own[consulHTTP], "dns": own[consulDNS], "server": own[consulRPC], "serf_lan": own[consulSerf], "serf_wan": -1},
 			"performance": map[string]int{"raft_multiplier": 1},
 			"limits":      map[string]int{"http_max_conns_per_client": 10_000},
-			"dns_config":  map[string]int{"a_record_limit": 0, "udp_answer_limit": instancesPerService},
 		})
 		path := filepath.Join(group.Dir, name+".json")
 		if err == nil {
