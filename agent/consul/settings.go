@@ -33,10 +33,13 @@ const (
 	nodeIDFile      = "node-id" // as in Consul's data directory
 )
 
+// maxNodeName is the length of the longest node name, in bytes.
+const maxNodeName = 255
+
 var (
 	uuidForm = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 	// nodeForm excludes names that would change the meaning of a URL or a header.
-	nodeForm = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.:@+-]{0,254}$`)
+	nodeForm = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.:@+-]*$`)
 )
 
 // settings are the flags, the agent's configuration file and Consul's files, combined in that order of precedence.
@@ -105,7 +108,7 @@ func (s *settings) validate() error {
 		}
 	}
 	switch ip, err := netip.ParseAddr(s.Advertise); {
-	case !nodeForm.MatchString(s.Node):
+	case len(s.Node) > maxNodeName || !nodeForm.MatchString(s.Node):
 		return fault.Field("--node", "%q is not a node name; use letters, digits, hyphens and dots", s.Node)
 	case s.Advertise != "" && (err != nil || ip.IsUnspecified()):
 		return fault.Field("--advertise", "%q is not an IP address at which other hosts can reach this one", s.Advertise)
