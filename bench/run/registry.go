@@ -114,7 +114,9 @@ func (p *catalogPair) run(ctx context.Context, waiters int) ([]measure.Row, erro
 			return nil, err
 		}
 	}
-	p.add(fmt.Sprintf("peak memory of the leader n=%d", p.nodes), "MiB", [2][]float64{{float64(p.sides[0].peak >> 20)}, {float64(p.sides[1].peak >> 20)}})
+	ours, theirs := p.sides[0], p.sides[1]
+	p.add(fmt.Sprintf("peak memory of the leader n=%d", p.nodes), "MiB", [2][]float64{{float64(ours.peak >> 20)}, {float64(theirs.peak >> 20)}})
+	p.add(fmt.Sprintf("without mapped files n=%d", p.nodes), "MiB", [2][]float64{{float64(ours.anonymous >> 20)}, {float64(theirs.anonymous >> 20)}})
 	return p.rows, nil
 }
 
@@ -163,7 +165,8 @@ func (p *catalogPair) alternate(turns int, fn func(side int) error) error {
 		if err := fn(side); err != nil {
 			return fmt.Errorf("on %s: %w", s.process.Name, err)
 		}
-		s.peak = max(s.peak, s.process.RSS())
+		resident, files := s.process.Memory()
+		s.peak, s.anonymous = max(s.peak, resident), max(s.anonymous, resident-files)
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ var (
 	catalogRegistration = overHTTP(func(c *httpConn, service int) error {
 		return registerInCatalog(c, service, rand.IntN(instancesPerService))
 	})
-	// nativeRegistration replaces the same instances as catalogRegistration would, and keeps their check.
+	// nativeRegistration replaces the same instances as catalogRegistration, each with one check.
 	nativeRegistration = overHTTP(func(c *httpConn, service int) error {
 		node := (service*instancesPerService+rand.IntN(instancesPerService))%catalogNodes + 1
 		_, err := c.do(http.MethodPost, "/api/v1/instances", fmt.Sprintf(

@@ -21,8 +21,8 @@ type catalogServer struct {
 	// members has the leader too.
 	members          []*procs.Process
 	http, dns, admin string
-	// peak is the highest resident memory of the leader after any round, in bytes.
-	peak int64
+	// peak is the highest resident memory of the leader after any round, in bytes. anonymous leaves out mapped files.
+	peak, anonymous int64
 }
 
 func (s *catalogServer) cpu() (total time.Duration) {

@@ -148,13 +148,21 @@ func (p *Process) CPU() time.Duration {
 
 // RSS is the resident memory of the process in bytes.
 func (p *Process) RSS() int64 {
+	resident, _ := p.Memory()
+	return resident
+}
+
+// Memory returns the resident memory of the process in bytes, and the part of it that is mapped from files.
+func (p *Process) Memory() (resident, files int64) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.Cmd.Process.Pid))
-	if err != nil {
-		return 0
+	var size int64
+	if err == nil {
+		_, err = fmt.Sscan(string(b), &size, &resident, &files)
 	}
-	var size, resident int64
-	fmt.Sscan(string(b), &size, &resident)
-	return resident * int64(os.Getpagesize())
+	if err != nil {
+		return 0, 0
+	}
+	return resident * int64(os.Getpagesize()), files * int64(os.Getpagesize())
 }
 
 // Close ends every process and removes the folder.
