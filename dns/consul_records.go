@@ -81,11 +81,11 @@ func (b consulBuilder) addHosts(set *rrset, q *query) {
 	}
 }
 
-// addLocations adds an SRV record for each distinct node, address and port.
+// addLocations adds an SRV record for each distinct node, target and port.
 func (b consulBuilder) addLocations(set *rrset, q *query) {
 	type location struct {
-		node, address string
-		port          uint16
+		node, target string
+		port         uint16
 	}
 	seen, hosts, texts := map[location]bool{}, map[string]int{}, map[string]*nodeTexts{}
 	for _, group := range b.groups() {
@@ -93,10 +93,11 @@ func (b consulBuilder) addLocations(set *rrset, q *query) {
 			t := &group[i]
 			address, ofNode := addressOf(t, q)
 			name, glue, ok := b.targetOf(t, address, ofNode)
-			if !ok || seen[location{t.Node, address, t.Port}] {
+			at := location{t.Node, string(name), t.Port}
+			if !ok || seen[at] {
 				continue
 			}
-			seen[location{t.Node, address, t.Port}] = true
+			seen[at] = true
 			rec := b.service(consulPriority, t.Weight, t.Port, name, glue, hosts)
 			if node, ok := b.nodeName(t); ok && len(t.NodeMeta) > 0 {
 				if texts[t.Node] == nil {

@@ -182,6 +182,7 @@ func (r Reader) recordedNode(record *registry.InstanceView) Node {
 	}
 	if s := r.server(n.key); s != nil {
 		n.Server, n.Node.ID = &s.Server, cmp.Or(n.Node.ID, s.ID)
+		n.Node.CreateIndex = unrecorded.CreateIndex // the node is older than its record
 		if !slices.ContainsFunc(n.Checks, func(c *wire.Check) bool { return c.CheckID == wire.SerfCheck }) {
 			n.Checks = append(n.Checks, serfCheck(n.Node.Node))
 			sortChecks(n.Checks)

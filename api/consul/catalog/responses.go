@@ -99,7 +99,7 @@ func nodeServices(r Reader, req *endpoint.Request) (list wire.NodeServiceList, e
 	if ok {
 		list = wire.NodeServiceList{Node: n.Node, Services: r.NodeServices(n)}
 	}
-	if list.Services, err = endpoint.Filter(req, list.Services); !ok {
+	if list.Services, err = endpoint.Filter(req, list.Services); !ok || len(list.Services) == 0 {
 		list.Services = nil
 	}
 	return list, err

@@ -186,7 +186,9 @@ func Checks(in *registry.InstanceView, node string) []*wire.Check {
 	for _, c := range checks {
 		c.Partition, c.Namespace = tenancy(in)
 	}
-	slices.SortFunc(checks, func(a, b *wire.Check) int { return strings.Compare(a.CheckID, b.CheckID) })
+	slices.SortFunc(checks, func(a, b *wire.Check) int {
+		return strings.Compare(strings.ToLower(a.CheckID), strings.ToLower(b.CheckID))
+	})
 	return checks
 }
 

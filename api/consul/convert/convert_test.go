@@ -43,7 +43,7 @@ func (g generator) service() *wire.Service {
 	s.TaggedAddresses = pick(g, nil, IPAddresses(s.Address, s.Port), map[string]wire.ServiceAddress{"lan_ipv4": {Address: "10.0.0.1"}, "wan": {Port: 1}})
 	if s.Connect.Native = g.IntN(5) == 0; g.IntN(5) == 0 {
 		s.Kind, s.Proxy = "connect-proxy", wire.Proxy{
-			DestinationServiceName: g.name(), Config: map[string]any{"a": []any{1.5, "b"}}, Expose: json.RawMessage(`{"Checks":true}`),
+			DestinationServiceName: g.name(), Config: map[string]any{"a": []any{1.5, "b"}}, Expose: wire.Object(`{"Checks":true}`),
 			Upstreams: []wire.Upstream{{DestinationName: "db", LocalBindPort: 1}},
 		}
 	}

@@ -16,6 +16,7 @@ import (
 type nodeFields struct {
 	TaggedAddresses map[string]string `json:",omitempty"`
 	Locality        *wire.Locality    `json:",omitempty"`
+	EmptyMeta       bool              `json:",omitempty"`
 }
 
 // NodeInstance returns the instance that stands for a node, without checks.
@@ -26,7 +27,7 @@ func NodeInstance(ns registry.NamespaceKey, n *wire.Node) *pb.Instance {
 		Address: address, Weight: registry.DefaultWeight, Metadata: n.Meta,
 		ConsulNode: &pb.ConsulNode{
 			Name: n.Node, Id: n.ID, Address: unless(n.Address, unless(address, NoAddress)),
-			Fields: encode(nodeFields{TaggedAddresses: n.TaggedAddresses, Locality: n.Locality}),
+			Fields: encode(nodeFields{TaggedAddresses: n.TaggedAddresses, Locality: n.Locality, EmptyMeta: isEmpty(n.Meta)}),
 		},
 	}
 }
@@ -50,9 +51,13 @@ func Node(in *registry.InstanceView) *wire.Node {
 // NodeOf is like Node, but omits the indexes.
 func NodeOf(in *pb.Instance) *wire.Node {
 	f := decode[nodeFields](in.GetConsulNode().GetFields())
+	meta := in.GetMetadata()
+	if f.EmptyMeta && len(meta) == 0 {
+		meta = map[string]string{}
+	}
 	return &wire.Node{
 		ID: in.GetConsulNode().GetId(), Node: NodeName(in), Address: NodeAddress(in), Datacenter: in.GetRegion(),
-		TaggedAddresses: f.TaggedAddresses, Meta: in.GetMetadata(), Locality: f.Locality,
+		TaggedAddresses: f.TaggedAddresses, Meta: meta, Locality: f.Locality,
 	}
 }
 

@@ -33,6 +33,8 @@ type serviceFields struct {
 	Proxy             *wire.Proxy                    `json:",omitempty"`
 	Native            bool                           `json:",omitempty"`
 	Locality          *wire.Locality                 `json:",omitempty"`
+	// EmptyMeta tells `"Meta": {}` from no metadata, which reads back as null.
+	EmptyMeta bool `json:",omitempty"`
 }
 
 // onlyIPTags is the most common value of the fields. It is shared, and read without parsing.
@@ -96,7 +98,7 @@ func Instance(ns registry.NamespaceKey, s *wire.Service, nodeName, nodeAddress s
 func encodeService(s *wire.Service, in *pb.Instance) string {
 	f := serviceFields{
 		Kind: s.Kind, TaggedAddresses: s.TaggedAddresses, Ports: s.Ports, SocketPath: s.SocketPath,
-		EnableTagOverride: s.EnableTagOverride, Native: s.Connect.Native, Locality: s.Locality,
+		EnableTagOverride: s.EnableTagOverride, Native: s.Connect.Native, Locality: s.Locality, EmptyMeta: isEmpty(s.Meta),
 	}
 	if len(s.TaggedAddresses) == 2 && maps.Equal(s.TaggedAddresses, IPAddresses(s.Address, s.Port)) {
 		f.IPTags, f.TaggedAddresses = true, nil
@@ -115,6 +117,9 @@ func encodeService(s *wire.Service, in *pb.Instance) string {
 	}
 	return onlyIPTags
 }
+
+// isEmpty reports whether a map was written as {}.
+func isEmpty(m map[string]string) bool { return m != nil && len(m) == 0 }
 
 func defaultPort(s *wire.Service) int {
 	if at := slices.IndexFunc(s.Ports, func(p wire.ServicePort) bool { return p.Default }); at >= 0 && s.Port == 0 {
@@ -198,6 +203,9 @@ func ServiceOf(in *pb.Instance) *wire.Service {
 	}
 	s.Kind, s.TaggedAddresses, s.Ports, s.SocketPath = f.Kind, f.TaggedAddresses, f.Ports, f.SocketPath
 	s.EnableTagOverride, s.Connect.Native, s.Locality, s.Weights = f.EnableTagOverride, f.Native, f.Locality, cmp.Or(f.Weights, s.Weights)
+	if f.EmptyMeta && len(s.Meta) == 0 {
+		s.Meta = map[string]string{}
+	}
 	if f.Port != nil {
 		s.Port = *f.Port
 	}

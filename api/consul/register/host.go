@@ -96,10 +96,12 @@ func (d *draft) setDefinedCheck(node *wire.Node, e *entry, def *wire.CheckDefini
 	if meansOwnHost(c.GetAddress(), node.Address, e.in.GetAddress()) {
 		c.Address = ""
 	}
+	// A TTL check that is registered again keeps its status, even if it has never reported one.
+	kept := c.GetType() == pb.CheckType_CHECK_TYPE_TTL && e.check(c.GetId()).GetType() == c.GetType()
 	if err := d.setCheck(node.Node, e, c); err != nil {
 		return err
 	}
-	if def.Status != "" {
+	if def.Status != "" && !kept {
 		e.setStatus(&pb.CheckStatus{CheckId: c.GetId(), Health: convert.Health(def.Status)}, true)
 	}
 	return nil

@@ -59,7 +59,7 @@ func (g *Registrar) Plan(ctx context.Context, r *endpoint.Request, ops []txn.Op)
 		}
 		plan.Errors = append(plan.Errors, txn.Error{OpIndex: t.index, What: e.Text})
 	}
-	if len(plan.Errors) == 0 && t.writes {
+	if plan.Writes = t.writes; len(plan.Errors) == 0 && t.writes {
 		op, err := g.cfg.Core.Instances.EditOp(ctx, r.Caller, d.view, d.edit(), nil)
 		if fault.Is(err, fault.Exists) { // Consul's clients expect a list of errors with status 409
 			plan.Errors = []txn.Error{{OpIndex: slices.IndexFunc(ops, func(op txn.Op) bool { return op.Service != nil }), What: endpoint.ErrorOf(err).Text}}

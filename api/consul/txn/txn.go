@@ -60,6 +60,8 @@ type Plan struct {
 	Errors []Error
 	// Txn has the writes in Then, and the comparisons that they rely on. It is nil if the operations only read.
 	Txn *record.Txn
+	// Writes is set if an operation asks for a write, even one that fails or changes nothing.
+	Writes bool
 	// Results returns the results of each operation by its index, once the transaction has succeeded at a revision
 	// and the view shows it.
 	Results func(revision uint64) map[int][]Result
@@ -116,7 +118,7 @@ func (cfg Config) handle(ctx context.Context, r *endpoint.Request) (endpoint.Res
 		if len(out.Errors) == 0 {
 			out.Results = cfg.results(ctx, t, plan, &result)
 		}
-		return cfg.respond(out, t.writes || plan.Txn != nil, result.Filtered), nil
+		return cfg.respond(out, t.writes || plan.Writes, result.Filtered), nil
 	}
 	return endpoint.Response{}, endpoint.Errorf(http.StatusInternalServerError,
 		"The transaction was not applied because its nodes, services or checks kept changing: send it again")

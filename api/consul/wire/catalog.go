@@ -71,11 +71,30 @@ type Proxy struct {
 	MeshGateway            MeshGateway
 
 	Config           map[string]any  `json:",omitempty" bexpr:"-"`
-	Expose           json.RawMessage `json:",omitempty" bexpr:"-"`
+	Expose           Object          `bexpr:"-"`
 	TransparentProxy json.RawMessage `json:",omitempty" bexpr:"-"`
 	EnvoyExtensions  json.RawMessage `json:",omitempty" bexpr:"-"`
 	AccessLogs       json.RawMessage `json:",omitempty" bexpr:"-"`
 	MutualTLSMode    string          `json:",omitempty"`
+}
+
+// Object is a JSON object that is kept as it was written. Its zero value is {}.
+type Object []byte
+
+// MarshalJSON implements json.Marshaler.
+func (o Object) MarshalJSON() ([]byte, error) {
+	if len(o) == 0 {
+		return []byte("{}"), nil
+	}
+	return o, nil
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *Object) UnmarshalJSON(data []byte) error {
+	if *o = nil; string(data) != "{}" && string(data) != "null" {
+		*o = append(*o, data...)
+	}
+	return nil
 }
 
 // MeshGateway is how a proxy uses mesh gateways.
