@@ -64,6 +64,16 @@ func TestHostNamesAndPortlessInstances(t *testing.T) {
 	}
 }
 
+func TestOrdinaryServiceWithTheNameOfTheNodes(t *testing.T) {
+	s := newStore(t)
+	s.register(&pb.Instance{Service: consulname.NodeService, Address: "10.0.0.1", Port: 80})
+	r := newResponder(t, func() *registry.View { return s.view })
+	const name = consulname.NodeService + ".service.sc.internal."
+	if got, want := summary(ask(t, r, question(name, mdns.TypeA), viaUDP)), "NOERROR | "+name+" A 10.0.0.1 |"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // A name cannot have several CNAME records, so the responses take turns.
 func TestOneAliasInEachResponse(t *testing.T) {
 	s := newStore(t)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"supercluster/registry"
-	"supercluster/registry/consulname"
 	"supercluster/registry/plan"
 )
 
@@ -194,7 +193,7 @@ func (r *responder) nativeSet(s *scratch, v *registry.View, z zone, q *query) (*
 	}
 	home := r.home(s)
 	sv, ok := v.Service(registry.ServiceOf(home.Tenant, cmp.Or(sub.namespace, home.Namespace), sub.service))
-	if !ok || sub.service == consulname.NodeService || !s.client.sees(sv.Key) {
+	if !ok || sv.HoldsNodes() || !s.client.sees(sv.Key) {
 		return nil, subject{}
 	}
 	set := r.build.build(v, s.reach, sv, sub, q.kind, z.wire)

@@ -62,7 +62,7 @@ func RegisterOp(v *View, in *pb.Instance, w Write) (record.Op, *pb.Instance, err
 	if revision, ordinary := r.maintenanceRevision(); !ordinary {
 		op.Txn.Compare, op.Txn.Else = append(op.Txn.Compare, unchanged(mark, revision)), append(op.Txn.Else, peek(mark))
 	}
-	if err := v.guardConsulName(r, op.Txn); err != nil {
+	if err := v.guardService(r, op.Txn); err != nil {
 		return record.Op{}, nil, err
 	}
 	op.Txn.Needs = instanceLevel(r.now)

@@ -156,15 +156,18 @@ func (b *editor) register(in *pb.Instance) error {
 		return fault.New(fault.Invalid, "the transaction changes instance %q of service %q twice", r.key.ID, r.key.Service.Name)
 	}
 	for _, other := range b.order {
-		if other.now != nil && other.key.Service == r.key.Service && r.now.GetConsul() != nil && !sameConsulName(other.now, r.now) {
-			return nameCollision(r.now, other.now)
+		if other.now == nil || other.key.Service != r.key.Service {
+			continue
+		}
+		if err := checkSameService(r.now, other.now); err != nil {
+			return err
 		}
 	}
 	x.registration = *r
 	if err := b.view.checkIDOnNode(r, func(k InstanceKey) bool { return b.byKey[k] != nil && b.byKey[k].deregister }); err != nil {
 		return err
 	}
-	return b.view.guardConsulName(r, b.op.Txn)
+	return b.view.guardService(r, b.op.Txn)
 }
 
 // emit adds the comparison and the operations of one instance. Checks change only together with their instance, so

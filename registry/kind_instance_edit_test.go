@@ -154,7 +154,6 @@ func TestRegisterOp_ConsulNamesMustMap(t *testing.T) {
 		"instance.node":             func(in *pb.Instance) { in.Node = "" },
 		"instance.consul.fields":    func(in *pb.Instance) { in.Consul.Fields = `{"a":` },
 		"instance.consul_node":      func(in *pb.Instance) { in.ConsulNode = &pb.ConsulNode{Name: "n"} },
-		"instance.service":          func(in *pb.Instance) { in.Service = consulname.NodeService },
 		"instance.port":             func(in *pb.Instance) { in.Consul, in.Port = nil, 0 },
 		"instance.consul_node.name": func(in *pb.Instance) { proto.Reset(in); proto.Merge(in, catalogNode("n")); in.Id = "m" },
 		"instance.checks[c].consul.id": func(in *pb.Instance) {
@@ -232,4 +231,91 @@ func TestEdit_MovedCheckStaysTenantBound(t *testing.T) {
 	if s.viewOf(t, in).CheckTenantBound("alive") {
 		t.Error("a check that a region-wide writer has defined is restricted")
 	}
+}
+
+func TestRegisterOp_NodesAndAnOrdinaryServiceDoNotMix(t *testing.T) {
+	ordinary, node := &pb.Instance{Service: consulname.NodeService, Id: "a", Address: "10.0.0.1", Port: 80}, catalogNode("n1")
+	for _, tt := range []struct {
+		first, second *pb.Instance
+		text          string
+	}{
+		{ordinary, node, "has an ordinary service"},
+		{ordinary, catalogNode("a"), "has an ordinary service"},
+		{node, ordinary, "holds the nodes"},
+	} {
+		s := newStore(t)
+		stale := s.view
+		s.register(t, tt.first)
+		s.register(t, tt.first)
+		if sv, _ := s.view.Service(keyOfInstance(node).Service); sv.HoldsNodes() != (tt.first == node) {
+			t.Errorf("HoldsNodes is %v with %v", sv.HoldsNodes(), tt.first)
+		}
+		_, _, err := RegisterOp(s.view, tt.second, Write{})
+		wantFault(t, err, fault.Exists, "", tt.text)
+		if _, err = EditOp(stale, Edit{Register: []*pb.Instance{tt.first, tt.second}}, Write{}); err == nil {
+			t.Errorf("one edit registers %v and %v", tt.first, tt.second)
+		}
+		d := NewDraft(stale, true, Write{})
+		if _, _, err = d.register(tt.first); err != nil {
+			t.Fatal(err)
+		}
+		_, _, err = d.register(tt.second)
+		wantFault(t, err, fault.Exists, "", tt.text)
+		if tt.first == ordinary {
+			op, _, _ := RegisterOp(stale, tt.second, Write{})
+			if _, err := s.run(t, op); !fault.Is(err, fault.Conflict) && !fault.Is(err, fault.Exists) {
+				t.Errorf("a node from a view without the service: %v", err)
+			}
+		}
+		s.edit(t, Edit{Deregister: []InstanceKey{keyOfInstance(tt.first)}})
+		s.register(t, tt.second)
+	}
+}
+
+func TestRegisterOp_OrdinaryNamesOfNodesAndMaintenance(t *testing.T) {
+	s := newStore(t)
+	in := &pb.Instance{Service: consulname.NodeService, Id: "a", Address: "10.0.0.1", Port: 80, Checks: []*pb.Check{tcpCheck(consulname.MaintenanceCheck)}}
+	if op, _, err := RegisterOp(s.view, in, Write{}); err != nil || op.Level() != 1 {
+		t.Fatalf("the registration is not one for every feature level: %+v, %v", op.Txn, err)
+	}
+	s.register(t, in)
+	s.must(t, made(t)(CheckStatusOp(s.viewOf(t, in), &pb.CheckStatus{CheckId: consulname.MaintenanceCheck, Health: pb.Health_HEALTH_PASSING}, Write{})))
+	s.register(t, s.viewOf(t, in).Answer())
+	if i := s.viewOf(t, in); i.IsNode() || i.InMaintenance() || i.Health != pb.Health_HEALTH_PASSING || len(i.Checks) != 1 {
+		t.Errorf("the instance is not an ordinary one: %+v", i)
+	}
+	_, err := EditOp(s.view, maintenanceEdit(in, true, ""), Write{})
+	wantFault(t, err, fault.Invalid, "", "its own check")
+	in.Checks = nil
+	s.register(t, in)
+	if checks := s.viewOf(t, in).Checks; len(checks) > 0 {
+		t.Errorf("checks after a registration without any: %v", checks)
+	}
+}
+
+func TestView_NodesWithID(t *testing.T) {
+	s := newStore(t)
+	a, b := catalogNode("a"), catalogNode("b")
+	expect := func(id string, want ...string) {
+		t.Helper()
+		var got []string
+		for n := range s.view.NodesWithID(defaultNamespace, record.ScopeRegion, id) {
+			got = append(got, n.Key.ID)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("nodes with the ID %q: %v, want %v", id, got, want)
+		}
+	}
+	const first, second = "AAAAAAAA-0000-0000-0000-000000000001", "aaaaaaaa-0000-0000-0000-000000000002"
+	a.ConsulNode.Id = first
+	s.edit(t, Edit{Register: []*pb.Instance{a, b}})
+	expect(strings.ToLower(first), "a")
+	expect(first[:8])
+	expect("")
+	a.ConsulNode.Id = second
+	s.edit(t, Edit{Register: []*pb.Instance{a}})
+	expect(first)
+	expect(strings.ToUpper(second), "a")
+	s.edit(t, Edit{Deregister: []InstanceKey{keyOfInstance(a)}})
+	expect(second)
 }

@@ -130,7 +130,7 @@ func defaultID(in *pb.Instance) string {
 // checkConsulNames checks that the names for the Consul API map to the native ones. Permissions use the
 // native names, so a writer could otherwise pose as another service or node.
 func checkConsulNames(in *pb.Instance) error {
-	if in.GetService() == consulname.NodeService || in.GetConsulNode() != nil {
+	if in.GetConsulNode() != nil {
 		return checkCatalogNode(in)
 	}
 	if node := in.GetNode(); node != "" && consulname.Node(node) != node {
@@ -158,8 +158,6 @@ func checkCatalogNode(in *pb.Instance) error {
 	const field = "instance.consul_node"
 	n := in.GetConsulNode()
 	switch {
-	case n == nil:
-		return fault.Field("instance.service", "%q is reserved for the nodes of the Consul catalog", in.GetService()).WithHint("use another name")
 	case in.GetService() != consulname.NodeService:
 		return fault.Field(field, "is only valid for the service %q", consulname.NodeService)
 	case n.GetName() == "":
@@ -248,15 +246,22 @@ func (v *View) checkIDOnNode(r *registration, leaving func(InstanceKey) bool) er
 		WithHint("deregister that instance, or use another ID")
 }
 
-// guardConsulName rejects a Consul name that maps to a service with another name, and adds the comparison that keeps
-// this true until the transaction applies: the instance that showed the name still exists, or the service is still empty.
-func (v *View) guardConsulName(r *registration, t *record.Txn) error {
-	if r.now.GetConsul() == nil {
+// guardService rejects a registration that does not fit the other instances of its service, and adds the comparison that
+// keeps this true until the transaction applies: the instance that it was judged by still exists, or the service is still empty.
+func (v *View) guardService(r *registration, t *record.Txn) error {
+	named := r.now.GetConsul() != nil
+	if !named && r.key.Service.Name != consulname.NodeService {
 		return nil
 	}
 	var local []*InstanceView
 	if s, ok := v.Service(r.key.Service); ok {
 		local = s.Local()
+	}
+	if !named && r.now.GetConsulNode() == nil { // it must work below LevelHardened, which has no comparison of a range
+		if len(local) == 0 {
+			return nil
+		}
+		return checkSameService(r.now, cmp.Or(r.was, local[0]).Instance)
 	}
 	if len(local) == 0 {
 		first := r.ids.key(record.KindInstance, r.key.Service.Name+"/")
@@ -266,15 +271,31 @@ func (v *View) guardConsulName(r *registration, t *record.Txn) error {
 		t.Compare, t.Else = append(t.Compare, empty), append(t.Else, read)
 		return nil
 	}
-	witness := r.was
-	if witness == nil || witness.Instance.GetConsul() == nil {
+	witness := cmp.Or(r.was, local[0])
+	if named && witness.Instance.GetConsul() == nil {
 		witness = local[max(0, slices.IndexFunc(local, func(i *InstanceView) bool { return i.Instance.GetConsul() != nil }))]
 	}
-	if !sameConsulName(witness.Instance, r.now) {
-		return nameCollision(r.now, witness.Instance)
+	if err := checkSameService(r.now, witness.Instance); err != nil {
+		return err
 	}
 	key := r.ids.instance(witness.Key)
 	t.Compare, t.Else = append(t.Compare, created(key, witness.CreateRevision)), append(t.Else, peek(key))
+	return nil
+}
+
+// checkSameService rejects an instance that cannot be in one service with an existing one: only one of them is a
+// catalog node, or its Consul name is another one that maps to the same label.
+func checkSameService(in, existing *pb.Instance) error {
+	switch node, amongNodes := in.GetConsulNode() != nil, existing.GetConsulNode() != nil; {
+	case node && !amongNodes:
+		return fault.New(fault.Exists, "cannot register a catalog node: the namespace has an ordinary service named %q", consulname.NodeService).
+			WithHint("give that service another name, or use another namespace for the Consul catalog")
+	case !node && amongNodes:
+		return fault.New(fault.Exists, "the service %q holds the nodes of the Consul catalog in this namespace", consulname.NodeService).
+			WithHint("use another service name")
+	case in.GetConsul() != nil && !sameConsulName(existing, in):
+		return nameCollision(in, existing)
+	}
 	return nil
 }
 

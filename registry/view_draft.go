@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/consulname"
 	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
 )
@@ -23,11 +24,13 @@ type Draft struct {
 	// lastID is the id of the last tenant or namespace that the draft created. The store counts
 	// up from 1, and drafts count down.
 	lastID uint32
+	// nodeLists has an instance of consulname.NodeService for each namespace in which the draft writes one.
+	nodeLists map[NamespaceKey]*pb.Instance
 }
 
 // NewDraft starts a draft. With atOnce, policies are written without the rollouts they ask for.
 func NewDraft(v *View, atOnce bool, w Write) *Draft {
-	return &Draft{step: begin(v), write: w, atOnce: atOnce, lastID: math.MaxUint32}
+	return &Draft{step: begin(v), write: w, atOnce: atOnce, lastID: math.MaxUint32, nodeLists: map[NamespaceKey]*pb.Instance{}}
 }
 
 // View returns the view with all writes so far. Its position is that of the original view.
@@ -78,7 +81,7 @@ func (d *Draft) releases(x Item) bool {
 // and the message as it will be stored, or nil where the store decides a part of it.
 func (d *Draft) Put(x Item) (op record.Op, stored proto.Message, err error) {
 	if in, ok := x.Message.(*pb.Instance); ok {
-		op, stored, err = RegisterOp(d.step.next, in, d.write)
+		op, stored, err = d.register(in)
 	} else {
 		op, stored, err = PutResourceOp(d.step.next, x.Resource(), Condition{AtOnce: d.atOnce}, d.write)
 	}
@@ -93,6 +96,20 @@ func (d *Draft) Put(x Item) (op record.Op, stored proto.Message, err error) {
 		d.show(op.Txn)
 	}
 	return op, stored, nil
+}
+
+// register is RegisterOp, and also keeps the writes of the draft from mixing catalog nodes with ordinary instances.
+// RegisterOp does not see them, because a step shows its services only when it ends.
+func (d *Draft) register(in *pb.Instance) (record.Op, *pb.Instance, error) {
+	op, stored, err := RegisterOp(d.step.next, in, d.write)
+	if err != nil || stored.GetService() != consulname.NodeService {
+		return op, stored, err
+	}
+	ns := NamespaceOf(stored.GetTenant(), stored.GetNamespace())
+	if d.nodeLists[ns] == nil {
+		d.nodeLists[ns] = stored
+	}
+	return op, stored, checkSameService(stored, d.nodeLists[ns])
 }
 
 // show adds the changes of a transaction. It skips ranges, which only remove health checks.

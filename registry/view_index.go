@@ -22,6 +22,7 @@ const (
 	byZone    = 'z'
 	byHealth  = 'h'
 	byAddress = 'a'
+	byNodeID  = 'i'
 	byNode    = 'n' // see nodeKey, which has another layout
 	byCheck   = 'c' // see checkKey
 )
@@ -80,6 +81,9 @@ func (x index) labels(i *InstanceView, do func(key string)) {
 	}
 	if node := i.Instance.GetNode(); node != "" {
 		do(nodeKey(i.Key.Scope, node) + i.Key.ID + "\x00" + i.Key.Service.Name)
+	}
+	if id := i.Instance.GetConsulNode().GetId(); indexable(id) {
+		do(indexKey(byNodeID, strings.ToLower(id), &i.Key))
 	}
 	for _, tag := range i.Instance.GetTags() {
 		do(indexKey(byTag, tag, &i.Key))

@@ -3,7 +3,7 @@ package registry
 import (
 	"encoding/binary"
 	"iter"
-	"slices"
+	"sort"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -15,9 +15,20 @@ func (i *InstanceView) IsNode() bool {
 	return i.Instance.GetConsulNode() != nil && i.Key.Service.Name == consulname.NodeService
 }
 
-// HoldsNodes reports whether the service is the list of catalog nodes, which receives no traffic.
+// HoldsNodes reports whether the service is the list of catalog nodes, which receives no traffic. It is an ordinary
+// service if any region has ordinary instances of it.
 func (s *ServiceView) HoldsNodes() bool {
-	return s.Key.Name == consulname.NodeService && slices.ContainsFunc(s.Instances, (*InstanceView).IsNode)
+	if s.Key.Name != consulname.NodeService {
+		return false
+	}
+	for rest := s.Instances; len(rest) > 0; { // a region has only nodes or none, so its first instance decides
+		first := rest[0]
+		if !first.IsNode() {
+			return false
+		}
+		rest = rest[sort.Search(len(rest), func(i int) bool { return rest[i].Key.Scope > first.Key.Scope }):]
+	}
+	return len(s.Instances) > 0
 }
 
 // Maintenance reports whether the instance itself is in maintenance, and why. i may be nil.
@@ -47,6 +58,23 @@ func (v *View) CatalogNode(ns NamespaceKey, scope uint32, node string) (*Instanc
 	}
 	return nil, false
 }
+
+// NodesWithID lists the catalog nodes of the region with an alias that have a UUID, in any letter case.
+func (v *View) NodesWithID(ns NamespaceKey, scope uint32, id string) iter.Seq[*InstanceView] {
+	return func(yield func(*InstanceView) bool) {
+		s, ok := v.contents(ns.Tenant, ns.Namespace)
+		if !ok || !indexable(id) {
+			return
+		}
+		s.index.scan(string(byNodeID)+strings.ToLower(id)+"\x00", func(at slot) bool {
+			i, ok := s.instance(at)
+			return !ok || at.scope != scope || yield(i)
+		})
+	}
+}
+
+// indexable reports whether the UUID of a node can be part of an index key.
+func indexable(id string) bool { return id != "" && !strings.ContainsRune(id, 0) }
 
 // NodeInstances lists the instances whose `node` is node, in the region with an alias, by ID. The node needs no record.
 func (v *View) NodeInstances(ns NamespaceKey, scope uint32, node string) iter.Seq[*InstanceView] {

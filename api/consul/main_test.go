@@ -42,19 +42,20 @@ var shared struct {
 	err    error
 }
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	var err error
+func TestMain(m *testing.M) { goleak.VerifyTestMain(suite{m}) }
+
+// suite stops the shared server after the tests, before the search for leaks.
+type suite struct{ tests *testing.M }
+
+func (s suite) Run() int {
+	code := s.tests.Run()
 	if shared.server != nil {
-		err = shared.server.stop()
-	}
-	if code == 0 {
-		if err = errors.Join(err, goleak.Find()); err != nil {
+		if err := shared.server.stop(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
-			code = 1
+			return 1
 		}
 	}
-	os.Exit(code)
+	return code
 }
 
 // testServer is a region of one node that runs checks. A caller without a token has full access.

@@ -198,6 +198,23 @@ func TestRegister_NodeIDs(t *testing.T) {
 	c.get("/v1/health/service/web?passing").want(http.StatusOK, secondNodeID)
 }
 
+func TestRegister_LeavesAnOrdinaryServiceWithTheNameOfTheNodes(t *testing.T) {
+	c := newClient(t)
+	_, err := pb.NewRegistryServiceClient(c.conn).RegisterInstance(t.Context(), &pb.RegisterInstanceRequest{
+		Instance: &pb.Instance{Namespace: c.namespace, Service: "catalog-nodes", Id: "n", Address: "10.0.0.7", Port: 1},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"n", "other"} {
+		c.do(http.MethodPut, catalogRegister, `{"Node":"`+name+`","Address":"10.0.0.1"}`).want(http.StatusConflict, "has an ordinary service")
+	}
+	c.put(catalogDeregister, `{"Node":"n"}`)
+	if got := c.storedInstances("catalog-nodes"); len(got) != 1 || got[0].GetPort() != 1 {
+		t.Errorf("instances of the service: %v", got)
+	}
+}
+
 func TestRegister_InvalidRegistrationChangesNothing(t *testing.T) {
 	c := newClient(t)
 	const node = `"Node":"n","Address":"10.0.0.1",`

@@ -5960,7 +5960,7 @@ components:
                     description: The region that forwarded the call.
                 protocol:
                     type: string
-                    description: 'How the call arrived: `grpc`, `http`, `vault`, `etcd`, `federation` or `socket`.'
+                    description: 'How the call arrived: `grpc`, `http`, `vault`, `etcd`, `consul`, `federation` or `socket`.'
                 method:
                     type: string
                     description: The service and method, such as `ConfigService/PutConfig`.
@@ -6667,14 +6667,14 @@ components:
                     description: |-
                         The time between probes.
                          Default: `2s`.
-                         Limit: 100ms to 1h.
+                         Limit: 100ms to 1h; with `consul`, 1ns to 100 years.
                 timeout:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: |-
-                        The timeout of each probe.
-                         Default: `1s`, or `interval` if that is shorter.
-                         Limit: 1ms to the value of `interval`.
+                        The timeout of each probe. It can exceed `interval`.
+                         Default: `1s`, or `interval` if that is shorter, but at least `100ms`.
+                         Limit: 1ms to 1h; with `consul`, 1ns to 100 years.
                 rise:
                     type: integer
                     description: |-
@@ -6695,7 +6695,7 @@ components:
                     description: |-
                         The time without a heartbeat after which the check is critical. Only valid for `ttl` checks.
                          Default: `15s`.
-                         Limit: 1s to 24h.
+                         Limit: 1s to 24h; with `consul`, 1ns to 100 years.
                 host:
                     type: string
                     description: |-
@@ -6708,8 +6708,9 @@ components:
                     description: |-
                         Certificate verification for `https` and `tls` checks. For `grpc` and `h2ping` checks, it also
                          enables TLS; write `tls: {}` to use the defaults. The `tls` settings of the service
-                         definition take precedence. If neither is set, the certificate is verified against the system
-                         CAs of the server. Checks do not support client certificates.
+                         definition take precedence, unless the check probes another address than that of the instance.
+                         If neither applies, the certificate is verified against the system CAs of the server. Checks do
+                         not support client certificates.
                 udp:
                     allOf:
                         - $ref: '#/components/schemas/UDPProbe'

@@ -89,7 +89,7 @@ func (s *Summaries) space(ctx context.Context, v *registry.View, space summarySp
 	var ops []record.TxnOp
 	live := map[string]bool{}
 	for sv := range v.Services(tenant, space.name) {
-		if sv.LocalCounts.Instances == 0 || sv.HoldsNodes() {
+		if sv.LocalCounts.Instances == 0 || slices.ContainsFunc(sv.Local(), (*registry.InstanceView).IsNode) {
 			continue
 		}
 		name := sv.Key.Name

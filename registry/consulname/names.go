@@ -13,7 +13,8 @@ import (
 	"supercluster/registry/valid"
 )
 
-// NodeService is the service whose instances are the catalog nodes of a namespace.
+// NodeService is the service whose instances are the catalog nodes of a namespace. In a namespace without
+// nodes, an ordinary service can have this name.
 const NodeService = "catalog-nodes"
 
 const (

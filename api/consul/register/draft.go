@@ -53,7 +53,8 @@ func (d *draft) at(key registry.InstanceKey) *entry {
 		}
 	}
 	e := &entry{key: key}
-	if was, ok := d.view.Instance(key); ok {
+	// An instance of an ordinary service with the name of the list of nodes is not a node.
+	if was, ok := d.view.Instance(key); ok && was.IsNode() == e.isNode() {
 		e.was, e.in, e.checks = was, was.Instance, ordinaryChecks(was)
 	}
 	d.entries = append(d.entries, e)

@@ -87,11 +87,9 @@ func (d *draft) nodeWithID(id string) *entry {
 	if at := slices.IndexFunc(d.entries, func(e *entry) bool { return has(e.in) }); at >= 0 {
 		return d.entries[at]
 	}
-	if nodes, ok := d.view.Service(d.ns.Service(consulname.NodeService)); ok {
-		for _, n := range nodes.Local() {
-			if has(n.Instance) && has(d.at(n.Key).in) {
-				return d.at(n.Key)
-			}
+	for n := range d.view.NodesWithID(d.ns, record.ScopeRegion, id) {
+		if e := d.at(n.Key); has(e.in) {
+			return e
 		}
 	}
 	return nil

@@ -344,7 +344,7 @@ type AuditEntry struct {
 	Client string `protobuf:"bytes,6,opt,name=client,proto3" json:"client,omitempty"`
 	// The region that forwarded the call.
 	Origin string `protobuf:"bytes,7,opt,name=origin,proto3" json:"origin,omitempty"`
-	// How the call arrived: `grpc`, `http`, `vault`, `etcd`, `federation` or `socket`.
+	// How the call arrived: `grpc`, `http`, `vault`, `etcd`, `consul`, `federation` or `socket`.
 	Protocol string `protobuf:"bytes,8,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// The service and method, such as `ConfigService/PutConfig`.
 	Method string `protobuf:"bytes,9,opt,name=method,proto3" json:"method,omitempty"`

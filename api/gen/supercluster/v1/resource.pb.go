@@ -1339,11 +1339,11 @@ type Check struct {
 	Port uint32 `protobuf:"varint,4,opt,name=port,proto3" json:"port,omitempty"`
 	// The time between probes.
 	// Default: `2s`.
-	// Limit: 100ms to 1h.
+	// Limit: 100ms to 1h; with `consul`, 1ns to 100 years.
 	Interval *durationpb.Duration `protobuf:"bytes,5,opt,name=interval,proto3" json:"interval,omitempty"`
-	// The timeout of each probe.
-	// Default: `1s`, or `interval` if that is shorter.
-	// Limit: 1ms to the value of `interval`.
+	// The timeout of each probe. It can exceed `interval`.
+	// Default: `1s`, or `interval` if that is shorter, but at least `100ms`.
+	// Limit: 1ms to 1h; with `consul`, 1ns to 100 years.
 	Timeout *durationpb.Duration `protobuf:"bytes,6,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// The number of consecutive successes after which the check is passing.
 	// Default: `1`.
@@ -1355,7 +1355,7 @@ type Check struct {
 	Fall uint32 `protobuf:"varint,8,opt,name=fall,proto3" json:"fall,omitempty"`
 	// The time without a heartbeat after which the check is critical. Only valid for `ttl` checks.
 	// Default: `15s`.
-	// Limit: 1s to 24h.
+	// Limit: 1s to 24h; with `consul`, 1ns to 100 years.
 	Ttl *durationpb.Duration `protobuf:"bytes,9,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// The Host header. Only valid for `http` and `https` checks.
 	// Default: the address of the instance.
@@ -1363,8 +1363,9 @@ type Check struct {
 	Host string `protobuf:"bytes,10,opt,name=host,proto3" json:"host,omitempty"`
 	// Certificate verification for `https` and `tls` checks. For `grpc` and `h2ping` checks, it also
 	// enables TLS; write `tls: {}` to use the defaults. The `tls` settings of the service
-	// definition take precedence. If neither is set, the certificate is verified against the system
-	// CAs of the server. Checks do not support client certificates.
+	// definition take precedence, unless the check probes another address than that of the instance.
+	// If neither applies, the certificate is verified against the system CAs of the server. Checks do
+	// not support client certificates.
 	Tls *BackendTLS `protobuf:"bytes,11,opt,name=tls,proto3" json:"tls,omitempty"`
 	// The datagram to send and the expected reply. Only valid for `udp` checks.
 	Udp *UDPProbe `protobuf:"bytes,12,opt,name=udp,proto3" json:"udp,omitempty"`

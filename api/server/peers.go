@@ -2,6 +2,11 @@ package server
 
 import "context"
 
+// HandleSurvey serves noderpc.Survey.
+func (s *Server) HandleSurvey(ctx context.Context, from string, payload []byte) ([]byte, error) {
+	return s.native.HandleSurvey(ctx, from, payload)
+}
+
 // HandleTrafficHistory serves noderpc.TrafficHistory.
 func (s *Server) HandleTrafficHistory(ctx context.Context, from string, payload []byte) ([]byte, error) {
 	return s.native.HandleTrafficHistory(ctx, from, payload)
