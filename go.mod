@@ -26,6 +26,7 @@ require (
 	github.com/go-jose/go-jose/v4 v4.1.4
 	github.com/go-logr/logr v1.4.4
 	github.com/grpc-ecosystem/grpc-gateway/v2 v2.32.0
+	github.com/hashicorp/go-bexpr v0.1.17
 	github.com/hashicorp/go-kms-wrapping/v2 v2.0.18
 	github.com/hashicorp/go-kms-wrapping/wrappers/transit/v2 v2.0.13
 	github.com/hashicorp/vault/api v1.23.0
@@ -88,10 +89,7 @@ require (
 	sigs.k8s.io/yaml v1.6.0
 )
 
-require (
-	github.com/hashicorp/go-bexpr v0.1.17 // indirect
-	github.com/mitchellh/pointerstructure v1.2.1 // indirect
-)
+require github.com/mitchellh/pointerstructure v1.2.1 // indirect
 
 require (
 	cel.dev/cel-go v0.32.0 // indirect
