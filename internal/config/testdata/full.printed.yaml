@@ -66,6 +66,9 @@ mesh:
 ui:
   enabled: true
   dir: ""
+consul:
+  enabled: true
+  blocking-queries: 16384
 dns:
   domain: sc.internal
   aliases: [consul]
