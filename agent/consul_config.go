@@ -23,7 +23,9 @@ type Consul struct {
 	DefaultTokenFile, DNSTokenFile string
 	// ShareCredentials gives requests without a token the rights of the agent.
 	ShareCredentials, LeaveOnTerminate *bool
-	CacheMiB                           int
+	// LocalScriptChecks allows script checks in definition files.
+	LocalScriptChecks *bool
+	CacheMiB          int
 }
 
 // Or fills the settings that are not set from others. It joins the lists of files, and the metadata.
@@ -32,6 +34,7 @@ func (c Consul) Or(o Consul) Consul {
 	c.HTTP, c.DNS, c.NodeTTL, c.CacheMiB = cmp.Or(c.HTTP, o.HTTP), cmp.Or(c.DNS, o.DNS), cmp.Or(c.NodeTTL, o.NodeTTL), cmp.Or(c.CacheMiB, o.CacheMiB)
 	c.DefaultTokenFile, c.DNSTokenFile = cmp.Or(c.DefaultTokenFile, o.DefaultTokenFile), cmp.Or(c.DNSTokenFile, o.DNSTokenFile)
 	c.ShareCredentials, c.LeaveOnTerminate = cmp.Or(c.ShareCredentials, o.ShareCredentials), cmp.Or(c.LeaveOnTerminate, o.LeaveOnTerminate)
+	c.LocalScriptChecks = cmp.Or(c.LocalScriptChecks, o.LocalScriptChecks)
 	c.ConfigFiles, c.ConfigDirs = slices.Concat(o.ConfigFiles, c.ConfigFiles), slices.Concat(o.ConfigDirs, c.ConfigDirs)
 	if len(c.HTTPServers) == 0 {
 		c.HTTPServers = o.HTTPServers
@@ -62,6 +65,7 @@ func (r *configReader) consul(key string, n *yaml.Node) *Consul {
 		"http_servers": r.list(&c.HTTPServers, r.text), "recursors": r.list(&c.Recursors, r.text),
 		"default_token_file": r.file(&c.DefaultTokenFile), "dns_token_file": r.file(&c.DNSTokenFile),
 		"share_credentials": optional(&c.ShareCredentials), "leave_on_terminate": optional(&c.LeaveOnTerminate),
+		"enable_local_script_checks": optional(&c.LocalScriptChecks),
 		"cache_mib": r.scalar("a positive number", func(s string) bool {
 			var err error
 			c.CacheMiB, err = strconv.Atoi(s)

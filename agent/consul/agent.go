@@ -79,6 +79,12 @@ type Agent struct {
 	// membership is the last response to a heartbeat, or what is known without one.
 	membership    atomic.Pointer[agents.Membership]
 	id, advertise string
+	// process and stopped are those of the heartbeats.
+	process agents.Process
+	stopped string
+	// admitted is closed by the first successful heartbeat.
+	admitted chan struct{}
+	admit    func()
 
 	directory *local.Directory
 	servers   *upstream.Servers
@@ -86,6 +92,7 @@ type Agent struct {
 	state     *local.State
 	syncer    *antientropy.Syncer
 	cache     *cache.Cache
+	authority authority
 	listeners listeners
 
 	reloading sync.Mutex
@@ -102,6 +109,8 @@ func Open(ctx context.Context, options Options) (_ *Agent, err error) {
 	}
 	a := &Agent{options: options, initial: s, advertise: s.Advertise, cache: cache.New(s.CacheMiB << 20), leaving: make(chan struct{})}
 	a.leave = sync.OnceFunc(func() { close(a.leaving) })
+	a.admitted = make(chan struct{})
+	a.admit = sync.OnceFunc(func() { close(a.admitted) })
 	a.settings.Store(s)
 	a.membership.Store(&agents.Membership{Partition: options.Tenant, Namespace: options.Namespace})
 	servers := options.Servers
@@ -115,6 +124,7 @@ func Open(ctx context.Context, options Options) (_ *Agent, err error) {
 	}
 	a.syncer = antientropy.New(antientropy.Config{
 		Servers: a.servers, State: a.state, Node: a.node, TTL: s.NodeTTL, Request: a.request, Joined: a.joined,
+		Process: a.process, Stopped: a.stopped,
 		ComparePeriod: cmp.Or(options.ComparePeriod, antientropy.ComparePeriod), Count: options.Metrics.countSync, Log: options.Log,
 	})
 	options.Metrics.agent.Store(a)
@@ -123,7 +133,7 @@ func Open(ctx context.Context, options Options) (_ *Agent, err error) {
 
 func (a *Agent) open(ctx context.Context) error {
 	s, log := a.initial, a.options.Log
-	defined, err := a.define(s.files, nil)
+	defined, err := a.define(s, nil)
 	if err != nil {
 		return err
 	}
@@ -141,6 +151,10 @@ func (a *Agent) open(ctx context.Context) error {
 	if a.id, err = nodeID(s.files.NodeID, a.directory); err != nil {
 		return err
 	}
+	if err := a.identify(); err != nil {
+		return err
+	}
+	a.authority = newAuthority(a)
 	saved, err := a.directory.Read(datacenterFile)
 	if err != nil {
 		return err
@@ -172,6 +186,8 @@ func (a *Agent) Run(ctx context.Context, reread <-chan os.Signal, ready func()) 
 	group, running := errgroup.WithContext(ctx)
 	group.Go(func() error { a.state.Run(running); return nil })
 	group.Go(func() error { return a.syncer.Run(running) })
+	group.Go(func() error { a.authority.keepSaved(running); return nil })
+	group.Go(func() error { a.reportTokens(running); return nil })
 	select {
 	case <-a.syncer.Attempted():
 	case <-time.After(startTimeout):
@@ -190,12 +206,13 @@ func (a *Agent) Run(ctx context.Context, reread <-chan os.Signal, ready func()) 
 			leave = true
 			cancel()
 		case <-reread:
-			_ = a.reload() // it logs the error
+			_ = a.reload(running) // it logs the error
 		}
 	}
 	if err := group.Wait(); err != nil {
 		return err
 	}
+	a.release()
 	if leave || *a.settings.Load().LeaveOnTerminate {
 		a.leaveCatalog(ctx)
 	}
@@ -213,7 +230,7 @@ func (a *Agent) leaveCatalog(ctx context.Context) {
 }
 
 // reload reads the configuration again. If that is invalid, nothing changes.
-func (a *Agent) reload() error {
+func (a *Agent) reload(ctx context.Context) error {
 	a.reloading.Lock()
 	defer a.reloading.Unlock()
 	s, err := loadSettings(a.options.Load)
@@ -223,7 +240,10 @@ func (a *Agent) reload() error {
 		for _, v := range a.state.Snapshot().Services {
 			registered = append(registered, v.Service)
 		}
-		defined, err = a.define(s.files, registered)
+		defined, err = a.define(s, registered)
+	}
+	if err == nil {
+		err = a.checkTokens(ctx, s)
 	}
 	if err == nil {
 		err = a.state.ReplaceFiles(defined.services, defined.checks)
@@ -265,6 +285,7 @@ func (a *Agent) node() *wire.Node {
 }
 
 func (a *Agent) joined(m agents.Membership) {
+	a.admit()
 	if before := a.membership.Swap(&m); before.Datacenter != m.Datacenter {
 		if err := a.directory.Write(datacenterFile, []byte(m.Datacenter)); err != nil {
 			a.options.Log.Warn("cannot save the name of the datacenter", "error", err)

@@ -20,6 +20,7 @@ import (
 type definitions struct {
 	agent    *Agent
 	files    *files.Config
+	scripts  bool
 	services []local.Service
 	checks   []local.Check
 	problems []string
@@ -29,8 +30,10 @@ type definitions struct {
 
 // define validates the definitions of the files. The error lists all problems. Sidecar services do not get
 // the ports of registered services.
-func (a *Agent) define(f *files.Config, registered []*wire.Service) (*definitions, error) {
-	d := &definitions{agent: a, files: f, sources: map[string]string{}}
+func (a *Agent) define(from *settings, registered []*wire.Service) (*definitions, error) {
+	f := from.files
+	d := &definitions{agent: a, files: f, scripts: *from.LocalScriptChecks, sources: map[string]string{}}
+	from.sources = d.sources
 	for _, s := range f.Services {
 		err := agentapi.Normalize(s.Definition)
 		var sidecar *wire.ServiceDefinition
@@ -104,8 +107,8 @@ func (d *definitions) addService(source string, s *wire.ServiceDefinition) *wire
 func (d *definitions) addCheck(source string, c *wire.CheckDefinition, serviceToken string) {
 	d.claim(source, "check", c.ID, c.Partition, c.Namespace)
 	check := local.Check{Definition: c, Origin: d.origin(cmp.Or(c.Token, serviceToken))}
-	if len(checks.Command(c)) > 0 && d.files.ScriptsDisabled() {
-		d.fails(source, fmt.Errorf("check %q is a script, but the configuration disables scripts; set enable_local_script_checks = true", c.ID))
+	if len(checks.Command(c)) > 0 && !d.scripts {
+		d.fails(source, fmt.Errorf("check %q is a script, but scripts are disabled; set enable_local_script_checks = true in a file, or specify --enable-local-script-checks", c.ID))
 	}
 	_, err := d.agent.runner(check)
 	d.fails(source, err)

@@ -21,7 +21,6 @@ import (
 // servers are down.
 type host struct {
 	*Agent
-	authority authority
 	// changing is held from confirming what a change affects until it is applied.
 	changing sync.Mutex
 }
@@ -112,10 +111,14 @@ func ofNewCheck(s *local.Snapshot, serviceID, checkID string) []target {
 	return append(ofCheck(s, checkID), ofService(s, serviceID)...)
 }
 
-// settle undoes a registration that the servers have rejected, and returns their reason.
+// settle syncs a registration. If the servers reject it, it undoes it and returns their reason. If they are down, that
+// happens when they return.
 func (h *host) settle(ctx context.Context, serviceID, checkID string, undo func() error) error {
+	if !h.syncer.Flush(ctx) && (h.servers.Down() || !h.syncer.Member() || h.syncer.Rejection(serviceID, checkID) == nil) {
+		return h.state.Defer(local.Registration{ServiceID: serviceID, CheckID: checkID}, undo)
+	}
 	rejection := h.syncer.Rejection(serviceID, checkID)
-	if rejection == nil || !h.syncer.Member() {
+	if rejection == nil {
 		return nil
 	}
 	if err := undo(); err != nil {
@@ -129,7 +132,7 @@ func (h *host) settle(ctx context.Context, serviceID, checkID string, undo func(
 func (h *host) Register(ctx context.Context, r *endpoint.Request, d *wire.ServiceDefinition, replaceChecks bool) error {
 	service, checks := local.Split(d, originOf(r))
 	var undo func() error
-	err := h.changeAndSync(ctx, r, agents.Write, func(s *local.Snapshot) []target {
+	err := h.change(ctx, r, agents.Write, func(s *local.Snapshot) []target {
 		targets := append(ofService(s, d.ID), target{Subject: agents.Subject{Name: d.Name, ID: d.ID}})
 		for _, c := range d.Checks {
 			targets = append(targets, ofCheck(s, c.ID)...)
@@ -153,7 +156,7 @@ func (h *host) Deregister(ctx context.Context, r *endpoint.Request, id string) e
 // RegisterCheck adds or replaces a check.
 func (h *host) RegisterCheck(ctx context.Context, r *endpoint.Request, d *wire.CheckDefinition) error {
 	var undo func() error
-	err := h.changeAndSync(ctx, r, agents.Write, func(s *local.Snapshot) []target { return ofNewCheck(s, d.ServiceID, d.ID) }, func() (err error) {
+	err := h.change(ctx, r, agents.Write, func(s *local.Snapshot) []target { return ofNewCheck(s, d.ServiceID, d.ID) }, func() (err error) {
 		undo, err = h.state.RegisterCheck(local.Check{Definition: d, Origin: originOf(r)})
 		return err
 	})
@@ -184,6 +187,10 @@ func (h *host) UpdateTTL(ctx context.Context, r *endpoint.Request, id, status, o
 // Maintenance starts or ends maintenance mode.
 func (h *host) Maintenance(ctx context.Context, r *endpoint.Request, serviceID string, enable bool, reason string) error {
 	id := convert.MaintenanceCheck("", serviceID, "").CheckID
-	return h.changeAndSync(ctx, r, agents.Write, func(s *local.Snapshot) []target { return ofNewCheck(s, serviceID, id) },
+	err := h.change(ctx, r, agents.Write, func(s *local.Snapshot) []target { return ofNewCheck(s, serviceID, id) },
 		func() error { return h.state.Maintenance(serviceID, enable, reason, originOf(r).Credential) })
+	if err != nil || h.syncer.Flush(ctx) || !enable {
+		return err
+	}
+	return h.state.Defer(local.Registration{ServiceID: serviceID, CheckID: id}, nil)
 }

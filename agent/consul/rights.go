@@ -49,6 +49,8 @@ func (t target) String() string {
 type authority struct {
 	agent *Agent
 	known *cache.Cache
+	// changed requests that known is saved.
+	changed chan struct{}
 }
 
 // rights returns the rights of a request on each target. It asks the servers, unless they have recently
@@ -61,7 +63,7 @@ func (a authority) rights(ctx context.Context, r *endpoint.Request, wanted agent
 	question := agents.Question{Node: a.agent.initial.Node}
 	for i, t := range targets {
 		question.Subjects = append(question.Subjects, t.Subject)
-		keys[i] = cache.KeyOf(credential.Token, strconv.FormatBool(credential.Own), t.Name, t.ID)
+		keys[i] = cache.KeyOf(credential.Token, strconv.FormatBool(credential.Own), t.Name, t.ID, question.Node, a.agent.options.Tenant, a.agent.options.Namespace)
 		last, found := a.known.Get(keys[i])
 		if rights[i] = agents.Rights(last.Index); !found && (t.owner == nil || servers.Resolve(*t.owner) == credential) {
 			rights[i] = allRights
@@ -84,7 +86,7 @@ func (a authority) rights(ctx context.Context, r *endpoint.Request, wanted agent
 		return nil, fault.New(fault.Internal, "the server has answered %d of %d questions", len(answer), len(targets))
 	}
 	for i, key := range keys {
-		a.known.Put(key, cache.Entry{Index: uint64(answer[i]), Received: time.Now()})
+		a.remember(key, answer[i])
 	}
 	return answer, err
 }

@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"strconv"
 
-	"supercluster/agent/consul/cache"
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/agentapi"
 	"supercluster/api/consul/agents"
@@ -25,7 +24,7 @@ type handle = func(context.Context, *endpoint.Request) (endpoint.Response, error
 
 // handler returns the handler of the HTTP listener.
 func (a *Agent) handler() (http.Handler, error) {
-	h := &host{Agent: a, authority: authority{a, cache.New(rightsSize)}}
+	h := &host{Agent: a}
 	own := func(verb, path string, handle handle) endpoint.Endpoint {
 		return endpoint.Endpoint{Verb: verb, Path: "/v1/agent/" + path, Row: rpc.Method{Name: "Agent"}, Handle: handle}
 	}
@@ -88,27 +87,28 @@ func (a *Agent) otherMetrics(context.Context, *endpoint.Request) (endpoint.Respo
 }
 
 // administer returns an endpoint for callers who may change the node.
-func (h *host) administer(do func() error) handle {
+func (h *host) administer(do func(context.Context) error) handle {
 	return func(ctx context.Context, r *endpoint.Request) (endpoint.Response, error) {
 		if err := h.authority.require(ctx, r, agents.Write, nodeTarget()); err != nil {
 			return endpoint.Response{}, err
 		}
-		err := do()
-		if err == nil {
-			h.syncer.Flush(ctx)
-		}
-		return endpoint.Response{}, err
+		return endpoint.Response{}, do(ctx)
 	}
 }
 
-func (a *Agent) reloadForClient() error {
-	if err := a.reload(); err != nil {
+func (a *Agent) reloadForClient(ctx context.Context) error {
+	if err := a.reload(ctx); err != nil {
 		return endpoint.Errorf(http.StatusInternalServerError, "Failed to reload configs: %v", err)
+	}
+	if a.syncer.Flush(ctx) {
+		if err := a.rejectedDefinitions(); err != nil {
+			return endpoint.Errorf(http.StatusInternalServerError, "Reloaded the configs, but the servers reject definitions: %v", err)
+		}
 	}
 	return nil
 }
 
-func (a *Agent) leaveForClient() error {
+func (a *Agent) leaveForClient(context.Context) error {
 	a.leave()
 	return nil
 }

@@ -48,6 +48,8 @@ type settings struct {
 	files                  *files.Config
 	domains                []string
 	fallback, dnsAuthority upstream.Credential
+	// sources are those of the definitions.
+	sources map[string]string
 }
 
 func loadSettings(load func() (agent.Consul, error)) (*settings, error) {
@@ -68,6 +70,7 @@ func loadSettings(load func() (agent.Consul, error)) (*settings, error) {
 		Node: cmp.Or(f.NodeName, hostname), Advertise: cmp.Or(f.Advertise, f.Bind), DataDir: f.DataDir, NodeMeta: f.NodeMeta, NodeTTL: defaultTTL,
 		HTTP: listenAddress(cmp.Or(f.HTTPAddress, f.Client), cmp.Or(f.HTTPPort, 8500)), DNS: listenAddress(cmp.Or(f.DNSAddress, f.Client), cmp.Or(f.DNSPort, 8600)),
 		Recursors: f.Recursors, LeaveOnTerminate: cmp.Or(f.LeaveOnTerminate, new(true)), ShareCredentials: new(false), CacheMiB: defaultCacheMiB,
+		LocalScriptChecks: new(f.ScriptsEnabled()),
 	})
 	s.Recursors = slices.Clone(s.Recursors)
 	for i, address := range s.Recursors {
@@ -78,7 +81,11 @@ func loadSettings(load func() (agent.Consul, error)) (*settings, error) {
 	if err := s.validate(); err != nil {
 		return nil, err
 	}
-	return s, s.loadTokens()
+	if err := s.loadTokens(); err != nil {
+		return nil, err
+	}
+	s.warnOfConsulTokens()
+	return s, nil
 }
 
 func listenAddress(host string, port int) string {

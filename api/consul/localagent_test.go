@@ -23,7 +23,7 @@ func TestLocalAgent_ServesItsNode(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer backend.Close()
 	server := newClient(t)
-	a := newLocalAgent(t, server).file("node.json", `{"node_meta": {"rack": "r1"}}`).file("web.hcl", fmt.Sprintf(`service {
+	a := newLocalAgent(t, server).file("node.json", `{"node_meta": {"rack": "r1"}, "enable_local_script_checks": true}`).file("web.hcl", fmt.Sprintf(`service {
   name = "web"
   port = 80
   check { http = %q, interval = "1s" }
@@ -243,9 +243,11 @@ func TestLocalAgent_TwoWithOneName(t *testing.T) {
 			t.Errorf("%+v: got %v", tt, err)
 		}
 	}
+	server.get(hostServices).want(http.StatusOK, before)
 	first.must(first.stop())
 	first.started().get("/v1/agent/services").want(http.StatusOK, "saved")
-	server.get(hostServices).want(http.StatusOK, before)
+	_, services, _ := strings.Cut(before, `"Services"`) // the node records the new process
+	server.get(hostServices).want(http.StatusOK, `"Services"`+services)
 }
 
 func TestLocalAgent_DeathEndsServicesAndSessions(t *testing.T) {

@@ -56,17 +56,19 @@ func isMaintenance(checkID string) bool {
 	return checkID == wire.NodeMaintenance || strings.HasPrefix(checkID, wire.ServiceMaintenancePrefix)
 }
 
-// compareAll replaces synced with the content of the catalog, and adopts the tags that others may set.
+// compareAll replaces synced with the content of the catalog, and adopts the tags and the maintenance mode that
+// others may set.
 func (s *Syncer) compareAll(ctx context.Context) error {
-	var node struct{ Services map[string]*wire.Service }
+	var node catalogNode
 	var checks []*wire.Check
 	r := s.cfg.Request(own)
-	r.Method, r.Path = http.MethodGet, "/v1/catalog/node/"+s.cfg.Node().Node
-	if err := s.cfg.Servers.Call(ctx, r, nil, &node); err != nil {
+	// The checks go first, so that the removal of a service does not look like the end of its maintenance.
+	r.Method, r.Path = http.MethodGet, "/v1/health/node/"+s.cfg.Node().Node
+	if err := s.cfg.Servers.Call(ctx, r, nil, &checks); err != nil {
 		return err
 	}
-	r.Path = "/v1/health/node/" + s.cfg.Node().Node
-	if err := s.cfg.Servers.Call(ctx, r, nil, &checks); err != nil {
+	r.Path = "/v1/catalog/node/" + s.cfg.Node().Node
+	if err := s.cfg.Servers.Call(ctx, r, nil, &node); err != nil {
 		return err
 	}
 	before, snapshot := s.synced, s.cfg.State.Snapshot()
@@ -98,13 +100,12 @@ func (s *Syncer) compareAll(ctx context.Context) error {
 		}
 	}
 	for _, c := range checks {
-		// Maintenance mode that was started on the servers stays.
-		if _, mine := snapshot.Checks[c.CheckID]; c.CheckID != wire.SerfCheck && (mine || !isMaintenance(c.CheckID)) {
+		if c.CheckID != wire.SerfCheck {
 			found(key{true, c.CheckID}, record{content: checkContent(c), output: c.Output, serviceID: c.ServiceID})
 		}
 	}
 	s.retryRejected()
-	return nil
+	return s.followMaintenance(snapshot, node, checks)
 }
 
 // distrust makes the next pass write everything again.

@@ -77,6 +77,7 @@ func (s *Syncer) plan(snapshot *local.Snapshot) (writes []*write) {
 		c, k := snapshot.Checks[id], key{true, id}
 		r, w := s.synced[k], byService[c.Check.ServiceID]
 		switch newOutput := r.output != c.Check.Output && (r.compared || r.output == ""); {
+		case c.Seen != 0: // the catalog decides
 		case r.content == checkContent(c.Check) && !newOutput && (w == nil || w.service == nil):
 			r.compared = false
 			s.synced[k] = r
@@ -145,8 +146,7 @@ func (s *Syncer) remove(ctx context.Context, snapshot *local.Snapshot, checks bo
 	for k, r := range s.synced {
 		what, exists := wire.Deregistration{ServiceID: k.id}, snapshot.Services[k.id].Service != nil
 		if checks {
-			_, ended := snapshot.Ended[k.id]
-			what, exists = wire.Deregistration{CheckID: k.id}, ended || snapshot.Checks[k.id].Check != nil
+			what, exists = wire.Deregistration{CheckID: k.id}, isMaintenance(k.id) || snapshot.Checks[k.id].Check != nil
 		}
 		if k.check != checks || exists || k.id == "" { // without an ID, it would remove the node
 			continue
@@ -200,6 +200,27 @@ func (s *Syncer) try(ctx context.Context, k key, attempt string, attempted map[k
 		s.cfg.Log.Error("the servers reject a change", map[bool]string{false: "service", true: "check"}[k.check], k.id, "error", err)
 	}
 	return false, nil
+}
+
+// confirm follows a complete push. It undoes the rejected registrations whose clients no longer wait, and reads back
+// new maintenance, so that the next change on the servers counts as a later one.
+func (s *Syncer) confirm(ctx context.Context, pushed *local.Snapshot) error {
+	undone, err := s.cfg.State.Confirm(pushed, func(r local.Registration) bool { return s.Rejection(r.ServiceID, r.CheckID) != nil })
+	for _, r := range undone {
+		s.cfg.Log.Warn("undid a registration that the servers reject", "service", r.ServiceID, "check", r.CheckID)
+	}
+	if err != nil {
+		return err
+	}
+	for id, c := range pushed.Checks {
+		if isMaintenance(id) && c.Seen == 0 && s.Rejection(c.Check.ServiceID, id) == nil {
+			if err := s.compareAll(ctx); fault.Is(err, fault.Unavailable) {
+				return err
+			}
+			break // the periodic comparison logs other errors
+		}
+	}
+	return nil
 }
 
 func (s *Syncer) retryRejected() {

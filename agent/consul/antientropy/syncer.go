@@ -6,6 +6,7 @@
 //	I2 a service appears in the catalog together with its checks
 //	I3 only a definition's own credential can register it or make it healthy; a rejected one does not delay others
 //	I4 a catalog that equals the local state causes no write
+//	I5 maintenance mode follows the catalog, except for a local change that the catalog has not had yet
 //
 // A Syncer is safe for concurrent use. Run may be called once.
 package antientropy
@@ -45,6 +46,9 @@ type Config struct {
 	State   *local.State
 	// Node returns the node. Only its metadata and tagged addresses can change.
 	Node func() *wire.Node
+	// Process and Stopped are those of agents.Heartbeat.
+	Process agents.Process
+	Stopped string
 	// TTL is the time without a heartbeat after which the node is critical.
 	TTL           time.Duration
 	ComparePeriod time.Duration
@@ -104,6 +108,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 	defer passes.Wait()
 	defer cancel()
 	passes.Go(func() { s.runPasses(ctx) })
+	passes.Go(func() { s.watchMaintenance(ctx) })
 	return s.runHeartbeats(ctx)
 }
 
@@ -120,25 +125,30 @@ func (s *Syncer) Member() bool {
 	return s.member
 }
 
-// Flush waits for an attempt to sync the current state, unless the servers are down.
-func (s *Syncer) Flush(ctx context.Context) {
+// Flush waits for an attempt to sync the current state, unless the servers are down. It returns false if
+// the servers may not have judged that state yet.
+func (s *Syncer) Flush(ctx context.Context) bool {
 	s.mu.Lock()
 	member, passed := s.member, s.passed
 	s.mu.Unlock()
 	if !member || s.cfg.Servers.Down() {
-		return
+		return false
 	}
 	signal(s.wake)
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 	select {
 	case <-passed:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.member && !s.compare
 	case <-ctx.Done():
+		return false
 	}
 }
 
 func (s *Syncer) runHeartbeats(ctx context.Context) error {
-	var discovered, failingSince time.Time
+	var discovered, failingSince, lockedSince time.Time
 	var logged string
 	attempted := sync.OnceFunc(func() { close(s.attempted) })
 	for pause, joined := retry.FirstPause, false; ; {
@@ -151,10 +161,18 @@ func (s *Syncer) runHeartbeats(ctx context.Context) error {
 			err = s.discover(ctx, err)
 		}
 		next := s.cfg.TTL / 5
-		switch e, _ := errors.AsType[*endpoint.Error](err); {
+		e, _ := errors.AsType[*endpoint.Error](err)
+		// The process that has the node may have died with its host. Then its TTL ends.
+		locked := e != nil && e.Status == http.StatusLocked
+		if !locked {
+			lockedSince = time.Time{}
+		} else if lockedSince.IsZero() {
+			lockedSince = time.Now()
+		}
+		switch {
 		case ctx.Err() != nil:
 			return nil
-		case e != nil && e.Status == http.StatusConflict:
+		case e != nil && e.Status == http.StatusConflict, locked && (joined || time.Since(lockedSince) > 2*s.cfg.TTL):
 			return fault.New(fault.Exists, "%s", e.Text)
 		case e != nil && e.Status == http.StatusBadRequest && !joined:
 			return fault.New(fault.Invalid, "the servers reject the node: %s", e.Text)
@@ -202,7 +220,7 @@ func (s *Syncer) heartbeat(ctx context.Context) error {
 	r := s.cfg.Request(own)
 	r.Method, r.Path, r.Probe, r.Timeout = http.MethodPut, agents.HeartbeatPath, true, s.probeTimeout()
 	var m agents.Membership
-	err := s.cfg.Servers.Call(ctx, r, agents.Heartbeat{Node: s.cfg.Node(), TTL: wire.Duration(s.cfg.TTL)}, &m)
+	err := s.cfg.Servers.Call(ctx, r, agents.Heartbeat{Node: s.cfg.Node(), TTL: wire.Duration(s.cfg.TTL), Process: s.cfg.Process, Stopped: s.cfg.Stopped}, &m)
 	if err == nil {
 		s.cfg.Joined(m)
 	}
@@ -286,6 +304,9 @@ func (s *Syncer) attempt(ctx context.Context, due bool) (changed <-chan struct{}
 	}
 	if err == nil {
 		err = s.push(ctx, snapshot)
+	}
+	if err == nil {
+		err = s.confirm(ctx, snapshot)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

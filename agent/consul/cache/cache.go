@@ -88,6 +88,17 @@ func (c *Cache) Get(key Key) (Entry, bool) {
 	return element.Value.(*item).Entry, true
 }
 
+// All returns a copy of the entries.
+func (c *Cache) All() map[Key]Entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := make(map[Key]Entry, len(c.byKey))
+	for key, element := range c.byKey {
+		all[key] = element.Value.(*item).Entry
+	}
+	return all
+}
+
 // Delete removes the entry of a key.
 func (c *Cache) Delete(key Key) {
 	c.mu.Lock()

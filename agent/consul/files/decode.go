@@ -60,6 +60,10 @@ func (r *reader) assign(n *yaml.Node, name string, to reflect.Value) {
 			r.problem(n, `%s must be a duration with a unit, such as "10s"`, name)
 		}
 		return
+	case **wire.Weights:
+		if *p == nil { // unlike in the API, each has a default
+			*p = &wire.Weights{Passing: 1, Warning: 1}
+		}
 	case *json.RawMessage:
 		*p, _ = json.Marshal(r.untyped(n, camel)) // untyped returns only JSON values
 		return
@@ -102,7 +106,9 @@ func (r *reader) field(key, value *yaml.Node, parent string, object reflect.Valu
 	field := object.FieldByNameFunc(func(field string) bool { return fold(field) == name && field != "CheckProbe" })
 	switch {
 	case field.IsValid():
-		r.assign(value, key.Value, field)
+		if r.assign(value, key.Value, field); name == "token" {
+			r.token(value, false)
+		}
 	case name == "script":
 		r.problem(key, `script is not supported; use args = ["/bin/sh", "-c", "COMMAND"]`)
 	default:

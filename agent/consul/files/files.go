@@ -36,6 +36,7 @@ type Config struct {
 	Settings
 	Services []Service
 	Checks   []Check
+	Tokens   []Token
 	// Warnings describe the files and settings that have no effect.
 	Warnings []string
 }
@@ -50,6 +51,12 @@ type Service struct {
 type Check struct {
 	Source     string
 	Definition *wire.CheckDefinition
+}
+
+// Token is a token in a definition, or in a setting if Setting is true. Source is its file and line.
+type Token struct {
+	Source, Secret string
+	Setting        bool
 }
 
 // Read reads the files, and then the .json and .hcl files of each directory in lexical order. A later
@@ -92,6 +99,12 @@ func (r *reader) problem(n *yaml.Node, format string, args ...any) {
 
 func (r *reader) warn(n *yaml.Node, format string, args ...any) {
 	r.config.Warnings = append(r.config.Warnings, r.source(n)+": "+fmt.Sprintf(format, args...))
+}
+
+func (r *reader) token(n *yaml.Node, setting bool) {
+	if n.Value != "" {
+		r.config.Tokens = append(r.config.Tokens, Token{r.source(n), n.Value, setting})
+	}
 }
 
 func (r *reader) list(directory string) (paths []string) {

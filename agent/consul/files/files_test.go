@@ -163,3 +163,11 @@ func TestParse_DamageHasALine(t *testing.T) {
 		}
 	})
 }
+
+func TestParse_EachWeightHasADefault(t *testing.T) {
+	for text, want := range map[string]string{"warning = 0": `{"Passing":1,"Warning":0}`, "passing = 3": `{"Passing":3,"Warning":1}`} {
+		if c, problems := parse("a.hcl", "service { weights { "+text+" } }"); problems != "" || !strings.Contains(content(c), want) {
+			t.Errorf("%s: got %s; problems: %s", text, content(c), problems)
+		}
+	}
+}

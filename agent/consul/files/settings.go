@@ -28,9 +28,9 @@ type Settings struct {
 	Scripts, LocalScripts                     *bool
 }
 
-// ScriptsDisabled reports whether the files turn script checks off.
-func (s *Settings) ScriptsDisabled() bool {
-	return (s.Scripts != nil || s.LocalScripts != nil) && (s.Scripts == nil || !*s.Scripts) && (s.LocalScripts == nil || !*s.LocalScripts)
+// ScriptsEnabled reports whether the files turn script checks on.
+func (s *Settings) ScriptsEnabled() bool {
+	return s.Scripts != nil && *s.Scripts || s.LocalScripts != nil && *s.LocalScripts
 }
 
 // unused are the other top-level keys of Consul. Any key that is not here is probably misspelled.
@@ -65,7 +65,9 @@ var replacements = map[string]string{
 func (r *reader) setting(key, value *yaml.Node) {
 	s, name := &r.config.Settings, strings.ToLower(key.Value)
 	if to := s.plain(name); to != nil {
-		r.decode(value, name, to)
+		if r.decode(value, name, to); name == "acl_token" || strings.HasPrefix(name, "acl.tokens.") {
+			r.token(value, true)
+		}
 		return
 	}
 	switch name {

@@ -3,6 +3,7 @@ package local
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -45,6 +46,15 @@ func (d *Directory) Close() {
 	if d != nil {
 		_ = d.handle.Close()
 	}
+}
+
+// Identity returns a text that differs between all directories that are open on a host, including copies.
+func (d *Directory) Identity() string {
+	var stat syscall.Stat_t
+	if d == nil || syscall.Fstat(int(d.handle.Fd()), &stat) != nil {
+		return ""
+	}
+	return fmt.Sprintf("%x:%x", stat.Dev, stat.Ino)
 }
 
 // Path returns the path of a file.
@@ -141,7 +151,7 @@ func (d definitions) valid() bool {
 			return false
 		}
 	}
-	return d.Services != nil && d.Checks != nil && d.Ended != nil
+	return d.Services != nil && d.Checks != nil && d.Ended != nil && d.Unconfirmed != nil
 }
 
 // saveResults saves the results of the checks, so that a restart does not make services critical.

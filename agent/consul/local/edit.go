@@ -49,7 +49,16 @@ func (s *State) Register(v Service, checks []Check, replaceChecks bool) (undo fu
 	id := v.Service.ID
 	var before definitions
 	err = s.update(func(next definitions) error {
-		before = s.defined
+		before = definitions{Services: map[string]Service{}, Checks: map[string]Check{}}
+		restore(before.Services, next.Services, id)
+		for _, c := range checks {
+			restore(before.Checks, next.Checks, c.Definition.ID)
+		}
+		for checkID, c := range next.Checks {
+			if c.Definition.ServiceID == id {
+				before.Checks[checkID] = c
+			}
+		}
 		for checkID, c := range next.Checks {
 			switch {
 			case c.Definition.ServiceID != id:
@@ -110,19 +119,20 @@ func (s *State) Deregister(id string) error {
 // replaced again.
 func (s *State) RegisterCheck(c Check) (undo func() error, err error) {
 	d := c.Definition
-	var before definitions
+	before := map[string]Check{}
 	err = s.update(func(next definitions) error {
 		if d.ServiceID != "" && next.Services[d.ServiceID].Service == nil {
 			return noService(d.ServiceID)
 		}
-		before, next.Checks[d.ID] = s.defined, c
+		restore(before, next.Checks, d.ID)
+		next.Checks[d.ID] = c
 		delete(next.Ended, d.ID)
 		return nil
 	})
 	return func() error {
 		return s.update(func(next definitions) error {
 			if next.Checks[d.ID].Definition == d {
-				restore(next.Checks, before.Checks, d.ID)
+				restore(next.Checks, before, d.ID)
 			}
 			return nil
 		})
@@ -154,6 +164,39 @@ func (s *State) Maintenance(serviceID string, enable bool, reason string, creden
 		}
 		delete(next.Checks, id)
 		next.Ended[id] = credential
+		return nil
+	})
+}
+
+// MaintenanceChange is the maintenance mode that a service gets, or the node if ServiceID is empty.
+type MaintenanceChange struct {
+	ServiceID, Reason string
+	Enable            bool
+	// Seen is that of the Check.
+	Seen uint64
+}
+
+// AdoptMaintenance applies changes from the catalog, except where maintenance mode has changed here since a snapshot.
+func (s *State) AdoptMaintenance(since *Snapshot, changes []MaintenanceChange) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	return s.update(func(next definitions) error {
+		for _, m := range changes {
+			id := convert.MaintenanceCheck("", m.ServiceID, "").CheckID
+			c, exists := next.Checks[id]
+			if _, ended := next.Ended[id]; ended || c.Definition != since.defined.Checks[id].Definition {
+				continue
+			}
+			if !exists {
+				c = Check{Maintenance: true, Origin: Origin{Credential: next.Services[m.ServiceID].Credential}}
+				c.Credential.Own = c.Credential.Own || m.ServiceID == ""
+			}
+			c.Definition, c.Seen = &wire.CheckDefinition{ID: id, CheckID: id, ServiceID: m.ServiceID, Notes: m.Reason}, m.Seen
+			if next.Checks[id] = c; !m.Enable {
+				delete(next.Checks, id)
+			}
+		}
 		return nil
 	})
 }

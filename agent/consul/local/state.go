@@ -52,6 +52,8 @@ type Check struct {
 	// Definition of a maintenance check has only the IDs, and the reason in Notes.
 	Definition  *wire.CheckDefinition
 	Maintenance bool `json:",omitempty"`
+	// Seen is set once the catalog has shown this maintenance. It is the CreateIndex of the service or node there.
+	Seen uint64 `json:",omitempty"`
 	Origin
 }
 
@@ -61,16 +63,20 @@ type definitions struct {
 	Checks   map[string]Check
 	// Ended has the maintenance checks that were removed here, but not yet in the catalog.
 	Ended map[string]upstream.Credential
+	// Unconfirmed has the registrations that were accepted without the servers, by a unique ID.
+	Unconfirmed map[string]Registration
 }
 
 func (d definitions) clone() definitions {
-	return definitions{maps.Clone(d.Services), maps.Clone(d.Checks), maps.Clone(d.Ended)}
+	return definitions{maps.Clone(d.Services), maps.Clone(d.Checks), maps.Clone(d.Ended), maps.Clone(d.Unconfirmed)}
 }
 
 // Result is a check with its status.
 type Result struct {
 	Check *wire.Check
 	Origin
+	// Seen is that of the Check.
+	Seen uint64
 }
 
 // Snapshot is the state at one time. It must not be changed.
@@ -80,6 +86,7 @@ type Snapshot struct {
 	Ended    map[string]upstream.Credential
 	// Changed is closed when there is a newer snapshot.
 	Changed <-chan struct{}
+	defined definitions
 }
 
 // Config holds the dependencies of a State.
@@ -104,6 +111,10 @@ type State struct {
 	// saved is the content of the file of definitions.
 	saved string
 
+	// confirming guards undos, which has the ways to undo each unconfirmed registration, the latest last.
+	confirming sync.Mutex
+	undos      map[Registration][]func() error
+
 	mu       sync.Mutex
 	defined  definitions
 	runs     map[string]*run
@@ -116,7 +127,8 @@ type State struct {
 // New returns the saved state together with the definitions of files. It starts nothing.
 func New(cfg Config, services []Service, defined []Check) (*State, error) {
 	s := &State{cfg: cfg, wake: make(chan struct{}, 1), changed: make(chan struct{}), runs: map[string]*run{}}
-	s.defined = definitions{map[string]Service{}, map[string]Check{}, map[string]upstream.Credential{}}
+	s.defined = definitions{map[string]Service{}, map[string]Check{}, map[string]upstream.Credential{}, map[string]Registration{}}
+	s.undos = map[Registration][]func() error{}
 	if err := s.restore(); err != nil {
 		return nil, err
 	}
@@ -128,9 +140,9 @@ func (s *State) Snapshot() *Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.snapshot == nil {
-		s.snapshot = &Snapshot{Services: s.defined.Services, Checks: make(map[string]Result, len(s.runs)), Ended: s.defined.Ended, Changed: s.changed}
+		s.snapshot = &Snapshot{Services: s.defined.Services, Checks: make(map[string]Result, len(s.runs)), Ended: s.defined.Ended, Changed: s.changed, defined: s.defined}
 		for id, c := range s.defined.Checks {
-			s.snapshot.Checks[id] = Result{s.describe(c, s.runs[id]), c.Origin}
+			s.snapshot.Checks[id] = Result{s.describe(c, s.runs[id]), c.Origin, c.Seen}
 		}
 	}
 	return s.snapshot

@@ -1,14 +1,14 @@
 // Package agents serves the endpoints that local agents need besides the Consul API: the heartbeat
 // that registers a node and keeps it alive, and the permissions of their clients.
 //
-// Invariant: a node name belongs to one agent for as long as its serfHealth check passes.
+// Invariant: the name and the ID of a node belong to one agent for as long as its serfHealth check passes.
 //
 // It keeps no state, and is safe for concurrent use.
 package agents
 
 import (
-	"cmp"
 	"context"
+	"encoding/json"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -49,8 +49,11 @@ var serfCheck = consulname.Check(wire.SerfCheck)
 // Heartbeat is the body of a heartbeat.
 type Heartbeat struct {
 	// Node has a datacenter only if the agent requires one.
-	Node *wire.Node
-	TTL  wire.Duration
+	Node    *wire.Node
+	TTL     wire.Duration
+	Process Process
+	// Stopped is the Run of the last process that has stopped cleanly in the data directory.
+	Stopped string
 }
 
 // Membership is the response to a heartbeat.
@@ -133,6 +136,8 @@ func (cfg Config) validate(h Heartbeat) error {
 	switch n := h.Node; {
 	case n == nil || n.Node == "" || n.ID == "" || n.Address == "":
 		return endpoint.Errorf(http.StatusBadRequest, "A heartbeat requires the name, the ID and the address of the node")
+	case max(len(h.Process.Run), len(h.Process.Boot), len(h.Process.Directory)) > maxProcessField:
+		return endpoint.Errorf(http.StatusBadRequest, "A field of the process can have at most %d bytes", maxProcessField)
 	case time.Duration(h.TTL) < MinTTL || time.Duration(h.TTL) > MaxTTL:
 		return endpoint.Errorf(http.StatusBadRequest, "The TTL of a node must be between %v and %v", MinTTL, MaxTTL)
 	case n.Datacenter != "" && !strings.EqualFold(n.Datacenter, cfg.Datacenter):
@@ -164,7 +169,7 @@ func isAlive(node *registry.InstanceView) bool {
 // describes reports whether a node, which may be nil, is registered as the heartbeat says.
 func (h Heartbeat) describes(node *registry.InstanceView) bool {
 	i := serfIndex(node)
-	if i < 0 || node.Checks[i].GetTtl().AsDuration() != time.Duration(h.TTL) {
+	if i < 0 || node.Checks[i].GetTtl().AsDuration() != time.Duration(h.TTL) || processOf(node) != h.Process {
 		return false
 	}
 	n := convert.Node(node)
@@ -172,18 +177,20 @@ func (h Heartbeat) describes(node *registry.InstanceView) bool {
 		maps.Equal(n.Meta, h.Node.Meta) && maps.Equal(n.TaggedAddresses, h.Node.TaggedAddresses)
 }
 
-// claim registers the node as alive, and keeps its other checks. The address tells apart two hosts that were
-// cloned with one data directory.
+// claim registers the node as alive, and keeps its other checks.
 func (h Heartbeat) claim(v *registry.View, ns registry.NamespaceKey, key registry.InstanceKey) (registry.Edit, error) {
+	if err := h.checkID(v, key); err != nil {
+		return registry.Edit{}, err
+	}
 	serf := convert.SerfCheck(h.Node.Node)
 	serf.Definition.TTL = h.TTL
 	next := convert.NodeInstance(ns, h.Node)
 	next.Checks = []*pb.Check{convert.ExternalCheck(serf)}
+	process, _ := json.Marshal(h.Process) // it has only strings
+	next.Checks[0].Consul.Fields = string(process)
 	if node, exists := v.Instance(key); exists {
-		if n := convert.Node(node); isAlive(node) && (n.ID != h.Node.ID || n.Address != h.Node.Address) {
-			return registry.Edit{}, endpoint.Errorf(http.StatusConflict,
-				"Node name %q is reserved by the running agent with ID %s at %s; start this agent with another --node, or stop that one and wait up to %v",
-				n.Node, cmp.Or(n.ID, "none"), n.Address, node.Checks[serfIndex(node)].GetTtl().AsDuration())
+		if err := h.checkName(node); err != nil {
+			return registry.Edit{}, err
 		}
 		for _, c := range node.Checks {
 			if c.GetId() != serfCheck {

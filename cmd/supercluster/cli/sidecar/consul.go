@@ -28,9 +28,9 @@ import (
 // consulFlags are the flags with which the agent replaces a Consul agent.
 type consulFlags struct {
 	agent.Consul
-	enabled      bool
-	meta         []string
-	share, leave bool
+	enabled               bool
+	meta                  []string
+	share, leave, scripts bool
 }
 
 func (c *consulFlags) add(cmd *cobra.Command) {
@@ -51,6 +51,7 @@ func (c *consulFlags) add(cmd *cobra.Command) {
 	f.StringVar(&c.DNSTokenFile, "dns-token-file", "", "(Consul) file with the token for DNS queries (default: the default token)")
 	f.BoolVar(&c.share, "share-credentials", false, "(Consul) give requests without a token the agent's own token or certificate")
 	f.BoolVar(&c.leave, "leave-on-terminate", true, "(Consul) remove the node from the catalog when the agent stops")
+	f.BoolVar(&c.scripts, "enable-local-script-checks", false, "(Consul) run the script checks of definition files; the API can never register one")
 	f.IntVar(&c.CacheMiB, "cache-mib", 0, "(Consul) size of the responses that are kept for outages, in MiB (default 64)")
 }
 
@@ -59,6 +60,9 @@ func (c *consulFlags) parse(cmd *cobra.Command) error {
 	f := cmd.Flags()
 	if f.Changed("share-credentials") {
 		c.ShareCredentials = &c.share
+	}
+	if f.Changed("enable-local-script-checks") {
+		c.LocalScriptChecks = &c.scripts
 	}
 	if f.Changed("leave-on-terminate") {
 		c.LeaveOnTerminate = &c.leave

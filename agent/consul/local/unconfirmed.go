@@ -1,0 +1,104 @@
+package local
+
+import (
+	"maps"
+	"slices"
+
+	"supercluster/api/consul/wire"
+)
+
+// maxUndos is how many unconfirmed versions of one registration can be undone one by one.
+const maxUndos = 4
+
+// Registration names a check, or a service if CheckID is empty.
+type Registration struct{ ServiceID, CheckID string }
+
+// Defer records that the servers have yet to judge a registration. If they reject it, Confirm calls undo. It removes
+// the registration instead if undo is nil, or after a restart.
+func (s *State) Defer(r Registration, undo func() error) error {
+	s.confirming.Lock()
+	defer s.confirming.Unlock()
+	var gone []Registration
+	err := s.update(func(next definitions) error {
+		maps.DeleteFunc(next.Unconfirmed, func(_ string, other Registration) bool {
+			if !next.has(other) {
+				gone = append(gone, other)
+			}
+			return other == r || !next.has(other)
+		})
+		next.Unconfirmed[wire.NewUUID()] = r
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, other := range gone {
+		delete(s.undos, other)
+	}
+	if undo != nil {
+		s.undos[r] = append(s.undos[r], undo)
+	}
+	if len(s.undos[r]) > maxUndos {
+		s.undos[r] = slices.Delete(s.undos[r], 0, 2)
+		s.undos[r] = slices.Insert(s.undos[r], 0, nil) // the oldest version is forgotten, so it can only be removed
+	}
+	return nil
+}
+
+func (d definitions) has(r Registration) bool {
+	if r.CheckID != "" {
+		return d.Checks[r.CheckID].Definition != nil
+	}
+	return d.Services[r.ServiceID].Service != nil
+}
+
+// Confirm settles the deferred registrations of a snapshot that the servers have judged. It returns the rejected ones.
+func (s *State) Confirm(judged *Snapshot, rejected func(Registration) bool) (undone []Registration, _ error) {
+	s.confirming.Lock()
+	defer s.confirming.Unlock()
+	var settled []string
+	for id, r := range judged.defined.Unconfirmed {
+		if _, current := s.Snapshot().defined.Unconfirmed[id]; !current {
+			continue
+		}
+		if judged.defined.has(r) && rejected(r) {
+			undone = append(undone, r)
+			if err := s.undo(judged, r); err != nil {
+				return undone, err
+			}
+			if len(s.undos[r]) > 0 { // the restored version is unconfirmed too
+				continue
+			}
+		}
+		delete(s.undos, r)
+		settled = append(settled, id)
+	}
+	if len(settled) == 0 {
+		return undone, nil
+	}
+	return undone, s.update(func(next definitions) error {
+		for _, id := range settled {
+			delete(next.Unconfirmed, id)
+		}
+		return nil
+	})
+}
+
+// undo reverts the latest version of a registration. The caller holds confirming.
+func (s *State) undo(judged *Snapshot, r Registration) error {
+	if undos := s.undos[r]; len(undos) > 0 {
+		last := undos[len(undos)-1]
+		if s.undos[r] = undos[:len(undos)-1]; last != nil {
+			return last()
+		}
+	}
+	return s.update(func(next definitions) error {
+		if c := next.Checks[r.CheckID]; r.CheckID != "" && !c.File && c.Definition == judged.defined.Checks[r.CheckID].Definition {
+			delete(next.Checks, r.CheckID)
+		}
+		if v := next.Services[r.ServiceID]; r.CheckID == "" && !v.File && v.Service == judged.Services[r.ServiceID].Service {
+			delete(next.Services, r.ServiceID)
+		}
+		return nil
+	})
+}
