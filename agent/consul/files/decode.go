@@ -67,6 +67,9 @@ func (r *reader) assign(n *yaml.Node, name string, to reflect.Value) {
 	case *json.RawMessage:
 		*p, _ = json.Marshal(r.untyped(n, camel)) // untyped returns only JSON values
 		return
+	case *wire.Object:
+		*p, _ = json.Marshal(r.untyped(n, camel)) // untyped returns only JSON values
+		return
 	case *any:
 		*p = r.untyped(n, func(key string) string { return key })
 		return
