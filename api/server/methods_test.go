@@ -22,6 +22,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"supercluster/api/consul/event"
+	"supercluster/api/consul/query"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
 	"supercluster/internal/fault"
@@ -241,6 +243,10 @@ func (m *matrixHarness) firstAnswer(t *testing.T, method string) error {
 // The row of a kind says what calls do with it: those of the table of methods, and no others.
 func TestMethods_UseTheVerbsOfKinds(t *testing.T) {
 	rows := withADS(t).declaredRows()
+	// Only the Consul API has calls for these kinds.
+	for _, e := range slices.Concat(new(query.Queries).Endpoints(), event.Endpoints(event.Config{})) {
+		rows = append(rows, row{Method: e.Row, fullName: consulService + e.Row.Name})
+	}
 	for _, k := range record.Kinds() {
 		verbs := map[access.Verb]bool{}
 		for _, r := range rows {
