@@ -2,6 +2,7 @@ package consul_test
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -142,4 +143,20 @@ func TestLocalAgent_RestartDuringAnOutage(t *testing.T) {
 	server.shows(hostServices, "allowed")
 	a.loses(services, "denied")
 	a.get(services).want(http.StatusOK, "allowed")
+}
+
+func TestLocalAgent_WarnsOfTokensAtTheStart(t *testing.T) {
+	t.Parallel()
+	const foreign = "5f3c1a52-0000-4000-8000-000000000001"
+	dir := t.TempDir()
+	a := newLocalAgent(t, newClient(t)).withDNS().file("a.hcl", fmt.Sprintf("acl { tokens { dns = %q } }", foreign))
+	log, err := os.Create(filepath.Join(dir, "log"))
+	a.server.must(err)
+	t.Cleanup(func() { _ = log.Close() })
+	a.options.Log = slog.New(slog.NewTextHandler(log, nil))
+	a.started().eventually("the agent warns about DNS", func() bool { return strings.Contains(string(readFile(t, dir, "log")), "DNS queries will be refused") })
+	text := string(readFile(t, dir, "log"))
+	if !strings.Contains(text, "a.hcl:1: this is a Consul token") || !strings.Contains(text, "a.hcl:1: the servers reject") || strings.Contains(text, foreign) {
+		t.Errorf("the log is %s", text)
+	}
 }
