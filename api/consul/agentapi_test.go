@@ -109,9 +109,14 @@ func TestAgentAPI_RegisteringAgainKeepsChecksAndMaintenance(t *testing.T) {
 	}
 	c.do(http.MethodGet, "/v1/agent/health/service/name/web", nil).want(http.StatusNotFound, "[]")
 
-	c.put(agentRegister+"?replace-existing-checks", fmt.Sprintf(again, "shop"))
 	c.do(http.MethodGet, "/v1/agent/health/service/name/shop", nil).want(http.StatusServiceUnavailable, `"maintenance"`)
 	c.put("/v1/agent/check/deregister/_service_maintenance:web", nil)
+	if checks := c.agentChecks(); len(checks) != 3 {
+		t.Fatalf("checks are %+v", checks)
+	}
+
+	c.put("/v1/agent/service/maintenance/web?enable=true", nil)
+	c.put(agentRegister+"?replace-existing-checks", fmt.Sprintf(again, "shop"))
 	c.get("/v1/agent/health/service/name/shop").want(http.StatusOK, `"passing"`)
 	if checks, in := c.agentChecks(), c.storedInstances("shop")[0]; len(checks) != 1 || in.GetDeregisterAfter() != nil {
 		t.Fatalf("checks are %+v of %v", checks, in)

@@ -117,6 +117,11 @@ func TestLocalAgent_AntiEntropy(t *testing.T) {
 	server.get("/v1/health/checks/db").want(http.StatusOK, "backup")
 	a.put("/v1/agent/service/maintenance/db?enable=false", nil)
 	server.omits("/v1/health/checks/db", "backup")
+
+	a.put("/v1/agent/service/maintenance/db?enable=true&reason=restore", nil)
+	server.shows("/v1/health/checks/db", "restore")
+	a.put("/v1/agent/service/register?replace-existing-checks", `{"Name": "db"}`)
+	server.omits("/v1/health/checks/db", "restore")
 }
 
 func TestLocalAgent_Outage(t *testing.T) {

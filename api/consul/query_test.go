@@ -191,9 +191,12 @@ func TestQuery_EndsWithItsSession(t *testing.T) {
 	id := c.createQuery(`{"Session":"` + session.ID + `","Service":{"Service":"consul"}}`)
 	c.createQuery(`{"Name":"q","Session":"` + session.ID + `","Service":{"Service":"consul"}}`)
 	c.wantDNS(map[string]string{id + ".query.consul A": "NOERROR | @ A 127.0.0.1 |"})
+	before := c.get("/v1/query").index()
 	c.put("/v1/session/destroy/"+session.ID, nil)
 	c.do(http.MethodGet, "/v1/query/"+id+"/execute", nil).want(http.StatusNotFound, "Query not found")
-	c.get("/v1/query").want(http.StatusOK, "[]")
+	if res := c.get("/v1/query").want(http.StatusOK, "[]"); res.index() <= before {
+		t.Fatalf("the list has changed, and its index went from %d to %d", before, res.index())
+	}
 	c.createQuery(`{"Name":"q","Service":{"Service":"consul"}}`)
 	c.eventually("the query is deleted", func() bool { return c.views.View().Queries(registry.NamespaceOf("", c.namespace)).Len() == 1 })
 	c.wantDNS(map[string]string{id + ".query.consul A": nxdomain, "q.query.consul A": "NOERROR | @ A 127.0.0.1 |"})

@@ -221,7 +221,8 @@ func TestRegister_InvalidRegistrationChangesNothing(t *testing.T) {
 	for body, text := range map[string]string{
 		`"Address":"10.0.0.1"`:                            "Must provide node",
 		`"Node":"n"`:                                      "Must provide address",
-		node + `"ID":"x"`:                                 "Bad node ID",
+		node + `"ID":"x"`:                                 "Bad node ID: uuid string is wrong length",
+		node + `"PeerName":"p"`:                           "PeerName",
 		node + `"Datacenter":"other"`:                     "No path to datacenter",
 		node + `"Service":{"ID":"x"}`:                     "Must provide service name",
 		node + `"Check":{"Name":"c","Node":"other"}`:      "doesn't match register request node",
@@ -237,6 +238,17 @@ func TestRegister_InvalidRegistrationChangesNothing(t *testing.T) {
 	})
 	c.must(err)
 	c.do(http.MethodPut, catalogDeregister, `{"Node":"addr-10-0-0-7","ServiceID":"i"}`).want(http.StatusBadRequest, "native API")
+}
+
+func TestRegister_UnknownFields(t *testing.T) {
+	c := newClient(t)
+	const node = `{"Node":"n","Address":"10.0.0.1",`
+	for _, rest := range []string{`"Meta":{}}`, `"Service":{"Name":"web"}}`, `"Check":{"Name":"c","TTL":"1s"}}`, `"Checks":[{"Name":"c","ID":"c"}]}`} {
+		c.do(http.MethodPut, catalogRegister, node+rest).want(http.StatusBadRequest, "Request decode failed: json: unknown field")
+	}
+	c.put(catalogRegister, node+`"Token":"","ModifyIndex":1,"Check":{"check_id":"c","PeerName":"","Definition":{"TCP":"db:1","IntervalDuration":1}}}`)
+	c.do(http.MethodPut, catalogDeregister, node+`"Service":"web"}`).want(http.StatusBadRequest, "unknown field") // it would delete the node
+	c.get("/v1/health/node/n").want(http.StatusOK, `"TCP":"db:1"`)
 }
 
 func TestRegister_TokenForOneService(t *testing.T) {

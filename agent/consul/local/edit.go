@@ -62,7 +62,7 @@ func (s *State) Register(v Service, checks []Check, replaceChecks bool) (undo fu
 		for checkID, c := range next.Checks {
 			switch {
 			case c.Definition.ServiceID != id:
-			case replaceChecks && !c.Maintenance:
+			case replaceChecks:
 				delete(next.Checks, checkID)
 			default: // the earlier token may be about to expire
 				c.Credential = v.Credential

@@ -8,7 +8,8 @@
 //	I1 no two queries of a namespace have the same name in any letter case
 //	I2 the token of a definition is never stored; an execution has the permissions of its caller
 //	I3 a query never selects instances of another tenant
-//	I4 HTTP does not show a query whose session has ended, and DNS only until the next sweep
+//	I4 HTTP does not show a query whose session has ended, except in a stale or blocked list; those and DNS
+//	   show it until the next sweep
 //
 // All methods are safe for concurrent use.
 package query

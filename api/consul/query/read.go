@@ -16,16 +16,12 @@ import (
 
 func (q *Queries) list(ctx context.Context, r *endpoint.Request) (endpoint.Response, error) {
 	return q.block(ctx, r, access.VerbList, func(v *registry.View) (res endpoint.Response, err error) {
-		s, principal := spaceOf(v, r.Namespace), r.Caller.Current()
+		principal := r.Caller.Current()
 		visible := []*Definition{}
 		for _, x := range q.directories.of(v, r.Namespace).all {
-			switch ended, err := q.ended(ctx, s, &x.Definition); {
-			case err != nil:
-				return res, err
-			case ended:
-			case principal.Allows(permission(r, access.VerbList, x.Name)):
+			if principal.Allows(permission(r, access.VerbList, x.Name)) {
 				visible = append(visible, &x.Definition)
-			default:
+			} else {
 				markFiltered(&res)
 			}
 		}
@@ -69,7 +65,7 @@ func (q *Queries) block(ctx context.Context, r *endpoint.Request, verb access.Ve
 		return endpoint.Response{}, err
 	}
 	if !r.Stale {
-		if err := q.cfg.Core.Reads.CatchUp(ctx); err != nil {
+		if err := q.catchUp(ctx, r.Namespace); err != nil {
 			return endpoint.Response{}, err
 		}
 	}

@@ -49,7 +49,7 @@ func (q *Queries) runSweeps(ctx context.Context) error {
 		q.directories.forgetEmpty(v)
 		for tenant := range v.Tenants() {
 			for namespace := range v.Namespaces(tenant.GetName()) {
-				if err := q.sweep(ctx, v, registry.NamespaceOf(tenant.GetName(), namespace.GetName())); err != nil && ctx.Err() == nil {
+				if _, err := q.sweep(ctx, v, registry.NamespaceOf(tenant.GetName(), namespace.GetName())); err != nil && ctx.Err() == nil {
 					q.cfg.Log.Debug("cannot delete the prepared queries of ended sessions", "error", err)
 				}
 			}
@@ -58,11 +58,13 @@ func (q *Queries) runSweeps(ctx context.Context) error {
 }
 
 // sweep deletes the queries of a namespace whose sessions have ended. Several servers may do so at once.
-func (q *Queries) sweep(ctx context.Context, v *registry.View, ns registry.NamespaceKey) error {
+// It reports whether it found any.
+func (q *Queries) sweep(ctx context.Context, v *registry.View, ns registry.NamespaceKey) (found bool, err error) {
 	s := spaceOf(v, ns)
 	for _, x := range q.directories.of(v, ns).all {
 		ended, err := q.ended(ctx, s, &x.Definition)
 		if ended {
+			found = true
 			_, err = q.cfg.Core.Writes.Apply(ctx, record.Op{Type: record.OpTxn, Tenant: s.tenant, Txn: &record.Txn{
 				Shard: record.ShardData, Needs: record.LevelHardened,
 				Compare: []record.Compare{modifiedAt(s.query(x.ID), x.ModifyIndex), modifiedAt(s.session(x.Session), 0)},
@@ -70,10 +72,22 @@ func (q *Queries) sweep(ctx context.Context, v *registry.View, ns registry.Names
 			}})
 		}
 		if err != nil {
-			return err
+			return found, err
 		}
 	}
-	return nil
+	return found, nil
+}
+
+// catchUp waits until the view has all acknowledged writes, and no query of a namespace whose session they have
+// ended. Such a query is deleted instead of hidden, because a list must not change without its index.
+func (q *Queries) catchUp(ctx context.Context, ns registry.NamespaceKey) error {
+	if err := q.cfg.Core.Reads.CatchUp(ctx); err != nil {
+		return err
+	}
+	if found, err := q.sweep(ctx, q.cfg.Views.View(), ns); err != nil || !found {
+		return err
+	}
+	return q.cfg.Core.Reads.CatchUp(ctx) // another server may have deleted them first
 }
 
 // modifiedAt holds while a record is at a revision. Revision 0 means that there is no record.

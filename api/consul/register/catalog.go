@@ -21,6 +21,8 @@ import (
 	"supercluster/registry/consulname"
 )
 
+const uuidLength = 36
+
 var (
 	uuidFormat = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 	accepted   = endpoint.Response{Encoded: []byte("true")}
@@ -38,14 +40,6 @@ func (g *Registrar) catalogEndpoints() []endpoint.Endpoint {
 	}
 }
 
-// decode reads the body of a catalog request, in which Consul ignores unknown fields.
-func decode(r *endpoint.Request, v any) error {
-	if err := wire.DecodeLenient(r.Body, v); err != nil {
-		return endpoint.Errorf(http.StatusBadRequest, "Request decode failed: %v", err)
-	}
-	return nil
-}
-
 func (g *Registrar) validateDatacenter(name string) error {
 	if name != "" && !strings.EqualFold(name, g.cfg.Datacenter) {
 		return rejected("No path to datacenter: this server writes only to %q; send the request to a server of %q", g.cfg.Datacenter, name)
@@ -56,6 +50,9 @@ func (g *Registrar) validateDatacenter(name string) error {
 func validateNode(n *wire.Node) error {
 	if n.Node == "" {
 		return rejected("Must provide node")
+	}
+	if n.ID != "" && len(n.ID) != uuidLength {
+		return rejected("Bad node ID: uuid string is wrong length")
 	}
 	if n.ID != "" && !uuidFormat.MatchString(n.ID) {
 		return rejected("Bad node ID: uuid is improperly formatted")
@@ -74,7 +71,7 @@ func normalizeService(node string, s *wire.Service) error {
 	case agentapi.IsAnyAddress(s.Address):
 		return rejected("Invalid service address")
 	case s.PeerName != "":
-		return rejected("cannot register requests with PeerName in them")
+		return errPeerName()
 	}
 	if err := agentapi.ValidateMeta(s.Meta, s.Kind != ""); err != nil {
 		return rejected("failed inserting service: Invalid Service Meta for node %s and serviceID %s: %v", node, s.ID, err)
@@ -101,7 +98,7 @@ func normalizeCheck(node string, c *wire.Check) error {
 	return nil
 }
 
-// normalizeRegistration validates a registration, moves Check to Checks, and returns the node.
+// normalizeRegistration validates a registration, and returns the node.
 func (g *Registrar) normalizeRegistration(r *endpoint.Request, reg *wire.Registration) (*wire.Node, error) {
 	node := &wire.Node{ID: reg.ID, Node: reg.Node, Address: reg.Address, TaggedAddresses: reg.TaggedAddresses, Meta: reg.NodeMeta, Locality: reg.Locality}
 	if err := cmp.Or(g.validateDatacenter(reg.Datacenter), validateNode(node)); err != nil {
@@ -121,7 +118,6 @@ func (g *Registrar) normalizeRegistration(r *endpoint.Request, reg *wire.Registr
 		}
 		use(reg.Service.Partition, reg.Service.Namespace)
 	}
-	reg.Checks, reg.Check = slices.DeleteFunc(append(reg.Checks, reg.Check), func(c *wire.Check) bool { return c == nil }), nil
 	for _, c := range reg.Checks {
 		if err := normalizeCheck(reg.Node, c); err != nil {
 			return nil, err
@@ -136,11 +132,11 @@ func (g *Registrar) normalizeRegistration(r *endpoint.Request, reg *wire.Registr
 }
 
 func (g *Registrar) register(ctx context.Context, r *endpoint.Request) (endpoint.Response, error) {
-	var reg wire.Registration
-	if err := decode(r, &reg); err != nil {
+	reg, err := decodeRegistration(r)
+	if err != nil {
 		return endpoint.Response{}, err
 	}
-	node, err := g.normalizeRegistration(r, &reg)
+	node, err := g.normalizeRegistration(r, reg)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -151,10 +147,10 @@ func (g *Registrar) register(ctx context.Context, r *endpoint.Request) (endpoint
 		serviceID = reg.Checks[0].ServiceID
 	}
 	err = g.inTurn(ctx, r.Namespace, reg.Node, serviceID, name, func() error {
-		return g.edit(ctx, r, func(d *draft) error { return d.register(node, &reg) })
+		return g.edit(ctx, r, func(d *draft) error { return d.register(node, reg) })
 	})
 	if err == nil {
-		err = g.renewSerfCheck(ctx, r, &reg)
+		err = g.renewSerfCheck(ctx, r, reg)
 	}
 	return accepted, err
 }
@@ -195,8 +191,8 @@ func (g *Registrar) renewSerfCheck(ctx context.Context, r *endpoint.Request, reg
 }
 
 func (g *Registrar) deregister(ctx context.Context, r *endpoint.Request) (endpoint.Response, error) {
-	var req wire.Deregistration
-	if err := decode(r, &req); err != nil {
+	req, err := decodeDeregistration(r)
+	if err != nil {
 		return endpoint.Response{}, err
 	}
 	if err := cmp.Or(g.validateDatacenter(req.Datacenter), validateNode(&wire.Node{Node: req.Node})); err != nil {
@@ -206,7 +202,7 @@ func (g *Registrar) deregister(ctx context.Context, r *endpoint.Request) (endpoi
 	// A server's node always exists, so settle does not delete the services that one transaction leaves on it.
 	for more := true; more; {
 		err := g.edit(ctx, r, func(d *draft) error {
-			err := d.deregister(&req)
+			err := d.deregister(req)
 			more = d.overflow && d.server(req.Node) != nil
 			return err
 		})

@@ -73,6 +73,9 @@ func (h host) Register(ctx context.Context, r *endpoint.Request, def *wire.Servi
 				e.removeCheck(c.GetId())
 			}
 		}
+		if _, on := e.inMaintenance(); on && replaceChecks { // in Consul it is a check like any other
+			e.setMaintenance(false, "")
+		}
 		for _, c := range def.Checks {
 			if err := d.setDefinedCheck(node, e, c); err != nil {
 				return err

@@ -40,8 +40,9 @@ var accepted = []exception{
 	{request: `PUT /v1/agent/check/register`, consul: `500 ServiceID .* does not exist`, ours: `404 .*`, also: sameText, reason: "1.16.3: AgentRegisterCheck"},
 	{request: `GET /v1/agent/health/.*format=text`, consul: `404 ".*"`, ours: `404 .*`, also: sameText, reason: "1.16.3: AgentHealthServiceByID sends plain text"},
 	{consul: `500 Must provide service name with ID`, ours: `500 Must provide service name \(Service.Service\) when service ID is provided`, reason: "1.16.3: servicePreApply"},
-	{consul: `400 .* invalid duration x`, ours: `400 .* invalid duration "x"`, reason: "1.16.3: built with a Go version whose time.ParseDuration quotes"},
-	{field: `Results\[\]\.KV\.ModifyIndex`, request: `PUT /v1/txn.*"set"`, also: earlierWrite, reason: "1.16.3: kvsSetTxn returns the old index if nothing changes"},
+	{consul: `500 failed inserting check: Missing service registration .*`, ours: `500 Unknown service ID 'none' for check ID 'c'`, reason: "1.16.3: vetRegisterWithACL"},
+	{consul: `.* invalid duration x`, ours: `.* invalid duration "x"`, also: sameWithoutQuotes, reason: "1.16.3: built with a Go version whose time.ParseDuration quotes"},
+	{field: `Results\[\]\.KV\.ModifyIndex`, request: `PUT /v1/txn.*"(set|cas|lock)"`, also: earlierWrite, reason: "1.16.3: kvsSetTxn returns the old index if nothing changes"},
 
 	// Values that describe the process, or that clients only pass back.
 	{field: `consul\.Port|Services\[\]\.Port`, consul: `\d{5}`, ours: `\d{5}`, request: `GET /v1/catalog/node(-services)?/[nN]1`, reason: "each server has its own Raft port"},
@@ -56,10 +57,18 @@ var accepted = []exception{
 		field: `X-Consul-Index`, consul: `stayed`, ours: `moved`, request: `GET /v1/(catalog/|health/|query/.*/ex)`,
 		reason: "a service and its checks are one instance, as are a node and its checks",
 	},
+	{
+		field: afterTreeDelete + `X-Consul-Index`, consul: `stayed`, ours: `moved`, request: `GET /v1/kv/.*(recurse|keys)`,
+		reason: "Consul records only the prefix of a recursive delete, so a longer prefix returns to an old index",
+	},
 	{field: `\.ModifyIndex`, request: `GET /v1/(catalog|health|query/.*/execute)|PUT /v1/txn.*(?i:"(node|service|check)":\{)`, also: laterWrite, reason: "so a change of one raises the indexes of the others"},
 
 	// Behavior that differs on purpose.
 	{field: `response`, also: longerText, reason: "an error continues with its cause"},
+	{
+		request: `GET /v1/agent/checks\?filter=Unknown`, consul: `200 \{\}|500 Selector "Unknown" is not valid`, ours: `500 Failed to create .*: Selector "Unknown" is not valid`,
+		reason: "every endpoint validates a filter before it has results; in Consul, only this one does not",
+	},
 	{field: `\.ServiceTags(\[\])?`, request: `GET /v1/(health|agent|query)`, also: ofCheck, reason: "a check shows the current tags of its service, not those at its last write"},
 	{field: `^\.(Index|LastContact|KnownLeader|ConsistencyLevel)`, request: `GET /v1/query/`, ours: absent, reason: "these are only in the headers"},
 	{field: `Checks\[\]\.Definition\.\w+`, request: `GET /v1/agent/health/`, consul: `(0s|null|false)?`, ours: absent, reason: "empty fields of a definition are omitted, as in /v1/health"},
@@ -76,6 +85,10 @@ var accepted = []exception{
 // sameText reports whether two errors differ only in their status and in quotes.
 func sameText(d difference) bool {
 	return strings.Trim(d.consul[4:], `"`) == strings.Trim(d.ours[4:], `"`)
+}
+
+func sameWithoutQuotes(d difference) bool {
+	return strings.ReplaceAll(d.consul, `"`, "") == strings.ReplaceAll(d.ours, `"`, "")
 }
 
 func longerText(d difference) bool {

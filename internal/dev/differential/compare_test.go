@@ -23,6 +23,8 @@ type pair struct {
 	created map[string]int
 	// reported has the endpoints and fields that have already failed the test.
 	reported map[string]bool
+	// beforeTreeDelete has the paths that were last read before a recursive delete.
+	beforeTreeDelete map[string]bool
 }
 
 func (p *pair) tick() {
@@ -36,6 +38,11 @@ var generates = map[string]string{"PUT /v1/session/create": sessionID, "POST /v1
 // currentIndex in a request is replaced with the ModifyIndex that the request's key has on each server.
 const currentIndex = "987654321"
 
+var treeDelete = regexp.MustCompile(`^DELETE /v1/kv/.*recurse|"delete-tree"`)
+
+// afterTreeDelete precedes the name of the index header in the first read of a path after a recursive delete.
+const afterTreeDelete = "after a recursive delete, "
+
 func (p *pair) write(w write) {
 	p.t.Logf("write %d: %s", len(p.ours.clock), w.request)
 	consul, ours := p.consul.write(w), p.ours.write(w)
@@ -48,6 +55,11 @@ func (p *pair) write(w write) {
 			p.created[kind]++
 			p.consul.learn(id, &consul)
 			p.ours.learn(id, &ours)
+		}
+	}
+	if ours.status == http.StatusOK && treeDelete.MatchString(w.String()) {
+		for path := range p.ours.last {
+			p.beforeTreeDelete[path] = true
 		}
 	}
 	p.settle(w.request)
@@ -103,7 +115,12 @@ func (p *pair) read(r request) {
 	consul, ours := p.consul.do(r), p.ours.do(r)
 	p.compare(r, consul, ours)
 	if consul.status == ours.status && (ours.status == http.StatusOK || ours.status == http.StatusNotFound) {
-		p.compareValues(r.String(), "X-Consul-Index", p.consul.movement(r.path, consul), p.ours.movement(r.path, ours))
+		field := "X-Consul-Index"
+		if p.beforeTreeDelete[r.path] {
+			field = afterTreeDelete + field
+			delete(p.beforeTreeDelete, r.path)
+		}
+		p.compareValues(r.String(), field, p.consul.movement(r.path, consul), p.ours.movement(r.path, ours))
 	}
 }
 

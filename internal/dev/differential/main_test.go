@@ -87,7 +87,10 @@ func startPair(t *testing.T, consul, server string) *pair {
 	ports, err := procs.FreePorts(11)
 	must(t, err)
 	at := func(i int) string { return fmt.Sprint("127.0.0.1:", ports[i]) }
-	p := &pair{t: t, ours: newSide(t, at(0), at(1)), consul: newSide(t, at(7), at(8)), created: map[string]int{}, reported: map[string]bool{}}
+	p := &pair{
+		t: t, ours: newSide(t, at(0), at(1)), consul: newSide(t, at(7), at(8)),
+		created: map[string]int{}, reported: map[string]bool{}, beforeTreeDelete: map[string]bool{},
+	}
 
 	process, err := group.Start("supercluster", server, "dev", "--data-dir", filepath.Join(group.Dir, "data"), "--http", at(0), "--dns", at(1), "--grpc", at(2),
 		"--raft", at(3), "--admin", at(4), "--federation", at(5), "--probe", at(6), "--vault", "", "--etcd", "")

@@ -75,6 +75,10 @@ func (g *generator) ttlCheck() object {
 
 func (g *generator) agentRegister() write {
 	_, s := g.service("Name")
+	// Consul 1.7.3's anti-entropy writes a service with EnableTagOverride and no tags again, at a random time.
+	if list, _ := s["Tags"].([]string); len(list) == 0 && s["EnableTagOverride"] == true {
+		s["Tags"] = tags[:1]
+	}
 	g.with(s, pick(g, object{"Check": g.ttlCheck()}, object{"Checks": []object{g.ttlCheck(), g.ttlCheck()}}))
 	return g.send(http.MethodPut, "/v1/agent/service/register"+g.params("replace-existing-checks=true"), s)
 }
@@ -132,11 +136,38 @@ func (g *generator) session() write {
 func (g *generator) transaction() write {
 	key, ops := pick(g, keys...), []object{}
 	for range 1 + g.IntN(3) {
-		ops = append(ops, pick(g, []object{g.keyOperation(key)}, []object{g.keyOperation(key)}, g.catalogOperations())...)
+		more := slices.Concat(ops, pick(g, []object{g.keyOperation(key)}, []object{g.keyOperation(key)}, g.catalogOperations()))
+		if !setsAndDeletes(more) {
+			ops = more
+		}
 	}
 	w := g.send(http.MethodPut, "/v1/txn", ops)
 	w.key = key
 	return w
+}
+
+// setsAndDeletes reports whether operations both set and delete one node, service or check. SuperCluster writes only
+// their net effect. That is a documented difference, after which the two states could no longer be compared.
+func setsAndDeletes(ops []object) bool {
+	seen := map[[2]any]bool{}
+	for _, op := range ops {
+		for kind, name := range map[string]string{"Node": "Node", "Service": "ID", "Check": "CheckID"} {
+			body, ok := op[kind].(object)
+			if !ok {
+				continue
+			}
+			fields, _ := body[kind].(object)
+			node, ok := body["Node"].(string)
+			if !ok {
+				node, _ = fields["Node"].(string)
+			}
+			subject := [3]any{kind, node, fields[name]}
+			if seen[[2]any{subject, body["Verb"]}] = true; seen[[2]any{subject, "set"}] && seen[[2]any{subject, "delete"}] {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (g *generator) keyOperation(key string) object {
@@ -189,7 +220,7 @@ func (g *generator) invalid() write {
 	const register, node = "/v1/agent/service/register", `{"Node":"alpha","Address":"10.0.0.1",`
 	return pick(g,
 		put(pick(g, register, "/v1/catalog/register", "/v1/catalog/deregister", "/v1/agent/check/register", "/v1/txn", "/v1/session/create"), "{"),
-		put("/v1/catalog/register", pick(g, `{}`, `{"Node":"alpha"}`, node+`"ID":"x"}`, node+`"Service":{"ID":"x"}}`, node+`"Check":{"Name":"c","ServiceID":"none"}}`)),
+		put("/v1/catalog/register", pick(g, `{}`, `{"Node":"alpha"}`, node+`"ID":"x"}`, node+`"Unknown":1}`, node+`"Service":{"ID":"x"}}`, node+`"Check":{"Name":"c","ServiceID":"none"}}`)),
 		put("/v1/catalog/deregister", `{}`),
 		put(register, pick(g, `{}`, `{"Name":"x","Address":"0.0.0.0"}`, `{"Name":"x","Meta":{"a b":""}}`, `{"Name":"x","Weights":{"Passing":0}}`,
 			`{"Name":"x","Check":{"TTL":"1h","Status":"x"}}`, `{"Name":"x","Check":{"TTL":"x"}}`, `{"Name":"x","Unknown":1}`)),
