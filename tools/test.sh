@@ -31,6 +31,9 @@ pure='^supercluster/(api/(origin|refusal|status)|client/flags|cmd/supercluster/(
 pure+='|federation/(feed|link/protocol|liveness|local|placement)|health/check|limits/rule|region/(backup|record|roster|state)|secrets/envelope'
 pure+='|internal/(chunks|config|dev/(kindref|lint|testlines)|dialguard|fault|pemtext|syntax|telemetry/otelenv)|waf/engine|xds/(ir|resources)'
 pure+='|registry(/access|/canary|/format|/plan|/policy|/rbac|/secretspec|/valid)?)$'
+# These packages share no memory between goroutines themselves, so only the long tier runs their tests under the race detector.
+serial='^supercluster/(agent/(consul/(checks|files)|render)|api/(consul/(convert|filter|wire)|etcd/snapshotfile|keyaudit|kv|sweep|vault)'
+serial+='|client/scenario|cmd/supercluster/cli/secrets|federation/channels|secrets/(handover|rekey)|xds/(proxyless|sidecar))$'
 largest='^supercluster/(api/server|cmd/supercluster|federation|xds)$'
 
 fast_tier() {
@@ -59,7 +62,7 @@ packages_of() {
 slow_tier() {
 	other_versions
 	local raced
-	raced=$(go list ./... | grep -vE "$pure|$largest|^supercluster/(chaos|internal/dev)")
+	raced=$(go list ./... | grep -vE "$pure|$serial|$largest|^supercluster/(chaos|internal/dev)")
 	# The slow tests mostly wait, which leaves time to compile the race build.
 	CGO_ENABLED=1 nice -n 19 go list -race -export -test ./api/server ./xds ./federation ./cmd/supercluster $raced >/dev/null &
 	# `make test-clients` runs TestScenarios, with every library.
