@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -209,7 +210,9 @@ func (b builder) addAddresses(set *rrset, tiers []plan.Tier, kind uint16) {
 	}
 	if len(seen) == 0 && len(tiers) > 0 {
 		for e := range endpoints(tiers[0]) {
-			b.addAlias(set, e.Host)
+			if !strings.HasSuffix(e.Host, ".invalid") { // such a name never resolves (RFC 6761)
+				b.addAlias(set, e.Host)
+			}
 		}
 		set.endTier()
 	}

@@ -92,6 +92,18 @@ func TestRegions_ConsulCatalog(t *testing.T) {
 	register(dc2, "10.2.0.3")
 	want(dc1, remote+"&consistent", "", "10.2.0.3")
 
+	// The node of a server has no record, but keeps its address.
+	want(dc2, "/v1/agent/service/register", `{"Name": "db", "Address": "10.2.9.9", "Port": 80}`, "")
+	node := func(r catalogResponse) string {
+		_, rest, _ := strings.Cut(r.body, `"Node":`)
+		nameAndAddress, _, _ := strings.Cut(rest, `"Datacenter"`)
+		return nameAndAddress
+	}
+	there, here := want(dc2, "/v1/catalog/service/db", "", "10.2.9.9"), want(dc1, "/v1/catalog/service/db?dc=dc2&consistent", "", "10.2.9.9")
+	if node(here) != node(there) || !strings.Contains(node(here), `"Address"`) {
+		t.Errorf("the node %s is %s in another region", node(there), node(here))
+	}
+
 	if err := d.setCut("dc1", "dc2", true); err != nil {
 		t.Fatal(err)
 	}
@@ -102,6 +114,10 @@ func TestRegions_ConsulCatalog(t *testing.T) {
 	age, err := time.ParseDuration(cut.header.Get("X-Supercluster-Source-Age"))
 	if err != nil || age < 5*time.Second || cut.number("X-Consul-LastContact") != uint64(age.Milliseconds()) || !strings.Contains(cut.body, "10.2.0.3") {
 		t.Errorf("while dc2 is unreachable: %v %s", cut.header, cut.body)
+	}
+
+	if res := askCatalog(ctx, dc1, remote+"&stale&max_stale=1s", ""); res.status != http.StatusInternalServerError {
+		t.Errorf("a replica that is older than max_stale: %d %s", res.status, res.body)
 	}
 
 	// A restart forgets deletions, but the index must not go back.

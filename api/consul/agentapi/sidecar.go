@@ -2,6 +2,7 @@ package agentapi
 
 import (
 	"cmp"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -47,7 +48,8 @@ func Sidecar(d *wire.ServiceDefinition, others []*wire.Service) (*wire.ServiceDe
 	s.Address, s.Locality, s.Token = cmp.Or(s.Address, d.Address), cmp.Or(s.Locality, d.Locality), cmp.Or(s.Token, d.Token)
 	s.Namespace, s.Partition = d.Namespace, d.Partition
 	if len(s.Meta) == 0 {
-		s.Meta = d.Meta
+		s.Meta = maps.Clone(d.Meta)
+		delete(s.Meta, wire.SidecarPortKey) // only one instance can have that port
 	}
 	if len(s.Tags) == 0 {
 		s.Tags = d.Tags

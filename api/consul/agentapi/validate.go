@@ -1,6 +1,7 @@
 package agentapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -82,7 +83,7 @@ func notInMetaKey(r rune) bool {
 
 // ValidateService checks the ports of a service, and the fields that depend on its kind.
 func ValidateService(s *wire.Service) error {
-	if err := validatePorts(s); err != nil {
+	if err := cmp.Or(validatePorts(s), validateSidecarPort(s)); err != nil {
 		return err
 	}
 	listens := s.Port != 0 || len(s.Ports) > 0 || s.SocketPath != ""
@@ -129,6 +130,22 @@ func validatePorts(s *wire.Service) error {
 		}
 	}
 	return firstBroken(rule{defaults != 1, "exactly one of the Ports must be marked as Default"})
+}
+
+// validateSidecarPort checks what does not depend on the catalog, so that a local agent rejects it before it syncs.
+func validateSidecarPort(s *wire.Service) error {
+	if _, ok := s.Meta[wire.SidecarPortKey]; !ok {
+		return nil
+	}
+	const key = "The Meta key " + wire.SidecarPortKey
+	port := int(s.SidecarPort())
+	_, notIP := netip.ParseAddr(strings.Trim(s.Address, "[]"))
+	return firstBroken(
+		rule{port == 0, key + " must be a port between 1 and 65535"},
+		rule{s.Port == 0 && len(s.Ports) == 0, key + " requires a Port"},
+		rule{port == s.Port || slices.ContainsFunc(s.Ports, func(p wire.ServicePort) bool { return p.Port == port }), key + " must differ from the ports of the service"},
+		rule{s.Address != "" && notIP != nil, key + " requires an IP address as the Address"},
+	)
 }
 
 func validateTaggedAddresses(tagged map[string]wire.ServiceAddress) error {

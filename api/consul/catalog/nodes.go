@@ -55,9 +55,9 @@ func (r Reader) NodeOf(in *registry.InstanceView) Node {
 		return r.serverNode(s)
 	}
 	name := unrecordedName(in)
-	address := in.Instance.GetAddress()
-	if address == convert.NoAddress {
-		address = ""
+	address, known := convert.AddressOfNode(in.Instance)
+	if !known && in.Instance.GetAddress() != convert.NoAddress {
+		address = in.Instance.GetAddress()
 	}
 	return Node{
 		Node: r.unrecordedNode(convert.NodeUUID(r.region.Name, name), name, address), Checks: []*wire.Check{serfCheck(name)}, key: nodeKey(in),
@@ -215,9 +215,9 @@ func representative(hosted []*registry.InstanceView) *registry.InstanceView {
 	})
 }
 
-// ownAddress is 0 for an instance that has the address of its node, and otherwise 1.
+// ownAddress is 0 for an instance that tells the address of its node, and otherwise 1.
 func ownAddress(in *registry.InstanceView) int {
-	if in.Instance.GetConsul().GetNodeAddress() {
+	if _, known := convert.AddressOfNode(in.Instance); known {
 		return 0
 	}
 	return 1

@@ -99,7 +99,7 @@ func (c *Catalog) Begin(ctx context.Context, req *endpoint.Request) (Reader, err
 	}
 	r, err := c.Read(v, req.Namespace, req.Datacenter)
 	if err == nil && req.Consistent && !r.region.IsLocal() {
-		err = c.awaitReplica(ctx, r.region)
+		err = c.AwaitReplica(ctx, r.region)
 	}
 	return r, err
 }
@@ -116,8 +116,8 @@ func (c *Catalog) catchUp(ctx context.Context, consistent bool) error {
 	return reads.CatchUp(ctx)
 }
 
-// awaitReplica waits until the replica of another region is confirmed to have every write from before the call.
-func (c *Catalog) awaitReplica(ctx context.Context, region *registry.RegionView) error {
+// AwaitReplica waits until the replica of another region is confirmed to have every write from before the call.
+func (c *Catalog) AwaitReplica(ctx context.Context, region *registry.RegionView) error {
 	began := time.Now()
 	ticker := time.NewTicker(replicaPoll)
 	defer ticker.Stop()
@@ -128,7 +128,7 @@ func (c *Catalog) awaitReplica(ctx context.Context, region *registry.RegionView)
 		}
 		if waited > replicaTimeout {
 			return endpoint.Errorf(http.StatusInternalServerError,
-				"No path to datacenter %q for a consistent read: omit ?consistent to read this region's replica", region.Name)
+				"No path to datacenter %q for a consistent read: omit ?consistent and ?max_stale to read this region's replica", region.Name)
 		}
 		select {
 		case <-ticker.C:

@@ -34,6 +34,21 @@ func nativeAddress(written string) string {
 	return host
 }
 
+// DNSAddress returns an IP address or a host name in the form for DNS records, and any other address as an empty string.
+func DNSAddress(written string) string {
+	bare := strings.Trim(written, "[]")
+	if bare == "" {
+		return ""
+	}
+	if _, err := netip.ParseAddr(bare); err == nil {
+		return bare
+	}
+	if nativeAddress(written) == NoAddress {
+		return ""
+	}
+	return written
+}
+
 // unless returns value, or an empty string if it equals the default.
 func unless(value, fallback string) string {
 	if value == fallback {

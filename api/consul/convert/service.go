@@ -22,7 +22,10 @@ const maxNativePorts = 32
 // serviceFields is the content of ConsulService.fields.
 type serviceFields struct {
 	// IPTags stands for the tagged addresses that IPAddresses returns.
-	IPTags            bool                           `json:"IP,omitempty"`
+	IPTags bool `json:"IP,omitempty"`
+	// Server is the address of the node, if that is a server and the service has its own address. Other
+	// regions cannot learn it otherwise, because a server's node usually has no record.
+	Server            string                         `json:",omitempty"`
 	Kind              string                         `json:",omitempty"`
 	TaggedAddresses   map[string]wire.ServiceAddress `json:",omitempty"`
 	Port              *int                           `json:",omitempty"`
@@ -37,8 +40,36 @@ type serviceFields struct {
 	EmptyMeta bool `json:",omitempty"`
 }
 
-// onlyIPTags is the most common value of the fields. It is shared, and read without parsing.
-const onlyIPTags = `{"IP":true}`
+// The most common values of the fields are read without parsing. onlyIPTags is also shared.
+const (
+	onlyIPTags     = `{"IP":true}`
+	ipTagsOnServer = `{"IP":true,"Server":"`
+)
+
+func decodeService(stored string) serviceFields {
+	if stored == onlyIPTags {
+		return serviceFields{IPTags: true}
+	}
+	if rest, ok := strings.CutPrefix(stored, ipTagsOnServer); ok {
+		if server, ok := strings.CutSuffix(rest, `"}`); ok && !strings.ContainsAny(server, `"\`) {
+			return serviceFields{IPTags: true, Server: server}
+		}
+	}
+	return decode[serviceFields](stored)
+}
+
+// AddressOfNode returns the address of an instance's node, if the instance itself tells it.
+func AddressOfNode(in *pb.Instance) (string, bool) {
+	form := in.GetConsul()
+	if form.GetNodeAddress() {
+		return unless(in.GetAddress(), NoAddress), true
+	}
+	if !strings.Contains(form.GetFields(), `"Server":`) {
+		return "", false
+	}
+	server := decodeService(form.GetFields()).Server
+	return server, server != ""
+}
 
 // IPAddresses returns the tagged addresses that an agent adds to a service with an IP address, or nil.
 func IPAddresses(address string, port int) map[string]wire.ServiceAddress {
@@ -71,11 +102,23 @@ func Defined(d *wire.ServiceDefinition) *wire.Service {
 
 // Instance returns the instance for a service on a node, without checks.
 func Instance(ns registry.NamespaceKey, s *wire.Service, nodeName, nodeAddress string) *pb.Instance {
+	return instance(ns, s, nodeName, nodeAddress, "")
+}
+
+// InstanceOnServer is like Instance for the node of a server.
+func InstanceOnServer(ns registry.NamespaceKey, s *wire.Service, nodeName, nodeAddress string) *pb.Instance {
+	if s.Address == "" {
+		return Instance(ns, s, nodeName, nodeAddress)
+	}
+	return instance(ns, s, nodeName, nodeAddress, nodeAddress)
+}
+
+func instance(ns registry.NamespaceKey, s *wire.Service, nodeName, nodeAddress, server string) *pb.Instance {
 	node := consulname.Node(nodeName)
 	in := &pb.Instance{
 		Tenant: ns.Tenant, Namespace: ns.Namespace, Service: consulname.Service(s.Service), Id: consulname.Instance(s.ID, node),
 		Node: node, Address: nativeAddress(cmp.Or(s.Address, nodeAddress)), Ports: nativePorts(s.Ports),
-		Weight: nativeWeight(s.Weights), Tags: nativeTags(s.Tags), Metadata: s.Meta,
+		Weight: nativeWeight(s.Weights), Tags: nativeTags(s.Tags), Metadata: s.Meta, SidecarPort: uint32(s.SidecarPort()),
 	}
 	if port := defaultPort(s); port > 0 && port <= math.MaxUint16 && in.Address != NoAddress {
 		in.Port = uint32(port)
@@ -87,7 +130,7 @@ func Instance(ns registry.NamespaceKey, s *wire.Service, nodeName, nodeAddress s
 	}
 	in.Consul = &pb.ConsulService{
 		Name: unless(s.Service, in.Service), Id: s.ID, Address: unless(s.Address, in.Address), NodeAddress: s.Address == "",
-		Fields: encodeService(s, in),
+		Fields: encodeService(s, in, server),
 	}
 	if !slices.Equal(s.Tags, in.Tags) {
 		in.Consul.Tags = s.Tags
@@ -95,9 +138,9 @@ func Instance(ns registry.NamespaceKey, s *wire.Service, nodeName, nodeAddress s
 	return in
 }
 
-func encodeService(s *wire.Service, in *pb.Instance) string {
+func encodeService(s *wire.Service, in *pb.Instance, server string) string {
 	f := serviceFields{
-		Kind: s.Kind, TaggedAddresses: s.TaggedAddresses, Ports: s.Ports, SocketPath: s.SocketPath,
+		Server: server, Kind: s.Kind, TaggedAddresses: s.TaggedAddresses, Ports: s.Ports, SocketPath: s.SocketPath,
 		EnableTagOverride: s.EnableTagOverride, Native: s.Connect.Native, Locality: s.Locality, EmptyMeta: isEmpty(s.Meta),
 	}
 	if len(s.TaggedAddresses) == 2 && maps.Equal(s.TaggedAddresses, IPAddresses(s.Address, s.Port)) {
@@ -197,10 +240,7 @@ func ServiceOf(in *pb.Instance) *wire.Service {
 	if form.GetNodeAddress() || form.GetAddress() != "" {
 		s.Address = form.GetAddress()
 	}
-	f := serviceFields{IPTags: true}
-	if form.GetFields() != onlyIPTags {
-		f = decode[serviceFields](form.GetFields())
-	}
+	f := decodeService(form.GetFields())
 	s.Kind, s.TaggedAddresses, s.Ports, s.SocketPath = f.Kind, f.TaggedAddresses, f.Ports, f.SocketPath
 	s.EnableTagOverride, s.Connect.Native, s.Locality, s.Weights = f.EnableTagOverride, f.Native, f.Locality, cmp.Or(f.Weights, s.Weights)
 	if f.EmptyMeta && len(s.Meta) == 0 {
@@ -220,7 +260,7 @@ func ServiceOf(in *pb.Instance) *wire.Service {
 
 // describeNative adds the weight, zone and named ports of an instance that was registered natively.
 func describeNative(s *wire.Service, in *pb.Instance) {
-	s.Weights.Passing = int(cmp.Or(in.GetWeight(), registry.DefaultWeight))
+	s.Weights.Passing = max(int(in.GetWeight()+registry.DefaultWeight/2)/registry.DefaultWeight, 1) // the inverse of nativeWeight
 	if in.GetZone() != "" {
 		s.Locality = &wire.Locality{Region: in.GetRegion(), Zone: in.GetZone()}
 	}

@@ -124,6 +124,7 @@ type exchange struct {
 	invalid  error
 	response Response
 	cache    cacheUse
+	maxStale time.Duration
 }
 
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -195,8 +196,21 @@ func (x *exchange) handle(ctx context.Context) (err error) {
 		return err
 	}
 	x.useCache()
-	x.response, err = x.endpoint.Handle(ctx, r)
+	if x.response, err = x.endpoint.Handle(ctx, r); err == nil && x.tooStale() {
+		r.Stale, r.Consistent, r.Wait, x.cache.hit = false, true, time.Millisecond, false
+		x.response, err = x.endpoint.Handle(ctx, r)
+	}
 	return err
+}
+
+// tooStale reports whether the response to a read is older than `max_stale`. That is not known in advance if it
+// comes from the replica of another region, or if the read blocks.
+func (x *exchange) tooStale() bool {
+	if r := &x.request; x.maxStale <= 0 || r.Consistent || r.HTTP.Method != http.MethodGet {
+		return false
+	}
+	_, age := x.h.cfg.Freshness()
+	return max(age, x.response.Age) > x.maxStale
 }
 
 func (h *Handler) datacenter() string {

@@ -23,6 +23,8 @@ type fixture struct {
 	err        error
 	leaderless bool
 	age        time.Duration
+	// remoteAge is the age of a response for another region.
+	remoteAge time.Duration
 }
 
 func (*fixture) Serve(ctx context.Context, _ *Endpoint, _ *Request, handle func(context.Context) error) error {
@@ -33,7 +35,9 @@ func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := &fixture{}
 	handle := func(_ context.Context, r *Request) (Response, error) {
-		f.request = r
+		if f.request = r; r.Datacenter != "" && !r.Consistent {
+			return Response{Index: 7, Age: f.remoteAge}, f.err
+		}
 		return Response{Value: []string{r.Rest}, Index: 7}, f.err
 	}
 	var err error
@@ -148,6 +152,22 @@ func TestHandler_Consistency(t *testing.T) {
 		got := fmt.Sprintln(h.Get("X-Consul-Effective-Consistency"), h.Get("X-Consul-KnownLeader"), h.Get("X-Consul-LastContact"), h.Get("X-Cache"), h.Get("Age"))
 		if strings.TrimSpace(got) != step.want || h.Get("X-Consul-Index") != "7" {
 			t.Errorf("step %d: got %q, want %q", i, got, step.want)
+		}
+	}
+}
+
+func TestHandler_MaxStaleLimitsTheAgeOfAnotherRegion(t *testing.T) {
+	f := newFixture(t)
+	f.remoteAge = 7 * time.Second
+	for query, want := range map[string]string{
+		"stale": "stale 7000", "stale&max_stale=8s": "stale 7000", "stale&max_stale=1s": "consistent 0", "max_stale=1s&cached&index=7": "consistent 0",
+	} {
+		h := f.send("GET /v1/a/x?dc=dc2&" + query).Header()
+		if got := h.Get("X-Consul-Effective-Consistency") + " " + h.Get("X-Consul-LastContact"); got != want {
+			t.Errorf("%s: got %q, want %q", query, got, want)
+		}
+		if f.request.Consistent && f.request.Wait > time.Second {
+			t.Errorf("%s: the second read blocks for %v", query, f.request.Wait)
 		}
 	}
 }

@@ -92,21 +92,20 @@ func (x *exchange) parse() (err error) {
 func (x *exchange) parseConsistency() error {
 	r := &x.request
 	r.Stale, r.Consistent = r.Query.Has("stale"), r.Query.Has("consistent")
-	var maxStale time.Duration
 	if text := r.Query.Get("max_stale"); text != "" {
 		var err error
-		if maxStale, err = time.ParseDuration(text); err != nil {
+		if x.maxStale, err = time.ParseDuration(text); err != nil {
 			return Errorf(http.StatusBadRequest, "Invalid max_stale value %q", text)
 		}
 	}
 	switch {
-	case r.Consistent && (r.Stale || maxStale > 0):
+	case r.Consistent && (r.Stale || x.maxStale > 0):
 		return Errorf(http.StatusBadRequest, "Cannot specify ?stale with ?consistent, conflicting semantics.")
 	case r.Consistent && r.Query.Has("cached"):
 		return Errorf(http.StatusBadRequest, "Cannot specify ?cached with ?consistent, conflicting semantics.")
-	case maxStale > 0:
+	case x.maxStale > 0:
 		_, age := x.h.cfg.Freshness()
-		r.Stale, r.Consistent = age <= maxStale, age > maxStale
+		r.Stale, r.Consistent = age <= x.maxStale, age > x.maxStale
 	}
 	if r.Query.Has("cached") && r.HTTP.Method == http.MethodGet {
 		return x.cache.parse(first(r.HTTP.Header, "Cache-Control"))

@@ -8,6 +8,7 @@
 package names
 
 import (
+	"cmp"
 	"slices"
 
 	"supercluster/api/consul/catalog"
@@ -66,10 +67,15 @@ func (n *Names) execute(v *registry.View, l *dns.Lookup, res *dns.Result) {
 	selected := n.Queries.Execute(v, d, &query.Execution{
 		Namespace: l.Namespace, Region: l.Region, Reach: l.Reach, Principal: l.Client.Principal, Node: l.Client.Node, Addr: l.Client.Addr,
 	})
-	for _, e := range selected.Entries {
-		res.Targets = append(res.Targets, target(e))
+	for i, e := range selected.Entries {
+		if !hasAddress(e) {
+			continue
+		}
+		if res.Targets = append(res.Targets, target(e)); i < selected.Nearest {
+			res.Nearest++
+		}
 	}
-	res.Nearest, res.Namespace, res.Region, res.Personal = selected.Nearest, selected.Namespace, selected.Region, selected.Personal
+	res.Namespace, res.Region, res.Personal = selected.Namespace, selected.Region, selected.Personal
 	if ttl, err := d.DNS.Duration(); err == nil && d.DNS.TTL != "" {
 		res.TTL = &ttl
 	}
@@ -133,15 +139,24 @@ func sameService(v *registry.View, name string, namespaces ...registry.Namespace
 	}
 }
 
-// serving returns the instances that have a tag, if there is one, and no critical check.
+// serving returns the instances that have a tag, if there is one, an address and no critical check.
 func serving(entries []wire.ServiceEntry, tag string) []dns.Target {
 	targets := make([]dns.Target, 0, len(entries))
 	for _, e := range entries {
-		if !hasStatus(e, wire.Critical) && (tag == "" || query.HasTag(e.Service, tag)) {
+		if hasAddress(e) && !hasStatus(e, wire.Critical) && (tag == "" || query.HasTag(e.Service, tag)) {
 			targets = append(targets, target(e))
 		}
 	}
 	return targets
+}
+
+// hasAddress reports whether the address of an instance is an IP address or a host name. Consul's API accepts any text.
+func hasAddress(e wire.ServiceEntry) bool {
+	return convert.DNSAddress(cmp.Or(e.Service.Address, e.Node.Address)) != ""
+}
+
+func addresses(address, ipv4, ipv6 string) dns.Addresses {
+	return dns.Addresses{Default: convert.DNSAddress(address), IPv4: convert.DNSAddress(ipv4), IPv6: convert.DNSAddress(ipv6)}
 }
 
 func hasStatus(e wire.ServiceEntry, status string) bool {
@@ -151,7 +166,7 @@ func hasStatus(e wire.ServiceEntry, status string) bool {
 func target(e wire.ServiceEntry) dns.Target {
 	t, s := nodeTarget(e.Node), e.Service
 	t.Service, t.Port = s.Service, uint16(s.Port)
-	t.Address = dns.Addresses{Default: s.Address, IPv4: s.TaggedAddresses["lan_ipv4"].Address, IPv6: s.TaggedAddresses["lan_ipv6"].Address}
+	t.Address = addresses(s.Address, s.TaggedAddresses["lan_ipv4"].Address, s.TaggedAddresses["lan_ipv6"].Address)
 	switch {
 	case hasStatus(e, wire.Critical): // a prepared query ignores the check
 	case hasStatus(e, wire.Warning):
@@ -165,6 +180,6 @@ func target(e wire.ServiceEntry) dns.Target {
 func nodeTarget(n *wire.Node) dns.Target {
 	return dns.Target{
 		Node: n.Node, NodeMeta: n.Meta,
-		NodeAddress: dns.Addresses{Default: n.Address, IPv4: n.TaggedAddresses["lan_ipv4"], IPv6: n.TaggedAddresses["lan_ipv6"]},
+		NodeAddress: addresses(n.Address, n.TaggedAddresses["lan_ipv4"], n.TaggedAddresses["lan_ipv6"]),
 	}
 }

@@ -134,10 +134,19 @@ func (q *Queries) execute(ctx context.Context, r *endpoint.Request, idOrName str
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	result := q.Execute(v, d, &Execution{
+	x := &Execution{
 		Namespace: r.Namespace, Region: reader.Region(), Reach: q.cfg.Reach(), Principal: r.Caller.Current(), Connect: connect,
 		Near: r.Query.Get("near"), Node: r.Node(""), Addr: Source(r.HTTP),
-	})
+	}
+	result := q.Execute(v, d, x)
+	// A failover can lead to replicas that Begin has not confirmed.
+	for confirmed := map[uint32]bool{x.Region.Alias: true}; r.Consistent && !result.Region.IsLocal() && !confirmed[result.Region.Alias]; {
+		if err := q.cfg.Catalog.AwaitReplica(ctx, result.Region); err != nil {
+			return endpoint.Response{}, err
+		}
+		confirmed[result.Region.Alias], v = true, q.cfg.Views.View()
+		result = q.Execute(v, d, x)
+	}
 	for _, part := range [...][]wire.ServiceEntry{result.Entries[:result.Nearest], result.Entries[result.Nearest:]} {
 		rand.Shuffle(len(part), func(i, j int) { part[i], part[j] = part[j], part[i] })
 	}

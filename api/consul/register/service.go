@@ -31,7 +31,11 @@ func (d *draft) setService(node string, s *wire.Service) (*entry, error) {
 	if !ok {
 		return nil, rejected("Missing node registration")
 	}
-	in := convert.Instance(d.ns, s, node, address)
+	instance := convert.Instance
+	if d.server(node) != nil {
+		instance = convert.InstanceOnServer
+	}
+	in := instance(d.ns, s, node, address)
 	key := d.ns.Service(in.GetService()).Instance(in.GetId())
 	if err := d.allow(access.VerbPut, key); err != nil {
 		return nil, err
