@@ -39,6 +39,9 @@ func TestImportConsul(t *testing.T) {
 		t.Run("changed keys", c.in(t, "changes").testChangedKeys)
 		t.Run("catalog", c.in(t, "catalog").testCatalog)
 		t.Run("intentions", c.in(t, "mesh").testIntentions)
+		t.Run("lost data", c.in(t, "lost").testLostData)
+		t.Run("server name", c.in(t, "clash").testServerName)
+		t.Run("prefix", c.in(t, "prefix").testPrefix)
 		t.Run("access", c.in(t, "access").testAccess)
 	})
 }
@@ -142,7 +145,7 @@ func (c consulImport) testChangedKeys(t *testing.T) {
 	}
 	items := []string{
 		"key c/both: kept: it was changed here", "key c/deleted: kept: it was deleted here", "key c/locked: skipped: a session holds it here",
-		"key c/own: kept", "key c/removed: kept: it was removed from Consul; --prune", "key c/reused: kept: it was removed from Consul, but changed",
+		"key c/own: kept", "key c/removed: kept: it was removed from Consul; --prune", "key c/reused: kept: it was removed from Consul, but changed here; --prune --overwrite",
 	}
 	c.imports(t, flags, 0, items...)
 	wantValues("both=here extra=here locked=here moved=second own=here removed=first reused=here")
@@ -271,7 +274,7 @@ func (c consulImport) testAccess(t *testing.T) {
 	c.here.want(t, "kv/d/?keys", `["d/open","d/secret"]`)
 
 	for line, want := range map[string]int{
-		"--prune --consul-token-file " + file: 3, "--only keys": 2, "--only services --prefix a": 2, "--verify --prune": 2, "--datacenter none": 2,
+		"--prune --consul-token-file " + file: 3, "--only keys": 2, "--only services --prefix a": 2, "--verify --prune": 2, "--force": 2, "--datacenter none": 2,
 		"--consul-addr " + c.here.url: 2, "--consul-addr http://user:CANARY@127.0.0.1": 2, "--consul-token-file CANARY": 2, "-n none": 4,
 	} {
 		if out, text, code := c.run(t, "", append([]string{"import", "consul"}, strings.Fields(line)...)...); code != want || strings.Contains(out+text, "CANARY") {

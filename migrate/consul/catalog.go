@@ -105,9 +105,9 @@ func (c *catalogCopy) copyNode(ctx context.Context, name string) error {
 		return err
 	}
 	s := subject{Kind: KindNode, Name: name}
-	if reason := c.obstacle(there, here); reason != "" {
+	if result, reason := c.obstacle(there, here); result != "" {
 		if there.Node != nil {
-			c.note(s, Skipped, reason)
+			c.note(s, result, reason)
 			c.skipServices(name, there)
 		}
 		return nil
@@ -128,21 +128,33 @@ func (c *catalogCopy) copyNode(ctx context.Context, name string) error {
 	return err
 }
 
-// obstacle returns the reason to leave a node alone, if there is one.
-func (c *catalogCopy) obstacle(there, here *node) string {
+// obstacle returns a result for a node that must be left alone.
+func (c *catalogCopy) obstacle(there, here *node) (result, reason string) {
 	switch {
+	case here.isManaged() && here.Services[serverService] != nil && c.lacksServices(there, here):
+		return Failed, "a SuperCluster server has its name, so its services are not copied; rename the node in Consul, or register them with that server"
 	case here.isManaged():
-		return "it belongs to an agent or a server here"
+		return Skipped, "it belongs to an agent or a server here"
 	case there.Node == nil:
-		return ""
+		return "", ""
 	case here.Node == nil && len(there.Services) == 1 && there.Services[serverService] != nil:
-		return "it is a Consul server without other services"
+		return Skipped, "it is a Consul server without other services"
 	}
 	// The write would rename that node, and delete its services.
 	if holder := c.holders[strings.ToLower(there.Node.ID)]; holder != "" && !strings.EqualFold(holder, there.Node.Node) {
-		return fmt.Sprintf("the node %s has its ID here; remove that node, and repeat the import", holder)
+		return Skipped, fmt.Sprintf("the node %s has its ID here; remove that node, and repeat the import", holder)
 	}
-	return ""
+	return "", ""
+}
+
+// lacksServices reports whether a service that an import would not skip is missing from the node here.
+func (c *catalogCopy) lacksServices(there, here *node) bool {
+	for id, s := range there.Services {
+		if result, _ := c.unfit(s); result != Skipped && here.Services[id] == nil {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *catalogCopy) skipServices(name string, there *node) {

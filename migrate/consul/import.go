@@ -31,7 +31,9 @@ type Options struct {
 	// Overwrite replaces what was written here, except for locked keys and the nodes of agents and servers.
 	Overwrite bool
 	// Prune deletes what an import has copied and Consul no longer has.
-	Prune      bool
+	Prune bool
+	// Force lets Prune delete a default deny, and items of a kind of which Consul has none left.
+	Force      bool
 	DryRun     bool
 	VerifyOnly bool
 	// Progress is called after each item, never concurrently. It may be nil.
@@ -49,21 +51,32 @@ type importer struct {
 	mu     sync.Mutex
 	report *Report
 	ledger *ledger
+	// lockers has the IDs of the sessions that hold selected keys in Consul.
+	lockers map[string]bool
+}
+
+func newImporter(source *API, to *Target, o Options) *importer {
+	return &importer{Options: o, source: source, target: to.API, native: to, lockers: map[string]bool{}, report: &Report{
+		DryRun: o.DryRun, VerifyOnly: o.VerifyOnly, Counts: map[string]map[string]int{},
+		Items: []Item{}, Filtered: []string{}, NotCopied: []NotCopied{}, Warnings: []string{},
+	}}
 }
 
 // Import copies from source to target. The report is nil if the import could not start. An error with a
 // complete report means that something important is missing here.
 func Import(ctx context.Context, source *API, to *Target, o Options) (*Report, error) {
-	m := &importer{Options: o, source: source, target: to.API, native: to, report: &Report{
-		DryRun: o.DryRun, VerifyOnly: o.VerifyOnly, Counts: map[string]map[string]int{},
-		Items: []Item{}, Filtered: []string{}, NotCopied: []NotCopied{}, Warnings: []string{},
-	}}
+	m := newImporter(source, to, o)
 	err := m.identify(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if m.ledger, err = loadLedger(ctx, to.API, m.report.Datacenter); err != nil {
 		return nil, err
+	}
+	if o.Prune && !o.Force {
+		if err := m.checkPrune(ctx); err != nil {
+			return m.report, err
+		}
 	}
 	// Intentions come before the services that they protect.
 	for _, part := range []struct {
@@ -84,7 +97,10 @@ func Import(ctx context.Context, source *API, to *Target, o Options) (*Report, e
 		return m.report, err
 	}
 	m.report.Complete = true
-	return m.report, m.report.verdict()
+	if err = m.report.verdict(); err == nil && o.VerifyOnly && o.Prefix != "" && len(m.report.Counts[KindKey]) == 0 {
+		err = fault.New(fault.Conflict, "there are no keys to verify under %q", o.Prefix).WithHint("check --prefix and the address of Consul")
+	}
+	return m.report, err
 }
 
 // identify finds the datacenter, and whether the token sees everything.
@@ -110,6 +126,11 @@ func (m *importer) identify(ctx context.Context) error {
 }
 
 func (m *importer) writes() bool { return !m.DryRun && !m.VerifyOnly }
+
+// imported returns the selected items of a kind that are in the ledger, in order.
+func (m *importer) imported(kind string) []subject {
+	return slices.DeleteFunc(m.ledger.subjects(kind), func(s subject) bool { return kind == KindKey && !strings.HasPrefix(s.Name, m.Prefix) })
+}
 
 // state describes an item on both sides.
 type state struct {
@@ -148,7 +169,7 @@ func (m *importer) compare(s state, copied string) (result, reason string) {
 	case !s.inConsul && s.version == "":
 		return "", ""
 	case !s.inConsul && !ours:
-		return Kept, "it was removed from Consul, but changed here"
+		return Kept, "it was removed from Consul, but changed here; --prune --overwrite deletes it here"
 	case !s.inConsul && !m.Prune:
 		return Kept, "it was removed from Consul; --prune deletes it here"
 	case !s.inConsul:

@@ -9,10 +9,14 @@ import (
 
 	"supercluster/api/consul/intention"
 	"supercluster/api/consul/wire"
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 )
 
 const wildcard = "*"
+
+// defaultIntention is `* => *`, which decides the calls that match no other intention.
+func defaultIntention() subject { return subject{KindIntention, wildcard, wildcard} }
 
 func has(in *wire.Intention, action string) bool {
 	return in.Action == action || slices.ContainsFunc(in.Permissions, func(p wire.Permission) bool { return p.Action == action })
@@ -32,13 +36,13 @@ func order(in *wire.Intention) int {
 }
 
 // readIntentions returns Consul's intentions in the order in which they are copied. If Consul's default is to deny,
-// they include `* => *` in its place.
+// they include `* => *` in its place, unless Consul has no intentions and no import has copied a default.
 func (m *importer) readIntentions(ctx context.Context) (all []wire.Intention, err error) {
 	filtered, err := m.source.get(ctx, "connect/intentions", &all)
 	if e, ok := responded(err, http.StatusInternalServerError); ok && e.kind() == fault.Invalid {
 		return nil, nil // Connect is off
 	}
-	if m.hidden(PartIntentions, filtered); err != nil || len(all) == 0 {
+	if m.hidden(PartIntentions, filtered); err != nil || len(all) == 0 && m.ledger.versions[defaultIntention()] == "" {
 		return nil, err
 	}
 	if !slices.ContainsFunc(all, func(in wire.Intention) bool { return in.SourceName == wildcard && in.DestinationName == wildcard }) {
@@ -143,9 +147,18 @@ func (c *intentionCopy) exception(in *wire.Intention) *wire.Intention {
 	return nil
 }
 
+func deniesByDefault(r *pb.Resource) bool {
+	return r.GetMesh().GetDefaultAction() == pb.IntentionAction_INTENTION_ACTION_DENY
+}
+
 func (c *intentionCopy) replace(ctx context.Context, s subject, want policies) (string, error) {
 	have := c.here[s]
-	result := c.decide(state{subject: s, inConsul: len(want) > 0, version: have.version(), equal: have.version() == want.version()})
+	now := state{subject: s, inConsul: len(want) > 0, version: have.version(), equal: have.version() == want.version()}
+	if result, _ := c.compare(now, c.ledger.versions[s]); result == Deleted && !c.Force && slices.ContainsFunc(have, deniesByDefault) {
+		c.note(s, Failed, "Consul no longer denies by default; --prune --force deletes the default deny here, which allows all calls that match no intention")
+		return Failed, nil
+	}
+	result := c.decide(now)
 	if !isWrite(result) {
 		return result, nil
 	}

@@ -45,27 +45,33 @@ func (e *keyEntry) version() string {
 	return strconv.FormatUint(e.ModifyIndex, 10)
 }
 
-// copyKeys holds all names in memory, but only the values of a few batches. It uses transactions, because
-// Consul redirects the URL of a key that has repeated slashes.
-func (m *importer) copyKeys(ctx context.Context) error {
+// listKeys returns the names of the selected keys in Consul.
+func (m *importer) listKeys(ctx context.Context) ([]string, error) {
 	var names []string
 	folder, _, _ := strings.Cut(m.Prefix, "//")
 	filtered, err := m.source.call(ctx, http.MethodGet, "kv/"+url.PathEscape(strings.TrimLeft(folder, "/")), url.Values{"keys": {""}, "consistent": {""}}, nil, &names)
 	if _, none := responded(err, http.StatusNotFound); err != nil && !none {
-		return err
+		return nil, err
 	}
 	m.hidden(PartKV, filtered)
-	names = slices.DeleteFunc(names, func(name string) bool {
+	return slices.DeleteFunc(names, func(name string) bool {
 		return !strings.HasPrefix(name, m.Prefix) || strings.HasPrefix(name, LedgerPrefix)
-	})
+	}), nil
+}
+
+// copyKeys holds all names in memory, but only the values of a few batches. It uses transactions, because
+// Consul redirects the URL of a key that has repeated slashes.
+func (m *importer) copyKeys(ctx context.Context) error {
+	names, err := m.listKeys(ctx)
+	if err != nil {
+		return err
+	}
 	if len(names) == 0 && m.Prefix != "" {
 		m.report.warn("no key in Consul starts with %q", m.Prefix)
 	}
 	if m.seesAll(PartKV) {
-		for _, s := range m.ledger.subjects(KindKey) {
-			if strings.HasPrefix(s.Name, m.Prefix) {
-				names = append(names, s.Name)
-			}
+		for _, s := range m.imported(KindKey) {
+			names = append(names, s.Name)
 		}
 	}
 	slices.Sort(names)
@@ -167,6 +173,9 @@ func (m *importer) planKey(name string, there, here keyResult) *keyOperation {
 	case from == nil && !absent:
 		m.note(s, Failed, "Consul: "+there.failure)
 	case from != nil && from.Session != "":
+		m.mu.Lock()
+		m.lockers[from.Session] = true
+		m.mu.Unlock()
 		m.note(s, Skipped, "a session holds it in Consul; its client must acquire it here")
 	case from != nil && len(from.Value) > maxValue:
 		m.note(s, Failed, fmt.Sprintf("its value has %d bytes, and the limit is %s", len(from.Value), fault.Size(maxValue)))

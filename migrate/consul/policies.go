@@ -38,7 +38,7 @@ var translatedName = regexp.MustCompile(`-[0-9a-f]{10}$`)
 func subjectOf(r *pb.Resource) subject {
 	m := r.GetIntention()
 	if m == nil {
-		return subject{KindIntention, wildcard, wildcard}
+		return defaultIntention()
 	}
 	if m.GetSource() == m.GetNamespace()+"/"+wildcard {
 		return subject{KindIntention, wildcard, m.GetDestination()}

@@ -48,13 +48,15 @@ func reportsFiltering(version string) bool {
 	return err == nil && (major > 1 || major == 1 && minor >= 11)
 }
 
+const sessionsPath = "session/list"
+
 // leftover is a list in Consul that an import does not copy.
 type leftover struct{ what, path, reason string }
 
 func leftovers() []leftover {
 	const roles = "create roles and bindings with `supercluster apply`"
 	all := []leftover{
-		{"sessions", "session/list", "their clients must create new ones here"},
+		{"sessions", sessionsPath, "their clients must create new ones here"},
 		{"prepared queries", "query", "create them again with POST /v1/query"},
 		{"ACL tokens", "acl/tokens", "create new ones with `supercluster token create`"},
 		{"ACL policies", "acl/policies", roles},
@@ -75,9 +77,14 @@ func leftovers() []leftover {
 }
 
 // listRest reports what stays in Consul. It omits IDs, because those of tokens, sessions and queries grant access.
+// An import of a part of the data lists only the sessions that hold its keys.
 func (m *importer) listRest(ctx context.Context) error {
+	partial := m.Prefix != "" || slices.ContainsFunc([]string{PartKV, PartServices, PartIntentions}, func(p string) bool { return !slices.Contains(m.Parts, p) })
 	for _, l := range leftovers() {
-		var entries []struct{ Name, Description, Node string }
+		if l.path == sessionsPath && partial && len(m.lockers) == 0 {
+			continue
+		}
+		var entries []struct{ ID, Name, Description, Node string }
 		_, err := m.source.get(ctx, l.path, &entries)
 		if _, off := responded(err, http.StatusUnauthorized, http.StatusNotFound); off || fault.Is(err, fault.Invalid) {
 			continue // the feature is off, or this version does not have it
@@ -92,9 +99,14 @@ func (m *importer) listRest(ctx context.Context) error {
 			}
 			m.report.NotCopied = append(m.report.NotCopied, NotCopied{What: l.what, Names: []string{}, Reason: reason})
 		}
-		names := make([]string, len(entries))
-		for i, e := range entries {
-			names[i] = cmp.Or(e.Name, e.Description, e.Node, "unnamed")
+		var names []string
+		for _, e := range entries {
+			switch name := cmp.Or(e.Name, e.Description, "unnamed"); {
+			case l.path != sessionsPath:
+				names = append(names, name)
+			case !partial || m.lockers[e.ID]:
+				names = append(names, name+" on "+e.Node)
+			}
 		}
 		m.leave(l.what, l.reason, names)
 	}

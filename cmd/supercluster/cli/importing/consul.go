@@ -33,13 +33,17 @@ their node. Sessions, locked keys, ACLs, config entries, prepared queries and Co
 Repeating the command copies what has changed in Consul. It keeps what clients have changed or deleted here, unless
 --overwrite is specified. To tell the two apart, it keeps a record in the keys under ` + consul.LedgerPrefix + `.
 
+In case Consul has lost its data, --prune changes nothing if Consul has none of several imported keys, nodes, services or
+intentions, and it does not delete a default deny. --force overrides both.
+
 Like the consul command, it reads CONSUL_HTTP_ADDR, CONSUL_HTTP_TOKEN, CONSUL_HTTP_TOKEN_FILE, CONSUL_HTTP_AUTH,
 CONSUL_HTTP_SSL, CONSUL_HTTP_SSL_VERIFY, CONSUL_CACERT, CONSUL_CLIENT_CERT, CONSUL_CLIENT_KEY, CONSUL_TLS_SERVER_NAME,
 CONSUL_NAMESPACE and CONSUL_PARTITION. --server, --token and the other global flags refer to SuperCluster, whose HTTP port
 must be reachable as well. --timeout limits each request, not the import.
 
-The exit code is 5 if an item failed, if an intention that denies calls is not in effect here, or if --verify finds a
-difference. It is 3 if Consul reports that its ACLs have hidden data. See docs/guides/moving-from-consul.md.`
+The exit code is 5 if an item failed, if an intention that denies calls is not in effect here, if --prune needs --force,
+or if --verify finds a difference or no key under --prefix. It is 3 if Consul reports that its ACLs have hidden data.
+See docs/guides/moving-from-consul.md.`
 
 type consulFlags struct {
 	settings    consul.Settings
@@ -66,9 +70,10 @@ func consulCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&c.settings.Datacenter, "datacenter", "", "datacenter to copy (default that of the Consul agent)")
 	f.StringSliceVar(&c.httpServers, "http-server", nil, "HTTP addresses of SuperCluster's servers, as host:port (default those that they advertise)")
 	f.StringSliceVar(&c.options.Parts, "only", parts, "what to copy, separated by commas")
-	f.StringVar(&c.options.Prefix, "prefix", "", "copy only the keys that start with this")
+	f.StringVar(&c.options.Prefix, "prefix", "", "copy only the keys that start with this; implies --only kv unless --only is specified")
 	f.BoolVar(&c.options.Overwrite, "overwrite", false, "also replace what was written or deleted here, except for locked keys and the nodes of agents")
 	f.BoolVar(&c.options.Prune, "prune", false, "delete what an earlier import has copied and Consul no longer has")
+	f.BoolVar(&c.options.Force, "force", false, "with --prune, delete even a default deny, or all imported items of a kind")
 	f.BoolVar(&c.options.DryRun, "dry-run", false, "read and compare everything, but write nothing")
 	f.BoolVar(&c.options.VerifyOnly, "verify", false, "only compare both sides, and fail if they differ")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -86,6 +91,12 @@ func consulCommand(a *cli.App) *cobra.Command {
 }
 
 func (c *consulFlags) check(cmd *cobra.Command, parts []string) error {
+	if cmd.Flags().Changed("prefix") && !cmd.Flags().Changed("only") {
+		c.options.Parts = []string{consul.PartKV}
+	}
+	if c.options.Force && !c.options.Prune {
+		return fault.Field("--force", "requires --prune")
+	}
 	for _, part := range c.options.Parts {
 		if !slices.Contains(parts, part) {
 			return fault.Field("--only", "%q is not one of %s", part, strings.Join(parts, ", "))

@@ -9,6 +9,21 @@ import (
 	"supercluster/migrate/etcd"
 )
 
+// countRepeats replaces each run of equal names with the name and their number.
+func countRepeats(names []string) (counted []string) {
+	for len(names) > 0 {
+		name, n := names[0], 1
+		for n < len(names) && names[n] == name {
+			n++
+		}
+		if n > 1 {
+			name = fmt.Sprintf("%s x%d", name, n)
+		}
+		counted, names = append(counted, name), names[n:]
+	}
+	return counted
+}
+
 func consulTable(r *consul.Report) *cli.Table {
 	t := &cli.Table{}
 	result := func(name string) string {
@@ -28,7 +43,7 @@ func consulTable(r *consul.Report) *cli.Table {
 		t.Note("")
 	}
 	for _, n := range r.NotCopied {
-		t.Note("not copied: %s: %s", notCopiedText([]etcd.NotCopied{{What: n.What, Names: n.Names}}), n.Reason)
+		t.Note("not copied: %s: %s", notCopiedText([]etcd.NotCopied{{What: n.What, Names: countRepeats(n.Names)}}), n.Reason)
 	}
 	for _, kind := range []string{consul.KindKey, consul.KindNode, consul.KindService, consul.KindIntention} {
 		var counts []string
