@@ -243,7 +243,13 @@ func (b *editor) emitRegistration(x *edited) error {
 // stores reports whether the instance already has a check, so that the edit need not write it.
 func (x *edited) stores(c *pb.Check, flags uint64) bool {
 	return !x.anew[c.GetId()] && slices.ContainsFunc(x.oldChecks(), func(old *pb.Check) bool { return proto.Equal(old, c) }) &&
-		x.was.CheckTenantBound(c.GetId()) == (flags == checkTenantBound)
+		x.was.CheckTenantBound(c.GetId()) == (flags == checkTenantBound) && SameTags(x.was.Instance, x.now)
+}
+
+// SameTags reports whether two states of an instance have the same tags, as they were written. The
+// Consul API shows them as part of each check, so a change of them is a change of the checks.
+func SameTags(was, now *pb.Instance) bool {
+	return slices.Equal(was.GetTags(), now.GetTags()) && slices.Equal(was.GetConsul().GetTags(), now.GetConsul().GetTags())
 }
 
 func (x *edited) oldChecks() []*pb.Check {

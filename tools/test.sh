@@ -83,7 +83,7 @@ long_tier() {
 	SUPERCLUSTER_ROTATIONS=200 run -run TestPostgres/load ./secrets/rotation
 	SUPERCLUSTER_VAULT_SEEDS=30 run -run TestVaultAPI ./cmd/supercluster
 	SUPERCLUSTER_LEAF_ROTATIONS=1000 run -run TestMeshCA_RotationUnderLoad ./cmd/supercluster
-	SUPERCLUSTER_CONSUL_SEEDS=12 run -run TestDifferential_Consul ./internal/dev/differential
+	SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul ./internal/dev/differential
 	FEED_SEEDS=3000 run -run Property ./federation/feed
 	MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region
 }

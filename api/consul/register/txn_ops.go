@@ -11,6 +11,7 @@ import (
 	"supercluster/api/consul/txn"
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"
 )
@@ -52,7 +53,7 @@ func (e *entry) checkChanged(id string) bool {
 		return true
 	}
 	at := indexOf(e.was.Checks, id)
-	return at < 0 || !proto.Equal(e.was.Checks[at], e.check(id))
+	return at < 0 || !proto.Equal(e.was.Checks[at], e.check(id)) || !registry.SameTags(e.was.Instance, e.in)
 }
 
 func (e *entry) maintenanceChanged() bool {
