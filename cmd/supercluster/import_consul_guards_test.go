@@ -88,6 +88,17 @@ func (c consulImport) testServerName(t *testing.T) {
 	}
 }
 
+func (c consulImport) testTakenID(t *testing.T) {
+	const id = `"ID":"0b9c4a52-6f0e-4f7b-9d53-2a8c1e7d4b60","Address":"192.0.2.9"`
+	c.here.put(t, "catalog/register", `{"Node":"first",`+id+`}`)
+	c.old.put(t, "catalog/register", `{"Node":"second",`+id+`,"Service":{"Service":"db"}}`)
+	defer c.old.put(t, "catalog/deregister", `{"Node":"second"}`)
+	out, _, code := c.run(t, "", strings.Fields("import consul --only services -n "+c.namespace)...)
+	if code != 5 || !strings.Contains(strings.Join(strings.Fields(out), " "), "failed the node first has its ID here") {
+		t.Errorf("exit %d: %s", code, out)
+	}
+}
+
 func (c consulImport) testPrefix(t *testing.T) {
 	c.imports(t, "--prefix nothing/ --verify", 5)
 	c.old.put(t, "kv/p/free", "1")

@@ -41,6 +41,7 @@ func TestImportConsul(t *testing.T) {
 		t.Run("intentions", c.in(t, "mesh").testIntentions)
 		t.Run("lost data", c.in(t, "lost").testLostData)
 		t.Run("server name", c.in(t, "clash").testServerName)
+		t.Run("taken ID", c.in(t, "taken").testTakenID)
 		t.Run("prefix", c.in(t, "prefix").testPrefix)
 		t.Run("access", c.in(t, "access").testAccess)
 	})

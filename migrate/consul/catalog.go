@@ -142,7 +142,10 @@ func (c *catalogCopy) obstacle(there, here *node) (result, reason string) {
 	}
 	// The write would rename that node, and delete its services.
 	if holder := c.holders[strings.ToLower(there.Node.ID)]; holder != "" && !strings.EqualFold(holder, there.Node.Node) {
-		return Skipped, fmt.Sprintf("the node %s has its ID here; remove that node, and repeat the import", holder)
+		if result = Skipped; c.lacksServices(there, here) {
+			result = Failed
+		}
+		return result, fmt.Sprintf("the node %s has its ID here; remove that node, and repeat the import", holder)
 	}
 	return "", ""
 }
