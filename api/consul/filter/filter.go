@@ -83,7 +83,8 @@ func (c *compiler) compile(expression string) (predicate, error) {
 		}
 	}
 	if len(enclosing) > 0 {
-		return nil, errors.New("Unmatched parentheses") //nolint:staticcheck // Consul's text
+		//lint:ignore ST1005 clients expect Consul's text
+		return nil, errors.New("Unmatched parentheses")
 	}
 	return c.parse(part)
 }
@@ -154,7 +155,8 @@ func (c *compiler) selector(e *grammar.MatchExpression, t reflect.Type, depth in
 			}, err
 		}
 	}
-	return nil, fmt.Errorf("Selector %q is not valid", strings.Join(path[:depth+1], ".")) //nolint:staticcheck // Consul's text
+	//lint:ignore ST1005 clients expect Consul's text
+	return nil, fmt.Errorf("Selector %q is not valid", strings.Join(path[:depth+1], "."))
 }
 
 func anyElement(matches predicate) predicate {

@@ -41,7 +41,8 @@ func (c *compiler) operator(e *grammar.MatchExpression, t reflect.Type) (predica
 	case err != nil:
 		return nil, err
 	case matches == nil:
-		return nil, fmt.Errorf("Invalid match operator %q for selector %q", e.Operator, e.Selector) //nolint:staticcheck // Consul's text
+		//lint:ignore ST1005 clients expect Consul's text
+		return nil, fmt.Errorf("Invalid match operator %q for selector %q", e.Operator, e.Selector)
 	case negated:
 		return func(v reflect.Value) bool { return !matches(v) }, nil
 	}
@@ -68,7 +69,8 @@ func equal(e *grammar.MatchExpression, t reflect.Type) (matches predicate, err e
 		matches = func(v reflect.Value) bool { return v.Uint() == want }
 	}
 	if err != nil {
-		return nil, fmt.Errorf("Failed to coerce value %q for selector %q: %w", text, e.Selector, err) //nolint:staticcheck // Consul's text
+		//lint:ignore ST1005 clients expect Consul's text
+		return nil, fmt.Errorf("Failed to coerce value %q for selector %q: %w", text, e.Selector, err)
 	}
 	return matches, nil
 }
@@ -104,7 +106,8 @@ func (c *compiler) pattern(text string) (predicate, error) {
 		pattern, err = regexp.Compile(text)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("Failed to compile regular expression %q: %w", text, err) //nolint:staticcheck // Consul's text
+		//lint:ignore ST1005 clients expect Consul's text
+		return nil, fmt.Errorf("Failed to compile regular expression %q: %w", text, err)
 	}
 	return func(v reflect.Value) bool { return pattern.MatchString(v.String()) }, nil
 }
