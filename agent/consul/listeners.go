@@ -108,6 +108,8 @@ func serveHTTP(ctx context.Context, l net.Listener, handler http.Handler) error 
 	if server.Shutdown(limited) != nil {
 		_ = server.Close() // ends the remaining connections
 	}
-	<-done
+	if err := <-done; !errors.Is(err, http.ErrServerClosed) {
+		return fault.Wrap(fault.Unavailable, err, "the HTTP listener failed")
+	}
 	return nil
 }
