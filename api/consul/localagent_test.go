@@ -122,6 +122,11 @@ func TestLocalAgent_AntiEntropy(t *testing.T) {
 	server.shows("/v1/health/checks/db", "restore")
 	a.put("/v1/agent/service/register?replace-existing-checks", `{"Name": "db"}`)
 	server.omits("/v1/health/checks/db", "restore")
+
+	a.put("/v1/agent/service/maintenance/db?enable=true&reason=upgrade", nil)
+	server.shows("/v1/health/checks/db", "upgrade")
+	a.put("/v1/agent/check/deregister/_service_maintenance:db", nil)
+	server.omits("/v1/health/checks/db", "upgrade")
 }
 
 func TestLocalAgent_Outage(t *testing.T) {

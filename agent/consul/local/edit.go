@@ -63,7 +63,7 @@ func (s *State) Register(v Service, checks []Check, replaceChecks bool) (undo fu
 			switch {
 			case c.Definition.ServiceID != id:
 			case replaceChecks:
-				delete(next.Checks, checkID)
+				next.removeCheck(checkID, v.Credential)
 			default: // the earlier token may be about to expire
 				c.Credential = v.Credential
 				next.Checks[checkID] = c
@@ -89,11 +89,21 @@ func (s *State) Register(v Service, checks []Check, replaceChecks bool) (undo fu
 			for checkID, c := range before.Checks {
 				if c.Definition.ServiceID == id {
 					next.Checks[checkID] = c
+					delete(next.Ended, checkID)
 				}
 			}
 			return nil
 		})
 	}, err
+}
+
+// removeCheck removes a check. It remembers the end of maintenance mode, which would otherwise be adopted
+// from the catalog again.
+func (d definitions) removeCheck(id string, credential upstream.Credential) {
+	if d.Checks[id].Maintenance {
+		d.Ended[id] = credential
+	}
+	delete(d.Checks, id)
 }
 
 func restore[T any](next, before map[string]T, id string) {
@@ -145,7 +155,7 @@ func (s *State) DeregisterCheck(id string) error {
 		if next.Checks[id].Definition == nil {
 			return noCheck(id)
 		}
-		delete(next.Checks, id)
+		next.removeCheck(id, next.Checks[id].Credential)
 		return nil
 	})
 }
