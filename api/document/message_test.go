@@ -130,7 +130,7 @@ func TestPrepare_Words(t *testing.T) {
 	for text, want := range map[string]string{
 		"{kind: service, name: Web}":                                     `f:1: service Web: name: "Web" is not a valid DNS label (uppercase letters are not allowed: use "web")`,
 		"{kind: tenant, name: '', uid: }":                                "f:1: tenant : name: is empty",
-		"{kind: instance, service: web, address: 10.0.0.1, port: 70000}": "f:1: instance web/10.0.0.1-70000: port: must be at least 1 and at most 65535 (got 70000)",
+		"{kind: instance, service: web, address: 10.0.0.1, port: 70000}": "f:1: instance web/10.0.0.1-70000: port: must be at most 65535 (got 70000)",
 
 		"kind: limit\nrates:\n- requests: 1\n- per: 1s\n  requests: 10r/s": `f:5: rates[1].requests: "10r/s" is not an integer`,
 		"kind: limit\nbandwidth:\n  upload: 1MiB":                          `f:3: bandwidth.upload: "1MiB" is not an integer`,

@@ -50,13 +50,14 @@ func TestFollowConsumers(t *testing.T) {
 	}
 }
 
-// An authenticator reaches three methods beyond those of every caller, and the writes of any kind.
+// An authenticator reaches four methods beyond those of every caller, and the writes of any kind.
 // Their handlers then decide by the kind and the name.
 func TestAuthorization_Authenticator(t *testing.T) {
 	h := newMatrixHarness(t, access.RoleAuthenticator)
 	for _, r := range h.s.declaredRows() {
 		switch r.fullName {
-		case pb.ConsumerService_FollowConsumers_FullMethodName, pb.RegistryService_RegisterInstance_FullMethodName, pb.RegistryService_DeregisterInstance_FullMethodName:
+		case pb.ConsumerService_FollowConsumers_FullMethodName, pb.RegistryService_RegisterInstance_FullMethodName, pb.RegistryService_DeregisterInstance_FullMethodName,
+			pb.RegistryService_SetMaintenance_FullMethodName:
 		default:
 			anyKind := r.Kind == nil && (r.Class == core.ClassWrite || r.OrVerb == access.VerbPut)
 			if got := h.tries(t, r.fullName); !r.Public && r.Kind != access.KindSelf && !anyKind && got != "deny" {
@@ -65,6 +66,9 @@ func TestAuthorization_Authenticator(t *testing.T) {
 		}
 	}
 	served := newHarness(t, func(c *Config) { c.Principal = as(access.RoleAuthenticator) })
+	if _, err := served.registry.SetMaintenance(t.Context(), &pb.SetMaintenanceRequest{Service: "web", Id: "a", Enable: true}); !fault.Is(fromGRPC(err), fault.Denied) {
+		t.Errorf("maintenance of another service: %v", err)
+	}
 	_, err := served.registry.RegisterInstance(t.Context(), &pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "web", Id: "a", Address: "127.0.0.1", Port: 80}})
 	if !fault.Is(fromGRPC(err), fault.Denied) {
 		t.Errorf("an instance of another service: %v", err)

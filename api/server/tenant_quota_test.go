@@ -281,10 +281,10 @@ func TestTenantBoundChecks_StayOffLoopback(t *testing.T) {
 	if err := register(t.Context(), "127.0.0.1", tcp); err != nil || marked() {
 		t.Fatalf("an operator's check: %v", err)
 	}
-	for _, address := range []string{"127.0.0.1", "127.9.9.9", "::1", "::ffff:127.0.0.1", "64:ff9b::7f00:1"} {
+	for _, address := range []string{"127.0.0.1", "127.9.9.9", "::1", "::ffff:127.0.0.1", "64:ff9b::7f00:1", "localhost"} {
 		_ = wantFault(t, register(shop, address, pb.CheckType_CHECK_TYPE_HTTP), fault.Denied, "instance.address")
 	}
-	for _, address := range []string{"localhost", "0.0.0.0", "::", "2130706433", "127.1"} {
+	for _, address := range []string{"0.0.0.0", "::", "2130706433", "127.1"} {
 		_ = wantFault(t, register(shop, address, tcp), fault.Invalid, "instance.address")
 	}
 	document := &pb.Document{Value: &pb.Document_Instance{Instance: instance("127.0.0.1", tcp)}}

@@ -36,7 +36,7 @@ func TestValidate_SaysItInWords(t *testing.T) {
 		},
 		{
 			&pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "a", Address: "10.0.0.1", Port: 70000}},
-			"instance.port: must be at least 1 and at most 65535 (got 70000)",
+			"instance.port: must be at most 65535 (got 70000)",
 		},
 		{&pb.HeartbeatRequest{}, "targets: is empty"},
 		{&pb.ListServicesRequest{PageSize: 6000}, "page_size: must be at most 5000 (got 6000)"},
