@@ -89,7 +89,11 @@ require (
 	sigs.k8s.io/yaml v1.6.0
 )
 
-require github.com/mitchellh/pointerstructure v1.2.1 // indirect
+require (
+	github.com/jstemmer/go-junit-report v1.0.0 // indirect
+	github.com/mitchellh/pointerstructure v1.2.1 // indirect
+	github.com/nginxinc/nginx-go-crossplane v0.4.89 // indirect
+)
 
 require (
 	cel.dev/cel-go v0.32.0 // indirect

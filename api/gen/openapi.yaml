@@ -623,6 +623,70 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/discovery-confirm/{name}:
+        post:
+            tags:
+                - DiscoveryProviderService
+            description: ConfirmDiscoveryRemovals removes the instances that the guard of a provider is holding back.
+            operationId: DiscoveryProviderService_ConfirmDiscoveryRemovals
+            parameters:
+                - name: name
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/ConfirmDiscoveryRemovalsRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ConfirmDiscoveryRemovalsResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/discovery-status:
+        get:
+            tags:
+                - DiscoveryProviderService
+            description: ListDiscoveryStatus returns the status of the providers in a namespace, as reported by the leader.
+            operationId: DiscoveryProviderService_ListDiscoveryStatus
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: name
+                  in: query
+                  description: Selects one provider. If it is empty, all providers in the namespace are listed.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListDiscoveryStatusResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/doctor:
         get:
             tags:
@@ -5613,6 +5677,13 @@ components:
                     description: |-
                         Rolls out a new version of the policy in stages.
                          Default: all proxies receive it at once.
+                deny:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/AccessRule'
+                    description: |-
+                        Rules for requests that are rejected with status 403, even if `allow` matches them.
+                         Limit: at most 32 entries.
             description: |-
                 An access policy authenticates and authorizes requests. A request must present one of the
                  configured credentials (`jwt`, `api_key`, `basic` or `login`), match a rule in `allow`, and be
@@ -6512,6 +6583,40 @@ components:
                  then fail over to another region or receive status 503. Each proxy counts failures separately for
                  each instance. A failure is a response with status 500 to 599 (or the equivalent gRPC status), a
                  broken connection or a timeout.
+        Cache:
+            type: object
+            properties:
+                enabled:
+                    type: boolean
+                    description: |-
+                        Enables the cache.
+                         Default: `false`.
+                ttl:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long a response without Cache-Control and Expires headers is cached.
+                         Default: such a response is not cached.
+                         Limit: 1s to 8760h (1 year).
+                statuses:
+                    type: array
+                    items:
+                        type: integer
+                        format: uint32
+                    description: |-
+                        The response statuses to which `ttl` applies.
+                         Default: `[200, 301, 302]`.
+                         Limit: at most 16 entries.
+                bypass_headers:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Requests with any of these headers bypass the cache, as do those with `authorization`.
+                         Limit: at most 16 entries of up to 128 characters.
+            description: |-
+                A cache of responses to GET and HEAD requests. It follows the Cache-Control and Vary headers, and
+                 never stores a response that sets a cookie.
         CapacitySummary:
             type: object
             properties:
@@ -6760,6 +6865,21 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/ConsulCheck'
                     description: The parts of a registration through the Consul API that have no native field.
+                expect_status:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The response statuses that count as success: codes such as `204`, or ranges such as `200-399`.
+                         Only valid for `http` and `https` checks.
+                         Default: 200 to 299.
+                         Limit: at most 16 entries.
+                expect_body:
+                    type: string
+                    description: |-
+                        Text that the first 64 KiB of the response body must contain. Only valid for `http` and `https`
+                         checks.
+                         Limit: at most 1,024 bytes.
             description: |-
                 A health check of an instance. `ttl`, `alias` and `external` checks send no probe, and support none
                  of the fields that describe one.
@@ -7125,6 +7245,22 @@ components:
                     type: boolean
                     description: The version records a deletion.
             description: ConfigVersion is a retained version of a config entry.
+        ConfirmDiscoveryRemovalsRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                name:
+                    type: string
+        ConfirmDiscoveryRemovalsResponse:
+            type: object
+            properties:
+                removed:
+                    type: integer
+                    description: The number of instances that are removed.
+                    format: uint32
         ConnectionLimit:
             type: object
             properties:
@@ -7171,6 +7307,52 @@ components:
                         The other fields of the check, such as `Type` and `Definition`, as a JSON object.
                          Limit: at most 32 KiB.
             description: The Consul form of a check.
+        ConsulDiscovery:
+            type: object
+            properties:
+                address:
+                    type: string
+                    description: |-
+                        The URL of Consul's HTTP API.
+                         Required.
+                         Limit: at most 2,048 characters.
+                token_secret:
+                    type: string
+                    description: |-
+                        The name of a secret in this namespace that holds an ACL token.
+                         Limit: at most 512 characters.
+                tls:
+                    allOf:
+                        - $ref: '#/components/schemas/DiscoveryTLS'
+                    description: TLS settings for an `https` address.
+                datacenter:
+                    type: string
+                    description: |-
+                        The datacenter.
+                         Default: that of the agent at `address`.
+                         Limit: at most 253 characters.
+                namespace:
+                    type: string
+                    description: |-
+                        The Consul Enterprise namespace.
+                         Limit: at most 253 characters.
+                tags:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Imports only the instances that have all of these tags.
+                         Limit: at most 16 entries of up to 256 characters.
+                register:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Also registers this region's instances of these services in Consul, with their health. `*` matches
+                         any text. Imported instances are never registered, and registered ones are never imported.
+                         Default: nothing is registered in Consul.
+                         Limit: at most 1,000 entries of up to 63 characters.
+            description: A Consul datacenter.
         ConsulIntention:
             type: object
             properties:
@@ -7496,6 +7678,55 @@ components:
                 secret:
                     type: string
                     description: 'The token to send as `Authorization: Bearer`.'
+        DNSDiscovery:
+            type: object
+            properties:
+                names:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/DNSName'
+                    description: |-
+                        The names to resolve.
+                         Required.
+                         Limit: 1 to 1,000 entries.
+                servers:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The DNS servers, as `IP` or `IP:PORT`. They are tried in order.
+                         Default: the resolvers of the server's host.
+                         Limit: at most 4 entries.
+                interval:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The time between queries.
+                         Default: the TTL of the records, but at least 1s and at most 30s.
+                         Limit: 100ms to 1h.
+            description: DNS names that are resolved periodically.
+        DNSName:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: |-
+                        The fully qualified name.
+                         Required.
+                         Limit: at most 253 characters.
+                service:
+                    type: string
+                    description: |-
+                        The name of the service.
+                         Default: the first label of `name`, without a leading underscore.
+                         Limit: a DNS label of at most 63 characters.
+                port:
+                    type: integer
+                    description: |-
+                        The port of the instances. If it is set, A and AAAA records are queried, and otherwise SRV records.
+                         Limit: at most 65535.
+                    format: uint32
+            description: A DNS name whose records become the instances of a service.
         DeleteConfigResponse:
             type: object
             properties:
@@ -7662,6 +7893,175 @@ components:
             properties:
                 discarded:
                     type: string
+        Discovery:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
+                namespace:
+                    type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
+                name:
+                    type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
+                kubernetes:
+                    allOf:
+                        - $ref: '#/components/schemas/KubernetesDiscovery'
+                    description: Imports the EndpointSlices of a Kubernetes cluster.
+                consul:
+                    allOf:
+                        - $ref: '#/components/schemas/ConsulDiscovery'
+                    description: Imports the services of a Consul datacenter.
+                etcd:
+                    allOf:
+                        - $ref: '#/components/schemas/EtcdDiscovery'
+                    description: Imports the instances that are registered under an etcd prefix.
+                dns:
+                    allOf:
+                        - $ref: '#/components/schemas/DNSDiscovery'
+                    description: Imports the records of DNS names.
+                services:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Imports only these services, by their names in the source. `*` matches any text.
+                         Default: all services.
+                         Limit: at most 1,000 entries of up to 253 characters.
+                exclude:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Omits these services, even if `services` lists them. `*` matches any text.
+                         Limit: at most 1,000 entries of up to 253 characters.
+                service_prefix:
+                    type: string
+                    description: |-
+                        Text that is placed before the name of each imported service.
+                         Limit: at most 32 characters.
+                guard:
+                    allOf:
+                        - $ref: '#/components/schemas/RemovalGuard'
+                    description: The protection against mass removals.
+                paused:
+                    type: boolean
+                    description: |-
+                        Stops following the source. The imported instances stay as they are.
+                         Default: `false`.
+                meta:
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
+                source:
+                    allOf:
+                        - $ref: '#/components/schemas/Source'
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
+            description: |-
+                A discovery resource follows another registry and keeps its instances registered in this namespace.
+                 Exactly one of `kubernetes`, `consul`, `etcd` and `dns` must be set. An outage of the source removes
+                 nothing. Deleting the resource removes its instances. The resource stays in its region, while the
+                 instances are federated like any others.
+        DiscoveryProblem:
+            type: object
+            properties:
+                object:
+                    type: string
+                reason:
+                    type: string
+            description: DiscoveryProblem explains why an object of a source is not imported.
+        DiscoveryStatus:
+            type: object
+            properties:
+                name:
+                    type: string
+                provider:
+                    type: string
+                    description: 'The type of the source: `kubernetes`, `consul`, `etcd` or `dns`.'
+                state:
+                    type: string
+                    description: One of `starting`, `following`, `failing`, `holding` and `paused`.
+                services:
+                    type: integer
+                    description: The number of imported services.
+                    format: uint32
+                instances:
+                    type: integer
+                    description: The number of imported instances.
+                    format: uint32
+                lag:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How far the registry may be behind the source: the time since the last contact while the source
+                         fails, and otherwise the age of the oldest change that is not yet written.
+                last_contact:
+                    type: string
+                    description: The time at which the source last responded.
+                    format: date-time
+                last_change:
+                    type: string
+                    description: The time at which a change was last written.
+                    format: date-time
+                error:
+                    type: string
+                    description: The current error. Empty if there is none.
+                held:
+                    type: integer
+                    description: The number of instances whose removal the guard is holding back.
+                    format: uint32
+                problems:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/DiscoveryProblem'
+                    description: Up to 100 objects of the source that are not imported, such as a service that another provider owns.
+                problem_count:
+                    type: integer
+                    description: The number of objects that are not imported.
+                    format: uint32
+                registered:
+                    type: integer
+                    description: The number of instances that are registered in the source.
+                    format: uint32
+                errors:
+                    type: string
+                    description: The number of errors since the leader started the provider.
+            description: DiscoveryStatus is the status of one discovery resource.
+        DiscoveryTLS:
+            type: object
+            properties:
+                ca:
+                    type: string
+                    description: |-
+                        The CA certificates that verify the source, in PEM format.
+                         Default: the system's trusted CAs.
+                         Limit: at most 64 KiB.
+                server_name:
+                    type: string
+                    description: |-
+                        The name for which the source's certificate must be valid.
+                         Default: the host in the address.
+                         Limit: at most 253 characters.
+                client_secret:
+                    type: string
+                    description: |-
+                        The name of a secret in this namespace that holds a client certificate and its key in PEM format.
+                         Limit: at most 512 characters.
+            description: TLS settings for the connection to a source.
         DoctorFinding:
             type: object
             properties:
@@ -7759,6 +8159,87 @@ components:
                     description: The port of the instance's sidecar, or 0 if it has none.
                     format: uint32
             description: Endpoint is an address that discovery returns to a client.
+        ErrorPage:
+            type: object
+            properties:
+                statuses:
+                    type: array
+                    items:
+                        type: integer
+                        format: uint32
+                    description: |-
+                        The statuses of the responses to replace.
+                         Required.
+                         Limit: 1 to 64 entries from 400 to 599.
+                body:
+                    type: string
+                    description: |-
+                        The new body.
+                         Limit: at most 16 KiB.
+                file:
+                    type: string
+                    description: |-
+                        The absolute path of a file with the new body, in a directory that the proxy's operator allows.
+                         Limit: at most 1,024 characters.
+                redirect:
+                    type: string
+                    description: |-
+                        A URL to redirect to, as a template.
+                         Limit: at most 4,096 characters.
+                status:
+                    type: integer
+                    description: |-
+                        The new status.
+                         Default: the original status, or `302` with `redirect`.
+                         Limit: 200 to 599.
+                    format: uint32
+                content_type:
+                    type: string
+                    description: |-
+                        The value of the Content-Type header.
+                         Default: `text/html`.
+                         Limit: at most 255 characters.
+                intercept:
+                    type: boolean
+                    description: |-
+                        Also replaces the error responses of services. If false, only those of the proxy itself are
+                         replaced.
+                         Default: `false`.
+            description: A replacement for error responses. Exactly one of `body`, `file` and `redirect` must be set.
+        EtcdDiscovery:
+            type: object
+            properties:
+                endpoints:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The client URLs of the cluster.
+                         Required.
+                         Limit: 1 to 16 entries.
+                prefix:
+                    type: string
+                    description: |-
+                        The prefix of the keys.
+                         Default: `/services/`.
+                         Limit: at most 512 characters.
+                username:
+                    type: string
+                    description: |-
+                        The user name. Requires `password_secret`.
+                         Limit: at most 253 characters.
+                password_secret:
+                    type: string
+                    description: |-
+                        The name of a secret in this namespace that holds the password.
+                         Limit: at most 512 characters.
+                tls:
+                    allOf:
+                        - $ref: '#/components/schemas/DiscoveryTLS'
+                    description: TLS settings for `https` endpoints.
+            description: |-
+                An etcd cluster. Each key `PREFIX/SERVICE/ID` is an instance. Its value is `HOST:PORT` or a JSON object,
+                 such as the one that etcd's endpoint manager for gRPC writes.
         EvaluateFlagRequest:
             type: object
             properties:
@@ -7882,6 +8363,8 @@ components:
                     $ref: '#/components/schemas/Intention'
                 mesh:
                     $ref: '#/components/schemas/MeshPolicy'
+                discovery:
+                    $ref: '#/components/schemas/Discovery'
                 previous_config:
                     allOf:
                         - $ref: '#/components/schemas/Config'
@@ -8250,6 +8733,24 @@ components:
                         The action when the service fails or times out. `deny` responds with status 503.
                          Default: `deny`.
                     format: enum
+                accept_2xx:
+                    type: boolean
+                    description: |-
+                        Accepts every status from 200 to 299 as approval, instead of only 200. Requires `path`.
+                         Default: `false`.
+                login_url:
+                    type: string
+                    description: |-
+                        Redirects the client to this URL when the service responds with status 401. It is a template, such
+                         as `https://login.example/?next=${uri}`. Requires `path`.
+                         Limit: at most 4,096 characters.
+                headers:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: |-
+                        Additional headers for the request to the service. Each value is a template. Requires `path`.
+                         Limit: at most 32 entries.
             description: A service that allows or denies each request based on its headers.
         Fault:
             type: object
@@ -8332,6 +8833,58 @@ components:
             description: |-
                 A fault policy injects delays and errors into requests, to test how clients handle failures. It
                  expires automatically. At least one of `delay` and `status` must be set.
+        Files:
+            type: object
+            properties:
+                root:
+                    type: string
+                    description: |-
+                        The absolute path of the directory. The request path is appended to it.
+                         Required.
+                         Limit: at most 1,024 characters.
+                strip_prefix:
+                    type: string
+                    description: |-
+                        A prefix that is removed from the request path first. With `/static/`, a request for
+                         `/static/a.css` receives the file `a.css` in `root`.
+                         Limit: at most 1,024 characters.
+                index:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The names of the files that are tried, in order, when the request is for a directory.
+                         Default: `[index.html]`.
+                         Limit: at most 8 entries of up to 255 characters.
+                fallback:
+                    type: string
+                    description: |-
+                        The file, relative to `root`, that is served with status 200 when the requested file does not
+                         exist. Single-page applications use `/index.html`.
+                         Default: respond with status 404.
+                         Limit: at most 1,024 characters.
+                file:
+                    type: string
+                    description: |-
+                        The file, relative to `root`, that is served for every request, regardless of its path.
+                         Limit: at most 1,024 characters.
+                content_types:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: |-
+                        Content types by file extension, such as `wasm: application/wasm`. They extend and override the
+                         built-in types.
+                         Limit: at most 256 entries.
+                default_content_type:
+                    type: string
+                    description: |-
+                        The content type of files with an unknown extension.
+                         Default: `application/octet-stream`.
+                         Limit: at most 255 characters.
+            description: |-
+                Static files, which the proxy reads from its own host. The directory must be one that the proxy's
+                 operator allows with `supercluster proxy bootstrap --allow-path`.
         FinishBrowserLoginRequest:
             type: object
             properties:
@@ -8781,9 +9334,10 @@ components:
                 address:
                     type: string
                     description: |-
-                        The IP address to bind. Use `::` for all IPv6 addresses.
+                        The IP address to bind. Use `::` for all IPv6 addresses. `unix:PATH` is a Unix socket in a
+                         directory that the proxy's operator allows; it has no port.
                          Default: `0.0.0.0`.
-                         Limit: at most 45 characters.
+                         Limit: at most 112 characters.
                 certificates:
                     type: array
                     items:
@@ -8823,6 +9377,67 @@ components:
                          Default: `0`.
                          Limit: at most 16.
                     format: uint32
+                proxy_protocol:
+                    type: boolean
+                    description: |-
+                        Requires each connection to start with a PROXY protocol header of version 1 or 2, and takes the
+                         client's address from it. Not valid for `udp`.
+                         Default: `false`.
+                trusted_networks:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The IP addresses or CIDR ranges of the proxies in front of this listener. Only they can state the
+                         client's address, in `client_ip_header` or with the PROXY protocol. Cannot be combined with
+                         `trusted_hops`.
+                         Limit: at most 256 entries.
+                client_ip_header:
+                    type: string
+                    description: |-
+                        The header in which a trusted proxy sends the client's address. Requires `trusted_networks`.
+                         Default: `x-forwarded-for`.
+                         Limit: at most 128 characters.
+                allow_clients:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Closes connections from all addresses but these IP addresses and CIDR ranges. Not valid for `udp`.
+                         Default: all addresses.
+                         Limit: at most 256 entries.
+                deny_clients:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Closes connections from these IP addresses and CIDR ranges, even if `allow_clients` lists them.
+                         Not valid for `udp`.
+                         Limit: at most 256 entries.
+                normalize_slashes:
+                    type: boolean
+                    description: |-
+                        Decodes `%2F` and merges consecutive slashes in the path before routing. Services receive the
+                         changed path. Only valid for `http` and `https`.
+                         Default: `false`.
+                drop_underscore_headers:
+                    type: boolean
+                    description: |-
+                        Removes request headers whose names contain an underscore. Only valid for `http` and `https`.
+                         Default: `false`.
+                idle_timeout:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        Closes a connection that has been idle for this long. `0s` disables the timeout.
+                         Default: `1h`, or `1m` for `udp`.
+                         Limit: 0s, or 1s to 720h (30 days).
+                min_tls_version:
+                    type: string
+                    description: |-
+                        The lowest accepted TLS version. Only valid for `https` and `tls`.
+                         Default: `1.2`.
+                         Limit: `1.2` or `1.3`.
             description: A port on which the proxies of a gateway listen.
         GetConfigResponse:
             type: object
@@ -9337,10 +9952,66 @@ components:
                     description: |-
                         Headers to append after any existing values.
                          Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
+                set_template:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: |-
+                        Like `set`, but each value is a template with variables, such as `${client_ip}`. A header whose
+                         value comes out empty is removed.
+                         Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
+                add_template:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: |-
+                        Like `add`, but each value is a template. An empty value is not added.
+                         Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
+                replace:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/HeaderReplacement'
+                    description: |-
+                        Replaces text in header values, such as an internal host name in `location`.
+                         Limit: at most 16 entries.
+                skip_errors:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The names of the headers that this policy does not set or add in responses with status 400 or
+                         above. Only valid for responses.
+                         Limit: at most 64 entries.
             description: |-
-                Header changes, applied in the order `remove`, `set`, `add`. Changes from several policies are
-                 merged by header name. Names are case-insensitive and values are literal. `host`,
-                 `content-length`, pseudo-headers and hop-by-hop headers cannot be changed.
+                Header changes, applied in the order `remove`, `replace`, `set`, `add`. Changes from several
+                 policies are merged by header name. Names are case-insensitive. Values are literal, except in
+                 templates. `host`, `content-length`, pseudo-headers and hop-by-hop headers cannot be changed.
+        HeaderReplacement:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: |-
+                        The name of the header.
+                         Required.
+                         Limit: at most 128 characters.
+                find:
+                    type: string
+                    description: |-
+                        The text that the value must start with.
+                         Required.
+                         Limit: at most 1,024 characters.
+                with:
+                    type: string
+                    description: |-
+                        The text that replaces it, as a template.
+                         Limit: at most 1,024 characters.
+                anywhere:
+                    type: boolean
+                    description: |-
+                        Replaces the first occurrence of `find` anywhere in the value.
+                         Default: `false`.
+            description: A replacement of text in each value of a header. The first entry for the header that matches applies.
         Healing:
             type: object
             properties:
@@ -9472,14 +10143,15 @@ components:
                     type: string
                     description: |-
                         The IPv4 or IPv6 address, or a host name. Proxies resolve a host name themselves, and DNS returns
-                         it as a CNAME record.
+                         it as a CNAME record. `unix:PATH` is a Unix socket on the host of each proxy, in a directory that
+                         the proxy's operator allows; it has no port.
                          Required.
                          Limit: at most 253 characters.
                 port:
                     type: integer
                     description: |-
-                        The default port. Only an instance from the Consul API can have none, and proxies then do not
-                         receive it.
+                        The default port. Only a Unix socket or an instance from Consul can have none. Proxies do not
+                         receive the latter.
                          Required.
                          Limit: 1 to 65535.
                     format: uint32
@@ -9609,10 +10281,43 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/ConsulNode'
                     description: The details of a catalog node. Only valid for instances of the service `catalog-nodes`.
+                backup:
+                    type: boolean
+                    description: |-
+                        Marks a backup instance, which receives traffic only while no other instance of the service in
+                         its region is healthy.
+                         Default: `false`.
+                backup_order:
+                    type: integer
+                    description: |-
+                        The order among backup instances. Only the healthy backups with the lowest value receive traffic.
+                         Requires `backup`.
+                         Default: `0`.
+                         Limit: at most 15.
+                    format: uint32
+                origin:
+                    allOf:
+                        - $ref: '#/components/schemas/InstanceOrigin'
+                    description: |-
+                        The discovery resource that imported the instance. Absent for other instances.
+                         Output only.
             description: |-
                 An instance is one running copy of a service, with its address and health checks. It belongs to
                  the region in which it is registered. Registering the same ID again replaces the instance and its
                  checks.
+        InstanceOrigin:
+            type: object
+            properties:
+                discovery:
+                    type: string
+                    description: The name of the discovery resource, in the instance's namespace.
+                provider:
+                    type: string
+                    description: 'The type of the source: `kubernetes`, `consul`, `etcd` or `dns`.'
+                object:
+                    type: string
+                    description: The object in the source that describes the instance, such as a pod or a key.
+            description: The origin of an imported instance.
         Intention:
             type: object
             properties:
@@ -10194,6 +10899,49 @@ components:
                     type: boolean
                     description: True if DeleteResource supports `expect_revision`.
             description: KindInfo describes a kind of resource.
+        KubernetesDiscovery:
+            type: object
+            properties:
+                address:
+                    type: string
+                    description: |-
+                        The URL of the API server. Must be set unless `in_cluster` is.
+                         Limit: at most 2,048 characters.
+                token_secret:
+                    type: string
+                    description: |-
+                        The name of a secret in this namespace that holds a bearer token.
+                         Limit: at most 512 characters.
+                tls:
+                    allOf:
+                        - $ref: '#/components/schemas/DiscoveryTLS'
+                    description: TLS settings for an `https` address.
+                in_cluster:
+                    type: boolean
+                    description: |-
+                        Uses the cluster in which the servers run, and the service account of their pods. The servers must
+                         allow this with `discovery.in_cluster`.
+                         Default: `false`.
+                namespaces:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The Kubernetes namespaces to follow.
+                         Default: all namespaces.
+                         Limit: at most 64 entries.
+                selector:
+                    type: string
+                    description: |-
+                        A label selector for EndpointSlices, which have the labels of their Service.
+                         Limit: at most 4,096 characters.
+                qualify_names:
+                    type: boolean
+                    description: |-
+                        Names each service `NAME-NAMESPACE`, so that Services of one name in several namespaces do not
+                         conflict.
+                         Default: `false`.
+            description: A Kubernetes cluster. Each Service becomes a service, and each endpoint an instance.
         KubernetesSubject:
             type: object
             properties:
@@ -10341,6 +11089,13 @@ components:
                     description: |-
                         Rolls out a new version of the policy in stages.
                          Default: all proxies receive it at once.
+                status:
+                    type: integer
+                    description: |-
+                        The status of the response to a request that exceeds a rate. Only valid with `scope: local`.
+                         Default: `429`.
+                         Limit: 400 to 599.
+                    format: uint32
             description: |-
                 A limit policy restricts request rates, concurrent connections and bandwidth. At least one of
                  `rates`, `connections`, `bandwidth` and `cost` must be set. Limits do not override each other:
@@ -10460,6 +11215,17 @@ components:
                 next_page_token:
                     type: string
                     description: The token for the next page. Empty on the last page.
+        ListDiscoveryStatusResponse:
+            type: object
+            properties:
+                providers:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/DiscoveryStatus'
+                    description: The providers, sorted by name.
+                node:
+                    type: string
+                    description: The node that follows the sources, which is the leader.
         ListFirewallEventsResponse:
             type: object
             properties:
@@ -11677,6 +12443,107 @@ components:
                     type: string
                     description: The instance whose calls a sidecar accepts.
             description: Proxy is a connected xDS client.
+        ProxyCheck:
+            type: object
+            properties:
+                type:
+                    type: integer
+                    description: |-
+                        The type of check.
+                         Required.
+                         Limit: `http`, `tcp` or `grpc`.
+                    format: enum
+                path:
+                    type: string
+                    description: |-
+                        For `http`, the request path. For `grpc`, the service name to query.
+                         Default: `/` for `http`.
+                         Limit: at most 1,024 characters.
+                method:
+                    type: string
+                    description: |-
+                        The request method. Only valid for `http`.
+                         Default: `GET`.
+                         Limit: at most 32 characters.
+                host:
+                    type: string
+                    description: |-
+                        The Host header. Only valid for `http`.
+                         Default: the name of the service.
+                         Limit: at most 253 characters.
+                headers:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: |-
+                        Additional request headers. Only valid for `http`.
+                         Limit: at most 16 entries.
+                port:
+                    type: string
+                    description: |-
+                        The named port of the instances to probe.
+                         Default: the port that receives the traffic.
+                         Limit: at most 63 characters.
+                expect_status:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The response statuses that count as success: codes such as `204`, or ranges such as `200-399`.
+                         Only valid for `http`.
+                         Default: 200 to 299.
+                         Limit: at most 16 entries.
+                expect_body:
+                    type: string
+                    description: |-
+                        Text that the response must contain. Not valid for `grpc`.
+                         Limit: at most 1,024 bytes.
+                send:
+                    type: string
+                    description: |-
+                        Text to send after connecting. Only valid for `tcp`.
+                         Limit: at most 1,024 bytes.
+                interval:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The time between probes.
+                         Default: `2s`.
+                         Limit: 100ms to 1h.
+                timeout:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The timeout of each probe.
+                         Default: the value of `interval`.
+                         Limit: 1ms to 1h.
+                rise:
+                    type: integer
+                    description: |-
+                        The number of consecutive successes after which an instance is healthy again.
+                         Default: `2`.
+                         Limit: at most 100.
+                    format: uint32
+                fall:
+                    type: integer
+                    description: |-
+                        The number of consecutive failures after which an instance is unhealthy.
+                         Default: `3`.
+                         Limit: at most 100.
+                    format: uint32
+                close_connections:
+                    type: boolean
+                    description: |-
+                        Closes the open connections to an instance when it becomes unhealthy.
+                         Default: `false`.
+                plaintext:
+                    type: boolean
+                    description: |-
+                        Probes without TLS, although the service uses TLS.
+                         Default: `false`.
+            description: |-
+                A health check that each Envoy proxy sends to every instance of a service. Use it for instances that
+                 only the proxies can reach. The result affects only that proxy.
         ProxyType:
             type: object
             properties:
@@ -12259,6 +13126,28 @@ components:
                          Default: `302`.
                          Limit: 301, 302, 303, 307 or 308.
                     format: uint32
+                drop_query:
+                    type: boolean
+                    description: |-
+                        Omits the query string of the request.
+                         Default: `false`.
+                regex:
+                    type: string
+                    description: |-
+                        An RE2 regular expression. Each match in the path is replaced with `substitution`. Cannot be
+                         combined with `path` or `prefix`.
+                         Limit: at most 1,024 characters and 1,000 compiled instructions.
+                substitution:
+                    type: string
+                    description: |-
+                        The replacement for matches of `regex`. `\1` to `\9` refer to capture groups.
+                         Limit: at most 1,024 characters.
+                url:
+                    type: string
+                    description: |-
+                        The entire Location header as a template, such as `https://${host}${uri}`. It can be combined only
+                         with `status`.
+                         Limit: at most 4,096 characters.
             description: |-
                 An HTTP redirect. At least one field other than `status` must be set. The other parts of the URL,
                  including the query string, are taken from the request.
@@ -12519,6 +13408,33 @@ components:
                 released:
                     type: boolean
                     description: False if the lease neither held the lock nor waited for it.
+        RemovalGuard:
+            type: object
+            properties:
+                max_percent:
+                    type: integer
+                    description: |-
+                        The percentage of the imported instances that can be removed within one minute. `100` disables the
+                         guard.
+                         Default: `50`.
+                         Limit: at most 100.
+                    format: uint32
+                allowance:
+                    type: integer
+                    description: |-
+                        The number of instances that can always be removed within one minute, unless the source is empty.
+                         Default: `3`.
+                    format: uint32
+                hold:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long removals are held back. `0s` holds them until they are confirmed.
+                         Default: `0s`.
+                         Limit: at most 720h (30 days).
+            description: |-
+                The guard holds back removals when the source loses many instances at once, or all of them. They take
+                 effect after `supercluster discovery confirm`, or after `hold`.
         RemoveMemberResponse:
             type: object
             properties: {}
@@ -12632,6 +13548,10 @@ components:
                     description: |-
                         Rolls out a new version of the policy in stages.
                          Default: all proxies receive it at once.
+                proxy_check:
+                    allOf:
+                        - $ref: '#/components/schemas/ProxyCheck'
+                    description: A health check that each proxy runs itself, in addition to the checks of the instances.
             description: |-
                 A resilience policy configures load balancing, retries, timeouts and circuit breaking. At least
                  one setting must be present. A policy for a route or a gateway supports only per-request
@@ -12691,6 +13611,8 @@ components:
                     $ref: '#/components/schemas/Intention'
                 mesh:
                     $ref: '#/components/schemas/MeshPolicy'
+                discovery:
+                    $ref: '#/components/schemas/Discovery'
                 author:
                     type: string
                     description: |-
@@ -12828,16 +13750,27 @@ components:
                     type: string
                     description: |-
                         The replacement for matches of `regex`. `\1` to `\9` refer to capture groups, and `\0` to the
-                         entire match.
+                         entire match. Query parameters after a `?` are placed before those of the request.
                          Limit: at most 1,024 characters.
                 host:
                     type: string
                     description: |-
-                        Replaces the Host header.
+                        Replaces the Host header. It can include a port.
                          Limit: at most 253 characters.
+                host_template:
+                    type: string
+                    description: |-
+                        Replaces the Host header with a template, such as `${host}:${listener_port}`. Cannot be combined
+                         with `host`.
+                         Limit: at most 1,024 characters.
+                drop_query:
+                    type: boolean
+                    description: |-
+                        Removes the query string of the request.
+                         Default: `false`.
             description: |-
                 Changes to the path and host of a request before it is forwarded. At most one of `prefix`, `path`
-                 and `regex` can be set. The query string is preserved.
+                 and `regex` can be set. The query string is preserved unless `drop_query` is set.
         Role:
             type: object
             properties:
@@ -13281,13 +14214,76 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Timeouts'
                     description: Request timeouts. They override those of resilience policies, unless a policy locks `timeouts`.
+                priority:
+                    type: integer
+                    description: |-
+                        Among the routes of one host, those with a higher priority are tried first.
+                         Default: `0`.
+                         Limit: -1,000,000 to 1,000,000.
+                    format: int32
+                listeners:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Restricts the route to the gateway listeners with these names. Proxies without a gateway and
+                         gRPC clients then do not serve it.
+                         Default: all listeners and all clients.
+                         Limit: at most 64 entries of up to 63 characters.
+                files:
+                    allOf:
+                        - $ref: '#/components/schemas/Files'
+                    description: |-
+                        Serves static files. With `service`, requests for which there is no file are forwarded to the
+                         service.
             description: |-
                 A route matches HTTP requests by host, path and other conditions, and forwards, redirects or
-                 responds to them. Exactly one of `service`, `backends`, `redirect` and `answer` must be set.
+                 responds to them. Exactly one of `service`, `backends`, `redirect`, `answer` and `files` must be
+                 set, except that `files` can be combined with `service`.
 
-                 If several routes match a request, the most specific host wins. Ties are broken in this order: an
-                 exact path, a regular expression, the longest prefix, a method condition, more header conditions,
-                 more query conditions, and the name that sorts first.
+                 If several routes match a request, the most specific host wins. Ties are broken in this order: the
+                 highest `priority`, an exact path, a regular expression, the longest prefix, a method condition,
+                 more header conditions, more query conditions, and the name that sorts first.
+        RouteExceptions:
+            type: object
+            properties:
+                paths:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        RE2 regular expressions for the entire path, excluding the query string.
+                         Limit: at most 16 entries of up to 1,024 characters.
+                methods:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        HTTP methods.
+                         Limit: at most 16 entries of up to 32 characters.
+                header_patterns:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: |-
+                        RE2 regular expressions for the entire value of a header. Use `.*` to exclude every request that
+                         has the header.
+                         Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
+                host_patterns:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        RE2 regular expressions for the entire host name, in lower case and without the port.
+                         Limit: at most 16 entries of up to 1,024 characters.
+                clients:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Client IP addresses or CIDR ranges.
+                         Limit: at most 256 entries.
+            description: Exceptions to the conditions of a route. A request that meets any one of them is not matched.
         RouteMatch:
             type: object
             properties:
@@ -13344,9 +14340,34 @@ components:
                     description: |-
                         Matches the entire value of each query parameter against an RE2 regular expression.
                          Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
+                starts_with:
+                    type: string
+                    description: |-
+                        Matches paths that start with this text, even inside a segment: `/api` matches `/apiary`. It
+                         ranks like a prefix of the same length.
+                         Limit: at most 1,024 characters.
+                host_pattern:
+                    type: string
+                    description: |-
+                        Matches the entire host name, in lower case and without the port, against an RE2 regular
+                         expression. The host must also match the route's `hosts`.
+                         Limit: at most 1,024 characters and 1,000 compiled instructions.
+                clients:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Matches clients with these IP addresses or in these CIDR ranges.
+                         Default: all clients.
+                         Limit: at most 256 entries.
+                except:
+                    allOf:
+                        - $ref: '#/components/schemas/RouteExceptions'
+                    description: Requests that the route does not match, although they meet the other conditions.
             description: |-
                 The conditions that a request must meet, in addition to the host. All conditions must be true. At
-                 most one of `prefix`, `path` and `regex` can be set; without any of them, every path matches.
+                 most one of `prefix`, `starts_with`, `path` and `regex` can be set; without any of them, every path
+                 matches.
         ScheduleStatus:
             type: object
             properties:
@@ -13970,6 +14991,13 @@ components:
                     description: |-
                         The region in which the resource was written, and the age of the local copy.
                          Output only.
+                proxy_protocol:
+                    type: integer
+                    description: |-
+                        Makes proxies start each connection to an instance with a PROXY protocol header, which carries the
+                         client's address.
+                         Default: no header.
+                    format: enum
             description: |-
                 A service definition sets the protocol, named ports and TLS settings of a service. The definition
                  is optional: a service exists as soon as it has an instance, and uses the defaults until it is
@@ -15139,6 +16167,23 @@ components:
                     description: |-
                         Rolls out a new version of the policy in stages.
                          Default: all proxies receive it at once.
+                max_body_size:
+                    type: string
+                    description: |-
+                        The maximum size of a request body, in bytes. A larger request is rejected with status 413. `0`
+                         removes the limit of a more general policy.
+                         Default: no limit.
+                cache:
+                    allOf:
+                        - $ref: '#/components/schemas/Cache'
+                    description: Caching of responses in each proxy.
+                error_pages:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/ErrorPage'
+                    description: |-
+                        Replacements for error responses. The first entry that lists the status applies.
+                         Limit: at most 32 entries.
             description: |-
                 A transform policy modifies requests and responses. At least one setting must be present. A
                  request passes through `request.body`, `lua`, `ext_proc` and `request.headers`, in that order.
@@ -16023,6 +17068,10 @@ tags:
       description: |-
         ConfigService manages config entries. In every request, an empty tenant or namespace means
          `default`.
+    - name: DiscoveryProviderService
+      description: |-
+        DiscoveryProviderService reports on discovery providers. Use ResourceService with the kind `discovery`
+         to write them.
     - name: DoctorService
       description: DoctorService finds problems in a region and suggests remedies.
     - name: DocumentService
@@ -16086,7 +17135,8 @@ tags:
         ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
          of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
          `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `webhook`, `flag`, `secret`,
-         `intention`, `mesh`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role` and `binding`.
+         `intention`, `mesh`, `discovery`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role`
+         and `binding`.
 
          In every request, an empty tenant or namespace means `default`. Tenants and backup schedules
          belong to neither. Namespaces, roles and bindings belong only to a tenant, which is `*` for

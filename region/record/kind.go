@@ -81,6 +81,8 @@ const (
 	KindSession       Kind = 44 // a session of the Consul API: name = its ID
 	KindPreparedQuery Kind = 45 // name = the query's ID
 	KindEvent         Kind = 46 // one of the recent user events of the Consul API
+
+	KindDiscovery Kind = 47 // name = the provider's name
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -176,6 +178,8 @@ var kinds = [...]KindRow{
 	KindSession:       {"session", "sessions", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 	KindPreparedQuery: {"prepared-query", "prepared-queries", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 	KindEvent:         {"event", "events", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
+
+	KindDiscovery: {"discovery", "discoveries", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
 }
 
 // unknownKind is the row of unknown kinds.

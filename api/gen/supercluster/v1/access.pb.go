@@ -79,7 +79,10 @@ type Access struct {
 	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
 	// Rolls out a new version of the policy in stages.
 	// Default: all proxies receive it at once.
-	Rollout       *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	Rollout *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	// Rules for requests that are rejected with status 403, even if `allow` matches them.
+	// Limit: at most 32 entries.
+	Deny          []*AccessRule `protobuf:"bytes,12,rep,name=deny,proto3" json:"deny,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,6 +218,13 @@ func (x *Access) GetSource() *Source {
 func (x *Access) GetRollout() *Rollout {
 	if x != nil {
 		return x.Rollout
+	}
+	return nil
+}
+
+func (x *Access) GetDeny() []*AccessRule {
+	if x != nil {
+		return x.Deny
 	}
 	return nil
 }
@@ -656,7 +666,17 @@ type ExternalAuthorization struct {
 	Timeout *durationpb.Duration `protobuf:"bytes,6,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// The action when the service fails or times out. `deny` responds with status 503.
 	// Default: `deny`.
-	OnError       OnError `protobuf:"varint,7,opt,name=on_error,json=onError,proto3,enum=supercluster.v1.OnError" json:"on_error,omitempty"`
+	OnError OnError `protobuf:"varint,7,opt,name=on_error,json=onError,proto3,enum=supercluster.v1.OnError" json:"on_error,omitempty"`
+	// Accepts every status from 200 to 299 as approval, instead of only 200. Requires `path`.
+	// Default: `false`.
+	Accept_2Xx bool `protobuf:"varint,8,opt,name=accept_2xx,json=accept2xx,proto3" json:"accept_2xx,omitempty"`
+	// Redirects the client to this URL when the service responds with status 401. It is a template, such
+	// as `https://login.example/?next=${uri}`. Requires `path`.
+	// Limit: at most 4,096 characters.
+	LoginUrl string `protobuf:"bytes,9,opt,name=login_url,json=loginUrl,proto3" json:"login_url,omitempty"`
+	// Additional headers for the request to the service. Each value is a template. Requires `path`.
+	// Limit: at most 32 entries.
+	Headers       map[string]string `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -738,6 +758,27 @@ func (x *ExternalAuthorization) GetOnError() OnError {
 		return x.OnError
 	}
 	return OnError_ON_ERROR_UNSPECIFIED
+}
+
+func (x *ExternalAuthorization) GetAccept_2Xx() bool {
+	if x != nil {
+		return x.Accept_2Xx
+	}
+	return false
+}
+
+func (x *ExternalAuthorization) GetLoginUrl() string {
+	if x != nil {
+		return x.LoginUrl
+	}
+	return ""
+}
+
+func (x *ExternalAuthorization) GetHeaders() map[string]string {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
 }
 
 // An authorization rule. A request matches the rule if it meets all of its conditions.
@@ -974,7 +1015,7 @@ var File_supercluster_v1_access_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/access.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xdb\x05\n" +
+	"\x1csupercluster/v1/access.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\x96\x06\n" +
 	"\x06Access\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -991,7 +1032,8 @@ const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x00R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
-	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\x84\x02\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\x129\n" +
+	"\x04deny\x18\f \x03(\v2\x1b.supercluster.v1.AccessRuleB\b\xbaH\x05\x92\x01\x02\x10 R\x04deny\"\x84\x02\n" +
 	"\x03Jwt\x12 \n" +
 	"\x06issuer\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x06issuer\x12/\n" +
 	"\taudiences\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\bR\taudiences\x12\x1d\n" +
@@ -1018,7 +1060,7 @@ const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\x06scopes\x18\x03 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\x01R\x06scopes\x12$\n" +
 	"\bcallback\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\bcallback\x12 \n" +
 	"\x06logout\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x06logout\x123\n" +
-	"\asession\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\asession\"\xad\x02\n" +
+	"\asession\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\asession\"\x88\x04\n" +
 	"\x15ExternalAuthorization\x12!\n" +
 	"\aservice\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\aservice\x12\x1b\n" +
 	"\x04port\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12\x1c\n" +
@@ -1026,7 +1068,15 @@ const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\x04send\x18\x04 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10 \"\ar\x05\x10\x01\x18\x80\x01R\x04send\x12%\n" +
 	"\x04take\x18\x05 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10 \"\ar\x05\x10\x01\x18\x80\x01R\x04take\x123\n" +
 	"\atimeout\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x123\n" +
-	"\bon_error\x18\a \x01(\x0e2\x18.supercluster.v1.OnErrorR\aonError\"\xeb\x02\n" +
+	"\bon_error\x18\a \x01(\x0e2\x18.supercluster.v1.OnErrorR\aonError\x12\x1d\n" +
+	"\n" +
+	"accept_2xx\x18\b \x01(\bR\taccept2xx\x12%\n" +
+	"\tlogin_url\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\bloginUrl\x12W\n" +
+	"\aheaders\x18\n" +
+	" \x03(\v23.supercluster.v1.ExternalAuthorization.HeadersEntryB\b\xbaH\x05\x9a\x01\x02\x10 R\aheaders\x1a:\n" +
+	"\fHeadersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xeb\x02\n" +
 	"\n" +
 	"AccessRule\x12*\n" +
 	"\amethods\x18\x01 \x03(\tB\x10\xbaH\r\x92\x01\n" +
@@ -1065,7 +1115,7 @@ func file_supercluster_v1_access_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_access_proto_rawDescData
 }
 
-var file_supercluster_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_supercluster_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_supercluster_v1_access_proto_goTypes = []any{
 	(*Access)(nil),                // 0: supercluster.v1.Access
 	(*Jwt)(nil),                   // 1: supercluster.v1.Jwt
@@ -1077,39 +1127,42 @@ var file_supercluster_v1_access_proto_goTypes = []any{
 	(*AccessRule)(nil),            // 7: supercluster.v1.AccessRule
 	(*AuthCheck)(nil),             // 8: supercluster.v1.AuthCheck
 	(*AccessLevels)(nil),          // 9: supercluster.v1.AccessLevels
-	nil,                           // 10: supercluster.v1.AccessRule.ClaimsEntry
-	(*Target)(nil),                // 11: supercluster.v1.Target
-	(*Meta)(nil),                  // 12: supercluster.v1.Meta
-	(*Source)(nil),                // 13: supercluster.v1.Source
-	(*Rollout)(nil),               // 14: supercluster.v1.Rollout
-	(*durationpb.Duration)(nil),   // 15: google.protobuf.Duration
-	(OnError)(0),                  // 16: supercluster.v1.OnError
+	nil,                           // 10: supercluster.v1.ExternalAuthorization.HeadersEntry
+	nil,                           // 11: supercluster.v1.AccessRule.ClaimsEntry
+	(*Target)(nil),                // 12: supercluster.v1.Target
+	(*Meta)(nil),                  // 13: supercluster.v1.Meta
+	(*Source)(nil),                // 14: supercluster.v1.Source
+	(*Rollout)(nil),               // 15: supercluster.v1.Rollout
+	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
+	(OnError)(0),                  // 17: supercluster.v1.OnError
 }
 var file_supercluster_v1_access_proto_depIdxs = []int32{
-	11, // 0: supercluster.v1.Access.target:type_name -> supercluster.v1.Target
+	12, // 0: supercluster.v1.Access.target:type_name -> supercluster.v1.Target
 	1,  // 1: supercluster.v1.Access.jwt:type_name -> supercluster.v1.Jwt
 	7,  // 2: supercluster.v1.Access.allow:type_name -> supercluster.v1.AccessRule
 	3,  // 3: supercluster.v1.Access.api_key:type_name -> supercluster.v1.ApiKey
 	4,  // 4: supercluster.v1.Access.basic:type_name -> supercluster.v1.BasicAuth
 	5,  // 5: supercluster.v1.Access.login:type_name -> supercluster.v1.Login
 	6,  // 6: supercluster.v1.Access.external:type_name -> supercluster.v1.ExternalAuthorization
-	12, // 7: supercluster.v1.Access.meta:type_name -> supercluster.v1.Meta
-	13, // 8: supercluster.v1.Access.source:type_name -> supercluster.v1.Source
-	14, // 9: supercluster.v1.Access.rollout:type_name -> supercluster.v1.Rollout
-	2,  // 10: supercluster.v1.Jwt.keys:type_name -> supercluster.v1.KeyService
-	15, // 11: supercluster.v1.Jwt.clock_skew:type_name -> google.protobuf.Duration
-	15, // 12: supercluster.v1.KeyService.keep:type_name -> google.protobuf.Duration
-	15, // 13: supercluster.v1.Login.session:type_name -> google.protobuf.Duration
-	15, // 14: supercluster.v1.ExternalAuthorization.timeout:type_name -> google.protobuf.Duration
-	16, // 15: supercluster.v1.ExternalAuthorization.on_error:type_name -> supercluster.v1.OnError
-	10, // 16: supercluster.v1.AccessRule.claims:type_name -> supercluster.v1.AccessRule.ClaimsEntry
-	0,  // 17: supercluster.v1.AuthCheck.policy:type_name -> supercluster.v1.Access
-	0,  // 18: supercluster.v1.AccessLevels.levels:type_name -> supercluster.v1.Access
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	13, // 7: supercluster.v1.Access.meta:type_name -> supercluster.v1.Meta
+	14, // 8: supercluster.v1.Access.source:type_name -> supercluster.v1.Source
+	15, // 9: supercluster.v1.Access.rollout:type_name -> supercluster.v1.Rollout
+	7,  // 10: supercluster.v1.Access.deny:type_name -> supercluster.v1.AccessRule
+	2,  // 11: supercluster.v1.Jwt.keys:type_name -> supercluster.v1.KeyService
+	16, // 12: supercluster.v1.Jwt.clock_skew:type_name -> google.protobuf.Duration
+	16, // 13: supercluster.v1.KeyService.keep:type_name -> google.protobuf.Duration
+	16, // 14: supercluster.v1.Login.session:type_name -> google.protobuf.Duration
+	16, // 15: supercluster.v1.ExternalAuthorization.timeout:type_name -> google.protobuf.Duration
+	17, // 16: supercluster.v1.ExternalAuthorization.on_error:type_name -> supercluster.v1.OnError
+	10, // 17: supercluster.v1.ExternalAuthorization.headers:type_name -> supercluster.v1.ExternalAuthorization.HeadersEntry
+	11, // 18: supercluster.v1.AccessRule.claims:type_name -> supercluster.v1.AccessRule.ClaimsEntry
+	0,  // 19: supercluster.v1.AuthCheck.policy:type_name -> supercluster.v1.Access
+	0,  // 20: supercluster.v1.AccessLevels.levels:type_name -> supercluster.v1.Access
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_access_proto_init() }
@@ -1126,7 +1179,7 @@ func file_supercluster_v1_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_access_proto_rawDesc), len(file_supercluster_v1_access_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

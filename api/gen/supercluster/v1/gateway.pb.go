@@ -12,6 +12,7 @@ import (
 	_ "buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -331,9 +332,10 @@ type GatewayListener struct {
 	// The protocol that clients use.
 	// Default: `http`.
 	Protocol ListenerProtocol `protobuf:"varint,3,opt,name=protocol,proto3,enum=supercluster.v1.ListenerProtocol" json:"protocol,omitempty"`
-	// The IP address to bind. Use `::` for all IPv6 addresses.
+	// The IP address to bind. Use `::` for all IPv6 addresses. `unix:PATH` is a Unix socket in a
+	// directory that the proxy's operator allows; it has no port.
 	// Default: `0.0.0.0`.
-	// Limit: at most 45 characters.
+	// Limit: at most 112 characters.
 	Address string `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
 	// The server certificates. The proxy selects one by server name (SNI) and falls back to the
 	// first. Must be set for `https` and `tls`, and is not valid for other protocols.
@@ -356,7 +358,43 @@ type GatewayListener struct {
 	// headers are trusted. Only valid for `http` and `https`.
 	// Default: `0`.
 	// Limit: at most 16.
-	TrustedHops   uint32 `protobuf:"varint,10,opt,name=trusted_hops,json=trustedHops,proto3" json:"trusted_hops,omitempty"`
+	TrustedHops uint32 `protobuf:"varint,10,opt,name=trusted_hops,json=trustedHops,proto3" json:"trusted_hops,omitempty"`
+	// Requires each connection to start with a PROXY protocol header of version 1 or 2, and takes the
+	// client's address from it. Not valid for `udp`.
+	// Default: `false`.
+	ProxyProtocol bool `protobuf:"varint,11,opt,name=proxy_protocol,json=proxyProtocol,proto3" json:"proxy_protocol,omitempty"`
+	// The IP addresses or CIDR ranges of the proxies in front of this listener. Only they can state the
+	// client's address, in `client_ip_header` or with the PROXY protocol. Cannot be combined with
+	// `trusted_hops`.
+	// Limit: at most 256 entries.
+	TrustedNetworks []string `protobuf:"bytes,12,rep,name=trusted_networks,json=trustedNetworks,proto3" json:"trusted_networks,omitempty"`
+	// The header in which a trusted proxy sends the client's address. Requires `trusted_networks`.
+	// Default: `x-forwarded-for`.
+	// Limit: at most 128 characters.
+	ClientIpHeader string `protobuf:"bytes,13,opt,name=client_ip_header,json=clientIpHeader,proto3" json:"client_ip_header,omitempty"`
+	// Closes connections from all addresses but these IP addresses and CIDR ranges. Not valid for `udp`.
+	// Default: all addresses.
+	// Limit: at most 256 entries.
+	AllowClients []string `protobuf:"bytes,14,rep,name=allow_clients,json=allowClients,proto3" json:"allow_clients,omitempty"`
+	// Closes connections from these IP addresses and CIDR ranges, even if `allow_clients` lists them.
+	// Not valid for `udp`.
+	// Limit: at most 256 entries.
+	DenyClients []string `protobuf:"bytes,15,rep,name=deny_clients,json=denyClients,proto3" json:"deny_clients,omitempty"`
+	// Decodes `%2F` and merges consecutive slashes in the path before routing. Services receive the
+	// changed path. Only valid for `http` and `https`.
+	// Default: `false`.
+	NormalizeSlashes bool `protobuf:"varint,16,opt,name=normalize_slashes,json=normalizeSlashes,proto3" json:"normalize_slashes,omitempty"`
+	// Removes request headers whose names contain an underscore. Only valid for `http` and `https`.
+	// Default: `false`.
+	DropUnderscoreHeaders bool `protobuf:"varint,17,opt,name=drop_underscore_headers,json=dropUnderscoreHeaders,proto3" json:"drop_underscore_headers,omitempty"`
+	// Closes a connection that has been idle for this long. `0s` disables the timeout.
+	// Default: `1h`, or `1m` for `udp`.
+	// Limit: 0s, or 1s to 720h (30 days).
+	IdleTimeout *durationpb.Duration `protobuf:"bytes,18,opt,name=idle_timeout,json=idleTimeout,proto3" json:"idle_timeout,omitempty"`
+	// The lowest accepted TLS version. Only valid for `https` and `tls`.
+	// Default: `1.2`.
+	// Limit: `1.2` or `1.3`.
+	MinTlsVersion string `protobuf:"bytes,19,opt,name=min_tls_version,json=minTlsVersion,proto3" json:"min_tls_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -459,6 +497,69 @@ func (x *GatewayListener) GetTrustedHops() uint32 {
 		return x.TrustedHops
 	}
 	return 0
+}
+
+func (x *GatewayListener) GetProxyProtocol() bool {
+	if x != nil {
+		return x.ProxyProtocol
+	}
+	return false
+}
+
+func (x *GatewayListener) GetTrustedNetworks() []string {
+	if x != nil {
+		return x.TrustedNetworks
+	}
+	return nil
+}
+
+func (x *GatewayListener) GetClientIpHeader() string {
+	if x != nil {
+		return x.ClientIpHeader
+	}
+	return ""
+}
+
+func (x *GatewayListener) GetAllowClients() []string {
+	if x != nil {
+		return x.AllowClients
+	}
+	return nil
+}
+
+func (x *GatewayListener) GetDenyClients() []string {
+	if x != nil {
+		return x.DenyClients
+	}
+	return nil
+}
+
+func (x *GatewayListener) GetNormalizeSlashes() bool {
+	if x != nil {
+		return x.NormalizeSlashes
+	}
+	return false
+}
+
+func (x *GatewayListener) GetDropUnderscoreHeaders() bool {
+	if x != nil {
+		return x.DropUnderscoreHeaders
+	}
+	return false
+}
+
+func (x *GatewayListener) GetIdleTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.IdleTimeout
+	}
+	return nil
+}
+
+func (x *GatewayListener) GetMinTlsVersion() string {
+	if x != nil {
+		return x.MinTlsVersion
+	}
+	return ""
 }
 
 // A server certificate and its key: either a `certificate` resource in the gateway's namespace, or
@@ -655,7 +756,7 @@ var File_supercluster_v1_gateway_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_gateway_proto_rawDesc = "" +
 	"\n" +
-	"\x1dsupercluster/v1/gateway.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\"\xa6\x03\n" +
+	"\x1dsupercluster/v1/gateway.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\"\xa6\x03\n" +
 	"\aGateway\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -671,19 +772,28 @@ const file_supercluster_v1_gateway_proto_rawDesc = "" +
 	"\x05hosts\x18\x03 \x03(\tB\x14\xbaH\x11\x92\x01\x0e\b\x01\x10\x90N\"\ar\x05\x10\x01\x18\xfd\x01R\x05hosts\x12\x18\n" +
 	"\ascripts\x18\x04 \x01(\bR\ascripts\x129\n" +
 	"\n" +
-	"access_log\x18\x05 \x01(\v2\x1a.supercluster.v1.AccessLogR\taccessLog\"\xf5\x03\n" +
+	"access_log\x18\x05 \x01(\v2\x1a.supercluster.v1.AccessLogR\taccessLog\"\xda\a\n" +
 	"\x0fGatewayListener\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04name\x12\x1d\n" +
 	"\x04port\x18\x02 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\x12G\n" +
 	"\bprotocol\x18\x03 \x01(\x0e2!.supercluster.v1.ListenerProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\bprotocol\x12!\n" +
-	"\aaddress\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18-R\aaddress\x12Q\n" +
+	"\aaddress\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18pR\aaddress\x12Q\n" +
 	"\fcertificates\x18\x05 \x03(\v2\".supercluster.v1.ServedCertificateB\t\xbaH\x06\x92\x01\x03\x10\x80\x02R\fcertificates\x12\x14\n" +
 	"\x05http3\x18\x06 \x01(\bR\x05http3\x12=\n" +
 	"\aclients\x18\a \x01(\v2#.supercluster.v1.ClientCertificatesR\aclients\x12%\n" +
 	"\x0eredirect_https\x18\b \x01(\bR\rredirectHttps\x12=\n" +
 	"\aforward\x18\t \x03(\v2\x18.supercluster.v1.ForwardB\t\xbaH\x06\x92\x01\x03\x10\x80\x02R\aforward\x12*\n" +
 	"\ftrusted_hops\x18\n" +
-	" \x01(\rB\a\xbaH\x04*\x02\x18\x10R\vtrustedHops\"[\n" +
+	" \x01(\rB\a\xbaH\x04*\x02\x18\x10R\vtrustedHops\x12%\n" +
+	"\x0eproxy_protocol\x18\v \x01(\bR\rproxyProtocol\x12<\n" +
+	"\x10trusted_networks\x18\f \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x80\x02\"\x06r\x04\x10\x01\x18@R\x0ftrustedNetworks\x122\n" +
+	"\x10client_ip_header\x18\r \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x0eclientIpHeader\x126\n" +
+	"\rallow_clients\x18\x0e \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x80\x02\"\x06r\x04\x10\x01\x18@R\fallowClients\x124\n" +
+	"\fdeny_clients\x18\x0f \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x80\x02\"\x06r\x04\x10\x01\x18@R\vdenyClients\x12+\n" +
+	"\x11normalize_slashes\x18\x10 \x01(\bR\x10normalizeSlashes\x126\n" +
+	"\x17drop_underscore_headers\x18\x11 \x01(\bR\x15dropUnderscoreHeaders\x12<\n" +
+	"\fidle_timeout\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\vidleTimeout\x129\n" +
+	"\x0fmin_tls_version\x18\x13 \x01(\tB\x11\xbaH\x0er\fR\x00R\x031.2R\x031.3R\rminTlsVersion\"[\n" +
 	"\x11ServedCertificate\x12*\n" +
 	"\vcertificate\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vcertificate\x12\x1a\n" +
 	"\x03key\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x03key\"K\n" +
@@ -719,32 +829,34 @@ func file_supercluster_v1_gateway_proto_rawDescGZIP() []byte {
 var file_supercluster_v1_gateway_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_supercluster_v1_gateway_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_supercluster_v1_gateway_proto_goTypes = []any{
-	(ListenerProtocol)(0),      // 0: supercluster.v1.ListenerProtocol
-	(*Gateway)(nil),            // 1: supercluster.v1.Gateway
-	(*ServedHosts)(nil),        // 2: supercluster.v1.ServedHosts
-	(*GatewayListener)(nil),    // 3: supercluster.v1.GatewayListener
-	(*ServedCertificate)(nil),  // 4: supercluster.v1.ServedCertificate
-	(*ClientCertificates)(nil), // 5: supercluster.v1.ClientCertificates
-	(*Forward)(nil),            // 6: supercluster.v1.Forward
-	(*Meta)(nil),               // 7: supercluster.v1.Meta
-	(*Source)(nil),             // 8: supercluster.v1.Source
-	(*AccessLog)(nil),          // 9: supercluster.v1.AccessLog
+	(ListenerProtocol)(0),       // 0: supercluster.v1.ListenerProtocol
+	(*Gateway)(nil),             // 1: supercluster.v1.Gateway
+	(*ServedHosts)(nil),         // 2: supercluster.v1.ServedHosts
+	(*GatewayListener)(nil),     // 3: supercluster.v1.GatewayListener
+	(*ServedCertificate)(nil),   // 4: supercluster.v1.ServedCertificate
+	(*ClientCertificates)(nil),  // 5: supercluster.v1.ClientCertificates
+	(*Forward)(nil),             // 6: supercluster.v1.Forward
+	(*Meta)(nil),                // 7: supercluster.v1.Meta
+	(*Source)(nil),              // 8: supercluster.v1.Source
+	(*AccessLog)(nil),           // 9: supercluster.v1.AccessLog
+	(*durationpb.Duration)(nil), // 10: google.protobuf.Duration
 }
 var file_supercluster_v1_gateway_proto_depIdxs = []int32{
-	3, // 0: supercluster.v1.Gateway.listeners:type_name -> supercluster.v1.GatewayListener
-	2, // 1: supercluster.v1.Gateway.serves:type_name -> supercluster.v1.ServedHosts
-	7, // 2: supercluster.v1.Gateway.meta:type_name -> supercluster.v1.Meta
-	8, // 3: supercluster.v1.Gateway.source:type_name -> supercluster.v1.Source
-	9, // 4: supercluster.v1.ServedHosts.access_log:type_name -> supercluster.v1.AccessLog
-	0, // 5: supercluster.v1.GatewayListener.protocol:type_name -> supercluster.v1.ListenerProtocol
-	4, // 6: supercluster.v1.GatewayListener.certificates:type_name -> supercluster.v1.ServedCertificate
-	5, // 7: supercluster.v1.GatewayListener.clients:type_name -> supercluster.v1.ClientCertificates
-	6, // 8: supercluster.v1.GatewayListener.forward:type_name -> supercluster.v1.Forward
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	3,  // 0: supercluster.v1.Gateway.listeners:type_name -> supercluster.v1.GatewayListener
+	2,  // 1: supercluster.v1.Gateway.serves:type_name -> supercluster.v1.ServedHosts
+	7,  // 2: supercluster.v1.Gateway.meta:type_name -> supercluster.v1.Meta
+	8,  // 3: supercluster.v1.Gateway.source:type_name -> supercluster.v1.Source
+	9,  // 4: supercluster.v1.ServedHosts.access_log:type_name -> supercluster.v1.AccessLog
+	0,  // 5: supercluster.v1.GatewayListener.protocol:type_name -> supercluster.v1.ListenerProtocol
+	4,  // 6: supercluster.v1.GatewayListener.certificates:type_name -> supercluster.v1.ServedCertificate
+	5,  // 7: supercluster.v1.GatewayListener.clients:type_name -> supercluster.v1.ClientCertificates
+	6,  // 8: supercluster.v1.GatewayListener.forward:type_name -> supercluster.v1.Forward
+	10, // 9: supercluster.v1.GatewayListener.idle_timeout:type_name -> google.protobuf.Duration
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_gateway_proto_init() }

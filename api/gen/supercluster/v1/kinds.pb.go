@@ -59,6 +59,7 @@ type Resource struct {
 	//	*Resource_Secret
 	//	*Resource_Intention
 	//	*Resource_Mesh
+	//	*Resource_Discovery
 	Value isResource_Value `protobuf_oneof:"value"`
 	// The principal that wrote this version. Below feature level 5, `author`, `time` and `message`
 	// are recorded only for config entries.
@@ -336,6 +337,15 @@ func (x *Resource) GetMesh() *MeshPolicy {
 	return nil
 }
 
+func (x *Resource) GetDiscovery() *Discovery {
+	if x != nil {
+		if x, ok := x.Value.(*Resource_Discovery); ok {
+			return x.Discovery
+		}
+	}
+	return nil
+}
+
 func (x *Resource) GetAuthor() string {
 	if x != nil {
 		return x.Author
@@ -461,6 +471,10 @@ type Resource_Mesh struct {
 	Mesh *MeshPolicy `protobuf:"bytes,26,opt,name=mesh,proto3,oneof"`
 }
 
+type Resource_Discovery struct {
+	Discovery *Discovery `protobuf:"bytes,27,opt,name=discovery,proto3,oneof"`
+}
+
 func (*Resource_Service) isResource_Value() {}
 
 func (*Resource_Route) isResource_Value() {}
@@ -510,6 +524,8 @@ func (*Resource_Secret) isResource_Value() {}
 func (*Resource_Intention) isResource_Value() {}
 
 func (*Resource_Mesh) isResource_Value() {}
+
+func (*Resource_Discovery) isResource_Value() {}
 
 type PutResourceRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2224,7 +2240,7 @@ var File_supercluster_v1_kinds_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a supercluster/v1/federation.proto\x1a\x1asupercluster/v1/flag.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a\x1asupercluster/v1/mesh.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1csupercluster/v1/secret.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\x1a\x1dsupercluster/v1/webhook.proto\"\xcf\v\n" +
+	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a\x1fsupercluster/v1/discovery.proto\x1a supercluster/v1/federation.proto\x1a\x1asupercluster/v1/flag.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a\x1asupercluster/v1/mesh.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1csupercluster/v1/secret.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\x1a\x1dsupercluster/v1/webhook.proto\"\x8b\f\n" +
 	"\bResource\x124\n" +
 	"\aservice\x18\x01 \x01(\v2\x18.supercluster.v1.ServiceH\x00R\aservice\x12.\n" +
 	"\x05route\x18\x02 \x01(\v2\x16.supercluster.v1.RouteH\x00R\x05route\x121\n" +
@@ -2253,7 +2269,8 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x04flag\x18\x17 \x01(\v2\x15.supercluster.v1.FlagH\x00R\x04flag\x121\n" +
 	"\x06secret\x18\x18 \x01(\v2\x17.supercluster.v1.SecretH\x00R\x06secret\x12:\n" +
 	"\tintention\x18\x19 \x01(\v2\x1a.supercluster.v1.IntentionH\x00R\tintention\x121\n" +
-	"\x04mesh\x18\x1a \x01(\v2\x1b.supercluster.v1.MeshPolicyH\x00R\x04mesh\x12\x16\n" +
+	"\x04mesh\x18\x1a \x01(\v2\x1b.supercluster.v1.MeshPolicyH\x00R\x04mesh\x12:\n" +
+	"\tdiscovery\x18\x1b \x01(\v2\x1a.supercluster.v1.DiscoveryH\x00R\tdiscovery\x12\x16\n" +
 	"\x06author\x18d \x01(\tR\x06author\x12.\n" +
 	"\x04time\x18e \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\amessage\x18f \x01(\tR\amessageB\x0e\n" +
@@ -2466,15 +2483,16 @@ var file_supercluster_v1_kinds_proto_goTypes = []any{
 	(*Secret)(nil),                      // 46: supercluster.v1.Secret
 	(*Intention)(nil),                   // 47: supercluster.v1.Intention
 	(*MeshPolicy)(nil),                  // 48: supercluster.v1.MeshPolicy
-	(*timestamppb.Timestamp)(nil),       // 49: google.protobuf.Timestamp
-	(*WriteOptions)(nil),                // 50: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                 // 51: supercluster.v1.WriteHeader
-	(*Instance)(nil),                    // 52: supercluster.v1.Instance
-	(*ReadOptions)(nil),                 // 53: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                  // 54: supercluster.v1.ReadHeader
-	(*durationpb.Duration)(nil),         // 55: google.protobuf.Duration
-	(*Event)(nil),                       // 56: supercluster.v1.Event
-	(*SourcePosition)(nil),              // 57: supercluster.v1.SourcePosition
+	(*Discovery)(nil),                   // 49: supercluster.v1.Discovery
+	(*timestamppb.Timestamp)(nil),       // 50: google.protobuf.Timestamp
+	(*WriteOptions)(nil),                // 51: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                 // 52: supercluster.v1.WriteHeader
+	(*Instance)(nil),                    // 53: supercluster.v1.Instance
+	(*ReadOptions)(nil),                 // 54: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                  // 55: supercluster.v1.ReadHeader
+	(*durationpb.Duration)(nil),         // 56: google.protobuf.Duration
+	(*Event)(nil),                       // 57: supercluster.v1.Event
+	(*SourcePosition)(nil),              // 58: supercluster.v1.SourcePosition
 }
 var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	24, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
@@ -2502,62 +2520,63 @@ var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	46, // 22: supercluster.v1.Resource.secret:type_name -> supercluster.v1.Secret
 	47, // 23: supercluster.v1.Resource.intention:type_name -> supercluster.v1.Intention
 	48, // 24: supercluster.v1.Resource.mesh:type_name -> supercluster.v1.MeshPolicy
-	49, // 25: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
-	0,  // 26: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
-	50, // 27: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	51, // 28: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 29: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
-	0,  // 30: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
-	52, // 31: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
-	3,  // 32: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
-	6,  // 33: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
-	8,  // 34: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
-	7,  // 35: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
-	3,  // 36: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
-	50, // 37: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
-	51, // 38: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
-	53, // 39: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
-	54, // 40: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 41: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
-	53, // 42: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
-	54, // 43: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 44: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
-	50, // 45: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	51, // 46: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	53, // 47: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
-	0,  // 48: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
-	54, // 49: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
-	18, // 50: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
-	50, // 51: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	51, // 52: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 53: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
-	55, // 54: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
-	56, // 55: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
-	49, // 56: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
-	57, // 57: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
-	1,  // 58: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
-	4,  // 59: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
-	9,  // 60: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
-	11, // 61: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
-	13, // 62: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
-	15, // 63: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
-	17, // 64: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
-	20, // 65: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
-	22, // 66: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
-	2,  // 67: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
-	5,  // 68: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
-	10, // 69: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
-	12, // 70: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
-	14, // 71: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
-	16, // 72: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
-	19, // 73: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
-	21, // 74: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
-	23, // 75: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
-	67, // [67:76] is the sub-list for method output_type
-	58, // [58:67] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	49, // 25: supercluster.v1.Resource.discovery:type_name -> supercluster.v1.Discovery
+	50, // 26: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
+	0,  // 27: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
+	51, // 28: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	52, // 29: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 30: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
+	0,  // 31: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
+	53, // 32: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
+	3,  // 33: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
+	6,  // 34: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
+	8,  // 35: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
+	7,  // 36: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
+	3,  // 37: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
+	51, // 38: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
+	52, // 39: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
+	54, // 40: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
+	55, // 41: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 42: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
+	54, // 43: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
+	55, // 44: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 45: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
+	51, // 46: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	52, // 47: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	54, // 48: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
+	0,  // 49: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
+	55, // 50: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
+	18, // 51: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
+	51, // 52: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	52, // 53: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 54: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
+	56, // 55: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
+	57, // 56: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
+	50, // 57: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
+	58, // 58: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
+	1,  // 59: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
+	4,  // 60: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
+	9,  // 61: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
+	11, // 62: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
+	13, // 63: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
+	15, // 64: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
+	17, // 65: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
+	20, // 66: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
+	22, // 67: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
+	2,  // 68: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
+	5,  // 69: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
+	10, // 70: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
+	12, // 71: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
+	14, // 72: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
+	16, // 73: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
+	19, // 74: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
+	21, // 75: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
+	23, // 76: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
+	68, // [68:77] is the sub-list for method output_type
+	59, // [59:68] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_kinds_proto_init() }
@@ -2568,6 +2587,7 @@ func file_supercluster_v1_kinds_proto_init() {
 	file_supercluster_v1_backup_proto_init()
 	file_supercluster_v1_certificate_proto_init()
 	file_supercluster_v1_config_proto_init()
+	file_supercluster_v1_discovery_proto_init()
 	file_supercluster_v1_federation_proto_init()
 	file_supercluster_v1_flag_proto_init()
 	file_supercluster_v1_gateway_proto_init()
@@ -2611,6 +2631,7 @@ func file_supercluster_v1_kinds_proto_init() {
 		(*Resource_Secret)(nil),
 		(*Resource_Intention)(nil),
 		(*Resource_Mesh)(nil),
+		(*Resource_Discovery)(nil),
 	}
 	file_supercluster_v1_kinds_proto_msgTypes[3].OneofWrappers = []any{
 		(*Document_Resource)(nil),

@@ -138,7 +138,11 @@ type Limit struct {
 	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
 	// Rolls out a new version of the policy in stages.
 	// Default: all proxies receive it at once.
-	Rollout       *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	Rollout *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	// The status of the response to a request that exceeds a rate. Only valid with `scope: local`.
+	// Default: `429`.
+	// Limit: 400 to 599.
+	Status        uint32 `protobuf:"varint,13,opt,name=status,proto3" json:"status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -283,6 +287,13 @@ func (x *Limit) GetRollout() *Rollout {
 		return x.Rollout
 	}
 	return nil
+}
+
+func (x *Limit) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
 }
 
 // A request rate, enforced with a token bucket.
@@ -577,7 +588,7 @@ var File_supercluster_v1_limit_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_limit_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/limit.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xac\x06\n" +
+	"\x1bsupercluster/v1/limit.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xce\x06\n" +
 	"\x05Limit\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -595,7 +606,8 @@ const file_supercluster_v1_limit_proto_rawDesc = "" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x10R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
-	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\xce\x01\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\x12 \n" +
+	"\x06status\x18\r \x01(\rB\b\xbaH\x05*\x03\x18\xd7\x04R\x06status\"\xce\x01\n" +
 	"\x04Rate\x12)\n" +
 	"\brequests\x18\x01 \x01(\rB\r\xbaH\n" +
 	"*\b\x18\x80\x94\xeb\xdc\x03(\x01R\brequests\x12+\n" +

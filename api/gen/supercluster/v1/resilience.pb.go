@@ -262,7 +262,9 @@ type Resilience struct {
 	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
 	// Rolls out a new version of the policy in stages.
 	// Default: all proxies receive it at once.
-	Rollout       *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	Rollout *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	// A health check that each proxy runs itself, in addition to the checks of the instances.
+	ProxyCheck    *ProxyCheck `protobuf:"bytes,11,opt,name=proxy_check,json=proxyCheck,proto3" json:"proxy_check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -395,6 +397,212 @@ func (x *Resilience) GetRollout() *Rollout {
 	return nil
 }
 
+func (x *Resilience) GetProxyCheck() *ProxyCheck {
+	if x != nil {
+		return x.ProxyCheck
+	}
+	return nil
+}
+
+// A health check that each Envoy proxy sends to every instance of a service. Use it for instances that
+// only the proxies can reach. The result affects only that proxy.
+type ProxyCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The type of check.
+	// Required.
+	// Limit: `http`, `tcp` or `grpc`.
+	Type CheckType `protobuf:"varint,1,opt,name=type,proto3,enum=supercluster.v1.CheckType" json:"type,omitempty"`
+	// For `http`, the request path. For `grpc`, the service name to query.
+	// Default: `/` for `http`.
+	// Limit: at most 1,024 characters.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// The request method. Only valid for `http`.
+	// Default: `GET`.
+	// Limit: at most 32 characters.
+	Method string `protobuf:"bytes,3,opt,name=method,proto3" json:"method,omitempty"`
+	// The Host header. Only valid for `http`.
+	// Default: the name of the service.
+	// Limit: at most 253 characters.
+	Host string `protobuf:"bytes,4,opt,name=host,proto3" json:"host,omitempty"`
+	// Additional request headers. Only valid for `http`.
+	// Limit: at most 16 entries.
+	Headers map[string]string `protobuf:"bytes,5,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The named port of the instances to probe.
+	// Default: the port that receives the traffic.
+	// Limit: at most 63 characters.
+	Port string `protobuf:"bytes,6,opt,name=port,proto3" json:"port,omitempty"`
+	// The response statuses that count as success: codes such as `204`, or ranges such as `200-399`.
+	// Only valid for `http`.
+	// Default: 200 to 299.
+	// Limit: at most 16 entries.
+	ExpectStatus []string `protobuf:"bytes,7,rep,name=expect_status,json=expectStatus,proto3" json:"expect_status,omitempty"`
+	// Text that the response must contain. Not valid for `grpc`.
+	// Limit: at most 1,024 bytes.
+	ExpectBody string `protobuf:"bytes,8,opt,name=expect_body,json=expectBody,proto3" json:"expect_body,omitempty"`
+	// Text to send after connecting. Only valid for `tcp`.
+	// Limit: at most 1,024 bytes.
+	Send string `protobuf:"bytes,9,opt,name=send,proto3" json:"send,omitempty"`
+	// The time between probes.
+	// Default: `2s`.
+	// Limit: 100ms to 1h.
+	Interval *durationpb.Duration `protobuf:"bytes,10,opt,name=interval,proto3" json:"interval,omitempty"`
+	// The timeout of each probe.
+	// Default: the value of `interval`.
+	// Limit: 1ms to 1h.
+	Timeout *durationpb.Duration `protobuf:"bytes,11,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// The number of consecutive successes after which an instance is healthy again.
+	// Default: `2`.
+	// Limit: at most 100.
+	Rise uint32 `protobuf:"varint,12,opt,name=rise,proto3" json:"rise,omitempty"`
+	// The number of consecutive failures after which an instance is unhealthy.
+	// Default: `3`.
+	// Limit: at most 100.
+	Fall uint32 `protobuf:"varint,13,opt,name=fall,proto3" json:"fall,omitempty"`
+	// Closes the open connections to an instance when it becomes unhealthy.
+	// Default: `false`.
+	CloseConnections *bool `protobuf:"varint,14,opt,name=close_connections,json=closeConnections,proto3,oneof" json:"close_connections,omitempty"`
+	// Probes without TLS, although the service uses TLS.
+	// Default: `false`.
+	Plaintext     *bool `protobuf:"varint,15,opt,name=plaintext,proto3,oneof" json:"plaintext,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProxyCheck) Reset() {
+	*x = ProxyCheck{}
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProxyCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProxyCheck) ProtoMessage() {}
+
+func (x *ProxyCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProxyCheck.ProtoReflect.Descriptor instead.
+func (*ProxyCheck) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ProxyCheck) GetType() CheckType {
+	if x != nil {
+		return x.Type
+	}
+	return CheckType_CHECK_TYPE_UNSPECIFIED
+}
+
+func (x *ProxyCheck) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ProxyCheck) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *ProxyCheck) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *ProxyCheck) GetHeaders() map[string]string {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
+func (x *ProxyCheck) GetPort() string {
+	if x != nil {
+		return x.Port
+	}
+	return ""
+}
+
+func (x *ProxyCheck) GetExpectStatus() []string {
+	if x != nil {
+		return x.ExpectStatus
+	}
+	return nil
+}
+
+func (x *ProxyCheck) GetExpectBody() string {
+	if x != nil {
+		return x.ExpectBody
+	}
+	return ""
+}
+
+func (x *ProxyCheck) GetSend() string {
+	if x != nil {
+		return x.Send
+	}
+	return ""
+}
+
+func (x *ProxyCheck) GetInterval() *durationpb.Duration {
+	if x != nil {
+		return x.Interval
+	}
+	return nil
+}
+
+func (x *ProxyCheck) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *ProxyCheck) GetRise() uint32 {
+	if x != nil {
+		return x.Rise
+	}
+	return 0
+}
+
+func (x *ProxyCheck) GetFall() uint32 {
+	if x != nil {
+		return x.Fall
+	}
+	return 0
+}
+
+func (x *ProxyCheck) GetCloseConnections() bool {
+	if x != nil && x.CloseConnections != nil {
+		return *x.CloseConnections
+	}
+	return false
+}
+
+func (x *ProxyCheck) GetPlaintext() bool {
+	if x != nil && x.Plaintext != nil {
+		return *x.Plaintext
+	}
+	return false
+}
+
 // Load balancing across the instances of a service.
 type Balance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -418,7 +626,7 @@ type Balance struct {
 
 func (x *Balance) Reset() {
 	*x = Balance{}
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[1]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -430,7 +638,7 @@ func (x *Balance) String() string {
 func (*Balance) ProtoMessage() {}
 
 func (x *Balance) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[1]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -443,7 +651,7 @@ func (x *Balance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balance.ProtoReflect.Descriptor instead.
 func (*Balance) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{1}
+	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Balance) GetPolicy() BalancePolicy {
@@ -497,7 +705,7 @@ type Hash struct {
 
 func (x *Hash) Reset() {
 	*x = Hash{}
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[2]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +717,7 @@ func (x *Hash) String() string {
 func (*Hash) ProtoMessage() {}
 
 func (x *Hash) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[2]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +730,7 @@ func (x *Hash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hash.ProtoReflect.Descriptor instead.
 func (*Hash) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Hash) GetHeader() string {
@@ -590,7 +798,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[3]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +810,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[3]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +823,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Retry) GetAttempts() uint32 {
@@ -695,7 +903,7 @@ type Breaker struct {
 
 func (x *Breaker) Reset() {
 	*x = Breaker{}
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[4]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +915,7 @@ func (x *Breaker) String() string {
 func (*Breaker) ProtoMessage() {}
 
 func (x *Breaker) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[4]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +928,7 @@ func (x *Breaker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Breaker.ProtoReflect.Descriptor instead.
 func (*Breaker) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Breaker) GetFailures() uint32 {
@@ -796,7 +1004,7 @@ type Outliers struct {
 
 func (x *Outliers) Reset() {
 	*x = Outliers{}
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[5]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +1016,7 @@ func (x *Outliers) String() string {
 func (*Outliers) ProtoMessage() {}
 
 func (x *Outliers) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[5]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +1029,7 @@ func (x *Outliers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outliers.ProtoReflect.Descriptor instead.
 func (*Outliers) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Outliers) GetFailures() uint32 {
@@ -881,7 +1089,7 @@ type Bounds struct {
 
 func (x *Bounds) Reset() {
 	*x = Bounds{}
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[6]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +1101,7 @@ func (x *Bounds) String() string {
 func (*Bounds) ProtoMessage() {}
 
 func (x *Bounds) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resilience_proto_msgTypes[6]
+	mi := &file_supercluster_v1_resilience_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +1114,7 @@ func (x *Bounds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bounds.ProtoReflect.Descriptor instead.
 func (*Bounds) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_resilience_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Bounds) GetConnections() uint32 {
@@ -934,7 +1142,7 @@ var File_supercluster_v1_resilience_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_resilience_proto_rawDesc = "" +
 	"\n" +
-	" supercluster/v1/resilience.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xb4\x05\n" +
+	" supercluster/v1/resilience.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xf2\x05\n" +
 	"\n" +
 	"Resilience\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -951,7 +1159,35 @@ const file_supercluster_v1_resilience_proto_rawDesc = "" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x10R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
-	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"\xe3\x01\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\x12<\n" +
+	"\vproxy_check\x18\v \x01(\v2\x1b.supercluster.v1.ProxyCheckR\n" +
+	"proxyCheck\"\xe9\x05\n" +
+	"\n" +
+	"ProxyCheck\x128\n" +
+	"\x04type\x18\x01 \x01(\x0e2\x1a.supercluster.v1.CheckTypeB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04type\x12\x1c\n" +
+	"\x04path\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04path\x12\x1f\n" +
+	"\x06method\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18 R\x06method\x12\x1c\n" +
+	"\x04host\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\x04host\x12L\n" +
+	"\aheaders\x18\x05 \x03(\v2(.supercluster.v1.ProxyCheck.HeadersEntryB\b\xbaH\x05\x9a\x01\x02\x10\x10R\aheaders\x12\x1b\n" +
+	"\x04port\x18\x06 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x125\n" +
+	"\rexpect_status\x18\a \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\x10\"\x06r\x04\x10\x01\x18\aR\fexpectStatus\x12)\n" +
+	"\vexpect_body\x18\b \x01(\tB\b\xbaH\x05r\x03(\x80\bR\n" +
+	"expectBody\x12\x1c\n" +
+	"\x04send\x18\t \x01(\tB\b\xbaH\x05r\x03(\x80\bR\x04send\x125\n" +
+	"\binterval\x18\n" +
+	" \x01(\v2\x19.google.protobuf.DurationR\binterval\x123\n" +
+	"\atimeout\x18\v \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1b\n" +
+	"\x04rise\x18\f \x01(\rB\a\xbaH\x04*\x02\x18dR\x04rise\x12\x1b\n" +
+	"\x04fall\x18\r \x01(\rB\a\xbaH\x04*\x02\x18dR\x04fall\x120\n" +
+	"\x11close_connections\x18\x0e \x01(\bH\x00R\x10closeConnections\x88\x01\x01\x12!\n" +
+	"\tplaintext\x18\x0f \x01(\bH\x01R\tplaintext\x88\x01\x01\x1a:\n" +
+	"\fHeadersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x14\n" +
+	"\x12_close_connectionsB\f\n" +
+	"\n" +
+	"_plaintext\"\xe3\x01\n" +
 	"\aBalance\x12@\n" +
 	"\x06policy\x18\x01 \x01(\x0e2\x1e.supercluster.v1.BalancePolicyB\b\xbaH\x05\x82\x01\x02\x10\x01R\x06policy\x12)\n" +
 	"\x04hash\x18\x02 \x01(\v2\x15.supercluster.v1.HashR\x04hash\x128\n" +
@@ -1032,50 +1268,58 @@ func file_supercluster_v1_resilience_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_resilience_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_supercluster_v1_resilience_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_supercluster_v1_resilience_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_supercluster_v1_resilience_proto_goTypes = []any{
 	(BalancePolicy)(0),          // 0: supercluster.v1.BalancePolicy
 	(RetryOn)(0),                // 1: supercluster.v1.RetryOn
 	(Probe)(0),                  // 2: supercluster.v1.Probe
 	(*Resilience)(nil),          // 3: supercluster.v1.Resilience
-	(*Balance)(nil),             // 4: supercluster.v1.Balance
-	(*Hash)(nil),                // 5: supercluster.v1.Hash
-	(*Retry)(nil),               // 6: supercluster.v1.Retry
-	(*Breaker)(nil),             // 7: supercluster.v1.Breaker
-	(*Outliers)(nil),            // 8: supercluster.v1.Outliers
-	(*Bounds)(nil),              // 9: supercluster.v1.Bounds
-	(*Target)(nil),              // 10: supercluster.v1.Target
-	(*Timeouts)(nil),            // 11: supercluster.v1.Timeouts
-	(*Meta)(nil),                // 12: supercluster.v1.Meta
-	(*Source)(nil),              // 13: supercluster.v1.Source
-	(*Rollout)(nil),             // 14: supercluster.v1.Rollout
-	(*durationpb.Duration)(nil), // 15: google.protobuf.Duration
+	(*ProxyCheck)(nil),          // 4: supercluster.v1.ProxyCheck
+	(*Balance)(nil),             // 5: supercluster.v1.Balance
+	(*Hash)(nil),                // 6: supercluster.v1.Hash
+	(*Retry)(nil),               // 7: supercluster.v1.Retry
+	(*Breaker)(nil),             // 8: supercluster.v1.Breaker
+	(*Outliers)(nil),            // 9: supercluster.v1.Outliers
+	(*Bounds)(nil),              // 10: supercluster.v1.Bounds
+	nil,                         // 11: supercluster.v1.ProxyCheck.HeadersEntry
+	(*Target)(nil),              // 12: supercluster.v1.Target
+	(*Timeouts)(nil),            // 13: supercluster.v1.Timeouts
+	(*Meta)(nil),                // 14: supercluster.v1.Meta
+	(*Source)(nil),              // 15: supercluster.v1.Source
+	(*Rollout)(nil),             // 16: supercluster.v1.Rollout
+	(CheckType)(0),              // 17: supercluster.v1.CheckType
+	(*durationpb.Duration)(nil), // 18: google.protobuf.Duration
 }
 var file_supercluster_v1_resilience_proto_depIdxs = []int32{
-	10, // 0: supercluster.v1.Resilience.target:type_name -> supercluster.v1.Target
-	4,  // 1: supercluster.v1.Resilience.balance:type_name -> supercluster.v1.Balance
-	6,  // 2: supercluster.v1.Resilience.retry:type_name -> supercluster.v1.Retry
-	11, // 3: supercluster.v1.Resilience.timeouts:type_name -> supercluster.v1.Timeouts
-	7,  // 4: supercluster.v1.Resilience.breaker:type_name -> supercluster.v1.Breaker
-	8,  // 5: supercluster.v1.Resilience.outliers:type_name -> supercluster.v1.Outliers
-	9,  // 6: supercluster.v1.Resilience.bounds:type_name -> supercluster.v1.Bounds
-	12, // 7: supercluster.v1.Resilience.meta:type_name -> supercluster.v1.Meta
-	13, // 8: supercluster.v1.Resilience.source:type_name -> supercluster.v1.Source
-	14, // 9: supercluster.v1.Resilience.rollout:type_name -> supercluster.v1.Rollout
-	0,  // 10: supercluster.v1.Balance.policy:type_name -> supercluster.v1.BalancePolicy
-	5,  // 11: supercluster.v1.Balance.hash:type_name -> supercluster.v1.Hash
-	15, // 12: supercluster.v1.Balance.slow_start:type_name -> google.protobuf.Duration
-	15, // 13: supercluster.v1.Hash.ttl:type_name -> google.protobuf.Duration
-	1,  // 14: supercluster.v1.Retry.on:type_name -> supercluster.v1.RetryOn
-	15, // 15: supercluster.v1.Retry.backoff:type_name -> google.protobuf.Duration
-	15, // 16: supercluster.v1.Breaker.recovery:type_name -> google.protobuf.Duration
-	2,  // 17: supercluster.v1.Breaker.probe:type_name -> supercluster.v1.Probe
-	15, // 18: supercluster.v1.Outliers.recovery:type_name -> google.protobuf.Duration
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	12, // 0: supercluster.v1.Resilience.target:type_name -> supercluster.v1.Target
+	5,  // 1: supercluster.v1.Resilience.balance:type_name -> supercluster.v1.Balance
+	7,  // 2: supercluster.v1.Resilience.retry:type_name -> supercluster.v1.Retry
+	13, // 3: supercluster.v1.Resilience.timeouts:type_name -> supercluster.v1.Timeouts
+	8,  // 4: supercluster.v1.Resilience.breaker:type_name -> supercluster.v1.Breaker
+	9,  // 5: supercluster.v1.Resilience.outliers:type_name -> supercluster.v1.Outliers
+	10, // 6: supercluster.v1.Resilience.bounds:type_name -> supercluster.v1.Bounds
+	14, // 7: supercluster.v1.Resilience.meta:type_name -> supercluster.v1.Meta
+	15, // 8: supercluster.v1.Resilience.source:type_name -> supercluster.v1.Source
+	16, // 9: supercluster.v1.Resilience.rollout:type_name -> supercluster.v1.Rollout
+	4,  // 10: supercluster.v1.Resilience.proxy_check:type_name -> supercluster.v1.ProxyCheck
+	17, // 11: supercluster.v1.ProxyCheck.type:type_name -> supercluster.v1.CheckType
+	11, // 12: supercluster.v1.ProxyCheck.headers:type_name -> supercluster.v1.ProxyCheck.HeadersEntry
+	18, // 13: supercluster.v1.ProxyCheck.interval:type_name -> google.protobuf.Duration
+	18, // 14: supercluster.v1.ProxyCheck.timeout:type_name -> google.protobuf.Duration
+	0,  // 15: supercluster.v1.Balance.policy:type_name -> supercluster.v1.BalancePolicy
+	6,  // 16: supercluster.v1.Balance.hash:type_name -> supercluster.v1.Hash
+	18, // 17: supercluster.v1.Balance.slow_start:type_name -> google.protobuf.Duration
+	18, // 18: supercluster.v1.Hash.ttl:type_name -> google.protobuf.Duration
+	1,  // 19: supercluster.v1.Retry.on:type_name -> supercluster.v1.RetryOn
+	18, // 20: supercluster.v1.Retry.backoff:type_name -> google.protobuf.Duration
+	18, // 21: supercluster.v1.Breaker.recovery:type_name -> google.protobuf.Duration
+	2,  // 22: supercluster.v1.Breaker.probe:type_name -> supercluster.v1.Probe
+	18, // 23: supercluster.v1.Outliers.recovery:type_name -> google.protobuf.Duration
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resilience_proto_init() }
@@ -1087,15 +1331,16 @@ func file_supercluster_v1_resilience_proto_init() {
 	file_supercluster_v1_routing_proto_init()
 	file_supercluster_v1_traffic_proto_init()
 	file_supercluster_v1_resilience_proto_msgTypes[1].OneofWrappers = []any{}
-	file_supercluster_v1_resilience_proto_msgTypes[3].OneofWrappers = []any{}
-	file_supercluster_v1_resilience_proto_msgTypes[6].OneofWrappers = []any{}
+	file_supercluster_v1_resilience_proto_msgTypes[2].OneofWrappers = []any{}
+	file_supercluster_v1_resilience_proto_msgTypes[4].OneofWrappers = []any{}
+	file_supercluster_v1_resilience_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_resilience_proto_rawDesc), len(file_supercluster_v1_resilience_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

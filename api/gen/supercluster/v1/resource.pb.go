@@ -89,6 +89,59 @@ func (Protocol) EnumDescriptor() ([]byte, []int) {
 	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{0}
 }
 
+// A version of the PROXY protocol.
+type ProxyProtocol int32
+
+const (
+	// Not set; no header is sent.
+	ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED ProxyProtocol = 0
+	// Version 1, the text format.
+	ProxyProtocol_PROXY_PROTOCOL_V1 ProxyProtocol = 1
+	// Version 2, the binary format.
+	ProxyProtocol_PROXY_PROTOCOL_V2 ProxyProtocol = 2
+)
+
+// Enum value maps for ProxyProtocol.
+var (
+	ProxyProtocol_name = map[int32]string{
+		0: "PROXY_PROTOCOL_UNSPECIFIED",
+		1: "PROXY_PROTOCOL_V1",
+		2: "PROXY_PROTOCOL_V2",
+	}
+	ProxyProtocol_value = map[string]int32{
+		"PROXY_PROTOCOL_UNSPECIFIED": 0,
+		"PROXY_PROTOCOL_V1":          1,
+		"PROXY_PROTOCOL_V2":          2,
+	}
+)
+
+func (x ProxyProtocol) Enum() *ProxyProtocol {
+	p := new(ProxyProtocol)
+	*p = x
+	return p
+}
+
+func (x ProxyProtocol) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ProxyProtocol) Descriptor() protoreflect.EnumDescriptor {
+	return file_supercluster_v1_resource_proto_enumTypes[1].Descriptor()
+}
+
+func (ProxyProtocol) Type() protoreflect.EnumType {
+	return &file_supercluster_v1_resource_proto_enumTypes[1]
+}
+
+func (x ProxyProtocol) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ProxyProtocol.Descriptor instead.
+func (ProxyProtocol) EnumDescriptor() ([]byte, []int) {
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{1}
+}
+
 // The health of a check or an instance. An instance has the worst status of its checks, and is
 // passing if it has none.
 type Health int32
@@ -131,11 +184,11 @@ func (x Health) String() string {
 }
 
 func (Health) Descriptor() protoreflect.EnumDescriptor {
-	return file_supercluster_v1_resource_proto_enumTypes[1].Descriptor()
+	return file_supercluster_v1_resource_proto_enumTypes[2].Descriptor()
 }
 
 func (Health) Type() protoreflect.EnumType {
-	return &file_supercluster_v1_resource_proto_enumTypes[1]
+	return &file_supercluster_v1_resource_proto_enumTypes[2]
 }
 
 func (x Health) Number() protoreflect.EnumNumber {
@@ -144,7 +197,7 @@ func (x Health) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Health.Descriptor instead.
 func (Health) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{1}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{2}
 }
 
 // The method by which a health check tests an instance.
@@ -221,11 +274,11 @@ func (x CheckType) String() string {
 }
 
 func (CheckType) Descriptor() protoreflect.EnumDescriptor {
-	return file_supercluster_v1_resource_proto_enumTypes[2].Descriptor()
+	return file_supercluster_v1_resource_proto_enumTypes[3].Descriptor()
 }
 
 func (CheckType) Type() protoreflect.EnumType {
-	return &file_supercluster_v1_resource_proto_enumTypes[2]
+	return &file_supercluster_v1_resource_proto_enumTypes[3]
 }
 
 func (x CheckType) Number() protoreflect.EnumNumber {
@@ -234,7 +287,7 @@ func (x CheckType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CheckType.Descriptor instead.
 func (CheckType) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{3}
 }
 
 // The format of a config entry. The value is validated against it.
@@ -282,11 +335,11 @@ func (x Format) String() string {
 }
 
 func (Format) Descriptor() protoreflect.EnumDescriptor {
-	return file_supercluster_v1_resource_proto_enumTypes[3].Descriptor()
+	return file_supercluster_v1_resource_proto_enumTypes[4].Descriptor()
 }
 
 func (Format) Type() protoreflect.EnumType {
-	return &file_supercluster_v1_resource_proto_enumTypes[3]
+	return &file_supercluster_v1_resource_proto_enumTypes[4]
 }
 
 func (x Format) Number() protoreflect.EnumNumber {
@@ -295,7 +348,7 @@ func (x Format) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Format.Descriptor instead.
 func (Format) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{4}
 }
 
 // The position of a resource in the history of the store. It is ignored in requests.
@@ -901,7 +954,11 @@ type Service struct {
 	Meta *Meta `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
 	// The region in which the resource was written, and the age of the local copy.
 	// Output only.
-	Source        *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	// Makes proxies start each connection to an instance with a PROXY protocol header, which carries the
+	// client's address.
+	// Default: no header.
+	ProxyProtocol ProxyProtocol `protobuf:"varint,9,opt,name=proxy_protocol,json=proxyProtocol,proto3,enum=supercluster.v1.ProxyProtocol" json:"proxy_protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1006,6 +1063,13 @@ func (x *Service) GetSource() *Source {
 	return nil
 }
 
+func (x *Service) GetProxyProtocol() ProxyProtocol {
+	if x != nil {
+		return x.ProxyProtocol
+	}
+	return ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED
+}
+
 // An instance is one running copy of a service, with its address and health checks. It belongs to
 // the region in which it is registered. Registering the same ID again replaces the instance and its
 // checks.
@@ -1029,12 +1093,13 @@ type Instance struct {
 	// Limit: at most 128 characters.
 	Id string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
 	// The IPv4 or IPv6 address, or a host name. Proxies resolve a host name themselves, and DNS returns
-	// it as a CNAME record.
+	// it as a CNAME record. `unix:PATH` is a Unix socket on the host of each proxy, in a directory that
+	// the proxy's operator allows; it has no port.
 	// Required.
 	// Limit: at most 253 characters.
 	Address string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
-	// The default port. Only an instance from the Consul API can have none, and proxies then do not
-	// receive it.
+	// The default port. Only a Unix socket or an instance from Consul can have none. Proxies do not
+	// receive the latter.
 	// Required.
 	// Limit: 1 to 65535.
 	Port uint32 `protobuf:"varint,6,opt,name=port,proto3" json:"port,omitempty"`
@@ -1107,7 +1172,19 @@ type Instance struct {
 	// The parts of a registration through the Consul API that have no native field.
 	Consul *ConsulService `protobuf:"bytes,24,opt,name=consul,proto3" json:"consul,omitempty"`
 	// The details of a catalog node. Only valid for instances of the service `catalog-nodes`.
-	ConsulNode    *ConsulNode `protobuf:"bytes,25,opt,name=consul_node,json=consulNode,proto3" json:"consul_node,omitempty"`
+	ConsulNode *ConsulNode `protobuf:"bytes,25,opt,name=consul_node,json=consulNode,proto3" json:"consul_node,omitempty"`
+	// Marks a backup instance, which receives traffic only while no other instance of the service in
+	// its region is healthy.
+	// Default: `false`.
+	Backup bool `protobuf:"varint,26,opt,name=backup,proto3" json:"backup,omitempty"`
+	// The order among backup instances. Only the healthy backups with the lowest value receive traffic.
+	// Requires `backup`.
+	// Default: `0`.
+	// Limit: at most 15.
+	BackupOrder uint32 `protobuf:"varint,27,opt,name=backup_order,json=backupOrder,proto3" json:"backup_order,omitempty"`
+	// The discovery resource that imported the instance. Absent for other instances.
+	// Output only.
+	Origin        *InstanceOrigin `protobuf:"bytes,28,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1317,6 +1394,91 @@ func (x *Instance) GetConsulNode() *ConsulNode {
 	return nil
 }
 
+func (x *Instance) GetBackup() bool {
+	if x != nil {
+		return x.Backup
+	}
+	return false
+}
+
+func (x *Instance) GetBackupOrder() uint32 {
+	if x != nil {
+		return x.BackupOrder
+	}
+	return 0
+}
+
+func (x *Instance) GetOrigin() *InstanceOrigin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
+// The origin of an imported instance.
+type InstanceOrigin struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the discovery resource, in the instance's namespace.
+	Discovery string `protobuf:"bytes,1,opt,name=discovery,proto3" json:"discovery,omitempty"`
+	// The type of the source: `kubernetes`, `consul`, `etcd` or `dns`.
+	Provider string `protobuf:"bytes,2,opt,name=provider,proto3" json:"provider,omitempty"`
+	// The object in the source that describes the instance, such as a pod or a key.
+	Object        string `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InstanceOrigin) Reset() {
+	*x = InstanceOrigin{}
+	mi := &file_supercluster_v1_resource_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InstanceOrigin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InstanceOrigin) ProtoMessage() {}
+
+func (x *InstanceOrigin) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_resource_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InstanceOrigin.ProtoReflect.Descriptor instead.
+func (*InstanceOrigin) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *InstanceOrigin) GetDiscovery() string {
+	if x != nil {
+		return x.Discovery
+	}
+	return ""
+}
+
+func (x *InstanceOrigin) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
+}
+
+func (x *InstanceOrigin) GetObject() string {
+	if x != nil {
+		return x.Object
+	}
+	return ""
+}
+
 // A health check of an instance. `ttl`, `alias` and `external` checks send no probe, and support none
 // of the fields that describe one.
 type Check struct {
@@ -1394,14 +1556,23 @@ type Check struct {
 	// The instance to follow. Required for `alias` checks, and not valid for other types.
 	Alias *CheckAlias `protobuf:"bytes,19,opt,name=alias,proto3" json:"alias,omitempty"`
 	// The parts of a registration through the Consul API that have no native field.
-	Consul        *ConsulCheck `protobuf:"bytes,20,opt,name=consul,proto3" json:"consul,omitempty"`
+	Consul *ConsulCheck `protobuf:"bytes,20,opt,name=consul,proto3" json:"consul,omitempty"`
+	// The response statuses that count as success: codes such as `204`, or ranges such as `200-399`.
+	// Only valid for `http` and `https` checks.
+	// Default: 200 to 299.
+	// Limit: at most 16 entries.
+	ExpectStatus []string `protobuf:"bytes,21,rep,name=expect_status,json=expectStatus,proto3" json:"expect_status,omitempty"`
+	// Text that the first 64 KiB of the response body must contain. Only valid for `http` and `https`
+	// checks.
+	// Limit: at most 1,024 bytes.
+	ExpectBody    string `protobuf:"bytes,22,opt,name=expect_body,json=expectBody,proto3" json:"expect_body,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[9]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1584,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[9]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1597,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Check) GetId() string {
@@ -1569,6 +1740,20 @@ func (x *Check) GetConsul() *ConsulCheck {
 	return nil
 }
 
+func (x *Check) GetExpectStatus() []string {
+	if x != nil {
+		return x.ExpectStatus
+	}
+	return nil
+}
+
+func (x *Check) GetExpectBody() string {
+	if x != nil {
+		return x.ExpectBody
+	}
+	return ""
+}
+
 // A header of the request that an HTTP check sends. A name can appear more than once.
 type CheckHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1585,7 +1770,7 @@ type CheckHeader struct {
 
 func (x *CheckHeader) Reset() {
 	*x = CheckHeader{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[10]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1597,7 +1782,7 @@ func (x *CheckHeader) String() string {
 func (*CheckHeader) ProtoMessage() {}
 
 func (x *CheckHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[10]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1610,7 +1795,7 @@ func (x *CheckHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckHeader.ProtoReflect.Descriptor instead.
 func (*CheckHeader) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckHeader) GetName() string {
@@ -1645,7 +1830,7 @@ type CheckAlias struct {
 
 func (x *CheckAlias) Reset() {
 	*x = CheckAlias{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[11]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1657,7 +1842,7 @@ func (x *CheckAlias) String() string {
 func (*CheckAlias) ProtoMessage() {}
 
 func (x *CheckAlias) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[11]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1670,7 +1855,7 @@ func (x *CheckAlias) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAlias.ProtoReflect.Descriptor instead.
 func (*CheckAlias) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckAlias) GetService() string {
@@ -1722,7 +1907,7 @@ type BackendTLS struct {
 
 func (x *BackendTLS) Reset() {
 	*x = BackendTLS{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[12]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1734,7 +1919,7 @@ func (x *BackendTLS) String() string {
 func (*BackendTLS) ProtoMessage() {}
 
 func (x *BackendTLS) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[12]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1747,7 +1932,7 @@ func (x *BackendTLS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTLS.ProtoReflect.Descriptor instead.
 func (*BackendTLS) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BackendTLS) GetCa() string {
@@ -1816,7 +2001,7 @@ type UDPProbe struct {
 
 func (x *UDPProbe) Reset() {
 	*x = UDPProbe{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[13]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +2013,7 @@ func (x *UDPProbe) String() string {
 func (*UDPProbe) ProtoMessage() {}
 
 func (x *UDPProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[13]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +2026,7 @@ func (x *UDPProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UDPProbe.ProtoReflect.Descriptor instead.
 func (*UDPProbe) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{13}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UDPProbe) GetSend() string {
@@ -1892,7 +2077,7 @@ type CheckStatus struct {
 
 func (x *CheckStatus) Reset() {
 	*x = CheckStatus{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[14]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1904,7 +2089,7 @@ func (x *CheckStatus) String() string {
 func (*CheckStatus) ProtoMessage() {}
 
 func (x *CheckStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[14]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1917,7 +2102,7 @@ func (x *CheckStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStatus.ProtoReflect.Descriptor instead.
 func (*CheckStatus) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{14}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CheckStatus) GetCheckId() string {
@@ -1956,11 +2141,12 @@ func (x *CheckStatus) GetNode() string {
 }
 
 // A route matches HTTP requests by host, path and other conditions, and forwards, redirects or
-// responds to them. Exactly one of `service`, `backends`, `redirect` and `answer` must be set.
+// responds to them. Exactly one of `service`, `backends`, `redirect`, `answer` and `files` must be
+// set, except that `files` can be combined with `service`.
 //
-// If several routes match a request, the most specific host wins. Ties are broken in this order: an
-// exact path, a regular expression, the longest prefix, a method condition, more header conditions,
-// more query conditions, and the name that sorts first.
+// If several routes match a request, the most specific host wins. Ties are broken in this order: the
+// highest `priority`, an exact path, a regular expression, the longest prefix, a method condition,
+// more header conditions, more query conditions, and the name that sorts first.
 type Route struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant that the resource belongs to.
@@ -2019,14 +2205,26 @@ type Route struct {
 	// Output only.
 	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
 	// Request timeouts. They override those of resilience policies, unless a policy locks `timeouts`.
-	Timeouts      *Timeouts `protobuf:"bytes,17,opt,name=timeouts,proto3" json:"timeouts,omitempty"`
+	Timeouts *Timeouts `protobuf:"bytes,17,opt,name=timeouts,proto3" json:"timeouts,omitempty"`
+	// Among the routes of one host, those with a higher priority are tried first.
+	// Default: `0`.
+	// Limit: -1,000,000 to 1,000,000.
+	Priority int32 `protobuf:"varint,18,opt,name=priority,proto3" json:"priority,omitempty"`
+	// Restricts the route to the gateway listeners with these names. Proxies without a gateway and
+	// gRPC clients then do not serve it.
+	// Default: all listeners and all clients.
+	// Limit: at most 64 entries of up to 63 characters.
+	Listeners []string `protobuf:"bytes,19,rep,name=listeners,proto3" json:"listeners,omitempty"`
+	// Serves static files. With `service`, requests for which there is no file are forwarded to the
+	// service.
+	Files         *Files `protobuf:"bytes,20,opt,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[15]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2038,7 +2236,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[15]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2051,7 +2249,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{15}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Route) GetTenant() string {
@@ -2173,6 +2371,27 @@ func (x *Route) GetTimeouts() *Timeouts {
 	return nil
 }
 
+func (x *Route) GetPriority() int32 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
+}
+
+func (x *Route) GetListeners() []string {
+	if x != nil {
+		return x.Listeners
+	}
+	return nil
+}
+
+func (x *Route) GetFiles() *Files {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
 // A config entry stores application configuration under a hierarchical name. The value is validated
 // against its format and any matching schemas, and is stored byte for byte.
 type Config struct {
@@ -2222,7 +2441,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[16]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2234,7 +2453,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[16]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2247,7 +2466,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{16}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Config) GetTenant() string {
@@ -2365,7 +2584,7 @@ type Schema struct {
 
 func (x *Schema) Reset() {
 	*x = Schema{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[17]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2596,7 @@ func (x *Schema) String() string {
 func (*Schema) ProtoMessage() {}
 
 func (x *Schema) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[17]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2609,7 @@ func (x *Schema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schema.ProtoReflect.Descriptor instead.
 func (*Schema) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{17}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Schema) GetTenant() string {
@@ -2472,7 +2691,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[18]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2484,7 +2703,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[18]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2497,7 +2716,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{18}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Node) GetName() string {
@@ -2607,7 +2826,7 @@ type Region struct {
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[19]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2619,7 +2838,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[19]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2632,7 +2851,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{19}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Region) GetId() string {
@@ -2739,7 +2958,7 @@ type MeshTrust struct {
 
 func (x *MeshTrust) Reset() {
 	*x = MeshTrust{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[20]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2751,7 +2970,7 @@ func (x *MeshTrust) String() string {
 func (*MeshTrust) ProtoMessage() {}
 
 func (x *MeshTrust) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[20]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2764,7 +2983,7 @@ func (x *MeshTrust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeshTrust.ProtoReflect.Descriptor instead.
 func (*MeshTrust) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{20}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MeshTrust) GetDomains() []*TrustDomain {
@@ -2807,7 +3026,7 @@ type TrustDomain struct {
 
 func (x *TrustDomain) Reset() {
 	*x = TrustDomain{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2819,7 +3038,7 @@ func (x *TrustDomain) String() string {
 func (*TrustDomain) ProtoMessage() {}
 
 func (x *TrustDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2832,7 +3051,7 @@ func (x *TrustDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustDomain.ProtoReflect.Descriptor instead.
 func (*TrustDomain) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TrustDomain) GetName() string {
@@ -2861,7 +3080,7 @@ type RegionCost struct {
 
 func (x *RegionCost) Reset() {
 	*x = RegionCost{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2873,7 +3092,7 @@ func (x *RegionCost) String() string {
 func (*RegionCost) ProtoMessage() {}
 
 func (x *RegionCost) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2886,7 +3105,7 @@ func (x *RegionCost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionCost.ProtoReflect.Descriptor instead.
 func (*RegionCost) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RegionCost) GetRegion() string {
@@ -2916,7 +3135,7 @@ type CapacitySummary struct {
 
 func (x *CapacitySummary) Reset() {
 	*x = CapacitySummary{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2928,7 +3147,7 @@ func (x *CapacitySummary) String() string {
 func (*CapacitySummary) ProtoMessage() {}
 
 func (x *CapacitySummary) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2941,7 +3160,7 @@ func (x *CapacitySummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacitySummary.ProtoReflect.Descriptor instead.
 func (*CapacitySummary) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{23}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CapacitySummary) GetService() string {
@@ -2972,7 +3191,7 @@ type ZoneCapacity struct {
 
 func (x *ZoneCapacity) Reset() {
 	*x = ZoneCapacity{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2984,7 +3203,7 @@ func (x *ZoneCapacity) String() string {
 func (*ZoneCapacity) ProtoMessage() {}
 
 func (x *ZoneCapacity) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2997,7 +3216,7 @@ func (x *ZoneCapacity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneCapacity.ProtoReflect.Descriptor instead.
 func (*ZoneCapacity) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{24}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ZoneCapacity) GetZone() string {
@@ -3069,7 +3288,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x04Port\x12>\n" +
 	"\x04name\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12\x1d\n" +
 	"\x04port\x18\x02 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\x12?\n" +
-	"\bprotocol\x18\x03 \x01(\x0e2\x19.supercluster.v1.ProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\bprotocol\"\xc0\x04\n" +
+	"\bprotocol\x18\x03 \x01(\x0e2\x19.supercluster.v1.ProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\bprotocol\"\x91\x05\n" +
 	"\aService\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -3081,11 +3300,11 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"failClosed\x12-\n" +
 	"\x03tls\x18\b \x01(\v2\x1b.supercluster.v1.BackendTLSR\x03tls\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
-	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x1a;\n" +
+	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x12O\n" +
+	"\x0eproxy_protocol\x18\t \x01(\x0e2\x1e.supercluster.v1.ProxyProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\rproxyProtocol\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\n" +
-	"\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\v\n" +
 	"\bInstance\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12D\n" +
@@ -3115,14 +3334,21 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x04node\x18\x17 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x04node\x126\n" +
 	"\x06consul\x18\x18 \x01(\v2\x1e.supercluster.v1.ConsulServiceR\x06consul\x12<\n" +
 	"\vconsul_node\x18\x19 \x01(\v2\x1b.supercluster.v1.ConsulNodeR\n" +
-	"consulNode\x1a8\n" +
+	"consulNode\x12\x16\n" +
+	"\x06backup\x18\x1a \x01(\bR\x06backup\x12*\n" +
+	"\fbackup_order\x18\x1b \x01(\rB\a\xbaH\x04*\x02\x18\x0fR\vbackupOrder\x127\n" +
+	"\x06origin\x18\x1c \x01(\v2\x1f.supercluster.v1.InstanceOriginR\x06origin\x1a8\n" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd7\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"b\n" +
+	"\x0eInstanceOrigin\x12\x1c\n" +
+	"\tdiscovery\x18\x01 \x01(\tR\tdiscovery\x12\x1a\n" +
+	"\bprovider\x18\x02 \x01(\tR\bprovider\x12\x16\n" +
+	"\x06object\x18\x03 \x01(\tR\x06object\"\xb9\a\n" +
 	"\x05Check\x12;\n" +
 	"\x02id\x18\x01 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$R\x02id\x12:\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x1a.supercluster.v1.CheckTypeB\n" +
@@ -3145,7 +3371,11 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x10follow_redirects\x18\x11 \x01(\bR\x0ffollowRedirects\x12\x12\n" +
 	"\x04warn\x18\x12 \x01(\rR\x04warn\x121\n" +
 	"\x05alias\x18\x13 \x01(\v2\x1b.supercluster.v1.CheckAliasR\x05alias\x124\n" +
-	"\x06consul\x18\x14 \x01(\v2\x1c.supercluster.v1.ConsulCheckR\x06consul\"M\n" +
+	"\x06consul\x18\x14 \x01(\v2\x1c.supercluster.v1.ConsulCheckR\x06consul\x125\n" +
+	"\rexpect_status\x18\x15 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\x10\"\x06r\x04\x10\x01\x18\aR\fexpectStatus\x12)\n" +
+	"\vexpect_body\x18\x16 \x01(\tB\b\xbaH\x05r\x03(\x80\bR\n" +
+	"expectBody\"M\n" +
 	"\vCheckHeader\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x02R\x04name\x12\x1e\n" +
@@ -3173,7 +3403,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x06health\x18\x02 \x01(\x0e2\x17.supercluster.v1.HealthR\x06health\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\tR\x06output\x120\n" +
 	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\"\x9c\x06\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\"\xac\a\n" +
 	"\x05Route\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -3192,7 +3422,11 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x06mirror\x18\x0e \x01(\v2\x17.supercluster.v1.MirrorR\x06mirror\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x125\n" +
-	"\btimeouts\x18\x11 \x01(\v2\x19.supercluster.v1.TimeoutsR\btimeoutsJ\x06\b\xe8\a\x10\xe9\a\"\xa2\x03\n" +
+	"\btimeouts\x18\x11 \x01(\v2\x19.supercluster.v1.TimeoutsR\btimeouts\x120\n" +
+	"\bpriority\x18\x12 \x01(\x05B\x14\xbaH\x11\x1a\x0f\x18\xc0\x84=(\xc0\xfb\xc2\xff\xff\xff\xff\xff\xff\x01R\bpriority\x12.\n" +
+	"\tlisteners\x18\x13 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10@\"\x06r\x04\x10\x01\x18?R\tlisteners\x12,\n" +
+	"\x05files\x18\x14 \x01(\v2\x16.supercluster.v1.FilesR\x05filesJ\x06\b\xe8\a\x10\xe9\a\"\xa2\x03\n" +
 	"\x06Config\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -3274,6 +3508,10 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x0ePROTOCOL_HTTP2\x10\x02\x12\x11\n" +
 	"\rPROTOCOL_GRPC\x10\x03\x12\x10\n" +
 	"\fPROTOCOL_TCP\x10\x04*]\n" +
+	"\rProxyProtocol\x12\x1e\n" +
+	"\x1aPROXY_PROTOCOL_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11PROXY_PROTOCOL_V1\x10\x01\x12\x15\n" +
+	"\x11PROXY_PROTOCOL_V2\x10\x02*]\n" +
 	"\x06Health\x12\x16\n" +
 	"\x12HEALTH_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_PASSING\x10\x01\x12\x12\n" +
@@ -3313,119 +3551,125 @@ func file_supercluster_v1_resource_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_resource_proto_rawDescData
 }
 
-var file_supercluster_v1_resource_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_supercluster_v1_resource_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_supercluster_v1_resource_proto_goTypes = []any{
 	(Protocol)(0),                 // 0: supercluster.v1.Protocol
-	(Health)(0),                   // 1: supercluster.v1.Health
-	(CheckType)(0),                // 2: supercluster.v1.CheckType
-	(Format)(0),                   // 3: supercluster.v1.Format
-	(*Meta)(nil),                  // 4: supercluster.v1.Meta
-	(*Source)(nil),                // 5: supercluster.v1.Source
-	(*SourcePosition)(nil),        // 6: supercluster.v1.SourcePosition
-	(*ChannelPosition)(nil),       // 7: supercluster.v1.ChannelPosition
-	(*Tenant)(nil),                // 8: supercluster.v1.Tenant
-	(*Namespace)(nil),             // 9: supercluster.v1.Namespace
-	(*Port)(nil),                  // 10: supercluster.v1.Port
-	(*Service)(nil),               // 11: supercluster.v1.Service
-	(*Instance)(nil),              // 12: supercluster.v1.Instance
-	(*Check)(nil),                 // 13: supercluster.v1.Check
-	(*CheckHeader)(nil),           // 14: supercluster.v1.CheckHeader
-	(*CheckAlias)(nil),            // 15: supercluster.v1.CheckAlias
-	(*BackendTLS)(nil),            // 16: supercluster.v1.BackendTLS
-	(*UDPProbe)(nil),              // 17: supercluster.v1.UDPProbe
-	(*CheckStatus)(nil),           // 18: supercluster.v1.CheckStatus
-	(*Route)(nil),                 // 19: supercluster.v1.Route
-	(*Config)(nil),                // 20: supercluster.v1.Config
-	(*Schema)(nil),                // 21: supercluster.v1.Schema
-	(*Node)(nil),                  // 22: supercluster.v1.Node
-	(*Region)(nil),                // 23: supercluster.v1.Region
-	(*MeshTrust)(nil),             // 24: supercluster.v1.MeshTrust
-	(*TrustDomain)(nil),           // 25: supercluster.v1.TrustDomain
-	(*RegionCost)(nil),            // 26: supercluster.v1.RegionCost
-	(*CapacitySummary)(nil),       // 27: supercluster.v1.CapacitySummary
-	(*ZoneCapacity)(nil),          // 28: supercluster.v1.ZoneCapacity
-	nil,                           // 29: supercluster.v1.Service.MetadataEntry
-	nil,                           // 30: supercluster.v1.Instance.PortsEntry
-	nil,                           // 31: supercluster.v1.Instance.MetadataEntry
-	nil,                           // 32: supercluster.v1.MeshTrust.AcknowledgedEntry
-	nil,                           // 33: supercluster.v1.MeshTrust.TenantsEntry
-	(*durationpb.Duration)(nil),   // 34: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 35: google.protobuf.Timestamp
-	(*ConsulService)(nil),         // 36: supercluster.v1.ConsulService
-	(*ConsulNode)(nil),            // 37: supercluster.v1.ConsulNode
-	(*ConsulCheck)(nil),           // 38: supercluster.v1.ConsulCheck
-	(*RouteMatch)(nil),            // 39: supercluster.v1.RouteMatch
-	(*Backend)(nil),               // 40: supercluster.v1.Backend
-	(*Rewrite)(nil),               // 41: supercluster.v1.Rewrite
-	(*Redirect)(nil),              // 42: supercluster.v1.Redirect
-	(*Answer)(nil),                // 43: supercluster.v1.Answer
-	(*Mirror)(nil),                // 44: supercluster.v1.Mirror
-	(*Timeouts)(nil),              // 45: supercluster.v1.Timeouts
+	(ProxyProtocol)(0),            // 1: supercluster.v1.ProxyProtocol
+	(Health)(0),                   // 2: supercluster.v1.Health
+	(CheckType)(0),                // 3: supercluster.v1.CheckType
+	(Format)(0),                   // 4: supercluster.v1.Format
+	(*Meta)(nil),                  // 5: supercluster.v1.Meta
+	(*Source)(nil),                // 6: supercluster.v1.Source
+	(*SourcePosition)(nil),        // 7: supercluster.v1.SourcePosition
+	(*ChannelPosition)(nil),       // 8: supercluster.v1.ChannelPosition
+	(*Tenant)(nil),                // 9: supercluster.v1.Tenant
+	(*Namespace)(nil),             // 10: supercluster.v1.Namespace
+	(*Port)(nil),                  // 11: supercluster.v1.Port
+	(*Service)(nil),               // 12: supercluster.v1.Service
+	(*Instance)(nil),              // 13: supercluster.v1.Instance
+	(*InstanceOrigin)(nil),        // 14: supercluster.v1.InstanceOrigin
+	(*Check)(nil),                 // 15: supercluster.v1.Check
+	(*CheckHeader)(nil),           // 16: supercluster.v1.CheckHeader
+	(*CheckAlias)(nil),            // 17: supercluster.v1.CheckAlias
+	(*BackendTLS)(nil),            // 18: supercluster.v1.BackendTLS
+	(*UDPProbe)(nil),              // 19: supercluster.v1.UDPProbe
+	(*CheckStatus)(nil),           // 20: supercluster.v1.CheckStatus
+	(*Route)(nil),                 // 21: supercluster.v1.Route
+	(*Config)(nil),                // 22: supercluster.v1.Config
+	(*Schema)(nil),                // 23: supercluster.v1.Schema
+	(*Node)(nil),                  // 24: supercluster.v1.Node
+	(*Region)(nil),                // 25: supercluster.v1.Region
+	(*MeshTrust)(nil),             // 26: supercluster.v1.MeshTrust
+	(*TrustDomain)(nil),           // 27: supercluster.v1.TrustDomain
+	(*RegionCost)(nil),            // 28: supercluster.v1.RegionCost
+	(*CapacitySummary)(nil),       // 29: supercluster.v1.CapacitySummary
+	(*ZoneCapacity)(nil),          // 30: supercluster.v1.ZoneCapacity
+	nil,                           // 31: supercluster.v1.Service.MetadataEntry
+	nil,                           // 32: supercluster.v1.Instance.PortsEntry
+	nil,                           // 33: supercluster.v1.Instance.MetadataEntry
+	nil,                           // 34: supercluster.v1.MeshTrust.AcknowledgedEntry
+	nil,                           // 35: supercluster.v1.MeshTrust.TenantsEntry
+	(*durationpb.Duration)(nil),   // 36: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
+	(*ConsulService)(nil),         // 38: supercluster.v1.ConsulService
+	(*ConsulNode)(nil),            // 39: supercluster.v1.ConsulNode
+	(*ConsulCheck)(nil),           // 40: supercluster.v1.ConsulCheck
+	(*RouteMatch)(nil),            // 41: supercluster.v1.RouteMatch
+	(*Backend)(nil),               // 42: supercluster.v1.Backend
+	(*Rewrite)(nil),               // 43: supercluster.v1.Rewrite
+	(*Redirect)(nil),              // 44: supercluster.v1.Redirect
+	(*Answer)(nil),                // 45: supercluster.v1.Answer
+	(*Mirror)(nil),                // 46: supercluster.v1.Mirror
+	(*Timeouts)(nil),              // 47: supercluster.v1.Timeouts
+	(*Files)(nil),                 // 48: supercluster.v1.Files
 }
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
-	34, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
-	34, // 1: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
-	7,  // 2: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
-	4,  // 3: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
-	4,  // 4: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
+	36, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
+	36, // 1: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
+	8,  // 2: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
+	5,  // 3: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
+	5,  // 4: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
 	0,  // 5: supercluster.v1.Port.protocol:type_name -> supercluster.v1.Protocol
 	0,  // 6: supercluster.v1.Service.protocol:type_name -> supercluster.v1.Protocol
-	10, // 7: supercluster.v1.Service.ports:type_name -> supercluster.v1.Port
-	29, // 8: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
-	16, // 9: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
-	4,  // 10: supercluster.v1.Service.meta:type_name -> supercluster.v1.Meta
-	5,  // 11: supercluster.v1.Service.source:type_name -> supercluster.v1.Source
-	30, // 12: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
-	31, // 13: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
-	13, // 14: supercluster.v1.Instance.checks:type_name -> supercluster.v1.Check
-	4,  // 15: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
-	1,  // 16: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
-	18, // 17: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
-	35, // 18: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
-	5,  // 19: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
-	34, // 20: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
-	36, // 21: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
-	37, // 22: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
-	2,  // 23: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
-	34, // 24: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
-	34, // 25: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
-	34, // 26: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
-	16, // 27: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
-	17, // 28: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
-	14, // 29: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
-	15, // 30: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
-	38, // 31: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
-	1,  // 32: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
-	35, // 33: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
-	39, // 34: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
-	40, // 35: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
-	41, // 36: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
-	42, // 37: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
-	43, // 38: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
-	44, // 39: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
-	4,  // 40: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
-	5,  // 41: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
-	45, // 42: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
-	3,  // 43: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
-	35, // 44: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
-	4,  // 45: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
-	5,  // 46: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
-	4,  // 47: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
-	5,  // 48: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
-	35, // 49: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
-	26, // 50: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
-	24, // 51: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
-	25, // 52: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	32, // 53: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	33, // 54: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	34, // 55: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	28, // 56: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	11, // 7: supercluster.v1.Service.ports:type_name -> supercluster.v1.Port
+	31, // 8: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
+	18, // 9: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
+	5,  // 10: supercluster.v1.Service.meta:type_name -> supercluster.v1.Meta
+	6,  // 11: supercluster.v1.Service.source:type_name -> supercluster.v1.Source
+	1,  // 12: supercluster.v1.Service.proxy_protocol:type_name -> supercluster.v1.ProxyProtocol
+	32, // 13: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
+	33, // 14: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
+	15, // 15: supercluster.v1.Instance.checks:type_name -> supercluster.v1.Check
+	5,  // 16: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
+	2,  // 17: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
+	20, // 18: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
+	37, // 19: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
+	6,  // 20: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
+	36, // 21: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
+	38, // 22: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
+	39, // 23: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
+	14, // 24: supercluster.v1.Instance.origin:type_name -> supercluster.v1.InstanceOrigin
+	3,  // 25: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
+	36, // 26: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
+	36, // 27: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
+	36, // 28: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
+	18, // 29: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
+	19, // 30: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
+	16, // 31: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
+	17, // 32: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
+	40, // 33: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
+	2,  // 34: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
+	37, // 35: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
+	41, // 36: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
+	42, // 37: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
+	43, // 38: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
+	44, // 39: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
+	45, // 40: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
+	46, // 41: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
+	5,  // 42: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
+	6,  // 43: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
+	47, // 44: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
+	48, // 45: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
+	4,  // 46: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
+	37, // 47: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
+	5,  // 48: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
+	6,  // 49: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
+	5,  // 50: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
+	6,  // 51: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
+	37, // 52: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
+	28, // 53: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
+	26, // 54: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
+	27, // 55: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	34, // 56: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	35, // 57: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	36, // 58: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	30, // 59: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }
@@ -3440,8 +3684,8 @@ func file_supercluster_v1_resource_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_resource_proto_rawDesc), len(file_supercluster_v1_resource_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   30,
+			NumEnums:      5,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

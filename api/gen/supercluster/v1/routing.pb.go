@@ -26,7 +26,8 @@ const (
 )
 
 // The conditions that a request must meet, in addition to the host. All conditions must be true. At
-// most one of `prefix`, `path` and `regex` can be set; without any of them, every path matches.
+// most one of `prefix`, `starts_with`, `path` and `regex` can be set; without any of them, every path
+// matches.
 type RouteMatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An alternative spelling of the route's `prefix` field, to which the server moves the value.
@@ -56,6 +57,20 @@ type RouteMatch struct {
 	// Matches the entire value of each query parameter against an RE2 regular expression.
 	// Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
 	QueryPatterns map[string]string `protobuf:"bytes,8,rep,name=query_patterns,json=queryPatterns,proto3" json:"query_patterns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Matches paths that start with this text, even inside a segment: `/api` matches `/apiary`. It
+	// ranks like a prefix of the same length.
+	// Limit: at most 1,024 characters.
+	StartsWith string `protobuf:"bytes,9,opt,name=starts_with,json=startsWith,proto3" json:"starts_with,omitempty"`
+	// Matches the entire host name, in lower case and without the port, against an RE2 regular
+	// expression. The host must also match the route's `hosts`.
+	// Limit: at most 1,024 characters and 1,000 compiled instructions.
+	HostPattern string `protobuf:"bytes,10,opt,name=host_pattern,json=hostPattern,proto3" json:"host_pattern,omitempty"`
+	// Matches clients with these IP addresses or in these CIDR ranges.
+	// Default: all clients.
+	// Limit: at most 256 entries.
+	Clients []string `protobuf:"bytes,11,rep,name=clients,proto3" json:"clients,omitempty"`
+	// Requests that the route does not match, although they meet the other conditions.
+	Except        *RouteExceptions `protobuf:"bytes,12,opt,name=except,proto3" json:"except,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -146,6 +161,122 @@ func (x *RouteMatch) GetQueryPatterns() map[string]string {
 	return nil
 }
 
+func (x *RouteMatch) GetStartsWith() string {
+	if x != nil {
+		return x.StartsWith
+	}
+	return ""
+}
+
+func (x *RouteMatch) GetHostPattern() string {
+	if x != nil {
+		return x.HostPattern
+	}
+	return ""
+}
+
+func (x *RouteMatch) GetClients() []string {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *RouteMatch) GetExcept() *RouteExceptions {
+	if x != nil {
+		return x.Except
+	}
+	return nil
+}
+
+// Exceptions to the conditions of a route. A request that meets any one of them is not matched.
+type RouteExceptions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// RE2 regular expressions for the entire path, excluding the query string.
+	// Limit: at most 16 entries of up to 1,024 characters.
+	Paths []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	// HTTP methods.
+	// Limit: at most 16 entries of up to 32 characters.
+	Methods []string `protobuf:"bytes,2,rep,name=methods,proto3" json:"methods,omitempty"`
+	// RE2 regular expressions for the entire value of a header. Use `.*` to exclude every request that
+	// has the header.
+	// Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
+	HeaderPatterns map[string]string `protobuf:"bytes,3,rep,name=header_patterns,json=headerPatterns,proto3" json:"header_patterns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// RE2 regular expressions for the entire host name, in lower case and without the port.
+	// Limit: at most 16 entries of up to 1,024 characters.
+	HostPatterns []string `protobuf:"bytes,4,rep,name=host_patterns,json=hostPatterns,proto3" json:"host_patterns,omitempty"`
+	// Client IP addresses or CIDR ranges.
+	// Limit: at most 256 entries.
+	Clients       []string `protobuf:"bytes,5,rep,name=clients,proto3" json:"clients,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RouteExceptions) Reset() {
+	*x = RouteExceptions{}
+	mi := &file_supercluster_v1_routing_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RouteExceptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RouteExceptions) ProtoMessage() {}
+
+func (x *RouteExceptions) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_routing_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RouteExceptions.ProtoReflect.Descriptor instead.
+func (*RouteExceptions) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RouteExceptions) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *RouteExceptions) GetMethods() []string {
+	if x != nil {
+		return x.Methods
+	}
+	return nil
+}
+
+func (x *RouteExceptions) GetHeaderPatterns() map[string]string {
+	if x != nil {
+		return x.HeaderPatterns
+	}
+	return nil
+}
+
+func (x *RouteExceptions) GetHostPatterns() []string {
+	if x != nil {
+		return x.HostPatterns
+	}
+	return nil
+}
+
+func (x *RouteExceptions) GetClients() []string {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
 // A service that receives a weighted share of a route's requests.
 type Backend struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -176,7 +307,7 @@ type Backend struct {
 
 func (x *Backend) Reset() {
 	*x = Backend{}
-	mi := &file_supercluster_v1_routing_proto_msgTypes[1]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -188,7 +319,7 @@ func (x *Backend) String() string {
 func (*Backend) ProtoMessage() {}
 
 func (x *Backend) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_routing_proto_msgTypes[1]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -201,7 +332,7 @@ func (x *Backend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backend.ProtoReflect.Descriptor instead.
 func (*Backend) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{1}
+	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Backend) GetService() string {
@@ -240,7 +371,7 @@ func (x *Backend) GetRegion() string {
 }
 
 // Changes to the path and host of a request before it is forwarded. At most one of `prefix`, `path`
-// and `regex` can be set. The query string is preserved.
+// and `regex` can be set. The query string is preserved unless `drop_query` is set.
 type Rewrite struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Replaces the matched prefix. For example, with the route prefix `/api` and the value `/`,
@@ -256,19 +387,26 @@ type Rewrite struct {
 	// Limit: at most 1,024 characters and 1,000 compiled instructions.
 	Regex string `protobuf:"bytes,3,opt,name=regex,proto3" json:"regex,omitempty"`
 	// The replacement for matches of `regex`. `\1` to `\9` refer to capture groups, and `\0` to the
-	// entire match.
+	// entire match. Query parameters after a `?` are placed before those of the request.
 	// Limit: at most 1,024 characters.
 	Substitution string `protobuf:"bytes,4,opt,name=substitution,proto3" json:"substitution,omitempty"`
-	// Replaces the Host header.
+	// Replaces the Host header. It can include a port.
 	// Limit: at most 253 characters.
-	Host          string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
+	Host string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
+	// Replaces the Host header with a template, such as `${host}:${listener_port}`. Cannot be combined
+	// with `host`.
+	// Limit: at most 1,024 characters.
+	HostTemplate string `protobuf:"bytes,6,opt,name=host_template,json=hostTemplate,proto3" json:"host_template,omitempty"`
+	// Removes the query string of the request.
+	// Default: `false`.
+	DropQuery     bool `protobuf:"varint,7,opt,name=drop_query,json=dropQuery,proto3" json:"drop_query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Rewrite) Reset() {
 	*x = Rewrite{}
-	mi := &file_supercluster_v1_routing_proto_msgTypes[2]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -280,7 +418,7 @@ func (x *Rewrite) String() string {
 func (*Rewrite) ProtoMessage() {}
 
 func (x *Rewrite) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_routing_proto_msgTypes[2]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -293,7 +431,7 @@ func (x *Rewrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rewrite.ProtoReflect.Descriptor instead.
 func (*Rewrite) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Rewrite) GetPrefix() string {
@@ -331,6 +469,20 @@ func (x *Rewrite) GetHost() string {
 	return ""
 }
 
+func (x *Rewrite) GetHostTemplate() string {
+	if x != nil {
+		return x.HostTemplate
+	}
+	return ""
+}
+
+func (x *Rewrite) GetDropQuery() bool {
+	if x != nil {
+		return x.DropQuery
+	}
+	return false
+}
+
 // An HTTP redirect. At least one field other than `status` must be set. The other parts of the URL,
 // including the query string, are taken from the request.
 type Redirect struct {
@@ -354,14 +506,28 @@ type Redirect struct {
 	// The HTTP status code.
 	// Default: `302`.
 	// Limit: 301, 302, 303, 307 or 308.
-	Status        uint32 `protobuf:"varint,6,opt,name=status,proto3" json:"status,omitempty"`
+	Status uint32 `protobuf:"varint,6,opt,name=status,proto3" json:"status,omitempty"`
+	// Omits the query string of the request.
+	// Default: `false`.
+	DropQuery bool `protobuf:"varint,7,opt,name=drop_query,json=dropQuery,proto3" json:"drop_query,omitempty"`
+	// An RE2 regular expression. Each match in the path is replaced with `substitution`. Cannot be
+	// combined with `path` or `prefix`.
+	// Limit: at most 1,024 characters and 1,000 compiled instructions.
+	Regex string `protobuf:"bytes,8,opt,name=regex,proto3" json:"regex,omitempty"`
+	// The replacement for matches of `regex`. `\1` to `\9` refer to capture groups.
+	// Limit: at most 1,024 characters.
+	Substitution string `protobuf:"bytes,9,opt,name=substitution,proto3" json:"substitution,omitempty"`
+	// The entire Location header as a template, such as `https://${host}${uri}`. It can be combined only
+	// with `status`.
+	// Limit: at most 4,096 characters.
+	Url           string `protobuf:"bytes,10,opt,name=url,proto3" json:"url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_supercluster_v1_routing_proto_msgTypes[3]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -373,7 +539,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_routing_proto_msgTypes[3]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -386,7 +552,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Redirect) GetScheme() string {
@@ -431,6 +597,149 @@ func (x *Redirect) GetStatus() uint32 {
 	return 0
 }
 
+func (x *Redirect) GetDropQuery() bool {
+	if x != nil {
+		return x.DropQuery
+	}
+	return false
+}
+
+func (x *Redirect) GetRegex() string {
+	if x != nil {
+		return x.Regex
+	}
+	return ""
+}
+
+func (x *Redirect) GetSubstitution() string {
+	if x != nil {
+		return x.Substitution
+	}
+	return ""
+}
+
+func (x *Redirect) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+// Static files, which the proxy reads from its own host. The directory must be one that the proxy's
+// operator allows with `supercluster proxy bootstrap --allow-path`.
+type Files struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The absolute path of the directory. The request path is appended to it.
+	// Required.
+	// Limit: at most 1,024 characters.
+	Root string `protobuf:"bytes,1,opt,name=root,proto3" json:"root,omitempty"`
+	// A prefix that is removed from the request path first. With `/static/`, a request for
+	// `/static/a.css` receives the file `a.css` in `root`.
+	// Limit: at most 1,024 characters.
+	StripPrefix string `protobuf:"bytes,2,opt,name=strip_prefix,json=stripPrefix,proto3" json:"strip_prefix,omitempty"`
+	// The names of the files that are tried, in order, when the request is for a directory.
+	// Default: `[index.html]`.
+	// Limit: at most 8 entries of up to 255 characters.
+	Index []string `protobuf:"bytes,3,rep,name=index,proto3" json:"index,omitempty"`
+	// The file, relative to `root`, that is served with status 200 when the requested file does not
+	// exist. Single-page applications use `/index.html`.
+	// Default: respond with status 404.
+	// Limit: at most 1,024 characters.
+	Fallback string `protobuf:"bytes,4,opt,name=fallback,proto3" json:"fallback,omitempty"`
+	// The file, relative to `root`, that is served for every request, regardless of its path.
+	// Limit: at most 1,024 characters.
+	File string `protobuf:"bytes,5,opt,name=file,proto3" json:"file,omitempty"`
+	// Content types by file extension, such as `wasm: application/wasm`. They extend and override the
+	// built-in types.
+	// Limit: at most 256 entries.
+	ContentTypes map[string]string `protobuf:"bytes,6,rep,name=content_types,json=contentTypes,proto3" json:"content_types,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The content type of files with an unknown extension.
+	// Default: `application/octet-stream`.
+	// Limit: at most 255 characters.
+	DefaultContentType string `protobuf:"bytes,7,opt,name=default_content_type,json=defaultContentType,proto3" json:"default_content_type,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *Files) Reset() {
+	*x = Files{}
+	mi := &file_supercluster_v1_routing_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Files) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Files) ProtoMessage() {}
+
+func (x *Files) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_routing_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Files.ProtoReflect.Descriptor instead.
+func (*Files) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Files) GetRoot() string {
+	if x != nil {
+		return x.Root
+	}
+	return ""
+}
+
+func (x *Files) GetStripPrefix() string {
+	if x != nil {
+		return x.StripPrefix
+	}
+	return ""
+}
+
+func (x *Files) GetIndex() []string {
+	if x != nil {
+		return x.Index
+	}
+	return nil
+}
+
+func (x *Files) GetFallback() string {
+	if x != nil {
+		return x.Fallback
+	}
+	return ""
+}
+
+func (x *Files) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
+}
+
+func (x *Files) GetContentTypes() map[string]string {
+	if x != nil {
+		return x.ContentTypes
+	}
+	return nil
+}
+
+func (x *Files) GetDefaultContentType() string {
+	if x != nil {
+		return x.DefaultContentType
+	}
+	return ""
+}
+
 // A direct response, which the proxy sends without contacting a service.
 type Answer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -451,7 +760,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_supercluster_v1_routing_proto_msgTypes[4]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +772,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_routing_proto_msgTypes[4]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +785,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Answer) GetStatus() uint32 {
@@ -529,7 +838,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_supercluster_v1_routing_proto_msgTypes[5]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -541,7 +850,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_routing_proto_msgTypes[5]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -554,7 +863,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Mirror) GetService() string {
@@ -613,7 +922,7 @@ type Timeouts struct {
 
 func (x *Timeouts) Reset() {
 	*x = Timeouts{}
-	mi := &file_supercluster_v1_routing_proto_msgTypes[6]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +934,7 @@ func (x *Timeouts) String() string {
 func (*Timeouts) ProtoMessage() {}
 
 func (x *Timeouts) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_routing_proto_msgTypes[6]
+	mi := &file_supercluster_v1_routing_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +947,7 @@ func (x *Timeouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeouts.ProtoReflect.Descriptor instead.
 func (*Timeouts) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_routing_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Timeouts) GetTotal() *durationpb.Duration {
@@ -666,7 +975,7 @@ var File_supercluster_v1_routing_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\n" +
-	"\x1dsupercluster/v1/routing.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\"\xee\x05\n" +
+	"\x1dsupercluster/v1/routing.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\"\xad\a\n" +
 	"\n" +
 	"RouteMatch\x12 \n" +
 	"\x06prefix\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x06prefix\x12\x1c\n" +
@@ -677,7 +986,13 @@ const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\aheaders\x18\x05 \x03(\v2(.supercluster.v1.RouteMatch.HeadersEntryB\b\xbaH\x05\x9a\x01\x02\x10\x10R\aheaders\x12b\n" +
 	"\x0fheader_patterns\x18\x06 \x03(\v2/.supercluster.v1.RouteMatch.HeaderPatternsEntryB\b\xbaH\x05\x9a\x01\x02\x10\x10R\x0eheaderPatterns\x12F\n" +
 	"\x05query\x18\a \x03(\v2&.supercluster.v1.RouteMatch.QueryEntryB\b\xbaH\x05\x9a\x01\x02\x10\x10R\x05query\x12_\n" +
-	"\x0equery_patterns\x18\b \x03(\v2..supercluster.v1.RouteMatch.QueryPatternsEntryB\b\xbaH\x05\x9a\x01\x02\x10\x10R\rqueryPatterns\x1a:\n" +
+	"\x0equery_patterns\x18\b \x03(\v2..supercluster.v1.RouteMatch.QueryPatternsEntryB\b\xbaH\x05\x9a\x01\x02\x10\x10R\rqueryPatterns\x12)\n" +
+	"\vstarts_with\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\n" +
+	"startsWith\x12+\n" +
+	"\fhost_pattern\x18\n" +
+	" \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vhostPattern\x12+\n" +
+	"\aclients\x18\v \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x80\x02\"\x06r\x04\x10\x01\x18@R\aclients\x128\n" +
+	"\x06except\x18\f \x01(\v2 .supercluster.v1.RouteExceptionsR\x06except\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -690,6 +1005,16 @@ const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
 	"\x12QueryPatternsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf7\x02\n" +
+	"\x0fRouteExceptions\x12'\n" +
+	"\x05paths\x18\x01 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\bR\x05paths\x12*\n" +
+	"\amethods\x18\x02 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\x10\"\x06r\x04\x10\x01\x18 R\amethods\x12g\n" +
+	"\x0fheader_patterns\x18\x03 \x03(\v24.supercluster.v1.RouteExceptions.HeaderPatternsEntryB\b\xbaH\x05\x9a\x01\x02\x10\x10R\x0eheaderPatterns\x126\n" +
+	"\rhost_patterns\x18\x04 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\bR\fhostPatterns\x12+\n" +
+	"\aclients\x18\x05 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x80\x02\"\x06r\x04\x10\x01\x18@R\aclients\x1aA\n" +
+	"\x13HeaderPatternsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc6\x01\n" +
 	"\aBackend\x12#\n" +
 	"\aservice\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\aservice\x12%\n" +
@@ -697,20 +1022,40 @@ const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\x04port\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12&\n" +
 	"\x06weight\x18\x04 \x01(\rB\t\xbaH\x06*\x04\x18\xc0\x84=H\x00R\x06weight\x88\x01\x01\x12\x1f\n" +
 	"\x06region\x18\x05 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06regionB\t\n" +
-	"\a_weight\"\xb5\x01\n" +
+	"\a_weight\"\x83\x02\n" +
 	"\aRewrite\x12 \n" +
 	"\x06prefix\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x06prefix\x12\x1c\n" +
 	"\x04path\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04path\x12\x1e\n" +
 	"\x05regex\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x05regex\x12,\n" +
 	"\fsubstitution\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fsubstitution\x12\x1c\n" +
-	"\x04host\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\x04host\"\xe5\x01\n" +
+	"\x04host\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\x04host\x12-\n" +
+	"\rhost_template\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fhostTemplate\x12\x1d\n" +
+	"\n" +
+	"drop_query\x18\a \x01(\bR\tdropQuery\"\xee\x02\n" +
 	"\bRedirect\x12,\n" +
 	"\x06scheme\x18\x01 \x01(\tB\x14\xbaH\x11r\x0fR\x00R\x04httpR\x05httpsR\x06scheme\x12\x1c\n" +
 	"\x04host\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\x04host\x12\x1d\n" +
 	"\x04port\x18\x03 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\x12\x1c\n" +
 	"\x04path\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04path\x12 \n" +
 	"\x06prefix\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x06prefix\x12.\n" +
-	"\x06status\x18\x06 \x01(\rB\x16\xbaH\x13*\x110\x000\xad\x020\xae\x020\xaf\x020\xb3\x020\xb4\x02R\x06status\"x\n" +
+	"\x06status\x18\x06 \x01(\rB\x16\xbaH\x13*\x110\x000\xad\x020\xae\x020\xaf\x020\xb3\x020\xb4\x02R\x06status\x12\x1d\n" +
+	"\n" +
+	"drop_query\x18\a \x01(\bR\tdropQuery\x12\x1e\n" +
+	"\x05regex\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x05regex\x12,\n" +
+	"\fsubstitution\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fsubstitution\x12\x1a\n" +
+	"\x03url\x18\n" +
+	" \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x03url\"\x96\x03\n" +
+	"\x05Files\x12\x1c\n" +
+	"\x04root\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04root\x12+\n" +
+	"\fstrip_prefix\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vstripPrefix\x12'\n" +
+	"\x05index\x18\x03 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\b\"\ar\x05\x10\x01\x18\xff\x01R\x05index\x12$\n" +
+	"\bfallback\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\bfallback\x12\x1c\n" +
+	"\x04file\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04file\x12X\n" +
+	"\rcontent_types\x18\x06 \x03(\v2(.supercluster.v1.Files.ContentTypesEntryB\t\xbaH\x06\x9a\x01\x03\x10\x80\x02R\fcontentTypes\x12:\n" +
+	"\x14default_content_type\x18\a \x01(\tB\b\xbaH\x05r\x03\x18\xff\x01R\x12defaultContentType\x1a?\n" +
+	"\x11ContentTypesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"x\n" +
 	"\x06Answer\x12#\n" +
 	"\x06status\x18\x01 \x01(\rB\v\xbaH\b*\x06\x18\xd7\x04(\xc8\x01R\x06status\x12\x1c\n" +
 	"\x04body\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x04body\x12+\n" +
@@ -741,34 +1086,41 @@ func file_supercluster_v1_routing_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_routing_proto_rawDescData
 }
 
-var file_supercluster_v1_routing_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_supercluster_v1_routing_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_supercluster_v1_routing_proto_goTypes = []any{
 	(*RouteMatch)(nil),          // 0: supercluster.v1.RouteMatch
-	(*Backend)(nil),             // 1: supercluster.v1.Backend
-	(*Rewrite)(nil),             // 2: supercluster.v1.Rewrite
-	(*Redirect)(nil),            // 3: supercluster.v1.Redirect
-	(*Answer)(nil),              // 4: supercluster.v1.Answer
-	(*Mirror)(nil),              // 5: supercluster.v1.Mirror
-	(*Timeouts)(nil),            // 6: supercluster.v1.Timeouts
-	nil,                         // 7: supercluster.v1.RouteMatch.HeadersEntry
-	nil,                         // 8: supercluster.v1.RouteMatch.HeaderPatternsEntry
-	nil,                         // 9: supercluster.v1.RouteMatch.QueryEntry
-	nil,                         // 10: supercluster.v1.RouteMatch.QueryPatternsEntry
-	(*durationpb.Duration)(nil), // 11: google.protobuf.Duration
+	(*RouteExceptions)(nil),     // 1: supercluster.v1.RouteExceptions
+	(*Backend)(nil),             // 2: supercluster.v1.Backend
+	(*Rewrite)(nil),             // 3: supercluster.v1.Rewrite
+	(*Redirect)(nil),            // 4: supercluster.v1.Redirect
+	(*Files)(nil),               // 5: supercluster.v1.Files
+	(*Answer)(nil),              // 6: supercluster.v1.Answer
+	(*Mirror)(nil),              // 7: supercluster.v1.Mirror
+	(*Timeouts)(nil),            // 8: supercluster.v1.Timeouts
+	nil,                         // 9: supercluster.v1.RouteMatch.HeadersEntry
+	nil,                         // 10: supercluster.v1.RouteMatch.HeaderPatternsEntry
+	nil,                         // 11: supercluster.v1.RouteMatch.QueryEntry
+	nil,                         // 12: supercluster.v1.RouteMatch.QueryPatternsEntry
+	nil,                         // 13: supercluster.v1.RouteExceptions.HeaderPatternsEntry
+	nil,                         // 14: supercluster.v1.Files.ContentTypesEntry
+	(*durationpb.Duration)(nil), // 15: google.protobuf.Duration
 }
 var file_supercluster_v1_routing_proto_depIdxs = []int32{
-	7,  // 0: supercluster.v1.RouteMatch.headers:type_name -> supercluster.v1.RouteMatch.HeadersEntry
-	8,  // 1: supercluster.v1.RouteMatch.header_patterns:type_name -> supercluster.v1.RouteMatch.HeaderPatternsEntry
-	9,  // 2: supercluster.v1.RouteMatch.query:type_name -> supercluster.v1.RouteMatch.QueryEntry
-	10, // 3: supercluster.v1.RouteMatch.query_patterns:type_name -> supercluster.v1.RouteMatch.QueryPatternsEntry
-	11, // 4: supercluster.v1.Timeouts.total:type_name -> google.protobuf.Duration
-	11, // 5: supercluster.v1.Timeouts.idle:type_name -> google.protobuf.Duration
-	11, // 6: supercluster.v1.Timeouts.try:type_name -> google.protobuf.Duration
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	9,  // 0: supercluster.v1.RouteMatch.headers:type_name -> supercluster.v1.RouteMatch.HeadersEntry
+	10, // 1: supercluster.v1.RouteMatch.header_patterns:type_name -> supercluster.v1.RouteMatch.HeaderPatternsEntry
+	11, // 2: supercluster.v1.RouteMatch.query:type_name -> supercluster.v1.RouteMatch.QueryEntry
+	12, // 3: supercluster.v1.RouteMatch.query_patterns:type_name -> supercluster.v1.RouteMatch.QueryPatternsEntry
+	1,  // 4: supercluster.v1.RouteMatch.except:type_name -> supercluster.v1.RouteExceptions
+	13, // 5: supercluster.v1.RouteExceptions.header_patterns:type_name -> supercluster.v1.RouteExceptions.HeaderPatternsEntry
+	14, // 6: supercluster.v1.Files.content_types:type_name -> supercluster.v1.Files.ContentTypesEntry
+	15, // 7: supercluster.v1.Timeouts.total:type_name -> google.protobuf.Duration
+	15, // 8: supercluster.v1.Timeouts.idle:type_name -> google.protobuf.Duration
+	15, // 9: supercluster.v1.Timeouts.try:type_name -> google.protobuf.Duration
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_routing_proto_init() }
@@ -776,15 +1128,15 @@ func file_supercluster_v1_routing_proto_init() {
 	if File_supercluster_v1_routing_proto != nil {
 		return
 	}
-	file_supercluster_v1_routing_proto_msgTypes[1].OneofWrappers = []any{}
-	file_supercluster_v1_routing_proto_msgTypes[5].OneofWrappers = []any{}
+	file_supercluster_v1_routing_proto_msgTypes[2].OneofWrappers = []any{}
+	file_supercluster_v1_routing_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_routing_proto_rawDesc), len(file_supercluster_v1_routing_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -238,7 +238,16 @@ type Transform struct {
 	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
 	// Rolls out a new version of the policy in stages.
 	// Default: all proxies receive it at once.
-	Rollout       *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	Rollout *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	// The maximum size of a request body, in bytes. A larger request is rejected with status 413. `0`
+	// removes the limit of a more general policy.
+	// Default: no limit.
+	MaxBodySize *uint64 `protobuf:"varint,11,opt,name=max_body_size,json=maxBodySize,proto3,oneof" json:"max_body_size,omitempty"`
+	// Caching of responses in each proxy.
+	Cache *Cache `protobuf:"bytes,12,opt,name=cache,proto3" json:"cache,omitempty"`
+	// Replacements for error responses. The first entry that lists the status applies.
+	// Limit: at most 32 entries.
+	ErrorPages    []*ErrorPage `protobuf:"bytes,13,rep,name=error_pages,json=errorPages,proto3" json:"error_pages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -371,6 +380,218 @@ func (x *Transform) GetRollout() *Rollout {
 	return nil
 }
 
+func (x *Transform) GetMaxBodySize() uint64 {
+	if x != nil && x.MaxBodySize != nil {
+		return *x.MaxBodySize
+	}
+	return 0
+}
+
+func (x *Transform) GetCache() *Cache {
+	if x != nil {
+		return x.Cache
+	}
+	return nil
+}
+
+func (x *Transform) GetErrorPages() []*ErrorPage {
+	if x != nil {
+		return x.ErrorPages
+	}
+	return nil
+}
+
+// A cache of responses to GET and HEAD requests. It follows the Cache-Control and Vary headers, and
+// never stores a response that sets a cookie.
+type Cache struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Enables the cache.
+	// Default: `false`.
+	Enabled *bool `protobuf:"varint,1,opt,name=enabled,proto3,oneof" json:"enabled,omitempty"`
+	// How long a response without Cache-Control and Expires headers is cached.
+	// Default: such a response is not cached.
+	// Limit: 1s to 8760h (1 year).
+	Ttl *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// The response statuses to which `ttl` applies.
+	// Default: `[200, 301, 302]`.
+	// Limit: at most 16 entries.
+	Statuses []uint32 `protobuf:"varint,3,rep,packed,name=statuses,proto3" json:"statuses,omitempty"`
+	// Requests with any of these headers bypass the cache, as do those with `authorization`.
+	// Limit: at most 16 entries of up to 128 characters.
+	BypassHeaders []string `protobuf:"bytes,4,rep,name=bypass_headers,json=bypassHeaders,proto3" json:"bypass_headers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Cache) Reset() {
+	*x = Cache{}
+	mi := &file_supercluster_v1_transform_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Cache) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Cache) ProtoMessage() {}
+
+func (x *Cache) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_transform_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Cache.ProtoReflect.Descriptor instead.
+func (*Cache) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Cache) GetEnabled() bool {
+	if x != nil && x.Enabled != nil {
+		return *x.Enabled
+	}
+	return false
+}
+
+func (x *Cache) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+func (x *Cache) GetStatuses() []uint32 {
+	if x != nil {
+		return x.Statuses
+	}
+	return nil
+}
+
+func (x *Cache) GetBypassHeaders() []string {
+	if x != nil {
+		return x.BypassHeaders
+	}
+	return nil
+}
+
+// A replacement for error responses. Exactly one of `body`, `file` and `redirect` must be set.
+type ErrorPage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The statuses of the responses to replace.
+	// Required.
+	// Limit: 1 to 64 entries from 400 to 599.
+	Statuses []uint32 `protobuf:"varint,1,rep,packed,name=statuses,proto3" json:"statuses,omitempty"`
+	// The new body.
+	// Limit: at most 16 KiB.
+	Body string `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
+	// The absolute path of a file with the new body, in a directory that the proxy's operator allows.
+	// Limit: at most 1,024 characters.
+	File string `protobuf:"bytes,3,opt,name=file,proto3" json:"file,omitempty"`
+	// A URL to redirect to, as a template.
+	// Limit: at most 4,096 characters.
+	Redirect string `protobuf:"bytes,4,opt,name=redirect,proto3" json:"redirect,omitempty"`
+	// The new status.
+	// Default: the original status, or `302` with `redirect`.
+	// Limit: 200 to 599.
+	Status uint32 `protobuf:"varint,5,opt,name=status,proto3" json:"status,omitempty"`
+	// The value of the Content-Type header.
+	// Default: `text/html`.
+	// Limit: at most 255 characters.
+	ContentType string `protobuf:"bytes,6,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
+	// Also replaces the error responses of services. If false, only those of the proxy itself are
+	// replaced.
+	// Default: `false`.
+	Intercept     bool `protobuf:"varint,7,opt,name=intercept,proto3" json:"intercept,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ErrorPage) Reset() {
+	*x = ErrorPage{}
+	mi := &file_supercluster_v1_transform_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ErrorPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ErrorPage) ProtoMessage() {}
+
+func (x *ErrorPage) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_transform_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ErrorPage.ProtoReflect.Descriptor instead.
+func (*ErrorPage) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ErrorPage) GetStatuses() []uint32 {
+	if x != nil {
+		return x.Statuses
+	}
+	return nil
+}
+
+func (x *ErrorPage) GetBody() string {
+	if x != nil {
+		return x.Body
+	}
+	return ""
+}
+
+func (x *ErrorPage) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
+}
+
+func (x *ErrorPage) GetRedirect() string {
+	if x != nil {
+		return x.Redirect
+	}
+	return ""
+}
+
+func (x *ErrorPage) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *ErrorPage) GetContentType() string {
+	if x != nil {
+		return x.ContentType
+	}
+	return ""
+}
+
+func (x *ErrorPage) GetIntercept() bool {
+	if x != nil {
+		return x.Intercept
+	}
+	return false
+}
+
 // Changes to a request or a response.
 type MessageChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -384,7 +605,7 @@ type MessageChange struct {
 
 func (x *MessageChange) Reset() {
 	*x = MessageChange{}
-	mi := &file_supercluster_v1_transform_proto_msgTypes[1]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -396,7 +617,7 @@ func (x *MessageChange) String() string {
 func (*MessageChange) ProtoMessage() {}
 
 func (x *MessageChange) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_transform_proto_msgTypes[1]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -409,7 +630,7 @@ func (x *MessageChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageChange.ProtoReflect.Descriptor instead.
 func (*MessageChange) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{1}
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MessageChange) GetHeaders() *HeaderChange {
@@ -426,9 +647,9 @@ func (x *MessageChange) GetBody() *BodyChange {
 	return nil
 }
 
-// Header changes, applied in the order `remove`, `set`, `add`. Changes from several policies are
-// merged by header name. Names are case-insensitive and values are literal. `host`,
-// `content-length`, pseudo-headers and hop-by-hop headers cannot be changed.
+// Header changes, applied in the order `remove`, `replace`, `set`, `add`. Changes from several
+// policies are merged by header name. Names are case-insensitive. Values are literal, except in
+// templates. `host`, `content-length`, pseudo-headers and hop-by-hop headers cannot be changed.
 type HeaderChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The names of the headers to remove.
@@ -439,14 +660,28 @@ type HeaderChange struct {
 	Set map[string]string `protobuf:"bytes,2,rep,name=set,proto3" json:"set,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Headers to append after any existing values.
 	// Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
-	Add           map[string]string `protobuf:"bytes,3,rep,name=add,proto3" json:"add,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Add map[string]string `protobuf:"bytes,3,rep,name=add,proto3" json:"add,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Like `set`, but each value is a template with variables, such as `${client_ip}`. A header whose
+	// value comes out empty is removed.
+	// Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
+	SetTemplate map[string]string `protobuf:"bytes,4,rep,name=set_template,json=setTemplate,proto3" json:"set_template,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Like `add`, but each value is a template. An empty value is not added.
+	// Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
+	AddTemplate map[string]string `protobuf:"bytes,5,rep,name=add_template,json=addTemplate,proto3" json:"add_template,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Replaces text in header values, such as an internal host name in `location`.
+	// Limit: at most 16 entries.
+	Replace []*HeaderReplacement `protobuf:"bytes,6,rep,name=replace,proto3" json:"replace,omitempty"`
+	// The names of the headers that this policy does not set or add in responses with status 400 or
+	// above. Only valid for responses.
+	// Limit: at most 64 entries.
+	SkipErrors    []string `protobuf:"bytes,7,rep,name=skip_errors,json=skipErrors,proto3" json:"skip_errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HeaderChange) Reset() {
 	*x = HeaderChange{}
-	mi := &file_supercluster_v1_transform_proto_msgTypes[2]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -458,7 +693,7 @@ func (x *HeaderChange) String() string {
 func (*HeaderChange) ProtoMessage() {}
 
 func (x *HeaderChange) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_transform_proto_msgTypes[2]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -471,7 +706,7 @@ func (x *HeaderChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderChange.ProtoReflect.Descriptor instead.
 func (*HeaderChange) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *HeaderChange) GetRemove() []string {
@@ -495,6 +730,113 @@ func (x *HeaderChange) GetAdd() map[string]string {
 	return nil
 }
 
+func (x *HeaderChange) GetSetTemplate() map[string]string {
+	if x != nil {
+		return x.SetTemplate
+	}
+	return nil
+}
+
+func (x *HeaderChange) GetAddTemplate() map[string]string {
+	if x != nil {
+		return x.AddTemplate
+	}
+	return nil
+}
+
+func (x *HeaderChange) GetReplace() []*HeaderReplacement {
+	if x != nil {
+		return x.Replace
+	}
+	return nil
+}
+
+func (x *HeaderChange) GetSkipErrors() []string {
+	if x != nil {
+		return x.SkipErrors
+	}
+	return nil
+}
+
+// A replacement of text in each value of a header. The first entry for the header that matches applies.
+type HeaderReplacement struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the header.
+	// Required.
+	// Limit: at most 128 characters.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The text that the value must start with.
+	// Required.
+	// Limit: at most 1,024 characters.
+	Find string `protobuf:"bytes,2,opt,name=find,proto3" json:"find,omitempty"`
+	// The text that replaces it, as a template.
+	// Limit: at most 1,024 characters.
+	With string `protobuf:"bytes,3,opt,name=with,proto3" json:"with,omitempty"`
+	// Replaces the first occurrence of `find` anywhere in the value.
+	// Default: `false`.
+	Anywhere      bool `protobuf:"varint,4,opt,name=anywhere,proto3" json:"anywhere,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeaderReplacement) Reset() {
+	*x = HeaderReplacement{}
+	mi := &file_supercluster_v1_transform_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeaderReplacement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeaderReplacement) ProtoMessage() {}
+
+func (x *HeaderReplacement) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_transform_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeaderReplacement.ProtoReflect.Descriptor instead.
+func (*HeaderReplacement) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *HeaderReplacement) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *HeaderReplacement) GetFind() string {
+	if x != nil {
+		return x.Find
+	}
+	return ""
+}
+
+func (x *HeaderReplacement) GetWith() string {
+	if x != nil {
+		return x.With
+	}
+	return ""
+}
+
+func (x *HeaderReplacement) GetAnywhere() bool {
+	if x != nil {
+		return x.Anywhere
+	}
+	return false
+}
+
 // Changes to the fields of a JSON body of up to 1 MiB, applied in the order `drop`, `rename`,
 // `pick`. A field is identified by its path from the root, such as `account.name`. Escape a dot or
 // backslash in a name with a backslash. A path that crosses an array applies to each element.
@@ -516,7 +858,7 @@ type BodyChange struct {
 
 func (x *BodyChange) Reset() {
 	*x = BodyChange{}
-	mi := &file_supercluster_v1_transform_proto_msgTypes[3]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -528,7 +870,7 @@ func (x *BodyChange) String() string {
 func (*BodyChange) ProtoMessage() {}
 
 func (x *BodyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_transform_proto_msgTypes[3]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -541,7 +883,7 @@ func (x *BodyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BodyChange.ProtoReflect.Descriptor instead.
 func (*BodyChange) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BodyChange) GetDrop() []string {
@@ -596,7 +938,7 @@ type Cors struct {
 
 func (x *Cors) Reset() {
 	*x = Cors{}
-	mi := &file_supercluster_v1_transform_proto_msgTypes[4]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +950,7 @@ func (x *Cors) String() string {
 func (*Cors) ProtoMessage() {}
 
 func (x *Cors) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_transform_proto_msgTypes[4]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +963,7 @@ func (x *Cors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cors.ProtoReflect.Descriptor instead.
 func (*Cors) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Cors) GetOrigins() []string {
@@ -689,7 +1031,7 @@ type Compress struct {
 
 func (x *Compress) Reset() {
 	*x = Compress{}
-	mi := &file_supercluster_v1_transform_proto_msgTypes[5]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +1043,7 @@ func (x *Compress) String() string {
 func (*Compress) ProtoMessage() {}
 
 func (x *Compress) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_transform_proto_msgTypes[5]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +1056,7 @@ func (x *Compress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Compress.ProtoReflect.Descriptor instead.
 func (*Compress) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Compress) GetWith() []Compression {
@@ -769,7 +1111,7 @@ type ExtProc struct {
 
 func (x *ExtProc) Reset() {
 	*x = ExtProc{}
-	mi := &file_supercluster_v1_transform_proto_msgTypes[6]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +1123,7 @@ func (x *ExtProc) String() string {
 func (*ExtProc) ProtoMessage() {}
 
 func (x *ExtProc) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_transform_proto_msgTypes[6]
+	mi := &file_supercluster_v1_transform_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +1136,7 @@ func (x *ExtProc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtProc.ProtoReflect.Descriptor instead.
 func (*ExtProc) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ExtProc) GetService() string {
@@ -843,7 +1185,7 @@ var File_supercluster_v1_transform_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_transform_proto_rawDesc = "" +
 	"\n" +
-	"\x1fsupercluster/v1/transform.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xa8\x05\n" +
+	"\x1fsupercluster/v1/transform.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xd8\x06\n" +
 	"\tTransform\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -859,20 +1201,56 @@ const file_supercluster_v1_transform_proto_rawDesc = "" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x10R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
-	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\"y\n" +
+	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\x12'\n" +
+	"\rmax_body_size\x18\v \x01(\x04H\x00R\vmaxBodySize\x88\x01\x01\x12,\n" +
+	"\x05cache\x18\f \x01(\v2\x16.supercluster.v1.CacheR\x05cache\x12E\n" +
+	"\verror_pages\x18\r \x03(\v2\x1a.supercluster.v1.ErrorPageB\b\xbaH\x05\x92\x01\x02\x10 R\n" +
+	"errorPagesB\x10\n" +
+	"\x0e_max_body_size\"\xbf\x01\n" +
+	"\x05Cache\x12\x1d\n" +
+	"\aenabled\x18\x01 \x01(\bH\x00R\aenabled\x88\x01\x01\x12+\n" +
+	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12$\n" +
+	"\bstatuses\x18\x03 \x03(\rB\b\xbaH\x05\x92\x01\x02\x10\x10R\bstatuses\x128\n" +
+	"\x0ebypass_headers\x18\x04 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\x01R\rbypassHeadersB\n" +
+	"\n" +
+	"\b_enabled\"\x81\x02\n" +
+	"\tErrorPage\x12$\n" +
+	"\bstatuses\x18\x01 \x03(\rB\b\xbaH\x05\x92\x01\x02\x10@R\bstatuses\x12\x1d\n" +
+	"\x04body\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x01R\x04body\x12\x1c\n" +
+	"\x04file\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04file\x12$\n" +
+	"\bredirect\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\bredirect\x12 \n" +
+	"\x06status\x18\x05 \x01(\rB\b\xbaH\x05*\x03\x18\xd7\x04R\x06status\x12+\n" +
+	"\fcontent_type\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\xff\x01R\vcontentType\x12\x1c\n" +
+	"\tintercept\x18\a \x01(\bR\tintercept\"y\n" +
 	"\rMessageChange\x127\n" +
 	"\aheaders\x18\x01 \x01(\v2\x1d.supercluster.v1.HeaderChangeR\aheaders\x12/\n" +
-	"\x04body\x18\x02 \x01(\v2\x1b.supercluster.v1.BodyChangeR\x04body\"\xa8\x02\n" +
+	"\x04body\x18\x02 \x01(\v2\x1b.supercluster.v1.BodyChangeR\x04body\"\xd5\x05\n" +
 	"\fHeaderChange\x12 \n" +
 	"\x06remove\x18\x01 \x03(\tB\b\xbaH\x05\x92\x01\x02\x10@R\x06remove\x12B\n" +
 	"\x03set\x18\x02 \x03(\v2&.supercluster.v1.HeaderChange.SetEntryB\b\xbaH\x05\x9a\x01\x02\x10@R\x03set\x12B\n" +
-	"\x03add\x18\x03 \x03(\v2&.supercluster.v1.HeaderChange.AddEntryB\b\xbaH\x05\x9a\x01\x02\x10@R\x03add\x1a6\n" +
+	"\x03add\x18\x03 \x03(\v2&.supercluster.v1.HeaderChange.AddEntryB\b\xbaH\x05\x9a\x01\x02\x10@R\x03add\x12[\n" +
+	"\fset_template\x18\x04 \x03(\v2..supercluster.v1.HeaderChange.SetTemplateEntryB\b\xbaH\x05\x9a\x01\x02\x10@R\vsetTemplate\x12[\n" +
+	"\fadd_template\x18\x05 \x03(\v2..supercluster.v1.HeaderChange.AddTemplateEntryB\b\xbaH\x05\x9a\x01\x02\x10@R\vaddTemplate\x12F\n" +
+	"\areplace\x18\x06 \x03(\v2\".supercluster.v1.HeaderReplacementB\b\xbaH\x05\x92\x01\x02\x10\x10R\areplace\x12)\n" +
+	"\vskip_errors\x18\a \x03(\tB\b\xbaH\x05\x92\x01\x02\x10@R\n" +
+	"skipErrors\x1a6\n" +
 	"\bSetEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
 	"\bAddEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10SetTemplateEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10AddTemplateEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x89\x01\n" +
+	"\x11HeaderReplacement\x12\x1c\n" +
+	"\x04name\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x04name\x12\x1c\n" +
+	"\x04find\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04find\x12\x1c\n" +
+	"\x04with\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04with\x12\x1a\n" +
+	"\banywhere\x18\x04 \x01(\bR\banywhere\"\xae\x02\n" +
 	"\n" +
 	"BodyChange\x12\x1c\n" +
 	"\x04drop\x18\x01 \x03(\tB\b\xbaH\x05\x92\x01\x02\x10@R\x04drop\x12I\n" +
@@ -933,55 +1311,66 @@ func file_supercluster_v1_transform_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_transform_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_supercluster_v1_transform_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_supercluster_v1_transform_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_supercluster_v1_transform_proto_goTypes = []any{
 	(Compression)(0),            // 0: supercluster.v1.Compression
 	(OnError)(0),                // 1: supercluster.v1.OnError
 	(BodyMode)(0),               // 2: supercluster.v1.BodyMode
 	(*Transform)(nil),           // 3: supercluster.v1.Transform
-	(*MessageChange)(nil),       // 4: supercluster.v1.MessageChange
-	(*HeaderChange)(nil),        // 5: supercluster.v1.HeaderChange
-	(*BodyChange)(nil),          // 6: supercluster.v1.BodyChange
-	(*Cors)(nil),                // 7: supercluster.v1.Cors
-	(*Compress)(nil),            // 8: supercluster.v1.Compress
-	(*ExtProc)(nil),             // 9: supercluster.v1.ExtProc
-	nil,                         // 10: supercluster.v1.HeaderChange.SetEntry
-	nil,                         // 11: supercluster.v1.HeaderChange.AddEntry
-	nil,                         // 12: supercluster.v1.BodyChange.RenameEntry
-	nil,                         // 13: supercluster.v1.BodyChange.PickEntry
-	(*Target)(nil),              // 14: supercluster.v1.Target
-	(*Meta)(nil),                // 15: supercluster.v1.Meta
-	(*Source)(nil),              // 16: supercluster.v1.Source
-	(*Rollout)(nil),             // 17: supercluster.v1.Rollout
-	(*durationpb.Duration)(nil), // 18: google.protobuf.Duration
+	(*Cache)(nil),               // 4: supercluster.v1.Cache
+	(*ErrorPage)(nil),           // 5: supercluster.v1.ErrorPage
+	(*MessageChange)(nil),       // 6: supercluster.v1.MessageChange
+	(*HeaderChange)(nil),        // 7: supercluster.v1.HeaderChange
+	(*HeaderReplacement)(nil),   // 8: supercluster.v1.HeaderReplacement
+	(*BodyChange)(nil),          // 9: supercluster.v1.BodyChange
+	(*Cors)(nil),                // 10: supercluster.v1.Cors
+	(*Compress)(nil),            // 11: supercluster.v1.Compress
+	(*ExtProc)(nil),             // 12: supercluster.v1.ExtProc
+	nil,                         // 13: supercluster.v1.HeaderChange.SetEntry
+	nil,                         // 14: supercluster.v1.HeaderChange.AddEntry
+	nil,                         // 15: supercluster.v1.HeaderChange.SetTemplateEntry
+	nil,                         // 16: supercluster.v1.HeaderChange.AddTemplateEntry
+	nil,                         // 17: supercluster.v1.BodyChange.RenameEntry
+	nil,                         // 18: supercluster.v1.BodyChange.PickEntry
+	(*Target)(nil),              // 19: supercluster.v1.Target
+	(*Meta)(nil),                // 20: supercluster.v1.Meta
+	(*Source)(nil),              // 21: supercluster.v1.Source
+	(*Rollout)(nil),             // 22: supercluster.v1.Rollout
+	(*durationpb.Duration)(nil), // 23: google.protobuf.Duration
 }
 var file_supercluster_v1_transform_proto_depIdxs = []int32{
-	14, // 0: supercluster.v1.Transform.target:type_name -> supercluster.v1.Target
-	4,  // 1: supercluster.v1.Transform.request:type_name -> supercluster.v1.MessageChange
-	4,  // 2: supercluster.v1.Transform.response:type_name -> supercluster.v1.MessageChange
-	7,  // 3: supercluster.v1.Transform.cors:type_name -> supercluster.v1.Cors
-	8,  // 4: supercluster.v1.Transform.compress:type_name -> supercluster.v1.Compress
-	9,  // 5: supercluster.v1.Transform.ext_proc:type_name -> supercluster.v1.ExtProc
-	15, // 6: supercluster.v1.Transform.meta:type_name -> supercluster.v1.Meta
-	16, // 7: supercluster.v1.Transform.source:type_name -> supercluster.v1.Source
-	17, // 8: supercluster.v1.Transform.rollout:type_name -> supercluster.v1.Rollout
-	5,  // 9: supercluster.v1.MessageChange.headers:type_name -> supercluster.v1.HeaderChange
-	6,  // 10: supercluster.v1.MessageChange.body:type_name -> supercluster.v1.BodyChange
-	10, // 11: supercluster.v1.HeaderChange.set:type_name -> supercluster.v1.HeaderChange.SetEntry
-	11, // 12: supercluster.v1.HeaderChange.add:type_name -> supercluster.v1.HeaderChange.AddEntry
-	12, // 13: supercluster.v1.BodyChange.rename:type_name -> supercluster.v1.BodyChange.RenameEntry
-	13, // 14: supercluster.v1.BodyChange.pick:type_name -> supercluster.v1.BodyChange.PickEntry
-	18, // 15: supercluster.v1.Cors.max_age:type_name -> google.protobuf.Duration
-	0,  // 16: supercluster.v1.Compress.with:type_name -> supercluster.v1.Compression
-	18, // 17: supercluster.v1.ExtProc.timeout:type_name -> google.protobuf.Duration
-	1,  // 18: supercluster.v1.ExtProc.on_error:type_name -> supercluster.v1.OnError
-	2,  // 19: supercluster.v1.ExtProc.request_body:type_name -> supercluster.v1.BodyMode
-	2,  // 20: supercluster.v1.ExtProc.response_body:type_name -> supercluster.v1.BodyMode
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	19, // 0: supercluster.v1.Transform.target:type_name -> supercluster.v1.Target
+	6,  // 1: supercluster.v1.Transform.request:type_name -> supercluster.v1.MessageChange
+	6,  // 2: supercluster.v1.Transform.response:type_name -> supercluster.v1.MessageChange
+	10, // 3: supercluster.v1.Transform.cors:type_name -> supercluster.v1.Cors
+	11, // 4: supercluster.v1.Transform.compress:type_name -> supercluster.v1.Compress
+	12, // 5: supercluster.v1.Transform.ext_proc:type_name -> supercluster.v1.ExtProc
+	20, // 6: supercluster.v1.Transform.meta:type_name -> supercluster.v1.Meta
+	21, // 7: supercluster.v1.Transform.source:type_name -> supercluster.v1.Source
+	22, // 8: supercluster.v1.Transform.rollout:type_name -> supercluster.v1.Rollout
+	4,  // 9: supercluster.v1.Transform.cache:type_name -> supercluster.v1.Cache
+	5,  // 10: supercluster.v1.Transform.error_pages:type_name -> supercluster.v1.ErrorPage
+	23, // 11: supercluster.v1.Cache.ttl:type_name -> google.protobuf.Duration
+	7,  // 12: supercluster.v1.MessageChange.headers:type_name -> supercluster.v1.HeaderChange
+	9,  // 13: supercluster.v1.MessageChange.body:type_name -> supercluster.v1.BodyChange
+	13, // 14: supercluster.v1.HeaderChange.set:type_name -> supercluster.v1.HeaderChange.SetEntry
+	14, // 15: supercluster.v1.HeaderChange.add:type_name -> supercluster.v1.HeaderChange.AddEntry
+	15, // 16: supercluster.v1.HeaderChange.set_template:type_name -> supercluster.v1.HeaderChange.SetTemplateEntry
+	16, // 17: supercluster.v1.HeaderChange.add_template:type_name -> supercluster.v1.HeaderChange.AddTemplateEntry
+	8,  // 18: supercluster.v1.HeaderChange.replace:type_name -> supercluster.v1.HeaderReplacement
+	17, // 19: supercluster.v1.BodyChange.rename:type_name -> supercluster.v1.BodyChange.RenameEntry
+	18, // 20: supercluster.v1.BodyChange.pick:type_name -> supercluster.v1.BodyChange.PickEntry
+	23, // 21: supercluster.v1.Cors.max_age:type_name -> google.protobuf.Duration
+	0,  // 22: supercluster.v1.Compress.with:type_name -> supercluster.v1.Compression
+	23, // 23: supercluster.v1.ExtProc.timeout:type_name -> google.protobuf.Duration
+	1,  // 24: supercluster.v1.ExtProc.on_error:type_name -> supercluster.v1.OnError
+	2,  // 25: supercluster.v1.ExtProc.request_body:type_name -> supercluster.v1.BodyMode
+	2,  // 26: supercluster.v1.ExtProc.response_body:type_name -> supercluster.v1.BodyMode
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_transform_proto_init() }
@@ -991,15 +1380,17 @@ func file_supercluster_v1_transform_proto_init() {
 	}
 	file_supercluster_v1_resource_proto_init()
 	file_supercluster_v1_traffic_proto_init()
-	file_supercluster_v1_transform_proto_msgTypes[4].OneofWrappers = []any{}
-	file_supercluster_v1_transform_proto_msgTypes[5].OneofWrappers = []any{}
+	file_supercluster_v1_transform_proto_msgTypes[0].OneofWrappers = []any{}
+	file_supercluster_v1_transform_proto_msgTypes[1].OneofWrappers = []any{}
+	file_supercluster_v1_transform_proto_msgTypes[7].OneofWrappers = []any{}
+	file_supercluster_v1_transform_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_transform_proto_rawDesc), len(file_supercluster_v1_transform_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   11,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,70 @@
+package conversion
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+)
+
+// Position is a line of a source file.
+type Position struct {
+	File string `json:"file"`
+	Line int    `json:"line"`
+}
+
+// String returns the position as FILE:LINE.
+func (p Position) String() string { return p.File + ":" + strconv.Itoa(p.Line) }
+
+// Verdict says what became of a directive.
+type Verdict string
+
+// The verdicts, from the best to the worst.
+const (
+	// NotNeeded means that the gateway needs no equivalent. The note says why.
+	NotNeeded Verdict = "not_needed"
+	// Converted means that the gateway behaves in the same way.
+	Converted Verdict = "converted"
+	// Different means that the directive is converted with a difference. The note says which one.
+	Different Verdict = "converted_with_difference"
+	// Manual means that the directive is not converted. The note says what to do.
+	Manual Verdict = "manual"
+)
+
+var verdicts = []Verdict{NotNeeded, Converted, Different, Manual}
+
+// Directive is one directive of the source and its verdict. A directive that several blocks inherit
+// can be judged several times: it keeps the worst verdict, and the distinct notes of that verdict.
+type Directive struct {
+	Position
+	// Text is the directive as it is written, without its block. Secrets must be removed from it.
+	Text    string   `json:"directive"`
+	Verdict Verdict  `json:"verdict"`
+	Notes   []string `json:"notes,omitempty"`
+}
+
+// maxNotes bounds the notes of a directive that thousands of blocks inherit.
+const maxNotes = 8
+
+// Converted records that the gateway behaves in the same way.
+func (d *Directive) Converted() { d.judge(Converted, "") }
+
+// NotNeeded records why the gateway needs no equivalent.
+func (d *Directive) NotNeeded(why string, args ...any) { d.judge(NotNeeded, fmt.Sprintf(why, args...)) }
+
+// Differs records how the gateway behaves differently.
+func (d *Directive) Differs(how string, args ...any) { d.judge(Different, fmt.Sprintf(how, args...)) }
+
+// Manual records what the user has to do.
+func (d *Directive) Manual(what string, args ...any) { d.judge(Manual, fmt.Sprintf(what, args...)) }
+
+func (d *Directive) judge(v Verdict, note string) {
+	switch now, next := slices.Index(verdicts, d.Verdict), slices.Index(verdicts, v); {
+	case next < now:
+		return
+	case next > now:
+		d.Verdict, d.Notes = v, nil
+	}
+	if note != "" && len(d.Notes) < maxNotes && !slices.Contains(d.Notes, note) {
+		d.Notes = append(d.Notes, note)
+	}
+}
