@@ -23,11 +23,49 @@ import (
 // answered are the fields that the server sets: nobody writes them. So is registry.SourceField.
 var answered = []protoreflect.Name{"meta", "digest", "author", "time", "message", "uid", "id", "epoch", "whole_segments", "status"}
 
+// written are the exceptions: fields with one of those names that users write.
+var written = map[protoreflect.Name]protoreflect.Name{"Instance": "id", "Limit": "status", "Fault": "status"}
+
 // Describe returns a message as a YAML document for `apply`, without unset fields and fields that
 // the server sets.
 func Describe(kind string, m proto.Message) ([]byte, error) {
+	return encode(kind, describe(kind, m))
+}
+
+// DescribeCompactly is like Describe, but writes short lists and targets on one line.
+func DescribeCompactly(kind string, m proto.Message) ([]byte, error) {
+	n := describe(kind, m)
+	compact(n)
+	return encode(kind, n)
+}
+
+// maxCompact is the width of the longest list that is written on one line.
+const maxCompact = 72
+
+func compact(mapping *yaml.Node) {
+	for i, n := range mapping.Content {
+		width := 0
+		for _, item := range n.Content {
+			if width += len(item.Value) + len(", "); item.Kind != yaml.ScalarNode || item.Style == yaml.LiteralStyle {
+				width += maxCompact
+			}
+		}
+		if width <= maxCompact && (n.Kind == yaml.SequenceNode || n.Kind == yaml.MappingNode && i > 0 && mapping.Content[i-1].Value == "target") {
+			n.Style = yaml.FlowStyle
+		}
+		compact(n)
+	}
+}
+
+func describe(kind string, m proto.Message) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{plainNode("kind"), plainNode(kind)}}
-	describeFields(n, m.ProtoReflect(), append(slices.Clip(answered), registry.SourceField(m.ProtoReflect().Descriptor())))
+	of := m.ProtoReflect().Descriptor()
+	without := slices.DeleteFunc(slices.Clone(answered), func(name protoreflect.Name) bool { return written[of.Name()] == name })
+	describeFields(n, m.ProtoReflect(), append(without, registry.SourceField(of)))
+	return n
+}
+
+func encode(kind string, n *yaml.Node) ([]byte, error) {
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)

@@ -43,11 +43,12 @@ func ApplyCommand(a *cli.App) *cobra.Command {
 	kinds := registry.DocumentKinds(record.Kind.Name)
 	plurals := registry.DocumentKinds(func(k record.Kind) string { return k.Row().Plural })
 	cmd := &cobra.Command{
-		Use: "apply -f FILE", Short: "Create or update resources from files: " + strings.Join(plurals, ", "),
+		Use: "apply -f FILE|DIR", Short: "Create or update resources from files: " + strings.Join(plurals, ", "),
 		Long: `Create or update resources from files. A file contains one or more documents in YAML (separated by ---) or JSON.
 Each document has a "kind:" (` + strings.Join(kinds[:len(kinds)-1], ", ") + " or " + kinds[len(kinds)-1] + `)
 and the fields of the API, with enum values in short form and config values as strings. The output of -o json and
--o yaml is accepted unchanged.
+-o yaml is accepted unchanged. A directory stands for the .yaml, .yml and .json files in it, without hidden files and
+subdirectories.
 
 Every document is validated against the other documents and against the server before anything is written, also with
 --dry-run. Tenants, namespaces, placements and backup schedules are written first. The remaining documents are written
@@ -56,11 +57,12 @@ protect.
 
 The fields of each kind are documented in docs/reference/kinds. --schema prints them as a JSON Schema for editors.`,
 		Example: `  supercluster apply -f shop.yaml --dry-run --diff
+  supercluster apply -f gateway/
   printf 'kind: route\nname: shop\nhosts: [shop.example]\nservice: web\n' | supercluster apply -f -
   supercluster apply --schema > apply.schema.json`,
 		Args: cli.Args(0, 0),
 	}
-	files := cmd.Flags().StringArrayP("file", "f", nil, "file to apply, or - for standard input; can be repeated")
+	files := cmd.Flags().StringArrayP("file", "f", nil, "file or directory to apply, or - for standard input; can be repeated")
 	dry := cmd.Flags().Bool("dry-run", false, "validate the documents and show what would be written, without writing")
 	changes := cmd.Flags().Bool("diff", false, "show each document's changes before writing; with --dry-run, also show the affected proxies")
 	atOnce := cmd.Flags().Bool("at-once", false, "apply policies to all proxies immediately, even if they specify a rollout")
@@ -103,6 +105,9 @@ func readDocuments(a *cli.App, files []string) (docs []document.Document, err er
 	}
 	if slices.Contains(files, "") {
 		return nil, fault.Field("--file", "is empty").WithHint("use -f FILE, or -f - for standard input")
+	}
+	if files, err = expandDirectories(a, files); err != nil {
+		return nil, err
 	}
 	for _, file := range files {
 		data, err := a.ReadFile(file)

@@ -1,0 +1,244 @@
+package proxies
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/testca"
+)
+
+// scenario is a configuration of NGINX or HAProxy. These placeholders are replaced in it, in its files
+// and in requests, and are put back into observations:
+//
+//	@P1@ to @P9@   ports to listen on, which differ between the old proxy and the gateway
+//	@B1@ to @B9@   ports of backends on 127.0.0.1
+//	@SOCKET@       the path of a backend's Unix socket
+//	@DEAD@         a port on which nothing listens
+//	@DIR@          the directory with the files, and with tls.pem, tls.key and both.pem for *.test
+type scenario struct {
+	// config is a whole file or, for NGINX, also the content of the http block.
+	config string
+	files  map[string]string
+	// manual is the expected number of manual steps.
+	manual int
+}
+
+// pair is the old proxy and the gateway with the import of its configuration.
+type pair struct {
+	t            *testing.T
+	group        *procs.Group
+	namespace    string
+	old, gateway *side
+	backends     map[string]*backend // by placeholder, without the @ signs
+	// report is the JSON report of the import, and output the directory with its files.
+	report, output string
+}
+
+// side is one of the two proxies.
+type side struct {
+	values  map[string]string // by placeholder
+	process *procs.Process
+}
+
+var (
+	placeholder = regexp.MustCompile(`@(P\d|B\d|SOCKET|DEAD|DIR)@`)
+	number      = regexp.MustCompile(`\b\d{5}\b`)
+	namespaces  atomic.Int32
+)
+
+func (s *side) expand(text string) string {
+	return placeholder.ReplaceAllStringFunc(text, func(name string) string { return s.values[name] })
+}
+
+func (s *side) mask(text string) string {
+	return number.ReplaceAllStringFunc(strings.ReplaceAll(text, s.values["@DIR@"], "@DIR@"), func(port string) string {
+		for name, value := range s.values {
+			if value == port {
+				return name
+			}
+		}
+		return port
+	})
+}
+
+// start runs a scenario in both proxies. format is nginx or haproxy.
+func start(t *testing.T, format string, s scenario) *pair {
+	t.Helper()
+	useRegion(t)
+	proxy := program(t, "tools/install.sh --all", format, "/usr/sbin/"+format)
+	envoy := program(t, "make tools", procs.FindEnvoy("", "../../.."), "envoy")
+	group, err := procs.NewGroup()
+	must(t, err)
+	t.Cleanup(group.Close)
+	p := &pair{
+		t: t, group: group, namespace: fmt.Sprint("case-", namespaces.Add(1)), backends: map[string]*backend{},
+		old: &side{values: map[string]string{}}, gateway: &side{values: map[string]string{}}, output: filepath.Join(group.Dir, "out"),
+	}
+	certificate := testca.New().Issue(testca.Names("*.test", "localhost", "127.0.0.1"))
+	p.allocate(s, certificate)
+	for name, side := range map[string]*side{"old": p.old, "new": p.gateway} {
+		side.write(t, filepath.Join(group.Dir, name), s, certificate)
+	}
+	p.startOld(format, proxy)
+	p.startGateway(format, envoy, s.manual)
+	for _, side := range []*side{p.old, p.gateway} {
+		for name, port := range side.values {
+			if name[1] == 'P' {
+				p.await(side, "port "+name, func(ctx context.Context) bool { return accepts(ctx, port) })
+			}
+		}
+	}
+	t.Cleanup(p.explain)
+	return p
+}
+
+// allocate chooses the ports of a scenario and starts its backends.
+func (p *pair) allocate(s scenario, certificate tls.Certificate) {
+	text := s.config
+	for _, content := range s.files {
+		text += content
+	}
+	for _, name := range placeholder.FindAllString(text, -1) {
+		if _, ok := p.old.values[name]; ok || name == "@DIR@" {
+			continue
+		}
+		old := p.freePort()
+		p.old.values[name], p.gateway.values[name] = old, old
+		switch key := strings.Trim(name, "@"); key[0] {
+		case 'P':
+			p.gateway.values[name] = p.freePort()
+		case 'B':
+			p.backends[key] = startBackend(p.t, key, "tcp", "127.0.0.1:"+old, certificate)
+		case 'S':
+			path := filepath.Join(p.group.Dir, "backend.sock")
+			p.old.values[name], p.gateway.values[name] = path, path
+			p.backends[key] = startBackend(p.t, key, "unix", path, certificate)
+		}
+	}
+}
+
+func (p *pair) freePort() string {
+	ports, err := procs.FreePorts(1)
+	must(p.t, err)
+	return strconv.Itoa(ports[0])
+}
+
+const configName = "proxy.conf"
+
+func (s *side) write(t *testing.T, directory string, from scenario, certificate tls.Certificate) {
+	s.values["@DIR@"] = directory
+	s.writeFile(t, configName, from.config)
+	for name, content := range from.files {
+		s.writeFile(t, name, content)
+	}
+	testca.Write(s.path("tls"), certificate)
+	s.writeFile(t, "both.pem", s.readFile(t, "tls.pem")+s.readFile(t, "tls.key"))
+}
+
+func (s *side) path(name string) string { return filepath.Join(s.values["@DIR@"], name) }
+
+func (s *side) writeFile(t *testing.T, name, content string) {
+	must(t, os.MkdirAll(filepath.Dir(s.path(name)), 0o700))
+	must(t, os.WriteFile(s.path(name), []byte(s.expand(content)), 0o600))
+}
+
+func (s *side) readFile(t *testing.T, name string) string {
+	content, err := os.ReadFile(s.path(name))
+	must(t, err)
+	return string(content)
+}
+
+var (
+	eventsBlock = regexp.MustCompile(`\bevents\s*\{`)
+	httpBlock   = regexp.MustCompile(`\bhttp\s*\{`)
+)
+
+func (p *pair) startOld(format, proxy string) {
+	args := []string{proxy, "-db", "-f", p.old.path(configName)}
+	if format == "nginx" {
+		config := p.old.readFile(p.t, configName)
+		if !eventsBlock.MatchString(config) {
+			config = "events {}\nhttp {\n" + config + "\n}\n"
+		}
+		// NGINX must not write to the system's directories.
+		private := "http { access_log @DIR@/access.log;"
+		for _, name := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
+			private += " " + name + "_temp_path @DIR@/" + name + ";"
+		}
+		p.old.writeFile(p.t, "main.conf", httpBlock.ReplaceAllLiteralString(config, private))
+		args = []string{proxy, "-e", "stderr", "-c", p.old.path("main.conf"), "-g", "daemon off; master_process off; pid " + p.old.path("pid") + ";"}
+	}
+	var err error
+	p.old.process, err = p.group.Start(format, args...)
+	must(p.t, err)
+}
+
+func (p *pair) startGateway(format, envoy string, manual int) {
+	t := p.t
+	t.Helper()
+	stdout, stderr, code := run(t, "import", format, p.gateway.path(configName), "--out", p.output, "-o", "json")
+	var report struct {
+		Summary    struct{ Manual int }
+		AllowPaths []string `json:"allow_paths"`
+	}
+	if json.Unmarshal([]byte(stdout), &report) != nil || report.Summary.Manual != manual || (code == 0) != (manual == 0) {
+		t.Fatalf("import: exit code %d, want %d manual steps\n%s%s", code, manual, stdout, stderr)
+	}
+	p.report = stdout
+	mustRun(t, "namespace", "create", p.namespace)
+	mustRun(t, "apply", "-n", p.namespace, "-f", p.output)
+
+	admin := "127.0.0.1:" + p.freePort()
+	args := []string{"proxy", "bootstrap", p.namespace, "-n", p.namespace, "--gateway", "imported", "--admin", admin}
+	for _, path := range report.AllowPaths {
+		args = append(args, "--allow-path", path)
+	}
+	must(t, os.WriteFile(p.gateway.path("envoy.yaml"), []byte(mustRun(t, args...)), 0o600))
+	var err error
+	p.gateway.process, err = p.group.Start("envoy", envoy, "-c", p.gateway.path("envoy.yaml"), "--concurrency", "1", "--disable-hot-restart", "-l", "warn")
+	must(t, err)
+	p.await(p.gateway, "Envoy", func(ctx context.Context) bool {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+"/ready", nil)
+		must(t, err)
+		req.Close = true
+		res, err := http.DefaultClient.Do(req)
+		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK
+	})
+}
+
+func accepts(ctx context.Context, port string) bool {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+port)
+	return err == nil && conn.Close() == nil
+}
+
+func (p *pair) await(s *side, what string, ready func(context.Context) bool) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	defer cancel()
+	must(p.t, procs.WaitUntil(ctx, what, ready, s.process))
+}
+
+// explain logs the imported files and the logs of the proxies after a failure.
+func (p *pair) explain() {
+	if !p.t.Failed() {
+		return
+	}
+	files, _ := filepath.Glob(filepath.Join(p.output, "*"))
+	for _, file := range files {
+		content, _ := os.ReadFile(file)
+		p.t.Logf("%s:\n%s", filepath.Base(file), p.gateway.mask(string(content)))
+	}
+	p.t.Logf("old proxy:\n%s\nEnvoy:\n%s", p.old.process.Tail(), p.gateway.process.Tail())
+}

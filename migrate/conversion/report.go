@@ -1,0 +1,139 @@
+package conversion
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"supercluster/internal/fault"
+)
+
+// Report is the result of an import for the user.
+type Report struct {
+	Source  string  `json:"source"`
+	Summary Summary `json:"summary"`
+	// Files are the names of the output files.
+	Files []string `json:"files"`
+	// AllowPaths are the values for `supercluster proxy bootstrap --allow-path`.
+	AllowPaths []string     `json:"allow_paths"`
+	Directives []*Directive `json:"directives"`
+	// Defaults are the differences that come from implicit defaults.
+	Defaults []string `json:"default_differences"`
+}
+
+// Summary counts the verdicts.
+type Summary struct {
+	Directives int `json:"directives"`
+	Converted  int `json:"converted"`
+	Different  int `json:"converted_with_difference"`
+	NotNeeded  int `json:"not_needed"`
+	Manual     int `json:"manual"`
+	// Percent is the share of the needed directives that are converted, with or without a difference,
+	// rounded down.
+	Percent int `json:"percent_converted"`
+}
+
+// Report returns the report of an import. A directive without a verdict becomes a manual step.
+func (r *Result) Report(files []*File) *Report {
+	report := &Report{
+		Source: r.Source, Files: []string{}, AllowPaths: outermost(r.Paths),
+		Directives: append([]*Directive{}, r.Directives...), Defaults: append([]string{}, r.Defaults...),
+	}
+	for _, f := range files {
+		report.Files = append(report.Files, f.Name)
+	}
+	counts := map[Verdict]int{}
+	for _, d := range r.Directives {
+		if d.Verdict == "" {
+			d.Manual("this directive is not converted; check whether the gateway needs an equivalent")
+		}
+		counts[d.Verdict]++
+	}
+	s := Summary{len(r.Directives), counts[Converted], counts[Different], counts[NotNeeded], counts[Manual], 100}
+	if needed := s.Directives - s.NotNeeded; needed > 0 {
+		s.Percent = 100 * (s.Converted + s.Different) / needed
+	}
+	report.Summary = s
+	return report
+}
+
+// outermost returns the sorted directories that are not inside another one.
+func outermost(directories []string) []string {
+	given := map[string]bool{}
+	for _, d := range directories {
+		given[path.Clean(d)] = true
+	}
+	all := []string{}
+	for d := range given {
+		parent := d
+		for parent != path.Dir(parent) && !given[path.Dir(parent)] {
+			parent = path.Dir(parent)
+		}
+		if parent == path.Dir(parent) {
+			all = append(all, d)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// String returns the summary as a sentence.
+func (s Summary) String() string {
+	steps := "steps"
+	if s.Manual == 1 {
+		steps = "step"
+	}
+	return fmt.Sprintf("%d%% converted, %d manual %s (directives: %d converted, %d converted with a difference, %d not needed, %d manual)",
+		s.Percent, s.Manual, steps, s.Converted, s.Different, s.NotNeeded, s.Manual)
+}
+
+// Words returns a verdict as it is shown to people.
+func (v Verdict) Words() string {
+	if v == Different {
+		return "converted with a difference"
+	}
+	return strings.ReplaceAll(string(v), "_", " ")
+}
+
+// Short returns the start of the directive on one line.
+func (d *Directive) Short() string { return shorten(d.Text) }
+
+// Markdown returns the report with a section for each verdict, the manual steps first.
+func (r *Report) Markdown() []byte {
+	var b strings.Builder
+	fmt.Fprintf(&b, "# Import report: %s\n\n%s.\n", r.Source, r.Summary)
+	for _, v := range []Verdict{Manual, Different, NotNeeded, Converted} {
+		heading := fmt.Sprintf("\n## %s%s\n\n| Line | Directive | Note |\n|---|---|---|\n", strings.ToUpper(v.Words()[:1]), v.Words()[1:])
+		for _, d := range r.Directives {
+			if d.Verdict == v {
+				fmt.Fprintf(&b, "%s| %s | %s | %s |\n", heading, markdownText(d.String()), markdownText(d.Short()), markdownText(strings.Join(d.Notes, "; ")))
+				heading = ""
+			}
+		}
+	}
+	list := func(heading string, items []string) {
+		if len(items) > 0 {
+			fmt.Fprintf(&b, "\n## %s\n\n", heading)
+		}
+		for _, item := range items {
+			fmt.Fprintf(&b, "- %s\n", markdownText(item))
+		}
+	}
+	list("Differences in defaults", r.Defaults)
+	list("Directories that the proxy must allow", r.AllowPaths)
+	list("Files", r.Files)
+	return []byte(b.String())
+}
+
+// markdownText escapes the characters that Markdown or HTML would interpret.
+func markdownText(text string) string {
+	var b strings.Builder
+	for _, c := range fault.Visible(text) {
+		if strings.ContainsRune("\\`*_[]<>|&~$", c) {
+			b.WriteByte('\\')
+		}
+		b.WriteRune(c)
+	}
+	return b.String()
+}
