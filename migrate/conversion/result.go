@@ -1,6 +1,7 @@
 package conversion
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,10 +82,7 @@ func (r *Result) Name(kind, text string) string {
 	words := strings.FieldsFunc(strings.ToLower(text), func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') })
 	base := strings.Join(words, "-")
 	base = strings.TrimRight(base[:min(len(base), maxName)], "-")
-	switch base {
-	case "":
-		base = kind
-	case "global", "ns", "service": // reserved names of services
+	if base = cmp.Or(base, kind); base == "global" || base == "ns" || base == "service" { // reserved names of services
 		base += "-1"
 	}
 	if r.names == nil {
