@@ -42,7 +42,7 @@ func RegisterOp(v *View, in *pb.Instance, w Write) (record.Op, *pb.Instance, err
 	if err := w.check(); err != nil {
 		return record.Op{}, nil, err
 	}
-	r, err := v.prepareRegistration(in)
+	r, err := v.prepareRegistration(in, nil)
 	if err != nil {
 		return record.Op{}, nil, err
 	}
@@ -86,7 +86,8 @@ type registration struct {
 	anew map[string]bool
 }
 
-func (v *View) prepareRegistration(in *pb.Instance) (*registration, error) {
+// prepareRegistration validates an instance. origin is nil unless a discovery provider writes it.
+func (v *View) prepareRegistration(in *pb.Instance, origin *pb.InstanceOrigin) (*registration, error) {
 	if in == nil {
 		return nil, fault.Field("instance", "is missing")
 	}
@@ -94,12 +95,15 @@ func (v *View) prepareRegistration(in *pb.Instance) (*registration, error) {
 	if err != nil {
 		return nil, err
 	}
-	now, err := normalInstance(in, k)
+	now, err := normalInstanceFrom(origin, in, k)
 	if err != nil {
 		return nil, err
 	}
 	key := k.Service(now.GetService()).Instance(now.GetId())
 	was, _ := v.Instance(key)
+	if origin == nil {
+		now.Origin = was.keptOrigin(in)
+	}
 	if err := cmp.Or(v.checkSidecarPort(key.Service, was, now), v.checkProxyless(key.Service, was, now)); err != nil {
 		return nil, err
 	}

@@ -21,6 +21,8 @@ type Edit struct {
 	// so an instance can be a changed result of InstanceView.Answer. It fails with Exists if the service has another
 	// Consul name that maps to the same label, or if another service has the ID on the node and is not in Deregister.
 	Register []*pb.Instance
+	// Import is like Register, but stores the origin of each instance. Only discovery providers use it.
+	Import []*pb.Instance
 	// Deregister removes instances, and skips those that do not exist. MaxEditDeregister of them fit.
 	Deregister []InstanceKey
 	// Status and Maintenance apply to instances that exist or are in Register. Others are NotFound.
@@ -109,7 +111,12 @@ func (b *editor) collect(e Edit) error {
 		x.deregister = true
 	}
 	for _, in := range e.Register {
-		if err := b.register(in); err != nil {
+		if err := b.register(in, nil); err != nil {
+			return err
+		}
+	}
+	for _, in := range e.Import {
+		if err := b.register(in, in.GetOrigin()); err != nil {
 			return err
 		}
 	}
@@ -143,8 +150,8 @@ func (b *editor) existing(k InstanceKey) (*edited, error) {
 	return x, err
 }
 
-func (b *editor) register(in *pb.Instance) error {
-	r, err := b.view.prepareRegistration(in)
+func (b *editor) register(in *pb.Instance, origin *pb.InstanceOrigin) error {
+	r, err := b.view.prepareRegistration(in, origin)
 	if err != nil {
 		return err
 	}

@@ -22,11 +22,16 @@ import (
 
 // normalInstance checks an instance and fills in what it leaves out. Checks come out ordered by id.
 func normalInstance(in *pb.Instance, k NamespaceKey) (*pb.Instance, error) {
+	return normalInstanceFrom(nil, in, k)
+}
+
+// normalInstanceFrom is normalInstance for an instance with an origin, which may be nil.
+func normalInstanceFrom(origin *pb.InstanceOrigin, in *pb.Instance, k NamespaceKey) (*pb.Instance, error) {
 	out := proto.CloneOf(in)
 	out.Tenant, out.Namespace = k.Tenant, k.Namespace
 	// What only answers have.
 	out.Meta, out.Health, out.CheckStatus, out.Region, out.DrainUntil = nil, pb.Health_HEALTH_UNSPECIFIED, nil, "", nil
-	out.Source = nil
+	out.Source, out.Origin = nil, origin
 	if err := valid.UnreservedLabel("instance.service", in.GetService()); err != nil {
 		return nil, err
 	}
@@ -95,8 +100,10 @@ func normalAddress(out *pb.Instance) error {
 	return policy.CheckSidecar(out)
 }
 
-// mayLackPort reports whether an instance is from the Consul API, in which ports are optional.
-func mayLackPort(in *pb.Instance) bool { return in.GetConsul() != nil || in.GetConsulNode() != nil }
+// mayLackPort reports whether an instance is from the Consul API or a discovery provider, where ports are optional.
+func mayLackPort(in *pb.Instance) bool {
+	return in.GetConsul() != nil || in.GetConsulNode() != nil || in.GetOrigin() != nil
+}
 
 // normalPlace checks zone, weight and labels.
 func normalPlace(out *pb.Instance) error {

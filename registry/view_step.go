@@ -328,12 +328,14 @@ type Changes struct {
 	Policy bool
 	// Queries is set if prepared queries differ.
 	Queries bool
+	// Discoveries is set if discovery resources differ.
+	Discoveries bool
 }
 
 // IsEmpty reports whether nothing changed.
 func (c *Changes) IsEmpty() bool {
 	return !c.All && !c.Tenancy && !c.Nodes && !c.Regions && len(c.Services) == 0 && len(c.Routes) == 0 && len(c.Gateways) == 0 && len(c.Targets) == 0 &&
-		len(c.Consumers) == 0 && !c.Policy && !c.Queries
+		len(c.Consumers) == 0 && !c.Policy && !c.Queries && !c.Discoveries
 }
 
 // Merge adds the changes of a later step. o stays as it is and is not kept.
@@ -343,6 +345,7 @@ func (c *Changes) Merge(o Changes) {
 	c.Nodes = c.Nodes || o.Nodes
 	c.Policy = c.Policy || o.Policy
 	c.Queries = c.Queries || o.Queries
+	c.Discoveries = c.Discoveries || o.Discoveries
 	c.Regions = c.Regions || o.Regions
 	mergeKeys(&c.Services, o.Services)
 	mergeKeys(&c.Routes, o.Routes)

@@ -12,6 +12,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/registry/discoveryspec"
 	"supercluster/registry/secretspec"
 )
 
@@ -80,6 +81,8 @@ func Implied(p *access.Principal, verb access.Verb, ref registry.Ref, m proto.Me
 		for _, kind := range registry.SelectedKinds(m) {
 			all = append(all, On(access.VerbWatch, registry.KindOf(kind).Watch.Access, ref.Tenant, ref.Namespace, m.GetPrefix()))
 		}
+	case *pb.Discovery:
+		all = impliedByDiscovery(ref, m)
 	case *pb.Secret:
 		for _, name := range secretspec.Exposes(m) {
 			all = append(all, On(access.VerbReveal, record.KindSecret, ref.Tenant, ref.Namespace, name))
@@ -95,6 +98,28 @@ func Implied(p *access.Principal, verb access.Verb, ref registry.Ref, m proto.Me
 		all = append(all, access.Request{
 			Verb: access.VerbDiscover, Kind: access.KindConsumer, Tenant: ref.Tenant, Namespace: p.Namespace, Match: access.MatchPrefix,
 		})
+	}
+	return all
+}
+
+// impliedByDiscovery returns the permissions for what a provider does on behalf of its writer.
+func impliedByDiscovery(ref registry.Ref, m *pb.Discovery) (all []access.Request) {
+	instances := func(verb access.Verb, prefix string) access.Request {
+		return access.Request{Verb: verb, Kind: access.KindInstance, Tenant: ref.Tenant, Namespace: ref.Namespace, Name: prefix, Match: access.MatchPrefix}
+	}
+	all = append(all, instances(access.VerbPut, m.GetServicePrefix()), instances(access.VerbDelete, m.GetServicePrefix()))
+	for _, pattern := range m.GetConsul().GetRegister() {
+		prefix, _, wild := strings.Cut(pattern, "*")
+		if !wild {
+			prefix += "/"
+		}
+		all = append(all, instances(access.VerbList, prefix))
+	}
+	for _, name := range discoveryspec.Secrets(m) {
+		all = append(all, On(access.VerbReveal, record.KindSecret, ref.Tenant, ref.Namespace, name))
+	}
+	if m.GetKubernetes().GetInCluster() { // the service account belongs to the servers, not to a tenant
+		all = append(all, access.Request{Verb: access.VerbPut, Kind: record.KindDiscovery, Match: access.MatchPrefix})
 	}
 	return all
 }

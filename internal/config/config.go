@@ -25,6 +25,7 @@ type Server struct {
 	Mesh      Mesh
 	Backup    Backup
 	Webhooks  Webhooks
+	Discovery Discovery
 	Audit     Audit
 	HTTP      HTTP
 	OFREP     OFREP
@@ -81,6 +82,9 @@ type Backup struct {
 
 // Webhooks says whether this node delivers the events of webhooks.
 type Webhooks struct{ Paused bool }
+
+// Discovery says how this node runs discovery providers.
+type Discovery struct{ InCluster, Paused bool }
 
 // HTTP says how the HTTP API is called.
 type HTTP struct{ Hosts []string }

@@ -43,4 +43,5 @@ const (
 	MeshTrust      uint8 = 37 // meshca: list the proxies of the node that lack the current roots
 	ServiceGraph   uint8 = 38 // API: get the calls that the sidecars of the node have reported
 	Leases         uint8 = 39 // lease: have the leader renew leases, or report their remaining time
+	Discovery      uint8 = 40 // discovery: get the status of providers from the leader, or have it confirm removals
 )

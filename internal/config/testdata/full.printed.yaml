@@ -41,6 +41,9 @@ backup:
   paused: false
 webhooks:
   paused: false
+discovery:
+  in-cluster: false
+  paused: false
 http:
   hosts: [registry.example.org]
 ofrep:
