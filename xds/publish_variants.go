@@ -21,7 +21,9 @@ type variant struct {
 	rollouts  []registry.RolloutKey
 	publisher *publisher
 	clients   int
-	stop      func()
+	// firstTenant is the tenant of the client that created it.
+	firstTenant string
+	stop        func()
 }
 
 // keys returns the rollouts; none for nil, which stands for the stable versions.
@@ -122,8 +124,13 @@ func (vs *variants) attachTo(keys []registry.RolloutKey, c *client) (*audience, 
 	if len(keys) == 0 && c.dialect == (resources.Dialect{}) || c.role == ir.RoleMeshGateway {
 		return vs.stable.attach(c)
 	}
+	if err := vs.admitPaths(c); err != nil {
+		return nil, err
+	}
 	x := vs.variantOf(keys, c.dialect)
-	x.clients++
+	if x.clients++; x.clients == 1 {
+		x.firstTenant = c.namespace.Tenant
+	}
 	a, err := x.publisher.attach(c)
 	if err != nil {
 		vs.leave(x)

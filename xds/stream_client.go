@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -117,7 +118,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 	if c.role == "" && strings.HasPrefix(strings.ToLower(agent), "grpc") {
 		c.role = ir.RoleGRPC
 	}
-	if err := c.readClaim(n); err != nil {
+	if err := cmp.Or(c.readPaths(n), c.readClaim(n)); err != nil {
 		return nil, err
 	}
 	c.asService = c.claim.service != "" && !p.Allows(c.discover(c.namespace.Namespace))

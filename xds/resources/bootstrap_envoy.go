@@ -45,6 +45,8 @@ type EnvoyBootstrapOptions struct {
 	// SidecarBind and AppAddress replace the address of Instance: for the sidecar port, and for connections
 	// to the instance.
 	SidecarBind, AppAddress string
+	// AllowPaths are the absolute directories in which the registry may name files and Unix sockets.
+	AllowPaths []string
 }
 
 // object is a JSON object. The bootstrap is written as plain data, as in Envoy's documentation, and then validated
@@ -70,6 +72,9 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	}
 	metadata, err := o.listeners(role)
 	if err != nil {
+		return nil, err
+	}
+	if err := allowPaths(metadata, o.AllowPaths); err != nil {
 		return nil, err
 	}
 	admin, err := parseAddress("admin", o.Admin)

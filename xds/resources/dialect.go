@@ -38,6 +38,8 @@ type Dialect struct {
 	NamedSecrets bool
 	// Workload is set for clients with a workload identity, which call sidecars with mutual TLS.
 	Workload bool
+	// Paths are the directories in which the Envoys may use files and Unix sockets.
+	Paths AllowedPaths
 }
 
 // DialectOf returns the dialect of a version of Envoy, such as 1.39.3. An unknown version counts as

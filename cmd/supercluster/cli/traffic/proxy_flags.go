@@ -3,12 +3,14 @@ package traffic
 import (
 	"cmp"
 	"net"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -42,6 +44,7 @@ func (b *bootstrapFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&b.envoy.Role, "role", "edge", "edge (all routes) or sidecar")
 	f.StringVar(&b.envoy.Admin, "admin", "", "host:port of Envoy's admin interface (default a free port on 127.0.0.1)")
 	f.Uint32Var(&b.envoy.TrustedHops, "trusted-hops", 0, "number of proxies in front of an edge whose x-forwarded-for and x-forwarded-proto are trusted: 1 behind a load balancer that terminates TLS")
+	f.StringArrayVar(&b.envoy.AllowPaths, "allow-path", nil, "directory on the proxy's machine from which it may serve files and error pages, and in which it may use Unix sockets; can be repeated")
 	f.StringVar(&b.envoy.Zone, "zone", "", "zone of the client")
 	f.StringVar(&b.files.Cert, "proxy-cert", "", "path of the client's PEM certificate on the client's machine")
 	f.StringVar(&b.files.Key, "proxy-key", "", "PEM file of the certificate's private key")
@@ -61,7 +64,7 @@ func (b *bootstrapFlags) check(cmd *cobra.Command) error {
 	if err := b.checkMeshGateway(cmd); err != nil {
 		return err
 	}
-	if err := cmp.Or(b.checkService(cmd), b.checkCertDir(cmd)); err != nil {
+	if err := cmp.Or(b.checkService(cmd), b.checkCertDir(cmd), b.checkAllowedPaths()); err != nil {
 		return err
 	}
 	if !b.grpc && b.envoy.Listen == "" && b.envoy.Gateway == "" && b.envoy.Service == "" {
@@ -77,6 +80,28 @@ func (b *bootstrapFlags) check(cmd *cobra.Command) error {
 	return nil
 }
 
+// checkAllowedPaths validates --allow-path and makes its directories absolute.
+func (b *bootstrapFlags) checkAllowedPaths() (err error) {
+	const flag = "--allow-path"
+	dirs := b.envoy.AllowPaths
+	if b.grpc && len(dirs) > 0 {
+		return fault.Field(flag, "is only valid for Envoy, not with --grpc")
+	}
+	for n := range dirs {
+		if dirs[n] == "" {
+			return fault.Field(flag, "is empty").WithHint("specify a directory, or omit the flag")
+		}
+		if dirs[n], err = config.Path(dirs[n]); err != nil {
+			return err
+		}
+		if dirs[n], err = filepath.Abs(dirs[n]); err != nil {
+			return fault.Field(flag, "%v", err)
+		}
+	}
+	_, err = resources.ParseAllowedPaths(flag, dirs)
+	return err
+}
+
 // checkMeshGateway rejects the flags that a mesh gateway has no use for, and sets its role.
 func (b *bootstrapFlags) checkMeshGateway(cmd *cobra.Command) error {
 	const role = string(ir.RoleMeshGateway)
@@ -90,7 +115,7 @@ func (b *bootstrapFlags) checkMeshGateway(cmd *cobra.Command) error {
 	}
 	b.envoy.Role = role
 	err := cli.RejectFlags(cmd, "is not valid for a mesh gateway, which has no identity and only forwards connections",
-		"gateway", "service", "instance", "upstream", "sidecar-bind", "app-address", "trusted-hops")
+		"gateway", "service", "instance", "upstream", "sidecar-bind", "app-address", "trusted-hops", "allow-path")
 	if err == nil && b.envoy.Listen == "" {
 		return fault.Field("--listen", "is required").WithHint("specify where the mesh gateway accepts connections from other regions, such as 0.0.0.0:8443")
 	}
