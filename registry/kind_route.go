@@ -87,7 +87,7 @@ func PutRouteOp(v *View, in *pb.Route, expect uint64, w Write) (record.Op, *pb.R
 	if err == nil && guarded(out) {
 		op.Txn.Needs = record.LevelRoutes // before, the proxies of some nodes would lose the route
 	}
-	if err == nil && out.GetMirror().GetKeepHost() {
+	if err == nil && (out.GetMirror().GetKeepHost() || policy.IsHardenedRoute(out)) {
 		op.Txn.Needs = record.LevelHardened // older nodes would ignore the field
 	}
 	return op, out, err
@@ -114,11 +114,14 @@ func normalRoute(out *pb.Route) error {
 // guarded reports whether a route says more than those versions know.
 func guarded(r *pb.Route) bool {
 	return r.GetMatch() != nil || len(r.GetBackends()) > 0 || r.GetRewrite() != nil || r.GetRedirect() != nil || r.GetAnswer() != nil ||
-		r.GetMirror() != nil || r.GetTimeouts() != nil
+		r.GetMirror() != nil || r.GetTimeouts() != nil || policy.IsHardenedRoute(r)
 }
 
 // guardedHosts is the field that has them. The message does not name it, so that answers do not show it.
 const guardedHosts protowire.Number = 1000
+
+// hardenedHosts has them instead for a route with fields of feature level 6, which hides it from versions that read guardedHosts.
+const hardenedHosts protowire.Number = 1001
 
 // GuardRoute gives a route as it is stored, and as it is sent to a server that may be older.
 func GuardRoute(r *pb.Route) *pb.Route {
@@ -127,8 +130,12 @@ func GuardRoute(r *pb.Route) *pb.Route {
 	}
 	out := proto.CloneOf(r)
 	hidden := slices.Clone(out.ProtoReflect().GetUnknown())
+	number := guardedHosts
+	if policy.IsHardenedRoute(r) {
+		number = hardenedHosts
+	}
 	for _, host := range out.GetHosts() {
-		hidden = protowire.AppendTag(hidden, guardedHosts, protowire.BytesType)
+		hidden = protowire.AppendTag(hidden, number, protowire.BytesType)
 		hidden = protowire.AppendString(hidden, host)
 	}
 	out.Hosts = nil
@@ -142,7 +149,7 @@ func openRoute(r *pb.Route) {
 	for rest := []byte(r.ProtoReflect().GetUnknown()); len(rest) > 0; {
 		number, kind, tag := protowire.ConsumeTag(rest)
 		n := tag + protowire.ConsumeFieldValue(number, kind, rest[tag:]) // whole, since the message was decoded
-		if number == guardedHosts && kind == protowire.BytesType {
+		if (number == guardedHosts || number == hardenedHosts) && kind == protowire.BytesType {
 			host, _ := protowire.ConsumeString(rest[tag:n])
 			r.Hosts = append(r.Hosts, host)
 		} else {

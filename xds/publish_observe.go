@@ -16,6 +16,8 @@ func observedIn(v *registry.View, in registry.NamespaceKey, gateway, listener st
 		o.Shared, o.Served = len(g.Message.GetServes()) > 0, ir.ServedLogs(g)
 		o.Forwarding = ir.ForwardingOf(v, g.Message, listener)
 		o.Unmatched = ir.Unmatched(v, in, in.Target(pb.TargetKind_TARGET_KIND_GATEWAY, gateway))
+	} else {
+		o.Unmatched = ir.Unmatched(v, in)
 	}
 	return o
 }

@@ -30,7 +30,7 @@ func (api *API) warningsOf(ctx context.Context, v *registry.View, answer *pb.Res
 func (api *API) routeWarnings(ctx context.Context, v *registry.View, m *pb.Route, overlaps ir.Overlaps) []string {
 	ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
 	return slices.Concat(overlaps.Warnings(m, targetsIn(v, ns)), v.NotServedNaming(ns, m.GetHosts(), mayName(ctx, ns.Tenant, record.KindGateway)),
-		overlaps.Unguarded(v, m), overlaps.LoginWarnings(v, m), ir.GapWarnings(v, m), api.regionWarnings(v, registry.ResourceOf(record.KindRoute, m)))
+		ir.ScopeWarnings(v, m), overlaps.Unguarded(v, m), overlaps.LoginWarnings(v, m), ir.GapWarnings(v, m), api.regionWarnings(v, registry.ResourceOf(record.KindRoute, m)))
 }
 
 // leftBehind names the policies whose target has been deleted.

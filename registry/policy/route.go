@@ -22,7 +22,11 @@ func NormalizeRoute(out *pb.Route) error {
 	if err := normalMatch(out); err != nil {
 		return err
 	}
-	if out.WholeSegments = false; out.GetMatch().GetPath() == "" && out.GetMatch().GetRegex() == "" {
+	if err := normalScope(out); err != nil {
+		return err
+	}
+	out.WholeSegments = false
+	if m := out.GetMatch(); m.GetPath()+m.GetRegex()+m.GetStartsWith() == "" {
 		if out.GetPrefix() == "" {
 			out.Prefix = "/"
 		}

@@ -132,13 +132,21 @@ func normalRedirect(out *pb.Route) error {
 	r.Scheme = strings.ToLower(r.GetScheme())
 	switch {
 	case proto.Size(r) == 0 || proto.Equal(r, &pb.Redirect{Status: r.GetStatus()}):
-		return fault.Field(field, "redirects to the same URL").WithHint("specify a scheme, host, port, path or prefix")
+		return fault.Field(field, "redirects to the same URL").WithHint("specify a scheme, host, port, path, prefix, regex or url")
 	case !slices.Contains([]string{"", "http", "https"}, r.GetScheme()):
 		return fault.Field(field+".scheme", "%s must be http or https", valid.Quote(r.GetScheme()))
 	case r.GetPort() > 65535:
 		return fault.Field(field+".port", "%d is not a valid port", r.GetPort())
 	case !slices.Contains([]uint32{0, 301, 302, 303, 307, 308}, r.GetStatus()):
 		return fault.Field(field+".status", "%d is not a redirect status", r.GetStatus()).WithHint("use 301, 302, 303, 307 or 308")
+	case r.GetUrl() != "":
+		return checkRedirectURL(field, r)
+	}
+	if err := oneOf(field, named{"path", r.GetPath() != ""}, named{"prefix", r.GetPrefix() != ""}, named{"regex", r.GetRegex() != ""}); err != nil {
+		return err
+	}
+	if err := substitution(field, &pb.Rewrite{Regex: r.GetRegex(), Substitution: r.GetSubstitution()}); err != nil {
+		return err
 	}
 	if r.GetHost() != "" {
 		if r.Host = valid.CanonicalHost(r.GetHost()); strings.HasPrefix(r.GetHost(), "*") {
@@ -191,13 +199,8 @@ func normalRewrite(out *pb.Route) error {
 	if err := substitution(field, r); err != nil {
 		return err
 	}
-	if r.GetHost() != "" {
-		if r.Host = valid.CanonicalHost(r.GetHost()); strings.HasPrefix(r.GetHost(), "*") {
-			return fault.Field(field+".host", "%s is not a valid host", valid.Quote(r.GetHost()))
-		}
-		if err := valid.Host(field+".host", r.GetHost()); err != nil {
-			return err
-		}
+	if err := normalRewriteHost(field, r); err != nil {
+		return err
 	}
 	if proto.Size(r) == 0 {
 		out.Rewrite = nil
@@ -241,7 +244,7 @@ func substitution(field string, r *pb.Rewrite) error {
 			return fault.Field(field+".substitution", "%s refers to group %d, but the number of groups is %d", valid.Quote(s), group, groups)
 		}
 	}
-	return nil
+	return checkQuerySubstitution(field, r.GetRegex(), s)
 }
 
 func normalMirror(out *pb.Route) error {

@@ -32,11 +32,12 @@ func normalMatch(out *pb.Route) error {
 		}
 		out.Prefix, m.Prefix = p, ""
 	}
-	if m.GetPath() != "" || m.GetRegex() != "" {
+	if m.GetPath()+m.GetRegex()+m.GetStartsWith() != "" {
 		if out.GetPrefix() == "/" { // the default
 			out.Prefix = ""
 		}
-		if err := oneOf("route", named{"prefix", out.GetPrefix() != ""}, named{"match.path", m.GetPath() != ""}, named{"match.regex", m.GetRegex() != ""}); err != nil {
+		if err := oneOf("route", named{"prefix", out.GetPrefix() != ""}, named{"match.path", m.GetPath() != ""}, named{"match.regex", m.GetRegex() != ""},
+			named{"match.starts_with", m.GetStartsWith() != ""}); err != nil {
 			return err
 		}
 	}
@@ -52,6 +53,9 @@ func normalMatch(out *pb.Route) error {
 		return err
 	}
 	if err := normalValues("route.match", m); err != nil {
+		return err
+	}
+	if err := normalConditions(m); err != nil {
 		return err
 	}
 	if proto.Size(m) == 0 {

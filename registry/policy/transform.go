@@ -28,7 +28,7 @@ func NormalizeTransform(m *pb.Transform) error {
 		name string
 		of   *pb.MessageChange
 	}{{field + ".request", m.GetRequest()}, {field + ".response", m.GetResponse()}} {
-		if err := normalHeaderChange(part.name+".headers", part.of.GetHeaders()); err != nil {
+		if err := normalHeaderChange(part.name+".headers", part.of.GetHeaders(), part.name == field+".response"); err != nil {
 			return err
 		}
 		if err := checkBodyChange(part.name+".body", part.of.GetBody()); err != nil {

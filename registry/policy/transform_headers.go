@@ -21,10 +21,7 @@ const maxHeaderValue = 4096
 var kept = [...]string{"connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"}
 
 // normalHeaderChange checks header changes and converts the header names to lowercase.
-func normalHeaderChange(field string, h *pb.HeaderChange) error {
-	if n := max(len(h.GetRemove()), len(h.GetSet()), len(h.GetAdd())); n > maxChanges {
-		return fault.Field(field, "lists %d headers, the limit is %d", n, maxChanges)
-	}
+func normalHeaderChange(field string, h *pb.HeaderChange, response bool) error {
 	for i, name := range h.GetRemove() {
 		h.Remove[i] = strings.ToLower(name)
 		if err := changedHeader(valid.Indexed(field+".remove", i), h.Remove[i]); err != nil {
@@ -37,7 +34,7 @@ func normalHeaderChange(field string, h *pb.HeaderChange) error {
 	for _, part := range []struct {
 		name   string
 		values *map[string]string
-	}{{field + ".set", &h.Set}, {field + ".add", &h.Add}} {
+	}{{field + ".set", &h.Set}, {field + ".add", &h.Add}, {field + ".set_template", &h.SetTemplate}, {field + ".add_template", &h.AddTemplate}} {
 		plain := make(map[string]string, len(*part.values))
 		for _, name := range slices.Sorted(maps.Keys(*part.values)) {
 			value, low := (*part.values)[name], strings.ToLower(name)
@@ -57,6 +54,12 @@ func normalHeaderChange(field string, h *pb.HeaderChange) error {
 			*part.values = nil
 		}
 	}
+	if err := normalHeaderTemplates(field, h, response); err != nil {
+		return err
+	}
+	if n := max(len(h.GetRemove()), len(h.GetSet()), len(h.GetAdd()), len(h.GetSetTemplate()), len(h.GetAddTemplate())); n > maxChanges {
+		return fault.Field(field, "lists %d headers, the limit is %d", n, maxChanges)
+	}
 	return nil
 }
 
@@ -69,6 +72,8 @@ func changedHeader(field, name string) error {
 		return fault.Field(field, "cannot be changed as a header").WithHint("change the path in a route: rewrite: {prefix: ...}")
 	case strings.HasPrefix(name, ":"):
 		return fault.Field(field, "is a pseudo-header and cannot be changed")
+	case strings.HasPrefix(name, ScratchHeaderPrefix):
+		return fault.Field(field, "is reserved for the proxy").WithHint("use another name")
 	case slices.Contains(kept[:], name):
 		return fault.Field(field, "is a connection header that the proxy manages").WithHint("remove it")
 	}

@@ -94,6 +94,9 @@ func (m *Mesh) Host(role Role, namespace, name string) (Host, bool) {
 		}
 	}
 	h.inheritAll(ns)
+	if role == RoleSidecar {
+		h.Routes = withoutEdgeRoutes(h.Routes)
+	}
 	return h, true
 }
 

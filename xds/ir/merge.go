@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
 )
 
 // mergesByKey reports whether a field is a map that merges entry by entry. `pick` lists everything
@@ -30,7 +31,10 @@ func overridePart(general, special protoreflect.Message) {
 	case *pb.HeaderChange:
 		s := special.Interface().(*pb.HeaderChange)
 		dropHeaders(g, s)
+		inherited := g.GetReplace() // the first entry that matches applies
+		g.Replace = nil
 		proto.Merge(g, s)
+		g.Replace = append(g.Replace, inherited...)
 		return
 	case *pb.Balance:
 		dropBalance(g, special.Interface().(*pb.Balance))
@@ -43,14 +47,20 @@ func overridePart(general, special protoreflect.Message) {
 func dropHeaders(general, special *pb.HeaderChange) {
 	replaced := func(name string) bool {
 		_, set := special.GetSet()[name]
-		return set || slices.Contains(special.GetRemove(), name)
+		_, templated := special.GetSetTemplate()[name]
+		return set || templated || slices.Contains(special.GetRemove(), name)
 	}
 	general.Remove = slices.DeleteFunc(general.Remove, replaced)
-	maps.DeleteFunc(general.Set, func(name, _ string) bool { return replaced(name) })
-	maps.DeleteFunc(general.Add, func(name, _ string) bool {
-		_, added := special.GetAdd()[name]
-		return added || replaced(name)
-	})
+	written := policy.WrittenHeaders(special)
+	rewritten := func(name string) bool { return replaced(name) || slices.Contains(written, name) }
+	for _, values := range []map[string]string{general.GetSet(), general.GetSetTemplate()} {
+		maps.DeleteFunc(values, func(name, _ string) bool { return replaced(name) })
+	}
+	for _, values := range []map[string]string{general.GetAdd(), general.GetAddTemplate()} {
+		maps.DeleteFunc(values, func(name, _ string) bool { return rewritten(name) })
+	}
+	general.SkipErrors = slices.DeleteFunc(general.SkipErrors, rewritten)
+	general.Replace = slices.DeleteFunc(general.Replace, func(r *pb.HeaderReplacement) bool { return replaced(r.GetName()) })
 }
 
 // dropBalance removes the settings that contradict a more specific policy: a hash and a balancing

@@ -31,12 +31,7 @@ func inForms(r *pb.Route, route Route) []Route {
 }
 
 // prefixOf returns the prefix of a route; the default is `/`.
-func prefixOf(r *pb.Route) string {
-	if r.GetPrefix() == "" {
-		return "/"
-	}
-	return r.GetPrefix()
-}
+func prefixOf(r *pb.Route) string { return cmp.Or(r.GetMatch().GetStartsWith(), r.GetPrefix(), "/") }
 
 // when returns everything but the path that a match asks for, in one form for all that ask for the same.
 func when(m *pb.RouteMatch) string {
@@ -51,6 +46,9 @@ func when(m *pb.RouteMatch) string {
 		for _, name := range slices.Sorted(maps.Keys(part.values)) {
 			fmt.Fprintf(&b, "%s %q=%q", part.name, name, part.values[name])
 		}
+	}
+	for _, text := range restrictions(m) {
+		fmt.Fprintf(&b, " %q", text)
 	}
 	return strings.TrimSpace(b.String())
 }
@@ -71,12 +69,14 @@ func ordered(routes []Route) []Route {
 			continue
 		}
 		last[r.When] = r
-		kept = append(kept, r)
+		if kept = append(kept, r); r.everything() {
+			break
+		}
 	}
 	return kept
 }
 
-// byRank compares routes of a host as the Gateway API does: an exact path first, then regular expressions, then
+// byRank compares routes of a host as the Gateway API does, after their priority: an exact path first, then regular expressions, then
 // prefixes, each the longer first; then those that ask for a method, more headers, more parameters.
 func byRank(a, b Route) int {
 	if c := byPath(a, b); c != 0 {
@@ -87,20 +87,21 @@ func byRank(a, b Route) int {
 		min(len(y.GetMethods()), 1)-min(len(x.GetMethods()), 1),
 		len(y.GetHeaders())+len(y.GetHeaderPatterns())-len(x.GetHeaders())-len(x.GetHeaderPatterns()),
 		len(y.GetQuery())+len(y.GetQueryPatterns())-len(x.GetQuery())-len(x.GetQueryPatterns()),
+		b.narrowness()-a.narrowness(),
 	)
 }
 
 var rank = [...]int{CompareExact: 0, CompareRegex: 1, ComparePrefix: 2}
 
-// byPath compares routes by their paths alone.
+// byPath compares routes by their priorities and paths alone.
 func byPath(a, b Route) int {
-	return cmp.Or(rank[a.Compare]-rank[b.Compare], len(b.Prefix)-len(a.Prefix), strings.Compare(a.Prefix, b.Prefix))
+	return cmp.Or(cmp.Compare(b.priority(), a.priority()), rank[a.Compare]-rank[b.Compare], len(b.Prefix)-len(a.Prefix), strings.Compare(a.Prefix, b.Prefix))
 }
 
 // covers reports whether a route matches every request that o matches, as far as that is easily told: of two regular
 // expressions only if they are equal.
 func (r Route) covers(o Route) bool {
-	if r.When != "" && r.When != o.When {
+	if r.When != "" && r.When != o.When || !r.servesAllOf(o) {
 		return false
 	}
 	if r.Compare != ComparePrefix {
@@ -121,7 +122,10 @@ func (r Route) covers(o Route) bool {
 }
 
 // everything reports whether the route matches every request.
-func (r Route) everything() bool {
+func (r Route) everything() bool { return r.everyRequest() && r.serves("") }
+
+// everyRequest reports whether the route matches every request on its listeners.
+func (r Route) everyRequest() bool {
 	return r.Compare == ComparePrefix && r.Prefix == "/" && r.When == ""
 }
 

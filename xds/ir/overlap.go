@@ -1,6 +1,7 @@
 package ir
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -56,13 +57,19 @@ func (v Overlaps) withPath(host string, r Route) []Route {
 
 // others are those with the path of r that get requests which r would get without them, or the other way round.
 func (v Overlaps) others(host string, r Route) []Route {
-	return slices.DeleteFunc(slices.Clone(v.withPath(host, r)), func(o Route) bool { return o.When != r.When })
+	return slices.DeleteFunc(slices.Clone(v.withPath(host, r)), func(o Route) bool {
+		return o.When != r.When || !slices.Equal(o.Rule.GetListeners(), r.Rule.GetListeners())
+	})
 }
 
 // HiddenBy returns the name of the route that gets all requests that r matches on a host; empty if r gets any.
 func (v Overlaps) HiddenBy(r *pb.Route, host string) string {
 	by := ""
 	for _, mine := range wantedRoutes(r) {
+		if higher := v.hiddenByPriority(host, mine); higher != "" {
+			by = cmp.Or(by, higher)
+			continue
+		}
 		for _, other := range v.withPath(host, mine) {
 			if other.Name == r.GetName() {
 				return ""
@@ -107,7 +114,7 @@ type Targets func(namespace, service string) Target
 // Warnings returns messages for users about properties of a route that are probably unintended.
 func (v Overlaps) Warnings(r *pb.Route, targets Targets) []string {
 	var all []string
-	if e, ok := fault.As(registry.CheckPrefix("prefix", prefixOf(r))); ok {
+	if e, ok := fault.As(registry.CheckPrefix("prefix", cmp.Or(r.GetPrefix(), "/"))); ok {
 		all = append(all, fmt.Sprintf("its prefix is no longer valid for new writes: %s (%s)", e.Message, e.Hint))
 	}
 	all = append(all, v.conflicts(r)...)
@@ -174,7 +181,11 @@ func (v Overlaps) conflicts(r *pb.Route) []string {
 	for _, host := range r.GetHosts() {
 		place := host + pathOf(r)
 		if by := v.HiddenBy(r, host); by != "" {
-			note("route %q receives the requests for", by, byName, place)
+			rule := byName
+			if v.hiddenByPriority(host, mine) != "" {
+				rule = "the higher priority wins"
+			}
+			note("route %q receives the requests for", by, rule, place)
 			hidden++
 			continue
 		}
@@ -186,10 +197,10 @@ func (v Overlaps) conflicts(r *pb.Route) []string {
 			continue
 		}
 		// With both /api and /api/, the latter gets nearly all requests.
-		if other := v.others(host, Route{Prefix: mine.Prefix + "/", When: mine.When}); len(other) > 0 && mine.segments() && other[0].Target != mine.Target {
+		if other := v.others(host, Route{Prefix: mine.Prefix + "/", When: mine.When, Rule: r}); len(other) > 0 && mine.segments() && other[0].Target != mine.Target {
 			note("route %q receives the requests below", other[0].Name, byLength, place+"/")
 		}
-		short := Route{Prefix: strings.TrimSuffix(mine.Prefix, "/"), Whole: true, When: mine.When}
+		short := Route{Prefix: strings.TrimSuffix(mine.Prefix, "/"), Whole: true, When: mine.When, Rule: r}
 		if other := v.others(host, short); short.Prefix != mine.Prefix && short.segments() && len(other) > 0 && other[0].Target != mine.Target {
 			note("this route, not route %q, receives the requests below", other[0].Name, byLength, place)
 		}

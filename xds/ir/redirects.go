@@ -79,11 +79,17 @@ func (v Overlaps) follow(q Request) string {
 		seen[visit{at, q.Method}] = true
 		q.Host, q.Path, q.Headers[forwardedProto] = at.host, at.path, at.scheme
 		next, found := v.first(q)
-		to := next.Rule.GetRedirect()
-		if !found || to == nil || elsewhere(to) {
+		if !found || q.Listener == "" && !next.serves("") { // it depends on the listener
 			return ""
 		}
-		at, q.Method = redirected(at, next), methodAfter(q.Method, to.GetStatus())
+		to, known := nextAddress(at, next, q)
+		if !known {
+			return ""
+		}
+		if to.scheme != at.scheme || to.port != at.port {
+			q.Listener = ""
+		}
+		at, q.Method = to, methodAfter(q.Method, next.Rule.GetRedirect().GetStatus())
 	}
 }
 
@@ -129,6 +135,7 @@ func (v Overlaps) requestsFor(r *pb.Route) (all []Request) {
 		for n, path := range paths {
 			for _, method := range methods {
 				q := Request{Host: strings.Replace(host, "*", "www", 1), Method: method, Path: path + query, Headers: headers}
+				q.Listener, q.Client = exampleOrigin(r)
 				if n > 0 && len(all) >= maxRequests { // each further host is still tried once
 					break
 				}
@@ -180,7 +187,13 @@ func redirected(from address, r Route) address {
 	if to.GetPort() != 0 {
 		from.port = to.GetPort()
 	}
-	switch path, _, _ := strings.Cut(from.path, "?"); {
+	path, _, _ := strings.Cut(from.path, "?")
+	if to.GetDropQuery() {
+		from.path = path
+	}
+	switch {
+	case to.GetRegex() != "":
+		from.path = substituted(to.GetRegex(), to.GetSubstitution(), normalized(from.path))
 	case to.GetPath() != "":
 		from.path = ASCIIPath(to.GetPath()) + from.path[len(path):]
 	case to.GetPrefix() != "":

@@ -2,6 +2,7 @@ package ir
 
 import (
 	"iter"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +17,10 @@ type Request struct {
 	Method  string
 	Path    string // from `/`, with the query
 	Headers map[string]string
+	// Listener is the gateway listener. If it is empty, the routes of all listeners apply.
+	Listener string
+	// Client is the address of the client. The zero value is in no network.
+	Client netip.Addr
 }
 
 // Match is a route that matches a request.
@@ -112,7 +117,7 @@ func normalized(path string) string {
 // matches reports whether a route matches a request whose path is normalized and whose headers are in lower case.
 func (r Route) matches(q *Request) bool {
 	path, query, _ := strings.Cut(q.Path, "?")
-	return r.matchesPath(path) && matchesValues(r.Rule.GetMatch(), q, query)
+	return r.matchesPath(path) && matchesValues(r.Rule.GetMatch(), q, query) && r.meetsRestrictions(q, path)
 }
 
 func (r Route) matchesPath(path string) bool {

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 )
 
@@ -46,13 +45,9 @@ func (r Route) replacePrefix(path, to string) string {
 
 var substitutionPart = regexp.MustCompile(`\\[0-9\\]|\$`)
 
-// substituter returns a function that applies the expression of a rewrite to a path, as RE2 does.
-func substituter(to *pb.Rewrite) func(path string) string {
-	re, err := regexp.Compile(to.GetRegex())
-	if err != nil {
-		return func(path string) string { return path }
-	}
-	template := substitutionPart.ReplaceAllStringFunc(ASCIIPath(to.GetSubstitution()), func(part string) string {
+// expansion converts a substitution of RE2 to a template of package regexp.
+func expansion(substitution string) string {
+	return substitutionPart.ReplaceAllStringFunc(ASCIIPath(substitution), func(part string) string {
 		switch part {
 		case "$":
 			return "$$"
@@ -61,24 +56,30 @@ func substituter(to *pb.Rewrite) func(path string) string {
 		}
 		return "${" + part[1:] + "}"
 	})
-	return func(path string) string { return re.ReplaceAllString(path, template) }
 }
 
 // Result returns where a route redirects a request, or the path and query that its service receives
 // after a rewrite. It is empty if the route does neither.
 func (r Route) Result(q Request) string {
-	target := normalized(q.Path)
-	if r.Rule.GetRedirect() != nil {
+	if to := r.Rule.GetRedirect(); to.GetUrl() != "" {
+		return locationOf(to.GetUrl(), addressOf(q), q)
+	} else if to != nil {
 		return redirected(addressOf(q), r).String()
 	}
+	target, to := normalized(q.Path), r.Rule.GetRewrite()
 	path, _, _ := strings.Cut(target, "?")
-	switch to := r.Rule.GetRewrite(); {
+	if to.GetDropQuery() {
+		target = path
+	}
+	switch {
 	case to.GetRegex() != "":
-		return substituter(to)(path) + target[len(path):]
+		return substituted(to.GetRegex(), to.GetSubstitution(), target)
 	case to.GetPath() != "":
 		return ASCIIPath(to.GetPath()) + target[len(path):]
 	case to.GetPrefix() != "":
 		return r.replacePrefix(target, to.GetPrefix())
+	case to.GetDropQuery():
+		return target
 	}
 	return ""
 }

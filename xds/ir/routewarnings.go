@@ -28,11 +28,10 @@ func (v Overlaps) rewriteWarnings(r *pb.Route) []string {
 		return []string{"rewrite.regex never matches, so paths are forwarded unchanged: " + reason}
 	}
 	var all, flaws []string
-	rewrite := substituter(to)
 	for _, q := range v.requestsFor(r) {
 		path, query, _ := strings.Cut(q.Path, "?")
-		result := rewrite(path)
-		if strings.Contains(result, "?") {
+		result := substituted(to.GetRegex(), to.GetSubstitution(), path)
+		if strings.Contains(result, "?") && !AddsQuery(to.GetRegex(), to.GetSubstitution()) {
 			query = "?" + cmp.Or(query, "x=1")
 			path, result = path+query, result+query
 		}
@@ -50,7 +49,7 @@ func targetFlaw(before, after string) string {
 	case !strings.HasPrefix(after, "/"):
 		return "does not start with `/`: start the substitution with a slash, or use rewrite.prefix"
 	case strings.Count(after, "?") > max(1, strings.Count(before, "?")):
-		return "contains a second `?`: the query of a request is appended unchanged, so remove `?` from the substitution"
+		return "contains a second `?`: use one `?` in the substitution, and `&` between its parameters"
 	case strings.HasPrefix(after, "//") && !strings.HasPrefix(before, "//"):
 		return "starts with two slashes: match the slash in rewrite.regex, or use rewrite.prefix"
 	case illegalInTarget.MatchString(after) && !illegalInTarget.MatchString(before):

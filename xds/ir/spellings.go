@@ -36,10 +36,12 @@ type Spelling struct {
 	// Of is the route that they are meant for, in all its forms; empty if that may be any route.
 	// The requests meet its other conditions, and their paths match none of the forms.
 	Of []Route
+	// Listeners are the only listeners that reject them; empty if all proxies do.
+	Listeners []string
 }
 
-// Spellings returns the requests that a host rejects before it tries its routes.
-func (h Host) Spellings() (all []Spelling) {
+// spellings is Spellings for routes that all apply to the same listener.
+func (h Host) spellings() (all []Spelling) {
 	if !slices.ContainsFunc(h.Routes, func(r Route) bool { return r.hasOwnAccess() || r.hasOwnFirewall() || r.hasOwnLimit() }) {
 		return nil
 	}
@@ -88,7 +90,8 @@ func longestWord(path string) string {
 // matches reports whether a request with a normalized path is one of them.
 func (s Spelling) matches(q *Request) bool {
 	path, query, _ := strings.Cut(q.Path, "?")
-	return wholly(s.Pattern, path) && (len(s.Of) == 0 ||
+	onListener := len(s.Listeners) == 0 || q.Listener == "" || slices.Contains(s.Listeners, q.Listener)
+	return onListener && wholly(s.Pattern, path) && (len(s.Of) == 0 ||
 		matchesValues(s.Of[0].Rule.GetMatch(), q, query) && !slices.ContainsFunc(s.Of, func(r Route) bool { return r.matchesPath(path) }))
 }
 
@@ -134,7 +137,7 @@ func peersOf(routes []Route) peers {
 			} else if name != r.Name {
 				p.shared[service] = true
 			}
-			if r.Compare == CompareRegex {
+			if r.decidedByRegex() {
 				p.stems[service] = append(p.stems[service], stemOf(r))
 			}
 		}

@@ -44,12 +44,17 @@ func asPrefix(r Route) Route {
 	return inForms(rule, Route{Rule: rule})[0]
 }
 
+// decidedByRegex reports whether a regex decides which paths a route matches.
+func (r Route) decidedByRegex() bool {
+	return r.Compare == CompareRegex || len(r.Rule.GetMatch().GetExcept().GetPaths()) > 0
+}
+
 // contested returns the stems of the paths for which a regex decides whether a route gets them.
 func (p peers) contested(r Route) (stems []string) {
-	switch r.Compare {
-	case CompareExact: // all its spellings are known
+	switch {
+	case r.Compare == CompareExact: // all its spellings are known
 		return nil
-	case CompareRegex:
+	case r.decidedByRegex():
 		return []string{stemOf(r)}
 	}
 	own := stemOf(r)

@@ -10,9 +10,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
 )
 
-// Other proxies expand variables in text. Here text stays text, so these get a warning.
+// Other proxies expand variables in text. Here only templates do, and only their own, so these get a warning.
 const (
 	nginxNames = `(?:http|sent_http|arg|cookie|upstream|ssl|proxy|remote|server|request|realip|geoip|time|jwt)_\w+|` +
 		`host|hostname|uri|document_uri|args|is_args|query_string|scheme|https|request|status|msec|binary_remote_addr|(?:body_)?bytes_sent|content_(?:type|length)`
@@ -25,7 +26,10 @@ var (
 	// anyVariable is for paths and headers.
 	anyVariable = regexp.MustCompile(`\$(?:\d|[A-Za-z_]\w*|\{\w+\})|` + haproxyOrEnvoy)
 	// notText matches the fields with expressions, code or secrets.
-	notText = regexp.MustCompile(`regex|pattern|lua|secret|password|jwks|^meta$|^source$`)
+	notText = regexp.MustCompile(`regex|pattern|^except$|lua|secret|password|jwks|^meta$|^source$`)
+	// templateText matches the fields that are templates, and templateSyntax what is not literal in them.
+	templateText   = regexp.MustCompile(`(_template|replace\.with|redirect\.url|login_url|external\.headers|error_pages\.redirect)$`)
+	templateSyntax = regexp.MustCompile(`\$\$|\$\{[^}]*\}`)
 	// strictText matches the fields that are searched for anyVariable.
 	strictText = regexp.MustCompile(`^(rewrite|redirect|request\.headers|response\.headers|balance)\.`)
 )
@@ -36,6 +40,9 @@ func variableWarnings(m proto.Message) (all []string) {
 		search := knownVariable
 		if strictText.MatchString(field) {
 			search = anyVariable
+		}
+		if templateText.MatchString(field) {
+			text = templateSyntax.ReplaceAllString(text, " ")
 		}
 		if found := search.FindString(text); found != "" {
 			warning := fmt.Sprintf("%s contains `%s`, which is used literally: %s", field, found, insteadOf(field, found))
@@ -52,22 +59,24 @@ func insteadOf(field, variable string) string {
 	name := strings.Trim(variable, "${}")
 	group := name[0] >= '0' && name[0] <= '9'
 	switch {
-	case field == "rewrite.substitution" && group:
+	case templateText.MatchString(field):
+		return "a template has its variables in braces, such as ${host} or ${client_ip}; write `$$` for a dollar sign"
+	case strings.HasSuffix(field, ".substitution") && group:
 		return "write `\\" + name + "` for that group"
-	case field == "rewrite.substitution":
-		return "refer to the groups of rewrite.regex by number, such as `\\1`; the query is preserved"
+	case strings.HasSuffix(field, ".substitution"):
+		return "refer to the groups of " + strings.TrimSuffix(field, "substitution") + "regex by number, such as `\\1`; the query is preserved"
 	case strings.HasPrefix(field, "rewrite."):
 		return "to reuse part of the path, use rewrite.regex with `\\1` in rewrite.substitution; the query is preserved"
 	case strings.HasPrefix(field, "redirect."):
-		return "redirect.prefix preserves the rest of the path; the query is preserved, as are the scheme and host unless you set them"
+		return "use redirect.url with a template, such as https://${host}${uri}, or redirect.regex with `\\1` in redirect.substitution"
 	case strings.HasPrefix(field, "access_log."):
 		return "write a field in braces, such as {client} or {header:x-user}"
 	case strings.HasPrefix(field, "balance."):
 		return "specify the name of the header or cookie, or `source: true` for the client's address"
-	case strings.HasPrefix(field, "request.headers."):
-		return "variables are not supported; an edge proxy sets x-forwarded-for and x-forwarded-proto automatically, and `lua` can compute other values"
+	case strings.HasSuffix(field, ".headers.set") || strings.HasSuffix(field, ".headers.add"):
+		return "use " + field + "_template with a variable such as ${client_ip} or ${host}"
 	}
-	return "variables are not supported"
+	return "this field does not support variables"
 }
 
 // eachText visits the strings of a message, including the keys of maps, in the order of its fields.
@@ -127,7 +136,6 @@ var (
 		}, true, "Envoy consumes this header, and the service does not receive it; use a resilience policy"},
 	}
 	laterResponseHeaders = []laterHeader{
-		{[]string{"server"}, false, "an edge proxy or gateway overwrites this header with `supercluster`; only sidecars honor the change"},
 		{[]string{"alt-svc"}, false, "a listener with `http3` overwrites this header"},
 	}
 )
@@ -138,19 +146,22 @@ func overwrittenHeaders(t *pb.Transform) []string {
 	if len(t.GetCors().GetOrigins()) > 0 {
 		later = append(slices.Clip(later), laterHeader{[]string{"access-control-allow-origin"}, false, "`cors` overwrites this header for its origins"})
 	}
+	if kind := t.GetTarget().GetKind(); kind == pb.TargetKind_TARGET_KIND_SERVICE || kind == pb.TargetKind_TARGET_KIND_ROUTE {
+		later = append([]laterHeader{{[]string{"server"}, false, "an edge proxy or gateway overwrites this header with `supercluster`, " +
+			"unless a transform for the gateway, namespace or tenant also changes it"}}, later...)
+	}
 	all := append(changesOf("request", t.GetRequest().GetHeaders(), laterRequestHeaders), changesOf("response", response, later)...)
-	if _, set := response.GetSet()["date"]; !set && slices.Contains(response.GetRemove(), "date") {
+	if !slices.Contains(policy.WrittenHeaders(response), "date") && slices.Contains(response.GetRemove(), "date") {
 		all = append(all, "response.headers removes date, but Envoy adds this header to every response that lacks it")
 	}
 	return all
 }
 
 func changesOf(message string, h *pb.HeaderChange, later []laterHeader) (all []string) {
+	written := policy.WrittenHeaders(h)
 	for _, l := range later {
 		for _, name := range l.names {
-			_, set := h.GetSet()[name]
-			_, added := h.GetAdd()[name]
-			if set || added || !l.removable && slices.Contains(h.GetRemove(), name) {
+			if slices.Contains(written, name) || !l.removable && slices.Contains(h.GetRemove(), name) {
 				all = append(all, fmt.Sprintf("%s.headers changes %s, but %s", message, name, l.effect))
 			}
 		}

@@ -18,7 +18,10 @@ const smallExpression = 90
 func expressionSize(r *pb.Route) int {
 	m := r.GetMatch()
 	size := max(registry.ExpressionSize(m.GetRegex()), registry.ExpressionSize(r.GetRewrite().GetRegex()))
-	for _, values := range []map[string]string{m.GetHeaderPatterns(), m.GetQueryPatterns()} {
+	for _, v := range slices.Concat([]string{m.GetHostPattern(), r.GetRedirect().GetRegex()}, m.GetExcept().GetPaths(), m.GetExcept().GetHostPatterns()) {
+		size = max(size, registry.ExpressionSize(v))
+	}
+	for _, values := range []map[string]string{m.GetHeaderPatterns(), m.GetQueryPatterns(), m.GetExcept().GetHeaderPatterns()} {
 		for v := range maps.Values(values) {
 			size = max(size, registry.ExpressionSize(v))
 		}
@@ -40,12 +43,16 @@ func pathOf(r *pb.Route) string {
 
 // Matches describes for users which requests of its hosts a route matches.
 func Matches(r *pb.Route) string {
-	return strings.Join(append([]string{matchedPaths(r)}, conditions(r.GetMatch())...), ", ")
+	return strings.Join(slices.Concat([]string{matchedPaths(r)}, conditions(r.GetMatch()), scope(r)), ", ")
 }
 
 // Matched is a short form of Matches for tables.
 func Matched(r *pb.Route) string {
-	return strings.Join(append([]string{pathOf(r)}, conditions(r.GetMatch())...), ", ")
+	path := pathOf(r)
+	if r.GetMatch().GetStartsWith() != "" {
+		path += "*"
+	}
+	return strings.Join(slices.Concat([]string{path}, conditions(r.GetMatch()), scope(r)), ", ")
 }
 
 // conditions describes everything but the path that a match asks for.
@@ -62,7 +69,7 @@ func conditions(m *pb.RouteMatch) []string {
 			all = append(all, part.name+" "+name+part.sign+part.values[name])
 		}
 	}
-	return all
+	return append(all, restrictions(m)...)
 }
 
 func matchedPaths(r *pb.Route) string {
@@ -76,7 +83,7 @@ func matchedPaths(r *pb.Route) string {
 		return "every path"
 	case r.GetWholeSegments() && !strings.HasSuffix(prefix, "/"):
 		return prefix + " and the paths below it"
-	case strings.HasSuffix(prefix, "/") || registry.EndsOpen(prefix):
+	case strings.HasSuffix(prefix, "/") || registry.EndsOpen(prefix) || m.GetStartsWith() != "":
 		return "paths that start with " + prefix
 	default:
 		return "paths that start with " + prefix + ", including within a segment, because an earlier version wrote the route"
@@ -98,13 +105,23 @@ func GoesTo(r *pb.Route) string {
 	case r.GetRedirect() != nil:
 		to := r.GetRedirect()
 		text := "redirect"
-		for _, part := range []struct{ name, value string }{{"scheme", to.GetScheme()}, {"host", to.GetHost()}, {"path", to.GetPath()}, {"prefix", to.GetPrefix()}} {
+		for _, part := range []struct{ name, value string }{
+			{"scheme", to.GetScheme()},
+			{"host", to.GetHost()},
+			{"path", to.GetPath()},
+			{"prefix", to.GetPrefix()},
+			{"regex", to.GetRegex()},
+			{"to", to.GetSubstitution() + to.GetUrl()},
+		} {
 			if part.value != "" {
 				text += " " + part.name + " " + part.value
 			}
 		}
 		if to.GetPort() != 0 {
 			text += fmt.Sprintf(" port %d", to.GetPort())
+		}
+		if to.GetDropQuery() {
+			text += " without the query"
 		}
 		return text
 	case r.GetAnswer() != nil:
@@ -130,5 +147,8 @@ func GoesTo(r *pb.Route) string {
 // ForGRPC reports whether gRPC clients can have a route: they know neither redirects nor answers of a proxy, and some refuse
 // all routes for one of these. A call has no query.
 func ForGRPC(r *pb.Route) bool {
+	if onlyAtEdges(r) || len(restrictions(r.GetMatch())) > 0 {
+		return false
+	}
 	return r.GetRedirect() == nil && r.GetAnswer() == nil && len(r.GetMatch().GetQuery())+len(r.GetMatch().GetQueryPatterns()) == 0
 }

@@ -14,6 +14,7 @@ import (
 	bandwidthv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/bandwidth_share/v3"
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	chainv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/filter_chain/v3"
+	headersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
 	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
 	localv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/local_ratelimit/v3"
 	globalv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ratelimit/v3"
@@ -176,6 +177,8 @@ func (t *translation) filter(configs filterConfigs, name string) error {
 	case *compositev3.CompositePerRoute:
 		delete(configs, name)
 		return t.composite(configs, name, config.GetMatcher())
+	case *headersv3.HeaderMutationPerRoute:
+		return t.keepCase(configs, name, config)
 	case *setmetadatav3.Config:
 		if t.before(39) {
 			return t.always(configs, name, configs[name])

@@ -32,6 +32,7 @@ const (
 	FeatureLogText
 	FeatureHTTP3Clients
 	FeatureRetryAfter
+	FeatureLowerHost
 )
 
 // features has the first version with each feature, and what happens on older ones.
@@ -48,10 +49,11 @@ var features = []struct {
 	{FeatureLogText, 40, "an access log with `otlp`, or in a text format with fields of the request", "that log is not written"},
 	{FeatureHTTP3Clients, 40, "`http3` on a listener with `clients`", "the listener serves only HTTP/1.1 and HTTP/2"},
 	{FeatureRetryAfter, 40, "the `retry-after` header of a local rate", "the rate is enforced, and its 429 responses lack the header"},
+	{FeatureLowerHost, 40, "converting `${host}` to lower case", "it has the letter case that the client sent"},
 }
 
 // Essential returns the features without which a policy does not take effect.
-func (f Features) Essential() Features { return f &^ FeatureRetryAfter }
+func (f Features) Essential() Features { return f &^ (FeatureRetryAfter | FeatureLowerHost) }
 
 // Requirements yields a sentence for each feature: the version that it needs, and what happens on
 // older ones.

@@ -89,6 +89,9 @@ func (w gatewayListener) tcp() (*Resource, error) {
 	if err := w.fill(m); err != nil {
 		return nil, fmt.Errorf("listener %q: %w", w.name, err)
 	}
+	if err := w.nameListener(m); err != nil {
+		return nil, err
+	}
 	r, err := encode(Listener, w.name, m)
 	return r.naming(w.secrets), err
 }

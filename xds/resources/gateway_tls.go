@@ -49,7 +49,7 @@ func (w gatewayListener) quic() (*Resource, error) {
 	}
 	address := w.address()
 	address.GetSocketAddress().Protocol = corev3.SocketAddress_UDP
-	r, err := encode(Listener, name, &listenerv3.Listener{
+	m := &listenerv3.Listener{
 		Name: name, Address: address,
 		UdpListenerConfig: &listenerv3.UdpListenerConfig{QuicOptions: &listenerv3.QuicProtocolOptions{}},
 		FilterChains: []*listenerv3.FilterChain{{
@@ -58,7 +58,11 @@ func (w gatewayListener) quic() (*Resource, error) {
 				Name: "envoy.transport_sockets.quic", ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: socket},
 			},
 		}},
-	})
+	}
+	if err := w.nameListener(m); err != nil {
+		return nil, err
+	}
+	r, err := encode(Listener, name, m)
 	return r.naming(w.secrets), err
 }
 

@@ -60,10 +60,13 @@ var redirectStatus = map[uint32]routev3.RedirectAction_RedirectResponseCode{
 func redirect(r ir.Route) *routev3.RedirectAction {
 	to := r.Rule.GetRedirect()
 	action := &routev3.RedirectAction{HostRedirect: to.GetHost(), PortRedirect: to.GetPort(), ResponseCode: redirectStatus[to.GetStatus()]}
+	action.StripQuery = to.GetDropQuery()
 	if to.GetScheme() != "" {
 		action.SchemeRewriteSpecifier = &routev3.RedirectAction_SchemeRedirect{SchemeRedirect: to.GetScheme()}
 	}
 	switch {
+	case to.GetRegex() != "":
+		action.PathRewriteSpecifier = &routev3.RedirectAction_RegexRewrite{RegexRewrite: substitute(to.GetRegex(), ir.ASCIIPath(to.GetSubstitution()))}
 	case to.GetPath() != "":
 		action.PathRewriteSpecifier = &routev3.RedirectAction_PathRedirect{PathRedirect: ir.ASCIIPath(to.GetPath())}
 	case to.GetPrefix() != "":

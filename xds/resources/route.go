@@ -38,6 +38,9 @@ func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*r
 	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: first}
 	for _, r := range host.Routes {
 		entries, err := routeEntries(r, retry, has)
+		if err == nil {
+			entries, err = completeEntries(entries, r)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("route %q: %w", r.Name, err)
 		}

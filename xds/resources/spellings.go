@@ -25,6 +25,7 @@ func pathGuard(host ir.Host) (all []*routev3.Route) {
 		for _, r := range s.Of {
 			m.Headers = append(m.Headers, otherPaths(r)...)
 		}
+		onListeners(m, s.Listeners)
 		all = append(all, &routev3.Route{Match: m, Action: answering(400, body)})
 	}
 	return all

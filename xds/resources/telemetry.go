@@ -43,7 +43,7 @@ type Observed struct {
 	Shared        bool   // it has routes of other namespaces
 	Served        []ir.ServedLog
 	Forwarding    map[string]ir.Forwarding // by service
-	Unmatched     *pb.Transform            // for the responses of redirect_https
+	Unmatched     *pb.Transform            // for the responses of redirect_https, and for the server header
 }
 
 // withPlain builds a listener, and the form of it for proxies that cannot open a file of its log, for instance.
@@ -103,6 +103,7 @@ func (o Observed) tenantTag() *tracingv3.CustomTag {
 
 // observe makes a listener log and trace requests.
 func (o Observed) observe(m *hcmv3.HttpConnectionManager) (err error) {
+	releaseServerHeader(m, o.Unmatched)
 	if m.AccessLog, err = o.requestLoggers(); err != nil || o.GetTracing().GetService() == "" {
 		return err
 	}

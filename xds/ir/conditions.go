@@ -1,0 +1,220 @@
+package ir
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"net/netip"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+	"supercluster/registry/policy/pattern"
+)
+
+// priority returns the priority of a route. The implicit route of a service comes after all others.
+func (r Route) priority() int32 {
+	if r.Rule == nil {
+		return math.MinInt32
+	}
+	return r.Rule.GetPriority()
+}
+
+// restrictions describes the host pattern, the clients and the exceptions of a match.
+func restrictions(m *pb.RouteMatch) (all []string) {
+	add := func(what string, values ...string) {
+		if text := strings.Join(values, "|"); text != "" {
+			all = append(all, what+text)
+		}
+	}
+	x := m.GetExcept()
+	add("host~", m.GetHostPattern())
+	add("client ", m.GetClients()...)
+	add("not path~", x.GetPaths()...)
+	add("not method ", x.GetMethods()...)
+	for _, name := range slices.Sorted(maps.Keys(x.GetHeaderPatterns())) {
+		add("not header "+name+"~", x.GetHeaderPatterns()[name])
+	}
+	add("not host~", x.GetHostPatterns()...)
+	add("not client ", x.GetClients()...)
+	return all
+}
+
+// scope describes the listeners and the priority of a route.
+func scope(r *pb.Route) (all []string) {
+	if len(r.GetListeners()) > 0 {
+		all = append(all, "listener "+strings.Join(r.GetListeners(), "|"))
+	}
+	if r.GetPriority() != 0 {
+		all = append(all, fmt.Sprintf("priority %d", r.GetPriority()))
+	}
+	return all
+}
+
+// narrowness counts the further conditions of a route, which rank it among routes that are otherwise equal.
+func (r Route) narrowness() (n int) {
+	m := r.Rule.GetMatch()
+	for _, has := range []bool{m.GetHostPattern() != "", len(m.GetClients()) > 0, m.GetExcept() != nil, len(r.Rule.GetListeners()) > 0} {
+		if has {
+			n += 2
+		}
+	}
+	if m.GetStartsWith() == "" { // a prefix of whole segments matches less
+		n++
+	}
+	return n
+}
+
+// serves reports whether a route applies to a listener. The empty name is a proxy without a gateway.
+func (r Route) serves(listener string) bool {
+	return len(r.Rule.GetListeners()) == 0 || slices.Contains(r.Rule.GetListeners(), listener)
+}
+
+// servesAllOf reports whether a route applies to every listener that o applies to.
+func (r Route) servesAllOf(o Route) bool {
+	theirs := o.Rule.GetListeners()
+	return r.serves("") || len(theirs) > 0 && !slices.ContainsFunc(theirs, func(name string) bool { return !r.serves(name) })
+}
+
+// onlyAtEdges reports whether a route has a condition that sidecars and gRPC clients cannot evaluate.
+func onlyAtEdges(r *pb.Route) bool {
+	return len(r.GetListeners())+len(r.GetMatch().GetClients())+len(r.GetMatch().GetExcept().GetClients()) > 0
+}
+
+// withoutEdgeRoutes returns the routes that a sidecar serves.
+func withoutEdgeRoutes(routes []Route) []Route {
+	edge := func(r Route) bool { return onlyAtEdges(r.Rule) }
+	if !slices.ContainsFunc(routes, edge) {
+		return routes
+	}
+	return slices.DeleteFunc(slices.Clone(routes), edge)
+}
+
+// on returns the host with only the routes that requests through a listener can reach.
+func (h Host) on(listener string) Host {
+	var routes []Route
+	for _, r := range h.Routes {
+		if !r.serves(listener) {
+			continue
+		}
+		if routes = append(routes, r); r.everyRequest() {
+			break
+		}
+	}
+	h.Routes = routes
+	return h
+}
+
+// Spellings returns the requests that a host rejects before it tries its routes. What the routes of a
+// listener add is rejected only on that listener.
+func (h Host) Spellings() []Spelling {
+	var listeners []string
+	for _, r := range h.Routes {
+		listeners = append(listeners, r.Rule.GetListeners()...)
+	}
+	if len(listeners) == 0 {
+		return h.spellings()
+	}
+	type key struct{ pattern, route string }
+	all, at := h.on("").spellings(), map[key]int{}
+	keyOf := func(s Spelling) key {
+		if len(s.Of) == 0 {
+			return key{pattern: s.Pattern}
+		}
+		return key{s.Pattern, s.Of[0].Name}
+	}
+	for n, s := range all {
+		at[keyOf(s)] = n
+	}
+	slices.Sort(listeners)
+	for _, listener := range slices.Compact(listeners) {
+		for _, s := range h.on(listener).spellings() {
+			switch n, known := at[keyOf(s)]; {
+			case !known:
+				s.Listeners = []string{listener}
+				at[keyOf(s)], all = len(all), append(all, s)
+			case len(all[n].Listeners) > 0:
+				all[n].Listeners = append(all[n].Listeners, listener)
+			}
+		}
+	}
+	return all
+}
+
+// meetsRestrictions reports whether a request meets the listeners, the host pattern, the clients and
+// the exceptions of a route.
+func (r Route) meetsRestrictions(q *Request, path string) bool {
+	m, host := r.Rule.GetMatch(), PlainHost(q.Host)
+	x := m.GetExcept()
+	isHost := func(regex string) bool { return wholly("(?i)"+regex, host) }
+	isClient := func(network string) bool {
+		p, ok := pattern.Network(network)
+		return ok && p.Contains(q.Client.Unmap())
+	}
+	for _, name := range slices.Sorted(maps.Keys(x.GetHeaderPatterns())) {
+		if value, ok := q.Headers[name]; ok && wholly(x.GetHeaderPatterns()[name], value) {
+			return false
+		}
+	}
+	return (q.Listener == "" || r.serves(q.Listener)) &&
+		(m.GetHostPattern() == "" || isHost(m.GetHostPattern())) &&
+		(len(m.GetClients()) == 0 || slices.ContainsFunc(m.GetClients(), isClient)) &&
+		!slices.ContainsFunc(x.GetPaths(), func(regex string) bool { return wholly(regex, path) }) &&
+		!slices.Contains(x.GetMethods(), q.Method) && !slices.ContainsFunc(x.GetHostPatterns(), isHost) && !slices.ContainsFunc(x.GetClients(), isClient)
+}
+
+// exampleOrigin returns a listener and a client from which a route accepts requests.
+func exampleOrigin(r *pb.Route) (listener string, client netip.Addr) {
+	if all := r.GetListeners(); len(all) > 0 {
+		listener = all[0]
+	}
+	if all := r.GetMatch().GetClients(); len(all) > 0 {
+		network, _ := pattern.Network(all[0])
+		client = network.Addr()
+	}
+	return listener, client
+}
+
+// hiddenByPriority returns the name of a route with a higher priority that receives all requests of
+// r on a host, or "".
+func (v Overlaps) hiddenByPriority(host string, r Route) string {
+	for _, other := range v[strings.ToLower(host)] {
+		if other.priority() <= r.priority() {
+			break
+		}
+		if other.hides(r) {
+			return other.Name
+		}
+	}
+	return ""
+}
+
+// ScopeWarnings describes the listeners of a route that do not exist, and the clients that skip it.
+func ScopeWarnings(v *registry.View, r *pb.Route) (all []string) {
+	in, unknown, gateways := registry.NamespaceOf(r.GetTenant(), r.GetNamespace()), slices.Clone(r.GetListeners()), 0
+	for g := range v.Gateways(in.Tenant, in.Namespace) {
+		gateways++
+		for _, l := range g.Message.GetListeners() {
+			if p := l.GetProtocol(); len(l.GetForward()) == 0 && p != pb.ListenerProtocol_LISTENER_PROTOCOL_UDP && !l.GetRedirectHttps() {
+				unknown = slices.DeleteFunc(unknown, func(name string) bool { return name == l.GetName() })
+			}
+		}
+	}
+	if len(unknown) > 0 && gateways > 0 { // without any, a gateway of another namespace may serve the route
+		all = append(all, fmt.Sprintf("no gateway in namespace %q has a listener named %s that serves routes", in.Namespace, listed(unknown)))
+	}
+	for _, host := range r.GetHosts() {
+		service, namespace, _, ok := ParseName(host)
+		if _, exists := v.Service(in.Service(service)); !ok || namespace != in.Namespace || !exists {
+			continue
+		}
+		if len(r.GetListeners()) == 0 && onlyAtEdges(r) {
+			return append(all, fmt.Sprintf("sidecars and gRPC clients that call %s skip this route, because only edge proxies can match client addresses", host))
+		}
+		if len(restrictions(r.GetMatch())) > 0 {
+			return append(all, fmt.Sprintf("gRPC clients that call xds:///%s skip this route, because they cannot evaluate host_pattern, clients or except", host))
+		}
+	}
+	return all
+}

@@ -1,0 +1,98 @@
+package ir
+
+import (
+	"cmp"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"supercluster/registry/policy/pattern"
+	"supercluster/registry/policy/template"
+)
+
+// AddsQuery reports whether proxies merge the query of a substitution with that of the request. An
+// earlier version may have stored an expression that is too large for this.
+func AddsQuery(regex, substitution string) bool {
+	if regex == "" || !strings.Contains(substitution, "?") {
+		return false
+	}
+	_, size := pattern.Compact(regex)
+	return size <= pattern.MaxCompact
+}
+
+// substituted returns a path and query after a substitution.
+func substituted(regex, substitution, target string) string {
+	path, _, _ := strings.Cut(target, "?")
+	query := target[len(path):]
+	re, err := regexp.Compile(regex)
+	if err != nil {
+		return path + query
+	}
+	if !AddsQuery(regex, substitution) {
+		return re.ReplaceAllString(path, expansion(substitution)) + query
+	}
+	at := re.FindStringSubmatchIndex(path)
+	if at == nil {
+		return path + query
+	}
+	inQuery := strings.NewReplacer("&", "%26").Replace
+	to, added, _ := strings.Cut(ASCIIPath(substitution), "?")
+	added = substitutionPart.ReplaceAllStringFunc(added, func(part string) string {
+		return inQuery(string(re.ExpandString(nil, expansion(part), path, at)))
+	})
+	parts := slices.DeleteFunc([]string{added + inQuery(path[at[1]:]), strings.TrimPrefix(query, "?")}, func(s string) bool { return s == "" })
+	path = path[:at[0]] + string(re.ExpandString(nil, expansion(to), path, at))
+	if len(parts) == 0 {
+		return path
+	}
+	return path + "?" + strings.Join(parts, "&")
+}
+
+// LocationTemplate returns the template for the Location header of a redirect. One that starts with the
+// client's path is made absolute, because the path `//a.example` would lead to another site.
+func LocationTemplate(text string) string {
+	if strings.HasPrefix(text, "${path}") || strings.HasPrefix(text, "${uri}") {
+		if absolute := "${scheme}://${authority}" + text; template.Read(absolute) != nil {
+			return absolute
+		}
+	}
+	return text
+}
+
+// locationOf returns the result of a redirect template. Variables that only a proxy knows are left as they are.
+func locationOf(text string, from address, q Request) string {
+	path, query, _ := strings.Cut(from.path, "?")
+	authority := strings.TrimPrefix(address{scheme: from.scheme, host: from.host, port: from.port}.String(), from.scheme+"://")
+	known := map[string]string{"scheme": from.scheme, "host": from.host, "authority": authority, "uri": from.path, "path": path, "query": query, "method": q.Method}
+	return template.Read(LocationTemplate(text)).Expand(func(v template.Variable) string {
+		if v.Name == template.Header {
+			return lowered(q.Headers)[v.Key]
+		}
+		if value, ok := known[v.String()]; ok {
+			return value
+		}
+		return "${" + v.String() + "}"
+	})
+}
+
+// nextAddress returns the address that a client requests after a redirect, and false if it is
+// unknown or may belong to another server.
+func nextAddress(from address, r Route, q Request) (address, bool) {
+	to := r.Rule.GetRedirect()
+	if to.GetUrl() == "" {
+		return redirected(from, r), to != nil && !elsewhere(to)
+	}
+	location := locationOf(to.GetUrl(), from, q)
+	u, err := url.Parse(location)
+	if err != nil || strings.Contains(location, "${") || u.Host == "" && !strings.HasPrefix(u.Path, "/") {
+		return from, false
+	}
+	next := address{scheme: cmp.Or(u.Scheme, from.scheme), host: from.host, port: from.port, path: u.RequestURI()}
+	if u.Host != "" {
+		port, _ := strconv.ParseUint(u.Port(), 10, 16) // 0 without a port
+		next.host, next.port = PlainHost(u.Host), uint32(port)
+	}
+	return next, next.port == from.port || next.port == 0 || next.port == 80 || next.port == 443
+}
