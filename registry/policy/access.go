@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
+	"supercluster/registry/policy/template"
 	"supercluster/registry/valid"
 )
 
@@ -57,8 +58,8 @@ func NeedsAuthService(m *pb.Access) bool {
 
 // NormalizeAccess validates the settings of an access policy and fills in their defaults.
 func NormalizeAccess(m *pb.Access) error {
-	if !TakesClaims(m) && !TakesConsumers(m) && m.GetExternal() == nil && len(m.GetAllow()) == 0 {
-		return fault.Field("access", "must specify at least one authentication or authorization method").WithHint("specify credentials (jwt, api_key: {}, basic: {}, login), rules (allow) or a service (external)")
+	if !TakesClaims(m) && !TakesConsumers(m) && m.GetExternal() == nil && len(m.GetAllow())+len(m.GetDeny()) == 0 {
+		return fault.Field("access", "must specify at least one authentication or authorization method").WithHint("specify credentials (jwt, api_key: {}, basic: {}, login), rules (allow, deny) or a service (external)")
 	}
 	if m.GetLogin() != nil && ProxyVerifies(m.GetJwt()) {
 		return fault.Field("access.jwt", "jwks and keys.service cannot be combined with login").WithHint("remove them, or set keys.url")
@@ -77,7 +78,7 @@ func NormalizeAccess(m *pb.Access) error {
 			return err
 		}
 	}
-	return cmp.Or(normalJWT("access.jwt", m.GetJwt()), normalLogin("access.login", m.GetLogin()), normalExternal("access.external", m.GetExternal()), checkAuthSize(m))
+	return cmp.Or(normalDeny(m.GetDeny()), normalJWT("access.jwt", m.GetJwt()), normalLogin("access.login", m.GetLogin()), normalExternal("access.external", m.GetExternal()), checkAuthSize(m))
 }
 
 // maxAuthCheck limits the size in bytes of the jwt and login settings that proxies send to
@@ -160,8 +161,57 @@ func normalExternal(field string, x *pb.ExternalAuthorization) error {
 			return fault.Field(valid.Indexed(field+".take", i), "cannot also be listed in send, because it is removed before the service is called").WithHint("use two different headers")
 		}
 	}
-	return cmp.Or(destination(field, x.GetService(), "", x.GetPort()), requestTarget(field+".path", x.GetPath()),
+	return cmp.Or(normalHTTPCheck(field, x), destination(field, x.GetService(), "", x.GetPort()), requestTarget(field+".path", x.GetPath()),
 		valid.Duration(field+".timeout", &x.Timeout, time.Second, time.Millisecond, time.Minute))
+}
+
+// normalHTTPCheck validates the settings that only an authorization service over HTTP has.
+func normalHTTPCheck(field string, x *pb.ExternalAuthorization) error {
+	if x.GetPath() == "" && hasHTTPCheckSettings(x) {
+		return fault.Field(field+".path", "is required with accept_2xx, login_url and headers").WithHint("a gRPC service receives all headers and chooses the response itself")
+	}
+	var headers map[string]string
+	if len(x.GetHeaders()) > 0 {
+		headers = map[string]string{}
+	}
+	for _, name := range slices.Sorted(maps.Keys(x.GetHeaders())) {
+		at, text := field+".headers."+name, x.GetHeaders()[name]
+		if err := cmp.Or(accessHeader(field+".headers", &name), template.CheckRequest(at, text, maxHeaderValue)); err != nil {
+			return err
+		}
+		if _, twice := headers[name]; twice {
+			return fault.Field(at, "is listed twice").WithHint("header names are case-insensitive")
+		}
+		headers[name] = text
+	}
+	x.Headers = headers
+	if x.GetLoginUrl() == "" {
+		return nil
+	}
+	return template.CheckRequest(field+".login_url", x.GetLoginUrl(), maxHeaderValue)
+}
+
+func hasHTTPCheckSettings(x *pb.ExternalAuthorization) bool {
+	return x.GetAccept_2Xx() || x.GetLoginUrl() != "" || len(x.GetHeaders()) > 0
+}
+
+// IsHardenedAccess reports whether a policy has settings that require feature level 6.
+func IsHardenedAccess(m *pb.Access) bool {
+	return len(m.GetDeny()) > 0 || hasHTTPCheckSettings(m.GetExternal())
+}
+
+func normalDeny(rules []*pb.AccessRule) error {
+	for i, r := range rules {
+		at := valid.Indexed("access.deny", i)
+		if len(r.GetClaims())+len(r.GetConsumers())+len(r.GetPlans()) > 0 {
+			return fault.Field(at, "can contain only methods, paths and clients, because it is checked before the credentials").
+				WithHint("list the permitted claims, consumers or plans in allow")
+		}
+		if err := normalAccessRule(at, r); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func ruleConsumers(field string, r *pb.AccessRule) (err error) {

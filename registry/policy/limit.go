@@ -45,6 +45,11 @@ func NormalizeLimit(m *pb.Limit) error {
 	if !global && (m.GetOnError() != 0 || m.GetTimeout() != nil || m.GetConnections() != nil) {
 		return fault.Field("limit.scope", "is local, but connections, on_error and timeout apply only to global limits").WithHint("set scope: global")
 	}
+	if status := m.GetStatus(); status != 0 && (global || len(m.GetRates()) == 0) {
+		return fault.Field("limit.status", "is only valid with rates and scope: local").WithHint("global limits respond with status 429")
+	} else if status != 0 && status < 400 {
+		return fault.Field("limit.status", "%d is not an error status", status).WithHint("use a status from 400 to 599")
+	}
 	if global {
 		m.OnError = cmp.Or(m.GetOnError(), pb.OnError_ON_ERROR_ALLOW)
 		if err := valid.Duration("limit.timeout", &m.Timeout, 250*time.Millisecond, 10*time.Millisecond, 10*time.Second); err != nil {

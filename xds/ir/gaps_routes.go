@@ -94,7 +94,7 @@ func weakenedAt(v *registry.View, in registry.NamespaceKey, targets []registry.T
 
 func hasPathRules(p registry.TrafficPolicy) bool {
 	a, _ := p.(*pb.Access)
-	return slices.ContainsFunc(a.GetAllow(), func(r *pb.AccessRule) bool { return len(r.GetPaths()) > 0 })
+	return slices.ContainsFunc(slices.Concat(a.GetAllow(), a.GetDeny()), func(r *pb.AccessRule) bool { return len(r.GetPaths()) > 0 })
 }
 
 // overriddenGaps returns the warnings for a waf policy of a route, gateway or namespace that

@@ -105,7 +105,7 @@ func accessOf(p ir.Policies) (proto.Message, error) {
 	return chained(accessName, filters)
 }
 
-// levelFilters returns the filters of the policy at position n: credentials, then rules, then the external service.
+// levelFilters returns the filters of the policy at position n: deny rules, credentials, allow rules, and the external service.
 // id is the nearest identity, and trusted the one that counts for this policy.
 func levelFilters(p ir.Policies, levels []*pb.Access, n int, id, trusted identity) (all []proto.Message, err error) {
 	level := levels[n]
@@ -117,6 +117,9 @@ func levelFilters(p ir.Policies, levels []*pb.Access, n int, id, trusted identit
 		stale = append(stale, registry.HeaderConsumer, registry.HeaderPlan)
 	}
 	all = appendRemoval(all, stale)
+	if len(level.GetDeny()) > 0 {
+		all = append(all, denying(level))
+	}
 	if registry.ProxyVerifies(level.GetJwt()) {
 		all = append(all, tokens(level, p.KeysCluster(level), id.claims))
 	}
@@ -132,7 +135,7 @@ func levelFilters(p ir.Policies, levels []*pb.Access, n int, id, trusted identit
 	}
 	if x := level.GetExternal(); x != nil {
 		_, forged := takenHeaders(x)
-		all = append(appendRemoval(all, append(forged, id.headersBeyond(trusted)...)), authorizing(x, p.ExternalCluster(level)))
+		all = append(appendRemoval(all, append(forged, id.headersBeyond(trusted)...)), externalFilters(x, p.ExternalCluster(level), n)...)
 	}
 	return all, nil
 }

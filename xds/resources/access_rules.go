@@ -32,11 +32,27 @@ func allowing(p *pb.Access, id identity) *rbacv3.RBAC {
 	return &rbacv3.RBAC{Rules: &rbacconfigv3.RBAC{Action: rbacconfigv3.RBAC_ALLOW, Policies: policies}}
 }
 
+// denying returns the filter with the deny rules of a policy.
+func denying(p *pb.Access) *rbacv3.RBAC {
+	policies := map[string]*rbacconfigv3.Policy{}
+	for n, r := range p.GetDeny() {
+		permissions := []*rbacconfigv3.Permission{requested(r, true)}
+		if len(r.GetPaths()) > 0 && !p.GetLiteralPaths() { // the service may take //admin for /admin
+			ambiguous := requested(&pb.AccessRule{Methods: r.GetMethods()}, true)
+			ambiguous.GetAndRules().Rules = append(ambiguous.GetAndRules().Rules, pathIs(pattern(ir.AmbiguousPath)))
+			permissions = append(permissions, ambiguous)
+		}
+		policies[fmt.Sprintf("%s-%d", p.GetName(), n)] = &rbacconfigv3.Policy{Permissions: permissions, Principals: []*rbacconfigv3.Principal{requester(r, identity{})}}
+	}
+	return &rbacv3.RBAC{Rules: &rbacconfigv3.RBAC{Action: rbacconfigv3.RBAC_DENY, Policies: policies}}
+}
+
+func pathIs(m *matcherv3.StringMatcher) *rbacconfigv3.Permission {
+	return &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_UrlPath{UrlPath: &matcherv3.PathMatcher{Rule: &matcherv3.PathMatcher_Path{Path: m}}}}
+}
+
 // requested holds for the methods and paths of a rule.
 func requested(r *pb.AccessRule, literal bool) *rbacconfigv3.Permission {
-	pathIs := func(m *matcherv3.StringMatcher) *rbacconfigv3.Permission {
-		return &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_UrlPath{UrlPath: &matcherv3.PathMatcher{Rule: &matcherv3.PathMatcher_Path{Path: m}}}}
-	}
 	var methods, paths []*rbacconfigv3.Permission
 	for _, m := range r.GetMethods() {
 		methods = append(methods, &rbacconfigv3.Permission{Rule: &rbacconfigv3.Permission_Header{Header: header(":method", exactly(m))}})

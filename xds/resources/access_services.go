@@ -119,7 +119,7 @@ func authorizing(x *pb.ExternalAuthorization, cluster string) *extauthzv3.ExtAut
 		config.Services = authorizationService(cluster, retryOn, x.GetTimeout())
 		return config
 	}
-	config.AllowedHeaders = headerList(slices.Concat([]string{"cookie", "accept", "x-forwarded-for", "x-forwarded-proto", "x-request-id"}, registry.IdentityHeaders(), x.GetSend()))
+	config.AllowedHeaders = headerList(sentHeaders(x))
 	replaced, added := takenHeaders(x)
 	config.Services = &extauthzv3.ExtAuthz_HttpService{HttpService: &extauthzv3.HttpService{
 		ServerUri:    &corev3.HttpUri{Uri: "http://" + x.GetService(), HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: EnvoyName(cluster)}, Timeout: x.GetTimeout()},
@@ -133,7 +133,16 @@ func authorizing(x *pb.ExternalAuthorization, cluster string) *extauthzv3.ExtAut
 			AllowedClientHeadersOnSuccess:  headerList([]string{"set-cookie"}), // a renewed session
 		},
 	}}
+	request := config.GetHttpService().GetAuthorizationRequest()
+	eachSorted(x.GetHeaders(), func(name, text string) {
+		request.HeadersToAdd = append(request.HeadersToAdd, &corev3.HeaderValue{Key: name, Value: beforeRewrite.format(text)})
+	})
 	return config
+}
+
+// sentHeaders returns the request headers that an HTTP service receives in addition to authorization.
+func sentHeaders(x *pb.ExternalAuthorization) []string {
+	return slices.Concat([]string{"cookie", "accept", "x-forwarded-for", "x-forwarded-proto", "x-request-id"}, registry.IdentityHeaders(), x.GetSend())
 }
 
 // authorizationService is a cluster that is asked over gRPC. A check goes to another instance if
