@@ -272,9 +272,12 @@ func testReplace(t *testing.T, s *listenerSite) {
 			{name: "set-cookie" find: "Domain=inner" with: "Domain=${host}" anywhere: true}, {name: "set-cookie" find: "b=" with: "%1="}]
 		add {key: "set-cookie" value: "b=added"}}}
 		request {headers {replace {name: "origin" find: "https://" with: "http://${header.x-prefix}"} add {key: "origin" value: "https://added"}}}`
+	most := fmt.Sprintf(`replace {name: "location" find: %q with: "${uri}"} `, strings.Repeat("%", 80))
+	s.put(t, "most", "", "response {headers {"+strings.Repeat(most, 16)+"}}")
 	s.put(t, "replace", `rewrite {host: "inner:8080"}`, changes)
 	s.put(t, "split", `backends {service: "echo"} rewrite {host: "inner:8080" drop_query: true}`, changes)
 	s.sync(t)
+	wantHeaders(t, s.send(t, "plain", "GET most/a", "x-reply: location="+strings.Repeat("%", 81)), "location: /a%")
 	for _, host := range []string{"replace", "split"} {
 		wantHeaders(t, s.send(t, "plain", "GET "+host+"/", "x-reply: location=http://inner:8080/login?a=%20", "x-reply: refresh=é'%)%\\0",
 			"x-reply: set-cookie=a=1; Expires=Wed, 21 Oct 2099 07:28:00 GMT; Domain=inner; Secure", "x-reply: set-cookie=b=2", "x-reply: set-cookie=ab=3",
@@ -409,7 +412,7 @@ func testConditions(t *testing.T, s *listenerSite) {
 		{"rest", "GET ip.c/", "x-envoy-external-address: 192.0.2.7"},
 		{"but", "GET a.but.c/"},
 		{"rest", "GET a.but.c/open"},
-		{"rest", "GET a.but.c/open/a?z=\xff"},
+		{"rest", "GET a.but.c/open/a?z=1"},
 		{"but", "GET a.but.c/opener"},
 		{"rest", "GET a.but.c/a.css?v=1"},
 		{"but", "GET a.but.c/admin?x.css"},

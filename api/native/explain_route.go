@@ -3,6 +3,7 @@ package native
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -58,6 +59,9 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 		ns, resp.Tenant, resp.Namespace = owner, owner.Tenant, owner.Namespace
 	}
 	q := ir.Request{Host: req.GetHost(), Method: strings.ToUpper(cmp.Or(req.GetMethod(), "GET")), Path: path, Headers: req.GetHeaders()}
+	if err := readOrigin(&q); err != nil {
+		return nil, err
+	}
 	resp.Warnings = append(resp.Warnings, ir.PathWarnings(v.View, ns, q, routesOf(v.View, ns))...)
 	for n, m := range ir.Matching(q, routesOf(v.View, ns)) {
 		rv, _ := v.Route(ns.Tenant, ns.Namespace, m.Name)
@@ -78,6 +82,17 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 		resp.Settings = unmatchedSettings(v.View, ns, by, v.Placed)
 	}
 	return resp, nil
+}
+
+// readOrigin takes the listener and the client of a request from the pseudo-headers `:listener` and `:client`.
+func readOrigin(q *ir.Request) (err error) {
+	q.Listener = q.Headers[":listener"]
+	if client := q.Headers[":client"]; client != "" {
+		if q.Client, err = netip.ParseAddr(client); err != nil {
+			return fault.Field("client", "%q is not a valid IP address", client).WithHint("for example, 10.0.0.7")
+		}
+	}
+	return nil
 }
 
 // unmatchedSettings lists the settings that apply to the 404 response for a request without a route.

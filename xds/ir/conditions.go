@@ -190,6 +190,23 @@ func (v Overlaps) hiddenByPriority(host string, r Route) string {
 	return ""
 }
 
+// takenOver returns the routes of a host whose requests r receives instead: the next with the same
+// match, and those that it hides by its priority.
+func (v Overlaps) takenOver(in registry.NamespaceKey, host string, r Route) (all []registry.TargetKey) {
+	if same := v.others(host, r); len(same) > 1 && same[0].Name == r.Name {
+		all = append(all, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, same[1].Name))
+	}
+	for _, other := range slices.Backward(v[strings.ToLower(host)]) {
+		if other.priority() >= r.priority() {
+			break
+		}
+		if r.hides(other) {
+			all = append(all, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, other.Name))
+		}
+	}
+	return all
+}
+
 // ScopeWarnings describes the listeners of a route that do not exist, and the clients that skip it.
 func ScopeWarnings(v *registry.View, r *pb.Route) (all []string) {
 	in, unknown, gateways := registry.NamespaceOf(r.GetTenant(), r.GetNamespace()), slices.Clone(r.GetListeners()), 0

@@ -164,12 +164,8 @@ func serviceGaps(v *registry.View, s *pb.Service) (all []gap) {
 func (v Overlaps) Unguarded(view *registry.View, r *pb.Route) (all []string) {
 	in := registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
 	for _, host := range r.GetHosts() {
-		same := v.others(host, wantedRoutes(r)[0])
-		if len(same) < 2 || same[0].Name != r.GetName() {
-			continue
-		}
-		for _, p := range Guards(view, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, same[1].Name)) {
-			text := fmt.Sprintf("%s targets route %q and does not apply to the requests that this route takes over from it", Described(p, in), same[1].Name)
+		for _, p := range Guards(view, v.takenOver(in, host, wantedRoutes(r)[0])...) {
+			text := fmt.Sprintf("%s targets route %q and does not apply to the requests that this route takes over from it", Described(p, in), p.Target.Name)
 			if _, has := view.TrafficPolicyFor(p.Kind, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, r.GetName())); !has && !slices.Contains(all, text) {
 				all = append(all, text)
 			}

@@ -89,6 +89,8 @@ func FeaturesOf(record proto.Message) Features {
 	switch p := record.(type) {
 	case *pb.Access:
 		return FeatureSecurity | when(registry.ProxyVerifies(p.GetJwt()), FeatureTokens)
+	case *pb.Route:
+		return when(usesHost(p.GetRewrite().GetHostTemplate(), p.GetRedirect().GetUrl()), FeatureLowerHost)
 	case *pb.Waf:
 		return FeatureSecurity
 	case *pb.Limit:

@@ -123,8 +123,8 @@ func (e *entryEdit) substitute(regex, substitution string) bool {
 		}
 	}
 	// A normalized path has no spaces. The brackets keep the outer ones from being trimmed.
-	found := celOperator(extract("request.url_path", `^(\C*?)(?:`+compact+`)`, `\1 `) + " + " + extract("request.url_path", compact, groups))
-	e.first = append(e.first, writing(foundHeader, "["+found.String()+"]", overwrite, true))
+	found := celOperator(extract("request.url_path", `^(\C*?)(?:`+compact+`)`, `\1 `)).String() + celOperator(extract("request.url_path", compact, groups)).String()
+	e.first = append(e.first, writing(foundHeader, "["+found+"]", overwrite, true))
 	e.context["found"], e.context["substitution"] = foundHeader, ir.ASCIIPath(substitution)
 	return true
 }

@@ -10,7 +10,8 @@ import (
 )
 
 // Templates become format strings of Envoy. Envoy parses such a string once, and inserts values without
-// interpreting them. No variable is decoded, so a client cannot introduce a line break.
+// interpreting them. No variable is decoded, so a client cannot introduce a line break. The CEL in a format
+// string cannot concatenate, and its regular expressions are limited to 100 instructions.
 
 const (
 	originalHost = "x-envoy-original-host"
@@ -22,7 +23,7 @@ const (
 		"'x-envoy-original-path' in request.headers ? request.headers['x-envoy-original-path'] : request.path)"
 	// earlierHops is the x-forwarded-for header of the client, followed by a comma. An edge has appended an
 	// entry, which is not the peer's address if that is a loopback address. A sidecar (direction 2) has not.
-	earlierHops = `xds.listener_direction == 2 ? request.headers['x-forwarded-for'] + ', ' : ` +
+	earlierHops = `xds.listener_direction == 2 ? re.extract(request.headers['x-forwarded-for'], '(\\C+)', '\\1, ') : ` +
 		`re.extract(request.headers['x-forwarded-for'], '^(\\C*),[^,]*$', '\\1, ')`
 )
 

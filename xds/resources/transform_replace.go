@@ -39,13 +39,15 @@ func replacedInline(all []*pb.HeaderReplacement) bool {
 
 // replacePrefixes appends the mutation for the replacements that replacedInline accepts.
 func (e *headerEdit) replacePrefixes(name string, all []*pb.HeaderReplacement) {
-	var b strings.Builder
+	var start, rest strings.Builder
 	value := e.header(name)
 	for _, r := range all {
-		rest := extract(value, fmt.Sprintf(`^\C{%d}(\C*)`, len(r.GetFind())), `\1`)
-		fmt.Fprintf(&b, "%s.startsWith(%s) ? %s + %s : ", value, celString(r.GetFind()), e.scratch(e.format(r.GetWith())), rest)
+		found := value + ".startsWith(" + celString(r.GetFind()) + ")"
+		fmt.Fprintf(&start, "%s ? %s : ", found, e.scratch(e.format(r.GetWith())))
+		fmt.Fprintf(&rest, "%s ? %s : ", found, extract(value, fmt.Sprintf(`^\C{%d}(\C*)`, len(r.GetFind())), `\1`))
 	}
-	e.changes = append(e.changes, writing(name, celOperator(b.String()+value).String(), corev3.HeaderValueOption_OVERWRITE_IF_EXISTS, true))
+	format := celOperator(start.String()+"''").String() + celOperator(rest.String()+value).String()
+	e.changes = append(e.changes, writing(name, format, corev3.HeaderValueOption_OVERWRITE_IF_EXISTS, true))
 }
 
 // scriptedReplacements returns the replacements that editScript makes.

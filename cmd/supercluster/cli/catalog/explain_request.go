@@ -15,8 +15,8 @@ import (
 
 // requestQuery is a request as flags describe it.
 type requestQuery struct {
-	host, path, method, gateway string
-	headers                     []string
+	host, path, method, gateway, listener, client string
+	headers                                       []string
 }
 
 func requestFlags(f *pflag.FlagSet) *requestQuery {
@@ -26,12 +26,15 @@ func requestFlags(f *pflag.FlagSet) *requestQuery {
 	f.StringVar(&q.method, "method", "GET", "method of the request")
 	f.StringArrayVar(&q.headers, "header", nil, "request header as `NAME: VALUE`; can be repeated")
 	f.StringVar(&q.gateway, "gateway", "", "gateway that receives the request")
+	f.StringVar(&q.listener, "listener", "", "gateway listener that receives the request; without it, the routes of all listeners match")
+	f.StringVar(&q.client, "client", "", "IP address of the client")
 	return q
 }
 
 // given reports whether any of the flags was.
 func (q *requestQuery) given(f *pflag.FlagSet) bool {
-	return f.Changed("host") || f.Changed("path") || f.Changed("method") || f.Changed("header") || f.Changed("gateway")
+	return f.Changed("host") || f.Changed("path") || f.Changed("method") || f.Changed("header") || f.Changed("gateway") ||
+		f.Changed("listener") || f.Changed("client")
 }
 
 func explainRequest(a *cli.App, cmd *cobra.Command, q *requestQuery) error {
@@ -49,6 +52,11 @@ func explainRequest(a *cli.App, cmd *cobra.Command, q *requestQuery) error {
 			value = before + "," + value // as Envoy matches a repeated header
 		}
 		headers[name] = value
+	}
+	for name, value := range map[string]string{":listener": q.listener, ":client": q.client} {
+		if value != "" {
+			headers[name] = value
+		}
 	}
 	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		r, err := c.Registry.ExplainRoute(ctx, &pb.ExplainRouteRequest{
