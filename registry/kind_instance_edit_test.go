@@ -216,6 +216,17 @@ func BenchmarkView_NodeChange(b *testing.B) {
 	}
 }
 
+func TestEdit_WithoutChangesSucceeds(t *testing.T) {
+	s := newStore(t)
+	in := consulService("web", "w", "n1")
+	s.edit(t, Edit{Register: []*pb.Instance{in}})
+	op := made(t)(EditOp(s.view, maintenanceEdit(in, false, ""), Write{}))
+	if len(op.Txn.Then) != 0 {
+		t.Fatalf("the edit writes %v", op.Txn.Then)
+	}
+	s.must(t, op)
+}
+
 func TestEdit_MovedCheckStaysTenantBound(t *testing.T) {
 	s := newStore(t)
 	in := consulService("web", "w", "n1")

@@ -131,6 +131,9 @@ func Outcome(op record.Op, res record.Result) error {
 	if !res.Txn.Succeeded {
 		return unmet(op.Txn, res)
 	}
+	if len(op.Txn.Then) == 0 { // an edit that changes nothing
+		return nil
+	}
 	// A retry that was recognised answers for the first run: what that deleted is gone by now.
 	if first := op.Txn.Then[0]; first.Type == record.TxnDelete && !res.Duplicate && deletedNothing(res.Txn) && !deletedRollout(op.Txn, res.Txn) {
 		return missing(first.Key)
