@@ -149,7 +149,7 @@ func removePairs(dir, previous, current string) {
 	}
 }
 
-// lockDir creates a directory, and keeps other agents out of it until the result is closed.
+// lockDir creates a directory, and keeps other agents out of it until unlockDir.
 func lockDir(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fileError(err, "cannot create %s", dir)
@@ -164,4 +164,11 @@ func lockDir(dir string) (*os.File, error) {
 		return nil, fault.New(fault.Conflict, "another agent maintains the certificate in %s", dir).WithHint("give each agent a directory of its own")
 	}
 	return f, nil
+}
+
+// unlockDir releases the result of lockDir. Closing it is not enough: a child process shares the lock
+// between its fork and its exec.
+func unlockDir(f *os.File) {
+	_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN)
+	_ = f.Close() // nothing was written
 }

@@ -70,7 +70,7 @@ func (k *keeper) subject() subject { return subject{k.from.Tenant, k.from.Namesp
 
 func (k *keeper) close() {
 	if k.lock != nil {
-		_ = k.lock.Close() // nothing was written to it
+		unlockDir(k.lock)
 		k.lock = nil
 	}
 }

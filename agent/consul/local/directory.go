@@ -44,6 +44,8 @@ func OpenDirectory(path string) (*Directory, error) {
 // Close unlocks the directory.
 func (d *Directory) Close() {
 	if d != nil {
+		// Closing is not enough: a child process shares the lock between its fork and its exec.
+		_ = syscall.Flock(int(d.handle.Fd()), syscall.LOCK_UN)
 		_ = d.handle.Close()
 	}
 }
