@@ -84,8 +84,10 @@ func TestScenarios(t *testing.T) {
 		t.Run(scenario.name, func(t *testing.T) {
 			defer s.recoverNodes(t)
 			scenario.run(t)
-			s.put(t, "app/scenario", scenario.name)
+			revision := s.put(t, "app/scenario", scenario.name)
 			progress.reaches(t, scenario.name)
+			// A library reports an outage once, so this one must be over before the next scenario causes another.
+			progress.isCurrent(t, revision)
 		})
 	}
 }

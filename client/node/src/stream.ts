@@ -27,7 +27,7 @@ export class Stream {
   readonly #calls: Calls;
   readonly #report: Report;
   readonly #targets = new Set<Target>();
-  /** The failures since the last stable connection, by server and kind. Each is reported once. */
+  /** The failures since a connection was last established, by server and kind. Each is reported once. */
   readonly #reported = new Set<string>();
   /** The last rejection that was reported for each target. */
   readonly #rejections = new WeakMap<Target, string>();
@@ -84,10 +84,7 @@ export class Stream {
     await pause(0, new AbortController().signal); // lets the other targets of a batch join
     for (let index = transport.preferred, failures = 0; this.#targets.size > 0;) {
       const { error, stable } = await this.#connect(index);
-      if (stable) {
-        failures = 0;
-        this.#reported.clear();
-      }
+      if (stable) failures = 0;
       if (!error) continue;
       for (const target of this.#targets) target.setConnection(error);
       const key = `${index} ${error.kind}`;
@@ -163,6 +160,7 @@ export class Stream {
     if (stale) throw new SuperClusterError("unavailable", `${server} has not been up to date for more than 5 s`);
     if (!first) return;
     connection.establishedAt = now;
+    this.#reported.clear();
     if (this.#outdated) this.#endAfter(connection, this.#intervalMs());
   }
 

@@ -88,6 +88,21 @@ test("an outage keeps the value, backs off, is reported once and causes no callb
   assert.deepEqual([seen, connections], [[2], [false, true]]);
 });
 
+test("an outage that follows a short recovery is reported again", async (t) => {
+  const server = await fake(t, { k: 0 });
+  const client = connect(t, server.url);
+  const handle = await client.watch("k");
+  for (const outage of [1, 2]) {
+    server.intercept = () => false;
+    server.write({ k: outage });
+    await until(() => handle.get() === outage && handle.status().connected);
+    server.intercept = (_, response) => refuse(response, 503, "unavailable");
+    server.disconnect();
+    await until(() => !handle.status().connected);
+    assert.equal(client.errors.length, outage);
+  }
+});
+
 test("a new epoch replaces the entries, even with older ones", async (t) => {
   const server = await fake(t, { "p/a": 1 });
   server.write({ "p/b": 2 });
