@@ -74,6 +74,10 @@ var accepted = []exception{
 	{field: `Checks\[\]\.Definition\.\w+`, request: `GET /v1/agent/health/`, consul: `(0s|null|false)?`, ours: absent, reason: "empty fields of a definition are omitted, as in /v1/health"},
 	{field: `\.(Checks|Service\.Tags)`, request: `GET /v1/query/.*/execute|PUT /v1/txn`, consul: `null`, ours: `\[\]`, reason: "empty lists are [], as in /v1/health"},
 	{field: ` PTR .*\.service\.dc1\.consul\.`, request: `DNS PTR`, reason: "of several services with one address, another one can be named"},
+	{
+		request: `GET /v1/agent/health/service/name/.*format=text`, consul: `503 (critical|maintenance)`, ours: `503 (critical|maintenance)`,
+		reason: "of several instances with status 503, Consul names the state of the first in a map",
+	},
 	{request: `PUT /v1/kv/.*acquire=`, consul: `200 false`, ours: `500 invalid session .*`, reason: "an unknown session is an error even during a lock delay"},
 	{field: `Rcode`, request: `DNS PTR`, consul: `SERVFAIL`, ours: `NXDOMAIN`, reason: "there are no recursors"},
 	{field: `Rcode`, request: `DNS SRV \S+\.node\.`, consul: `NOERROR`, ours: `NXDOMAIN`, reason: "a node that does not exist has no name, whatever the type"},

@@ -64,6 +64,7 @@ func (p *pair) write(w write) {
 	}
 	p.settle(w.request)
 	p.tick()
+	p.noteLateTags()
 	p.compare(w.request, consul, ours)
 }
 
@@ -201,6 +202,9 @@ func (s *side) normalize(v any, sort bool) {
 				index, err := strconv.ParseUint(n.String(), 10, 64)
 				must(s.t, err)
 				v[name] = s.writeAt(index)
+				if write, ok := s.lateTags[checkVersion{keyOfCheck(v), index}]; ok {
+					v[name] = write
+				}
 			}
 			s.normalize(field, sort)
 		}

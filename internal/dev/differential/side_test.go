@@ -51,6 +51,9 @@ type side struct {
 	clock []uint64
 	// last has the latest response for each path.
 	last map[string]response
+	// checks are the checks after the latest write, and lateTags is the result of noteLateTags.
+	checks   map[checkKey]checkState
+	lateTags map[checkVersion]string
 }
 
 func newSide(t *testing.T, httpAddress, dnsAddress string) *side {
@@ -58,6 +61,7 @@ func newSide(t *testing.T, httpAddress, dnsAddress string) *side {
 		Transport: &http.Transport{DisableCompression: true}, Timeout: patience,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
+	s.lateTags = map[checkVersion]string{}
 	t.Cleanup(s.client.CloseIdleConnections)
 	return s
 }
