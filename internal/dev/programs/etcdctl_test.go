@@ -28,11 +28,21 @@ func testEtcdctl(s *session, binary string) {
 	e.testCluster()
 	e.testElection()
 	e.testLocks()
-	watch := e.start("watch", e.line("watch", "outage", "--rev", e.revision())...)
+	watchLine := e.line("watch", "outage", "--rev", e.revision())
+	watch := e.start("watch", watchLine...)
 	for outage := range outageCount() {
 		s.loseLeader()
 		s.put("outage", fmt.Sprint("value-", outage))
-		e.awaitOutput(watch, fmt.Sprint("PUT\noutage\nvalue-", outage))
+		e.eventually(fmt.Sprint("the event after outage ", outage), func(context.Context) error {
+			if watch.Exited() {
+				// etcdctl requires a leader, so it exits if it reconnects during the election, as it does with etcd.
+				if !strings.Contains(watch.Tail(), "watch was canceled (etcdserver: no leader)") {
+					return fatal{fmt.Errorf("%s has exited", watch.Name)}
+				}
+				watch = e.start(fmt.Sprint("watch-", outage), watchLine...)
+			}
+			return same(strings.Contains(watch.Tail(), fmt.Sprint("PUT\noutage\nvalue-", outage)), true)
+		})
 		e.expect(fmt.Sprint("^outage\nvalue-", outage, "\n$"), "get", "outage")
 	}
 }
