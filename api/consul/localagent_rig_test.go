@@ -130,10 +130,11 @@ func (a *localAgent) disconnect() {
 	a.link.CloseClientConnections()
 }
 
-// compared waits until a full comparison and its writes have run from start to end.
+// compared waits until a full comparison and its writes have run from start to end. The link counts the second
+// read of each, so the first one counted can have started earlier, and the third shows that the second has ended.
 func (a *localAgent) compared() {
 	from := a.compare.Load()
-	a.eventually("the agent has compared its state", func() bool { return a.compare.Load() >= from+2 })
+	a.eventually("the agent has compared its state", func() bool { return a.compare.Load() >= from+3 })
 }
 
 func (a *localAgent) resolve(network, name string, kind uint16) *dns.Msg {
