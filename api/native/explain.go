@@ -245,12 +245,12 @@ func (e *explainer) routes() {
 			}
 		}
 		e.resp.Routes = append(e.resp.Routes, &pb.ExplainedRoute{
-			Name: r.GetName(), Hosts: r.GetHosts(), Prefix: r.GetPrefix(), Port: r.GetPort(),
+			Name: r.GetName(), Hosts: r.GetHosts(), Prefix: r.GetPrefix() + r.GetMatch().GetStartsWith(), Port: r.GetPort(),
 			Cluster: resources.EnvoyName(ir.Name(key.Name, key.Namespace, r.GetPort())), Hidden: hidden,
 			Matches: ir.Matches(r), Warnings: overlaps.Warnings(r, targetsIn(e.Reading.View, ns)),
 			Record: &pb.ExplainedRecord{
 				Kind: "route", Name: r.GetName(), Source: e.Reading.Placed(rv.Origin, rv.ModifyRevision),
-				Says: strings.Join(r.GetHosts(), ",") + r.GetPrefix() + " to " + ir.GoesTo(r),
+				Says: strings.Join(r.GetHosts(), ",") + r.GetPrefix() + r.GetMatch().GetStartsWith() + " to " + ir.GoesTo(r),
 			},
 		})
 	}

@@ -60,13 +60,13 @@ func (v Overlaps) goesRound(r *pb.Route) string {
 func (v Overlaps) follow(q Request) string {
 	type visit struct {
 		address
-		method string
+		method, listener string
 	}
 	var way []address
 	seen := map[visit]bool{}
 	q.Headers = lowered(q.Headers)
 	for at := addressOf(q); ; {
-		if way = append(way, at); seen[visit{at, q.Method}] {
+		if way = append(way, at); seen[visit{at, q.Method, q.Listener}] {
 			hint := ""
 			if len(way) == 3 && way[0].scheme != at.scheme && way[0].host == at.host && way[0].path == at.path {
 				hint = "; use `redirect_https` on a gateway listener to redirect only clients that connect without TLS"
@@ -76,7 +76,7 @@ func (v Overlaps) follow(q Request) string {
 		if len(way) > maxRedirects {
 			return fmt.Sprintf("too many redirects: %s redirects to %s and so on", way[0], joined(way[1:4]))
 		}
-		seen[visit{at, q.Method}] = true
+		seen[visit{at, q.Method, q.Listener}] = true
 		q.Host, q.Path, q.Headers[forwardedProto] = at.host, at.path, at.scheme
 		next, found := v.first(q)
 		if !found || q.Listener == "" && !next.serves("") { // it depends on the listener
@@ -86,7 +86,8 @@ func (v Overlaps) follow(q Request) string {
 		if !known {
 			return ""
 		}
-		if to.scheme != at.scheme || to.port != at.port {
+		// The scheme of a listener is not known here, so a redirect that names one may leave it.
+		if r := next.Rule.GetRedirect(); r.GetScheme() != "" || strings.HasPrefix(r.GetUrl(), "http") || to.port != at.port {
 			q.Listener = ""
 		}
 		at, q.Method = to, methodAfter(q.Method, next.Rule.GetRedirect().GetStatus())

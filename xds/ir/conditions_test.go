@@ -1,0 +1,96 @@
+package ir
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+func parsedText[M proto.Message](t *testing.T, m M, text string) M {
+	t.Helper()
+	if err := prototext.Unmarshal([]byte(text), m); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func TestWarnings_OfPrioritiesAndListeners(t *testing.T) {
+	for _, tt := range []struct{ route, other, want string }{
+		{`prefix: "/a/b"`, `priority: 1 match {starts_with: "/a"}`, "shadowed and never matches: route \"l\" receives the requests for a/a/b: the higher priority wins"},
+		{`prefix: "/a"`, `priority: 1 listeners: "x"`, ""},
+		{`listeners: "x"`, `priority: 1 listeners: ["x", "y"]`, "shadowed"},
+		{`listeners: "x"`, `listeners: "y"`, ""},
+		{`listeners: "x"`, `prefix: "/"`, ""},
+		{`match {clients: "10.0.0.0/8"}`, `prefix: "/"`, ""},
+		{`match {starts_with: "/."}`, "", ""},
+		{`listeners: "http" redirect {scheme: "https"}`, "", ""},
+		{`listeners: "http" redirect {url: "https://${host}${uri}"}`, "", ""},
+		{`listeners: "https" redirect {url: "http://${host}${uri}"}`, "", ""},
+		{`redirect {scheme: "https"}`, `listeners: "https"`, ""},
+		{`redirect {scheme: "https"} match {except {header_patterns {key: "x-forwarded-proto" value: "https"}}}`, "", ""},
+		{`redirect {url: "https://${host}${uri}"} match {headers {key: "x-forwarded-proto" value: "http"}}`, "", ""},
+		{`redirect {url: "https://${host}${uri}"}`, "", "redirect loop"},
+		{`listeners: "http" redirect {url: "/x"}`, "", "redirect loop"},
+		{`redirect {url: "https://b$request_uri"}`, "", "variables in braces"},
+		{`redirect {url: "https://b/$$x${uri}"}`, "", ""},
+		{`redirect {host: "b" regex: "/(.*)" substitution: "/$1"}`, "", "write `\\1`"},
+	} {
+		routes := []*pb.Route{parsedText(t, &pb.Route{}, tt.route)}
+		if tt.other != "" {
+			routes = append(routes, parsedText(t, &pb.Route{}, tt.other))
+		}
+		if got := warningsAbout(t, routes...); !strings.Contains(got, tt.want) || (tt.want == "") != (got == "") {
+			t.Errorf("%s beside %s: %q, want %q", tt.route, tt.other, got, tt.want)
+		}
+	}
+}
+
+// A client that cannot evaluate a condition does not get the route.
+func TestConditions_OfSidecarsAndGRPCClients(t *testing.T) {
+	for text, want := range map[string][2]bool{
+		`priority: -1 match {starts_with: "/a"}`: {true, true},
+		`match {host_pattern: "a"}`:              {true, false},
+		`match {except {methods: "GET"}}`:        {true, false},
+		`match {clients: "::1"}`:                 {false, false},
+		`match {except {clients: "::1"}}`:        {false, false},
+		`listeners: "a"`:                         {false, false},
+	} {
+		r := parsedText(t, &pb.Route{Name: "r"}, text)
+		m := &Mesh{namespaces: map[string]*namespace{"default": {hosts: map[string]*hostRules{"*": {routes: wantedRoutes(r)}}}}}
+		h, _ := m.Host(RoleSidecar, "default", "*")
+		if got := [2]bool{len(h.Routes) > 0, ForGRPC(r)}; got != want {
+			t.Errorf("%s: sidecars and gRPC clients serve it: %v, want %v", text, got, want)
+		}
+	}
+}
+
+// An exception is a regular expression, so /admin;.css must not avoid a limit.
+func TestSpellings_OfAnException(t *testing.T) {
+	limited := wantedRoutes(parsedText(t, &pb.Route{}, `name: "a" service: "web" prefix: "/app" match {except {paths: ".*\\.css"}}`))[0]
+	limited.Policies.Limit = &pb.LimitLevels{Levels: []*pb.Limit{{Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_ROUTE}}}}
+	h := Host{Routes: append([]Route{limited}, wantedRoutes(&pb.Route{Name: "b", Service: "web"})...)}
+	for path, want := range map[string]bool{"/app/admin;.css": true, "/app/a.css": false, "/other;a": false} {
+		if got := slices.ContainsFunc(h.Spellings(), func(s Spelling) bool { return s.matches(&Request{Path: path}) }); got != want {
+			t.Errorf("%s is rejected: %t", path, got)
+		}
+	}
+}
+
+func TestMerge_HeaderTemplates(t *testing.T) {
+	general := parsedText(t, &pb.HeaderChange{}, `
+		set {key: "a" value: "1"} set_template [{key: "b" value: "1"}, {key: "c" value: "1"}] add_template {key: "d" value: "1"} skip_errors: ["a", "c"]
+		replace [{name: "location" find: "general"}, {name: "b" find: "general"}]`)
+	special := parsedText(t, &pb.HeaderChange{}, `
+		set_template {key: "a" value: "2"} remove: "b" add {key: "d" value: "2"} replace {name: "location" find: "special"}`)
+	want := parsedText(t, &pb.HeaderChange{}, `
+		set_template [{key: "a" value: "2"}, {key: "c" value: "1"}] remove: "b" add {key: "d" value: "2"} skip_errors: "c"
+		replace [{name: "location" find: "special"}, {name: "location" find: "general"}]`)
+	if overridePart(general.ProtoReflect(), special.ProtoReflect()); !proto.Equal(general, want) {
+		t.Errorf("got %v\nwant %v", general, want)
+	}
+}
