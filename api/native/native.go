@@ -11,6 +11,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/diagnosis"
+	"supercluster/api/discovery"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/kv"
 	"supercluster/api/sso"
@@ -48,6 +49,7 @@ type Config struct {
 	Rollouts   Rollouts          // required once a rollout exists
 	Schedules  Schedules         // nil if no backup schedules run
 	Webhooks   Webhooks          // nil if no webhooks are delivered
+	Discovery  discovery.Runner  // nil if no discovery providers run
 	Federation Federation        // nil if the region has no identity
 	Adopter    *adoption.Adopter // set together with Federation
 	Issuers    *sso.Verifier     // nil to fetch the keys of issuers only on demand

@@ -8,6 +8,7 @@ import (
 
 	"supercluster/api/browse"
 	"supercluster/api/core"
+	"supercluster/api/discovery"
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
@@ -21,10 +22,12 @@ func (api *API) Services() []rpc.Service {
 	for i, d := range services {
 		all[i] = rpc.Service{Desc: d.desc, Impl: d.impl(api), HTTP: d.http, Methods: slices.Clone(d.methods)}
 	}
+	providers := &discovery.Service{Core: api.core, Views: api.cfg.Views, Runner: api.cfg.Discovery}
+	all = append(all, providers.Describe())
 	return append(all, api.cfg.Keys.Services()...)
 }
 
-// services lists the native services other than those of package kv. The gRPC server, the HTTP gateway,
+// services lists the native services other than those of packages kv and discovery. The gRPC server, the HTTP gateway,
 // request validation, metrics and authorization are all derived from the list. Each RPC needs a row,
 // which is checked before the request is decoded. Its handler authorizes again for the specific resource.
 var services = []struct {

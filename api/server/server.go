@@ -19,6 +19,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
+	"supercluster/api/discovery"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/keyspace"
 	"supercluster/api/kv"
@@ -43,6 +44,8 @@ type Config struct {
 	Schedules native.Schedules
 	// Webhooks is nil where no webhooks are delivered.
 	Webhooks native.Webhooks
+	// Discovery is nil where no discovery providers run.
+	Discovery discovery.Runner
 	// Adopter is set together with Federation.
 	Adopter *adoption.Adopter
 	// Issuers verifies the JWTs of logins. If it is nil, their keys are fetched only on demand.
@@ -245,7 +248,7 @@ func (s *Server) createAPIs() (err error) {
 	}
 	keys := kv.Parts{Core: s.core, Keys: s.keys, History: s.historyHeader}
 	s.native, err = native.New(native.Config{
-		Keys: keys,
+		Keys: keys, Discovery: cfg.Discovery,
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
 		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Webhooks: cfg.Webhooks, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,

@@ -6,6 +6,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/auditing"
 	"supercluster/cmd/supercluster/cli/catalog"
+	"supercluster/cmd/supercluster/cli/discovery"
 	"supercluster/cmd/supercluster/cli/featureflags"
 	"supercluster/cmd/supercluster/cli/federation"
 	"supercluster/cmd/supercluster/cli/importing"
@@ -29,7 +30,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	return cli.New(a, cli.Commands{
 		Run: []*cobra.Command{devCommand(), serverCommand(), joinCommand(), federation.RegionCommand(a), operate.TLSCommand(a)},
 		Registry: []*cobra.Command{
-			catalog.ServiceCommand(a), catalog.LookupCommand(a), catalog.ExplainCommand(a),
+			catalog.ServiceCommand(a), catalog.LookupCommand(a), catalog.ExplainCommand(a), discovery.Command(a),
 			traffic.RouteCommand(a), traffic.ProxyCommand(a), traffic.TrafficCommand(a),
 			traffic.RolloutCommand(a), traffic.ConsumerCommand(a),
 			mesh.Command(a), mesh.IntentionCommand(a),

@@ -31,6 +31,7 @@ import (
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/schedule"
+	"supercluster/registry/discovery"
 	"supercluster/registry/live"
 	"supercluster/secrets/ca"
 	"supercluster/secrets/envelope"
@@ -84,6 +85,7 @@ type process struct {
 
 	schedules *schedule.Runner
 	webhooks  *webhook.Runner
+	discovery *discovery.Runner
 	secret    secrets.Parts
 	mesh      mesh.Parts
 	issuers   *sso.Verifier
@@ -139,6 +141,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "secret rotation", Run: p.secret.Rotation.Run},
 		{Name: "issuer keys", Run: p.issuers.Run},
 		{Name: "health", Run: p.health.Run},
+		{Name: "discovery", Run: p.discovery.Run},
 		{Name: "dns", Run: p.dns.Run},
 		{Name: "xds", Run: p.xds.Run},
 		{Name: "rollouts", Run: p.rollouts.Run},
@@ -268,7 +271,7 @@ func (p *process) makeParts() error {
 	} else if err != nil {
 		return portFault(err, "listen.dns", "--dns", c.Listen.DNS)
 	}
-	if err := errors.Join(p.makeSecrets(), p.makeFederation(), p.makeSecretReplicas(), p.makeSchedules(), p.makeWebhooks(), p.makeRotation(), p.makeIssuers(), p.makeAudit()); err != nil {
+	if err := errors.Join(p.makeSecrets(), p.makeFederation(), p.makeSecretReplicas(), p.makeSchedules(), p.makeWebhooks(), p.makeRotation(), p.makeDiscovery(), p.makeIssuers(), p.makeAudit()); err != nil {
 		return err
 	}
 	p.region.Handle(health.HeartbeatMethod, p.health.HandleHeartbeat)
@@ -302,7 +305,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 			Watches: c.Limits.Watches,
 		}, BlockingQueries: c.Consul.BlockingQueries},
 		Hosts: c.HTTP.Hosts, Names: ownNames(c), OFREPOrigins: c.OFREP.Origins, UI: c.UI.Enabled, UIDir: c.UI.Dir, Consul: c.Consul.Enabled, DNS: p.dns,
-		Audit: p.apiAudit(), SecretParts: p.secret, Mesh: p.mesh,
+		Audit: p.apiAudit(), SecretParts: p.secret, Mesh: p.mesh, Discovery: p.discovery,
 		Log: t.Log().With("part", "api"), Meter: t.Meter("api"), Tracer: t.Tracer("api"),
 	})
 	if err != nil {

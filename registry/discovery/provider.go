@@ -30,6 +30,13 @@ type Sink interface {
 	Problem(group, reason string)
 }
 
+// Keeper is implemented by the Sink that a Runner passes. It is for sources whose parts fail separately.
+type Keeper interface {
+	// Keep names the objects whose state is unknown. Their instances are not removed, even if they are
+	// missing from the complete state. Each call replaces the previous list.
+	Keep(objects []string)
+}
+
 // Endpoint is one instance in the terms of the source. The caller maps its names to valid ones.
 type Endpoint struct {
 	Service string

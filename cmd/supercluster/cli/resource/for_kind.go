@@ -32,3 +32,12 @@ func CommandsFor(a *cli.App, kind, example string) (all []*cobra.Command) {
 	}
 	return all
 }
+
+// ListCommandFor returns list as a subcommand of the command group of one kind. many names its resources.
+func ListCommandFor(a *cli.App, kind, many string) *cobra.Command {
+	get := resourceGetCommand(a)
+	return &cobra.Command{
+		Use: "list", Aliases: []string{"ls"}, Short: "List the " + many + " of a namespace", Example: "  supercluster " + kind + " list", Args: cli.Args(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return get.RunE(cmd, []string{kind}) },
+	}
+}

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/audit"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/registry/discovery"
+	"supercluster/registry/discovery/dns"
+	"supercluster/registry/discoveryspec"
+)
+
+// discoveryFactories has the provider of each type of source.
+var discoveryFactories = map[string]discovery.Factory{
+	discoveryspec.DNS: dns.New,
+}
+
+// makeDiscovery creates the part that runs discovery providers.
+func (p *process) makeDiscovery() (err error) {
+	c, t := p.config, p.telemetry
+	p.discovery, err = discovery.New(discovery.Config{
+		Region: p.region, Views: p.live, Factories: discoveryFactories, Secret: p.readProviderSecret,
+		Node: c.Node, Paused: c.Discovery.Paused, InCluster: c.Discovery.InCluster, AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: p.health.IsServer,
+		Log: t.Log().With("part", "discovery"), Meter: t.Meter("discovery"),
+	})
+	p.region.Handle(discovery.Method, p.discovery.Handle)
+	return err
+}
+
+// readProviderSecret returns the credentials of a provider once the audit log has recorded their use.
+func (p *process) readProviderSecret(ctx context.Context, actor string, ref registry.Ref) (*pb.SecretValue, error) {
+	v := p.live.View()
+	value, _, err := p.secret.Store.Read(ctx, v, ref, 0)
+	if err != nil || p.audit == nil {
+		return value, err
+	}
+	tenant, _ := v.Tenant(ref.Tenant)
+	err = p.audit.RecordSync(ctx, &audit.Entry{
+		Actor: actor, Method: "Discovery/Reveal", Verb: string(access.VerbReveal), Kind: record.KindSecret.Name(),
+		Tenant: ref.Tenant, TenantUID: tenant.GetUid(), Namespace: ref.Namespace, Names: []string{ref.Name},
+		Outcome: audit.OutcomeOK, RequestID: core.MintRequestID(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return value, nil
+}

@@ -1,0 +1,238 @@
+package discovery
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"net/netip"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/dialguard"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/discoveryspec"
+	"supercluster/registry/secretspec"
+)
+
+const (
+	dialTimeout = 10 * time.Second
+	// minRedacted is the length from which a secret is removed from errors. A shorter one would also
+	// match ordinary words.
+	minRedacted = 6
+)
+
+// access is a provider and its Environment, for one version of a resource and of its secrets.
+type access struct {
+	cfg         *Config
+	ref         registry.Ref
+	spec        *pb.Discovery
+	tenantBound bool
+	// revisions has the revision of each secret that the resource names.
+	revisions []uint64
+	provider  Provider // nil until use has created it
+
+	mu      sync.Mutex
+	secrets map[string]*pb.SecretValue
+	used    []string // the values that the provider has received
+	open    set[*conn]
+}
+
+func newAccess(cfg *Config, v *registry.View, spec *pb.Discovery, tenantBound bool) *access {
+	a := &access{cfg: cfg, spec: spec, tenantBound: tenantBound, secrets: map[string]*pb.SecretValue{}}
+	a.ref = registry.RefTo(record.KindDiscovery, spec.GetTenant(), spec.GetNamespace(), spec.GetName())
+	a.revisions = a.secretRevisions(v)
+	return a
+}
+
+func (a *access) secretRevisions(v *registry.View) (all []uint64) {
+	for _, name := range discoveryspec.Secrets(a.spec) {
+		all = append(all, v.WrittenAt(registry.Ref{NamespaceKey: a.ref.NamespaceKey, Kind: record.KindSecret, Name: name}))
+	}
+	return all
+}
+
+// serves reports whether the provider has the given settings and the secrets of a view.
+func (a *access) serves(v *registry.View, spec *pb.Discovery, tenantBound bool) bool {
+	return a.tenantBound == tenantBound && (a.spec == spec || proto.Equal(a.spec, spec)) && slices.Equal(a.revisions, a.secretRevisions(v))
+}
+
+// use calls fn with the provider. A panic becomes an error, so that a source cannot stop the leader.
+// Only one goroutine may call it.
+func (a *access) use(fn func(Provider) error) (err error) {
+	log := a.cfg.Log.With("tenant", a.ref.Tenant, "namespace", a.ref.Namespace, "discovery", a.ref.Name)
+	defer func() {
+		if cause := recover(); cause != nil {
+			log.Error("the provider panicked", "stack", string(debug.Stack()))
+			err = fault.New(fault.Internal, "the provider failed: %v", cause)
+		}
+	}()
+	if a.provider != nil {
+		return fn(a.provider)
+	}
+	factory := a.cfg.Factories[discoveryspec.Type(a.spec)]
+	switch {
+	case factory == nil:
+		return fault.New(fault.Unsupported, "node %q does not support this type of source", a.cfg.Node)
+	case a.spec.GetKubernetes().GetInCluster() && (!a.cfg.InCluster || a.tenantBound):
+		return fault.New(fault.Denied, "node %q does not allow kubernetes.in_cluster for this resource", a.cfg.Node).
+			WithHint("set discovery.in-cluster on every server, and write the resource with a region-wide credential")
+	}
+	p, err := factory(proto.CloneOf(a.spec), Environment{
+		Dial: a.dial, Secret: a.secret, TLS: a.tls, Log: log,
+		Selects: func(service string) bool { return discoveryspec.Selects(a.spec, service) },
+		Owner:   strings.Join([]string{a.cfg.Views.View().Region(), a.ref.Tenant, a.ref.Namespace, a.ref.Name}, "/"),
+	})
+	if err != nil {
+		return err
+	}
+	a.provider = p
+	return fn(p)
+}
+
+func (a *access) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: dialTimeout, Control: func(_, to string, _ syscall.RawConn) error { return a.permit(to) }}
+	opened, err := dialer.DialContext(ctx, network, address)
+	if _, datagrams := opened.(net.PacketConn); err != nil || datagrams { // callers recognize UDP by its type
+		return opened, err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	c := &conn{opened, a}
+	a.open.add(c)
+	return c, nil
+}
+
+// permit applies the address filter of health checks to the address that a socket is about to connect
+// to, which is after name resolution.
+func (a *access) permit(address string) error {
+	to, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return fault.Wrap(fault.Denied, err, "discovery providers can only connect to IP addresses")
+	}
+	guard := dialguard.Guard{Who: "discovery providers", AllowLinkLocal: a.cfg.AllowLinkLocal, DenyLoopback: a.tenantBound}
+	if err := guard.Check(to.Addr()); err != nil {
+		return err
+	}
+	if a.spec.GetDns() == nil && a.cfg.IsServer(to) { // a server may trust connections from its own machine
+		return fault.New(fault.Denied, "discovery providers must not connect to %v: it belongs to a server of this region", to).
+			WithHint("use the address of the source; if both run on one machine, give the server another port with --http")
+	}
+	return nil
+}
+
+// conn is a connection that close can end, also while it is idle in a provider's pool.
+type conn struct {
+	net.Conn
+	access *access
+}
+
+func (c *conn) Close() error {
+	c.access.mu.Lock()
+	c.access.open.remove(c)
+	c.access.mu.Unlock()
+	return c.Conn.Close()
+}
+
+// close ends the connections that the provider has left open. a may be nil.
+func (a *access) close() {
+	if a == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for c := range a.open.take() {
+		_ = c.Conn.Close() // nothing is left to send
+	}
+}
+
+// secret returns the field of NAME#FIELD, or the only field of NAME.
+func (a *access) secret(ctx context.Context, reference string) ([]byte, error) {
+	fields, err := a.fields(ctx, reference)
+	if err != nil {
+		return nil, err
+	}
+	if len(fields) != 1 {
+		return nil, fault.New(fault.Invalid, "secret %q has %d fields", reference, len(fields)).WithHint("select one as %s#FIELD", reference)
+	}
+	return fields[0], nil
+}
+
+// fields returns the field of NAME#FIELD, or all fields of NAME, without what an editor adds to a file.
+func (a *access) fields(ctx context.Context, reference string) (all [][]byte, err error) {
+	name, field := secretspec.SplitReference(reference)
+	if !slices.Contains(discoveryspec.Secrets(a.spec), name) {
+		return nil, fault.New(fault.Denied, "the discovery resource does not name the secret %q", name)
+	}
+	a.mu.Lock()
+	value := a.secrets[name]
+	a.mu.Unlock()
+	if value == nil {
+		ref := registry.Ref{NamespaceKey: a.ref.NamespaceKey, Kind: record.KindSecret, Name: name}
+		if value, err = a.cfg.Secret(ctx, actorOf(a.ref), ref); err != nil {
+			return nil, err
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.secrets[name] = value
+	names := []string{field}
+	if field == "" {
+		names = secretspec.FieldNames(value)
+	}
+	for _, field := range names {
+		data, ok := secretspec.Field(value, field)
+		if !ok {
+			return nil, fault.New(fault.NotFound, "secret %q has no field %q", name, field)
+		}
+		data = bytes.TrimRight(bytes.TrimPrefix(data, []byte("\uFEFF")), "\r\n")
+		if len(data) >= minRedacted && !slices.Contains(a.used, string(data)) {
+			a.used = append(a.used, string(data))
+		}
+		all = append(all, bytes.Clone(data))
+	}
+	return all, nil
+}
+
+func (a *access) tls(ctx context.Context, settings *pb.DiscoveryTLS) (*tls.Config, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: settings.GetServerName()}
+	if settings.GetCa() != "" {
+		config.RootCAs = x509.NewCertPool()
+		config.RootCAs.AppendCertsFromPEM([]byte(settings.GetCa())) // validated when it was written
+	}
+	if settings.GetClientSecret() == "" {
+		return config, nil
+	}
+	fields, err := a.fields(ctx, settings.GetClientSecret())
+	if err != nil {
+		return nil, err
+	}
+	both := bytes.Join(fields, []byte("\n"))
+	pair, err := tls.X509KeyPair(both, both)
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, err, "secret %q does not hold a certificate and its key in PEM format", settings.GetClientSecret())
+	}
+	config.Certificates = []tls.Certificate{pair}
+	return config, nil
+}
+
+// describe returns the text of a provider's error, without the secrets that a source may have echoed.
+func (a *access) describe(err error) string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	text := describe(err)
+	for _, secret := range a.used {
+		text = strings.ReplaceAll(text, secret, "[redacted]")
+	}
+	return clip(text)
+}

@@ -1,0 +1,81 @@
+package discovery
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
+	"supercluster/internal/retry"
+	"supercluster/registry"
+)
+
+// The pause after a failure doubles from firstBackoff to maxBackoff, and starts again after a provider
+// has run for that long.
+const (
+	firstBackoff = 100 * time.Millisecond
+	maxBackoff   = 5 * time.Second
+)
+
+type backoff time.Duration
+
+func (b *backoff) next() time.Duration {
+	*b = backoff(min(max(2*time.Duration(*b), firstBackoff), maxBackoff))
+	return retry.Jitter(time.Duration(*b))
+}
+
+// session runs the provider of one version of a resource and its secrets.
+type session struct {
+	access *access
+	inbox  *inbox
+	stop   func()
+}
+
+func (w *worker) startSession(ctx context.Context, v *registry.View, d *registry.DiscoveryView) *session {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	s := &session{access: newAccess(&w.cfg, v, d.Message, d.TenantBound), inbox: newInbox(w.wake)}
+	s.stop = func() {
+		cancel()
+		running.Wait()
+		s.access.close()
+	}
+	running.Go(func() { w.follow(ctx, s) })
+	return s
+}
+
+// follow calls the provider again whenever it loses its source, until ctx ends.
+func (w *worker) follow(ctx context.Context, s *session) {
+	var pause backoff
+	for {
+		began := time.Now()
+		err := s.access.use(func(p Provider) error { return p.Follow(ctx, s.inbox) })
+		if ctx.Err() != nil {
+			return
+		}
+		if err == nil {
+			err = errors.New("the source closed the connection")
+		}
+		w.countError(ctx)
+		if reason := s.access.describe(err); s.inbox.fail(reason) {
+			w.log.Warn("cannot follow the source; its instances are kept", "error", reason)
+		}
+		if time.Since(began) > maxBackoff {
+			pause = 0
+		}
+		if !lifecycle.Sleep(ctx, pause.next()) {
+			return
+		}
+	}
+}
+
+// describe returns the text of an error with its hint.
+func describe(err error) string {
+	text := err.Error()
+	if e, ok := fault.As(err); ok && e.Hint != "" {
+		text += " (" + e.Hint + ")"
+	}
+	return text
+}
