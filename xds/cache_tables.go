@@ -21,6 +21,8 @@ type cache struct {
 	seq     uint64
 	partial *partialHosts
 	held    map[*entry]*heldBack // what is held back
+	// deniesFiles is set once a host has named files that its proxies do not allow.
+	deniesFiles atomic.Bool
 }
 
 func newCache() *cache { return &cache{partial: newPartialHosts(), held: map[*entry]*heldBack{}} }

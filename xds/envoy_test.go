@@ -114,7 +114,10 @@ func runEnvoyWith(t testing.TB, o resources.EnvoyBootstrapOptions, args ...strin
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	cmd := exec.CommandContext(ctx, bin, append(args, "-c", path, "--concurrency", "1", "--use-dynamic-base-id", "-l", "warn")...)
+	if !slices.Contains(args, "--concurrency") {
+		args = append(args, "--concurrency", "1")
+	}
+	cmd := exec.CommandContext(ctx, bin, append(args, "-c", path, "--use-dynamic-base-id", "-l", "warn")...)
 	cmd.Stdout, cmd.Stderr = e.log, e.log
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 5 * time.Second

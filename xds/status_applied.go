@@ -120,7 +120,10 @@ func (q *tally) count(s *session) *variant {
 	}
 	for ref, features := range q.needs.unmet(s) {
 		if n, asked := q.rows[ref]; asked && features.Essential() != 0 {
-			text := "the proxy runs Envoy " + s.client.version + ": " + strings.Join(slices.Collect(features.Essential().Requirements()), "; ")
+			text := strings.Join(slices.Collect(features.Essential().Requirements()), "; ")
+			if features.Essential() != resources.FeaturePaths {
+				text = "the proxy runs Envoy " + s.client.version + ": " + text
+			}
 			t := resources.VirtualHost
 			if features&(resources.FeatureLogText|resources.FeatureHTTP3Clients) != 0 {
 				t = resources.Listener

@@ -43,6 +43,11 @@ func (s *Server) OutdatedProxies() (all []*pb.Proxy) {
 
 // logMissing logs the features that a resource lacks in the publisher's dialect, each only once.
 func (p *publisher) logMissing(r *resources.Resource) {
+	if r.Missing&^p.logged&resources.FeaturePaths != 0 {
+		p.log.Warn("xds: routes or error pages name files that connected proxies do not allow; see `supercluster proxy status`", "resource", r.Name)
+		p.logged |= resources.FeaturePaths
+		p.cache.deniesFiles.Store(true)
+	}
 	for text := range (r.Missing &^ p.logged).Requirements() {
 		p.log.Warn("xds: connected proxies are too old for a policy: "+text, "envoy", fmt.Sprintf("1.%d", p.dialect.Minor), "resource", r.Name)
 	}
@@ -57,18 +62,20 @@ type needs struct {
 	shapers  map[string]*ir.Shapers // by tenant
 	features map[registry.Ref]resources.Features
 	found    map[audienceKey]map[registry.Ref]resources.Features
+	// transforms are those that featuresOf has seen.
+	transforms map[registry.Ref]*pb.Transform
 }
 
 func newNeeds(v *registry.View, now time.Time) *needs {
 	return &needs{
 		view: v, now: now, shapers: map[string]*ir.Shapers{}, features: map[registry.Ref]resources.Features{},
-		found: map[audienceKey]map[registry.Ref]resources.Features{},
+		found: map[audienceKey]map[registry.Ref]resources.Features{}, transforms: map[registry.Ref]*pb.Transform{},
 	}
 }
 
 // unmet returns the features that each policy lacks on a proxy. The caller holds placeMu.
 func (q *needs) unmet(s *session) map[registry.Ref]resources.Features {
-	if s.client.dialect.Minor == 0 {
+	if s.client.dialect.Minor == 0 && !s.cache.deniesFiles.Load() {
 		return nil
 	}
 	s.mu.Lock()
@@ -92,7 +99,7 @@ func (q *needs) unmet(s *session) map[registry.Ref]resources.Features {
 				q.shapers[tenant] = ir.NewShapers(v, tenant, q.now)
 			}
 			s.eachShaper(q.shapers[tenant], p, func(ref registry.Ref) {
-				if lacking := q.featuresOf(ref) & p.missing; lacking != 0 {
+				if lacking := (q.featuresOf(ref) | q.deniedFiles(ref, s.client.dialect)) & p.missing; lacking != 0 {
 					unmet[ref] |= lacking
 				}
 			})
@@ -124,7 +131,11 @@ func (q *needs) featuresOf(ref registry.Ref) resources.Features {
 			if f&resources.FeatureSecurity != 0 {
 				f |= resources.FeatureManyChecks
 			}
-			q.features[registry.Ref{NamespaceKey: ref.NamespaceKey, Kind: ref.Kind, Name: p.Policy.GetName()}] = f
+			at := registry.Ref{NamespaceKey: ref.NamespaceKey, Kind: ref.Kind, Name: p.Policy.GetName()}
+			q.features[at] = f
+			if t, ok := p.Policy.(*pb.Transform); ok {
+				q.transforms[at] = t
+			}
 		}
 	}
 	return q.features[ref]

@@ -88,7 +88,7 @@ func scopeOf(v *registry.View, t registry.TargetKey) figures.Scope {
 		}
 	case pb.TargetKind_TARGET_KIND_ROUTE:
 		// Envoy keeps no figures for a route that answers by itself.
-		if r, ok := v.Route(t.Tenant, t.Namespace, t.Name); !ok || r.Route.GetAnswer() == nil && r.Route.GetRedirect() == nil {
+		if r, ok := v.Route(t.Tenant, t.Namespace, t.Name); !ok || r.Route.GetAnswer() == nil && r.Route.GetFiles() == nil && r.Route.GetRedirect() == nil {
 			scope.Route = func(namespace, name string) bool { return namespace == t.Namespace && name == t.Name }
 		}
 	}

@@ -35,6 +35,9 @@ func NormalizeRoute(out *pb.Route) error {
 		}
 		out.WholeSegments = !EndsOpen(out.GetPrefix())
 	}
+	if err := normalFiles(out); err != nil {
+		return err
+	}
 	if err := normalDestination(out); err != nil {
 		return err
 	}

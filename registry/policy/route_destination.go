@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/net/http/httpguts"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -51,8 +50,8 @@ func normalDestination(out *pb.Route) error {
 	if err := oneOf("route", parts...); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(parts, func(p named) bool { return p.there }) {
-		return fault.Field("route.service", "is empty").WithHint("specify the service that receives the requests, or set backends, redirect or answer")
+	if out.GetFiles() == nil && !slices.ContainsFunc(parts, func(p named) bool { return p.there }) {
+		return fault.Field("route.service", "is empty").WithHint("specify the service that receives the requests, or set backends, files, redirect or answer")
 	}
 	if out.GetService() != "" {
 		return destination("route", out.GetService(), "", out.GetPort())
@@ -274,8 +273,8 @@ func checkAnswer(a *pb.Answer) error {
 	if err := valid.Text(field+".body", a.GetBody(), maxAnswer); err != nil {
 		return err
 	}
-	if t := a.GetContentType(); t != "" && (len(t) > 255 || !httpguts.ValidHeaderFieldValue(t) || !strings.Contains(t, "/")) {
-		return fault.Field(field+".content_type", "%s is not a valid content type", valid.Quote(t)).WithHint("for example, application/json")
+	if t := a.GetContentType(); t != "" {
+		return checkContentType(field+".content_type", t)
 	}
 	return nil
 }

@@ -21,8 +21,9 @@ const (
 // names, origins and content types.
 func NormalizeTransform(m *pb.Transform) error {
 	const field = "transform"
-	if m.GetRequest() == nil && m.GetResponse() == nil && m.GetCors() == nil && m.GetCompress() == nil && m.GetLua() == "" && m.GetExtProc() == nil {
-		return fault.Field(field, "does not specify any changes").WithHint("set request, response, cors, compress, lua or ext_proc")
+	if m.GetRequest() == nil && m.GetResponse() == nil && m.GetCors() == nil && m.GetCompress() == nil && m.GetLua() == "" && m.GetExtProc() == nil &&
+		!HasContentSettings(m) {
+		return fault.Field(field, "does not specify any changes").WithHint("set request, response, cors, compress, lua, ext_proc, max_body_size, cache or error_pages")
 	}
 	for _, part := range []struct {
 		name string
@@ -44,6 +45,9 @@ func NormalizeTransform(m *pb.Transform) error {
 		return err
 	}
 	if err := normalExtProc(field+".ext_proc", m.GetExtProc(), begins); err != nil {
+		return err
+	}
+	if err := normalContent(field, m, begins); err != nil {
 		return err
 	}
 	return checkLua(field+".lua", m.GetLua())

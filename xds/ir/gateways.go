@@ -36,6 +36,9 @@ func (m *Mesh) HostBy(v *registry.View, gateway registry.TargetKey, namespace, n
 		r.by(gateway.NamespaceKey, in, own.WAF != nil)
 	}
 	h.Unmatched = unmatchedBy(v, in, gateway, scripts)
+	if in.Tenant != gateway.Tenant {
+		h.withoutTenantFiles(own.Transform)
+	}
 	return h, ok || given || name == "*" && h.Unmatched != nil
 }
 

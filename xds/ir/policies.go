@@ -24,6 +24,8 @@ type Policies struct {
 	Telemetry  *pb.Telemetry    // without what listeners do
 	// GRPC: the requests go to a gRPC service. The writer of a route sets it.
 	GRPC bool
+	// Content is also set by the writer of a route.
+	Content *Content
 	// ExtProc and Firewall are the clusters of these services by the names that the proxies of a gateway have for them; empty: the usual ones.
 	ExtProc, Firewall string
 	// Proxies is the tenant of the gateway whose proxies get them; empty: that of the policies.

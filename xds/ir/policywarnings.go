@@ -33,7 +33,7 @@ func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind rec
 	}
 	switch p := p.(type) {
 	case *pb.Transform:
-		all = append(all, extProcWarnings(p.GetExtProc(), targets)...)
+		all = slices.Concat(all, extProcWarnings(p.GetExtProc(), targets), cacheWarnings(p.GetCache()))
 	case *pb.Access:
 		all = append(all, accessWarnings(p, targets)...)
 	case *pb.Telemetry:

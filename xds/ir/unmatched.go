@@ -12,15 +12,15 @@ import (
 )
 
 // Unmatched returns the transform for responses that belong to no route, such as 404: the response
-// headers, CORS and script of the policies for a tenant, a namespace and a gateway. It is nil if these
+// headers, CORS, error pages and script of the policies for a tenant, a namespace and a gateway. It is nil if these
 // have none.
 func Unmatched(v *registry.View, in registry.NamespaceKey, gateway ...registry.TargetKey) *pb.Transform {
 	t := merged[*pb.Transform](&Mesh{}, v, record.KindTransform, append(general(in), gateway...))
 	headers := t.GetResponse().GetHeaders()
-	if proto.Size(headers) == 0 && len(t.GetCors().GetOrigins()) == 0 && t.GetLua() == "" {
+	if proto.Size(headers) == 0 && len(t.GetCors().GetOrigins()) == 0 && t.GetLua() == "" && len(t.GetErrorPages()) == 0 {
 		return nil
 	}
-	return &pb.Transform{Response: &pb.MessageChange{Headers: headers}, Cors: t.GetCors(), Lua: t.GetLua()}
+	return &pb.Transform{Response: &pb.MessageChange{Headers: headers}, Cors: t.GetCors(), Lua: t.GetLua(), ErrorPages: t.GetErrorPages()}
 }
 
 // unmatchedBy returns Unmatched for a gateway. Without scripts, only the gateway's own script runs.

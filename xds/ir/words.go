@@ -126,6 +126,10 @@ func GoesTo(r *pb.Route) string {
 		return text
 	case r.GetAnswer() != nil:
 		return fmt.Sprintf("answer %d", r.GetAnswer().GetStatus())
+	case r.GetFiles() != nil && r.GetService() == "":
+		return filesText(r.GetFiles())
+	case r.GetFiles() != nil:
+		return filesText(r.GetFiles()) + ", else " + place(r.GetService(), "", r.GetPort())
 	case len(r.GetBackends()) == 0:
 		return place(r.GetService(), "", r.GetPort())
 	}
@@ -148,6 +152,9 @@ func GoesTo(r *pb.Route) string {
 // all routes for one of these. A call has no query.
 func ForGRPC(r *pb.Route) bool {
 	if onlyAtEdges(r) || len(restrictions(r.GetMatch())) > 0 {
+		return false
+	}
+	if r.GetFiles() != nil && r.GetService() == "" {
 		return false
 	}
 	return r.GetRedirect() == nil && r.GetAnswer() == nil && len(r.GetMatch().GetQuery())+len(r.GetMatch().GetQueryPatterns()) == 0

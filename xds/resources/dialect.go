@@ -70,8 +70,8 @@ func linkName(chain string, n int) string { return chain + "-" + strconv.Itoa(n)
 
 // manager translates the filters of a listener.
 func (d Dialect) manager(m *hcmv3.HttpConnectionManager) error {
-	if !d.before(40) {
-		return nil
+	if err := d.allowFiles(m); err != nil || !d.before(40) {
+		return err
 	}
 	if err := listContentTypes(m.GetHttpFilters()); err != nil || !d.before(39) {
 		return err

@@ -159,7 +159,7 @@ func needsStringFunctions(log *pb.AccessLog) bool {
 
 // networkFilter translates a network filter in place, and returns the features that it left out.
 func (d Dialect) networkFilter(f *listenerv3.Filter) (missing Features, err error) {
-	if d.Minor == 0 {
+	if d.Minor == 0 && d.Paths == (AllowedPaths{}) {
 		return 0, nil
 	}
 	config, err := f.GetTypedConfig().UnmarshalNew()
@@ -173,7 +173,7 @@ func (d Dialect) networkFilter(f *listenerv3.Filter) (missing Features, err erro
 	if err != nil {
 		return 0, err
 	}
-	if slices.ContainsFunc(*loggers, callsStringFunctions) {
+	if d.Minor != 0 && slices.ContainsFunc(*loggers, callsStringFunctions) {
 		*loggers, missing = slices.DeleteFunc(*loggers, callsStringFunctions), FeatureLogText
 	}
 	packed, err := pack(config)

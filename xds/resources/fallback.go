@@ -190,7 +190,7 @@ func checksOf(r *routev3.Route) (all [][]string) {
 // passedAt returns the checks that a request passes, for each way in which a route forwards it.
 func passedAt(r *routev3.Route) [][]string {
 	switch all := checksOf(r); {
-	case r.GetRoute() == nil:
+	case r.GetRoute() == nil && r.GetTypedPerFilterConfig()[fileServerName] == nil:
 		return nil
 	case len(all) == 0:
 		return [][]string{nil}

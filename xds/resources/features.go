@@ -32,6 +32,9 @@ const (
 	FeatureLogText
 	FeatureHTTP3Clients
 	FeatureRetryAfter
+	FeatureCallSize
+	// FeaturePaths is a file outside the directories that a proxy allows. It depends on no version.
+	FeaturePaths
 	FeatureLowerHost
 )
 
@@ -48,6 +51,7 @@ var features = []struct {
 	{FeatureBandwidth, 40, "`bandwidth`", "it is not enforced"},
 	{FeatureLogText, 40, "an access log with `otlp`, or in a text format with fields of the request", "that log is not written"},
 	{FeatureHTTP3Clients, 40, "`http3` on a listener with `clients`", "the listener serves only HTTP/1.1 and HTTP/2"},
+	{FeatureCallSize, 40, "`max_body_size` for gRPC calls", "the calls fail with UNAVAILABLE"},
 	{FeatureRetryAfter, 40, "the `retry-after` header of a local rate", "the rate is enforced, and its 429 responses lack the header"},
 	{FeatureLowerHost, 40, "converting `${host}` to lower case", "it has the letter case that the client sent"},
 }
@@ -63,6 +67,9 @@ func (f Features) Requirements() iter.Seq[string] {
 			if f&x.Features != 0 && !yield(fmt.Sprintf("%s requires Envoy 1.%d or later; on older proxies %s", x.what, x.since, x.effect)) {
 				return
 			}
+		}
+		if f&FeaturePaths != 0 {
+			yield("its files are in no directory that the proxy allows with --allow-path; a route with such files returns 503, and such an error page is not used")
 		}
 	}
 }
@@ -96,6 +103,8 @@ func FeaturesOf(record proto.Message) Features {
 	case *pb.Limit:
 		rates := len(p.GetRates()) > 0
 		return when(rates && isGlobal(p), FeatureGlobalRates) | when(rates && !isGlobal(p), FeatureRetryAfter) | when(p.GetBandwidth() != nil, FeatureBandwidth)
+	case *pb.Transform:
+		return when(p.GetMaxBodySize() > 0, FeatureCallSize)
 	case *pb.Telemetry:
 		return when(needsStringFunctions(p.GetAccessLog()), FeatureLogText)
 	case *pb.Gateway:

@@ -21,7 +21,7 @@ import (
 // policies ask for. So a policy changes routes and never a listener, which would end connections.
 type httpFilter struct {
 	name string
-	// idle is the configuration in the listener.
+	// idle is the configuration in the listener; nil if only some dialects have the filter.
 	idle proto.Message
 	// of returns the configuration for a route; nil leaves the filter disabled. Without the function the virtual host or the route configures it.
 	of func(p ir.Policies) (proto.Message, error)
@@ -35,6 +35,7 @@ var httpFilters = append(compressFilters(), []httpFilter{
 	{corsName, &corsv3.Cors{}, corsOf, false}, // before what refuses requests: preflights have no credentials
 	{ratesName, &setmetadatav3.Config{}, ratesOf, false},
 	{limitName, &localv3.LocalRateLimit{StatPrefix: limitName}, nil, false}, // before what costs more
+	{bodyLimitName, &compositev3.Composite{}, bodyLimitOf, false},           // before what reads bodies
 	{accessName, &chainv3.FilterChainConfig{}, accessOf, false},
 	{quotaName, &chainv3.FilterChainConfig{}, quotaOf, false}, // after access, which knows the consumer
 	{wafName, &compositev3.Composite{}, wafOf, false},         // before what changes requests, and so hides what a client sent
@@ -43,6 +44,9 @@ var httpFilters = append(compressFilters(), []httpFilter{
 	{headersName, &headersv3.HeaderMutation{}, headersOf, false},
 	{faultName, &faultv3.HTTPFault{}, faultOf, true},
 	{redirectName, scriptFilter(redirectScript), nil, false},
+	{contentName, contentFilter(AllowedPaths{}), contentOf, false},
+	{errorFactsName, &headersv3.HeaderMutation{}, errorFactsOf, false},
+	{fileServerName, nil, fileServerOf, false}, // see allowFiles
 }...)
 
 const faultName = "envoy.filters.http.fault"
@@ -63,7 +67,7 @@ func listenerFilters(grpc bool) ([]*hcmv3.HttpFilter, error) {
 		return nil
 	}
 	for _, f := range httpFilters {
-		if grpc && !f.grpc {
+		if grpc && !f.grpc || f.idle == nil {
 			continue
 		}
 		if err := add(f.name, f.idle, false); err != nil {
@@ -93,6 +97,9 @@ func enable(out *routev3.Route, r ir.Route) (err error) {
 // enabled returns the filters that policies ask for; of gRPC clients those that they know.
 func enabled(p ir.Policies, grpc bool) (map[string]*anypb.Any, error) {
 	var all map[string]*anypb.Any
+	if p.Content == nil {
+		p.Content = noContent
+	}
 	for _, f := range httpFilters {
 		if grpc && !f.grpc || f.of == nil {
 			continue

@@ -52,6 +52,7 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 	if sidecars {
 		retry = retry.behindSidecars()
 	}
+	h, denied := w.dialect.withContent(h)
 	m, err := virtualHost(h, retry, has)
 	if err != nil {
 		return nil, err
@@ -68,7 +69,7 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 	if err != nil {
 		return nil, err
 	}
-	r.Missing = missing
+	r.Missing = missing | denied
 	return r, nil
 }
 

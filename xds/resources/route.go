@@ -82,6 +82,8 @@ func route(r ir.Route, has func(string) bool) *routev3.Route {
 		out.Action = &routev3.Route_Redirect{Redirect: redirect(r)}
 	case r.Rule.GetAnswer() != nil:
 		answer(out, r.Rule.GetAnswer())
+	case r.Rule.GetFiles() != nil && r.Rule.GetService() == "":
+		out.Action = answering(404, "") // the file server responds first
 	case len(r.Backends) == 0 && (r.Cluster == "" || !has(r.Cluster)):
 		out.Action = answering(statusUnavailable, "no service "+r.Target+"\n")
 	default:
@@ -177,7 +179,7 @@ func unmatchedEntries(host ir.Host) (first, last []*routev3.Route, err error) {
 // withoutRoute applies a transform to an entry that belongs to no route. Access policies do not
 // guard such an entry, so a script sees only the response.
 func withoutRoute(out *routev3.Route, t *pb.Transform) ([]*routev3.Route, error) {
-	r := ir.Route{Policies: ir.Policies{Transform: &pb.Transform{Response: t.GetResponse(), Cors: t.GetCors()}}}
+	r := ir.Route{Policies: ir.Policies{Transform: &pb.Transform{Response: t.GetResponse(), Cors: t.GetCors(), ErrorPages: t.GetErrorPages()}}}
 	if err := enable(out, r); err != nil {
 		return nil, err
 	}

@@ -78,7 +78,7 @@ var fixedOperators = map[string]operator{
 	"scheme":                     {"REQ", "x-forwarded-proto"},
 	"request_id":                 {"REQ", requestID},
 	"forwarded_for":              {"REQ", "x-forwarded-for"},
-	"cache_status":               celOperator("response.code_details == 'cache.response_from_cache_filter' ? 'HIT' : 'MISS'"),
+	"cache_status":               celOperator(cacheStatus),
 }
 
 // format returns the format string for a template.

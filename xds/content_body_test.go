@@ -1,0 +1,94 @@
+package xds
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+// sink responds with the size of the request body.
+func sink(t *testing.T) int {
+	return handler(t, func(w http.ResponseWriter, r *http.Request) {
+		n, _ := io.Copy(io.Discard, r.Body)
+		fmt.Fprint(w, n)
+	})
+}
+
+func testBodySize(t *testing.T, s *contentSite) {
+	s.attach(t, pb.TargetKind_TARGET_KIND_SERVICE, "sink", &pb.Transform{MaxBodySize: proto.Uint64(1050)})
+	s.routing(t, "small", &pb.Route{Prefix: "/small", Service: "sink"})
+	s.routing(t, "split", &pb.Route{Prefix: "/split", Backends: []*pb.Backend{{Service: "sink"}, {Service: "echo", Weight: proto.Uint32(0)}}})
+	s.transform(t, "large", "sink", &pb.Transform{MaxBodySize: proto.Uint64(3 << 20)})
+	s.transform(t, "unlimited", "sink", &pb.Transform{MaxBodySize: proto.Uint64(0)})
+	s.sync(t)
+	http2 := s.overHTTP2(t).client
+	for _, c := range []struct {
+		path         string
+		size, status int
+	}{
+		{"/small", 0, 200},
+		{"/small", 1050, 200},
+		{"/small", 1051, 413},
+		{"/split", 1051, 413},
+		{"/large", 3 << 20, 200},
+		{"/unlimited", 5000, 200},
+	} {
+		for _, client := range []*http.Client{s.client, http2} {
+			for _, length := range []int{c.size, -1} {
+				req, err := http.NewRequestWithContext(t.Context(), "POST", "http://"+s.listen+c.path, strings.NewReader(strings.Repeat("a", c.size)))
+				check(err)
+				req.Host, req.ContentLength = "shop.example", int64(length)
+				res, err := client.Do(req)
+				if err != nil {
+					t.Fatalf("%+v with length %d: %v", c, length, err)
+				}
+				body, _ := io.ReadAll(res.Body)
+				res.Body.Close()
+				if res.StatusCode != c.status || c.status == 200 && string(body) != fmt.Sprint(c.size) {
+					t.Errorf("%+v over %s with length %d: %d %s", c, res.Proto, length, res.StatusCode, body)
+				}
+			}
+		}
+	}
+	body := "\r\ncontent-length: 1051\r\n\r\n" + strings.Repeat("a", 1051)
+	for _, claim := range []string{"upgrade: websocket", "upgrade: websocket\r\nconnection: upgrade", "upgrade: h2c\r\nconnection: upgrade", "upgrade: TLS/1.2\r\nconnection: upgrade"} {
+		if res, text := s.raw(t, "POST /small HTTP/1.1\r\nhost: shop.example\r\n"+claim+body); res.StatusCode < 400 {
+			t.Errorf("with %q the service received a large body: %d %s", claim, res.StatusCode, text)
+		}
+	}
+}
+
+func testBodySizeOfStreams(t *testing.T, s *contentSite) {
+	s.register(t, "socket", handler(t, func(w http.ResponseWriter, _ *http.Request) {
+		conn, stream, err := http.NewResponseController(w).Hijack()
+		check(err)
+		defer conn.Close()
+		fmt.Fprint(conn, "HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n")
+		_, _ = io.Copy(conn, stream)
+	}))
+	s.routing(t, "hold", &pb.Route{Prefix: "/hold", Service: "socket", Files: &pb.Files{Root: s.allowed}})
+	s.attach(t, onRoute, "hold", &pb.Transform{
+		MaxBodySize: proto.Uint64(10), Cache: &pb.Cache{Enabled: proto.Bool(true)}, ErrorPages: []*pb.ErrorPage{{Statuses: []uint32{503}, Body: "page"}},
+	})
+	s.sync(t)
+	status, socket := s.hold("shop.example", true)
+	if status != 101 {
+		t.Fatalf("the upgrade has status %d", status)
+	}
+	line := strings.Repeat("a", 100) + "\n"
+	fmt.Fprint(socket.(io.Writer), line)
+	if got, err := bufio.NewReader(socket).ReadString('\n'); got != line {
+		t.Errorf("the WebSocket returned %q, %v", got, err)
+	}
+	res, _ := s.overHTTP2(t).exchange("POST", "/small", strings.Repeat("a", 2000), "content-type: application/grpc")
+	if res.Header.Get("grpc-status") == "" || s.old && res.Header.Get("grpc-status") != "14" {
+		t.Errorf("a large call has the headers %v", res.Header)
+	}
+}
