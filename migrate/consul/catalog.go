@@ -137,6 +137,8 @@ func (c *catalogCopy) obstacle(there, here *node) (result, reason string) {
 		return Skipped, "it belongs to an agent or a server here"
 	case there.Node == nil:
 		return "", ""
+	case there.Node.Meta[wire.OriginKey] != "":
+		return Skipped, "a discovery provider of SuperCluster has registered it"
 	case here.Node == nil && len(there.Services) == 1 && there.Services[serverService] != nil:
 		return Skipped, "it is a Consul server without other services"
 	}

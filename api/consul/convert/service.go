@@ -261,6 +261,10 @@ func ServiceOf(in *pb.Instance) *wire.Service {
 // describeNative adds the weight, zone and named ports of an instance that was registered natively.
 func describeNative(s *wire.Service, in *pb.Instance) {
 	s.Weights.Passing = max(int(in.GetWeight()+registry.DefaultWeight/2)/registry.DefaultWeight, 1) // the inverse of nativeWeight
+	if origin := in.GetOrigin(); origin.GetProvider() == "consul" { // a provider that follows this API must not import it again
+		s.Meta = map[string]string{wire.OriginKey: origin.GetDiscovery()}
+		maps.Copy(s.Meta, in.GetMetadata())
+	}
 	if in.GetZone() != "" {
 		s.Locality = &wire.Locality{Region: in.GetRegion(), Zone: in.GetZone()}
 	}
