@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testca"
 )
 
@@ -23,7 +24,11 @@ type apiServer struct {
 	url, token string
 	cached     bool
 	client     *http.Client
+	args       []string
+	process    *procs.Process
 }
+
+const readerToken = "token-of-the-reader"
 
 // resource has the fields that the tests read from objects, lists and statuses.
 type resource struct {
@@ -59,16 +64,29 @@ func hasStatus(err error, code int) error {
 	return fmt.Errorf("want status %d, got %s", code, fmt.Sprint(err))
 }
 
+// startAPIServer starts an API server that stores its objects in the region.
 func startAPIServer(s *session, cached bool) *apiServer {
+	k := newAPIServer(s, cached, "--etcd-servers="+strings.Join(s.region.urls(), ","),
+		"--etcd-cafile=ca.pem", "--etcd-certfile=client.pem", "--etcd-keyfile=client.key")
+	k.launch()
+	return k
+}
+
+func (k *apiServer) launch() {
+	k.process = k.start("kube-apiserver", k.args...)
+	k.eventually("kube-apiserver", k.ready, k.process)
+}
+
+// newAPIServer prepares an API server with the flags for its storage. The token of its user `reader` is readerToken.
+func newAPIServer(s *session, cached bool, storage ...string) *apiServer {
 	address := freeAddresses(s.T, 1)[0]
 	k := &apiServer{session: s, url: "https://" + address, token: rand.Text(), cached: cached}
 	k.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: s.region.ca.Pool()}}}
 	s.Cleanup(k.client.CloseIdleConnections)
 	testca.Write(s.path("serving"), s.region.ca.Issue(testca.Names("127.0.0.1")))
-	s.check(os.WriteFile(s.path("tokens"), []byte(k.token+",admin,1,system:masters\n"), 0o600))
+	s.check(os.WriteFile(s.path("tokens"), []byte(k.token+",admin,1,system:masters\n"+readerToken+",reader,2\n"), 0o600))
 	args := []string{
-		"env", "GOGC=300", s.installed("servers/bin/kube-apiserver"), "--etcd-servers=" + strings.Join(s.region.urls(), ","),
-		"--etcd-cafile=ca.pem", "--etcd-certfile=client.pem", "--etcd-keyfile=client.key",
+		"env", "GOGC=300", s.installed("servers/bin/kube-apiserver"),
 		fmt.Sprint("--watch-cache=", cached), "--etcd-compaction-interval=4s", "--event-ttl=" + eventTTL.String(),
 		"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--secure-port=" + strings.TrimPrefix(address, "127.0.0.1:"),
 		"--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/24", "--token-auth-file=tokens",
@@ -80,7 +98,7 @@ func startAPIServer(s *session, cached bool) *apiServer {
 	} else {
 		args = append(args, "--authorization-mode=RBAC")
 	}
-	s.eventually("kube-apiserver", k.ready, s.start("kube-apiserver", args...))
+	k.args = append(args, storage...)
 	return k
 }
 

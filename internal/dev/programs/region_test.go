@@ -3,7 +3,9 @@ package programs
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -52,6 +54,7 @@ func startRegion(t *testing.T, programs []program) *region {
 	r.killed.Store(-1)
 	r.writeCredentials(group.Dir, operator)
 	testca.Write(filepath.Join(group.Dir, "node"), r.ca.Issue(testca.Names("127.0.0.1")))
+	check(t, os.WriteFile(filepath.Join(group.Dir, "secrets.key"), []byte(base64.StdEncoding.EncodeToString([]byte(rand.Text() + rand.Text())[:32])), 0o600))
 	r.configure(t)
 	for i := range nodeCount {
 		check(t, r.start(i, "--bootstrap"))
@@ -137,7 +140,7 @@ func (r *region) configure(t *testing.T) {
 		text, err := json.Marshal(object{
 			"node": nodeName(i), "data-dir": nodeName(i), "members": members, "listen": listen[i], "operators": []string{operator},
 			"tls": object{"cert": "node.pem", "key": "node.key", "client-ca": "ca.pem"}, "log": object{"level": "warn"},
-			"region": datacenter, "dns": object{"consul": true},
+			"region": datacenter, "dns": object{"consul": true}, "secrets": object{"key": "secrets.key"},
 		})
 		check(t, err)
 		check(t, os.WriteFile(filepath.Join(r.group.Dir, nodeName(i)+".json"), text, 0o600))
