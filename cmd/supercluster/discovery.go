@@ -10,13 +10,19 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/discovery"
+	"supercluster/registry/discovery/consul"
 	"supercluster/registry/discovery/dns"
+	"supercluster/registry/discovery/etcd"
+	"supercluster/registry/discovery/kubernetes"
 	"supercluster/registry/discoveryspec"
 )
 
 // discoveryFactories has the provider of each type of source.
 var discoveryFactories = map[string]discovery.Factory{
-	discoveryspec.DNS: dns.New,
+	discoveryspec.Kubernetes: kubernetes.New,
+	discoveryspec.Consul:     consul.New,
+	discoveryspec.Etcd:       etcd.New,
+	discoveryspec.DNS:        dns.New,
 }
 
 // makeDiscovery creates the part that runs discovery providers.

@@ -89,7 +89,7 @@ func (a *access) use(fn func(Provider) error) (err error) {
 			WithHint("set discovery.in-cluster on every server, and write the resource with a region-wide credential")
 	}
 	p, err := factory(proto.CloneOf(a.spec), Environment{
-		Dial: a.dial, Secret: a.secret, TLS: a.tls, Log: log,
+		Dial: a.dial, Secret: a.secret, TLS: a.tls, Imported: a.imported, Log: log,
 		Selects: func(service string) bool { return discoveryspec.Selects(a.spec, service) },
 		Owner:   strings.Join([]string{a.cfg.Views.View().Region(), a.ref.Tenant, a.ref.Namespace, a.ref.Name}, "/"),
 	})
@@ -98,6 +98,15 @@ func (a *access) use(fn func(Provider) error) (err error) {
 	}
 	a.provider = p
 	return fn(p)
+}
+
+func (a *access) imported(service string) string {
+	for _, in := range localInstances(a.cfg.Views.View(), a.ref.Service(serviceName(a.spec, service))) {
+		if origin := in.Instance.GetOrigin(); origin.GetDiscovery() == a.ref.Name {
+			return origin.GetObject()
+		}
+	}
+	return ""
 }
 
 func (a *access) dial(ctx context.Context, network, address string) (net.Conn, error) {

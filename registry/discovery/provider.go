@@ -75,6 +75,8 @@ type Environment struct {
 	TLS func(ctx context.Context, settings *pb.DiscoveryTLS) (*tls.Config, error)
 	// Selects reports whether a service of the source is imported, so that a provider can skip the others.
 	Selects func(service string) bool
+	// Imported returns the Object of an instance that is currently imported for a service of the source, or "".
+	Imported func(service string) string
 	// Owner identifies this region and this discovery resource in what a Registrar writes.
 	Owner string
 	Log   *slog.Logger

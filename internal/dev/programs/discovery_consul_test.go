@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
+	"testing"
 
 	"golang.org/x/sync/errgroup"
 
@@ -187,8 +187,10 @@ func (c *consulSource) testRegistration(d, other *discovery) {
 	c.awaitRegistered("10.3.0.1:80 [v1] a [{passing}]", "10.3.0.2:80 [v1] a [{passing}]")
 	d.cli(fmt.Sprintf(cartInstance, 2, true), "apply", "-f", "-")
 	node := c.awaitRegistered("10.3.0.1:80 [v1] a [{passing}]", "10.3.0.2:80 [v1] a [{critical}]")
-	c.write("catalog/deregister", object{"Node": node})
-	c.awaitRegistered("10.3.0.1:80 [v1] a [{passing}]", "10.3.0.2:80 [v1] a [{critical}]")
+	if !testing.Short() { // it is restored with the next periodic registration
+		c.write("catalog/deregister", object{"Node": node})
+		c.awaitRegistered("10.3.0.1:80 [v1] a [{passing}]", "10.3.0.2:80 [v1] a [{critical}]")
+	}
 
 	// An instance that Consul gets later shows that both providers have read the service.
 	c.add(1, "cart")
@@ -230,17 +232,14 @@ func (c *consulSource) testExpiry(d *discovery) {
 	testOwnConsulAPI(newDiscovery(c.session, "loop"))
 }
 
-// testOwnConsulAPI lets a provider follow, and register in, the namespace that it writes to.
+// testOwnConsulAPI lets a provider follow, and register in, the namespace that it writes to. The provider
+// would refuse the address of a server, but cannot know that of a load balancer.
 func testOwnConsulAPI(d *discovery) {
-	ca, err := os.ReadFile(d.path("ca.pem"))
-	d.check(err)
+	balancer := startGate(d.session, "https://"+d.region.http[d.region.followerNode()], func(*http.Request) bool { return false })
 	d.cli(fmt.Sprintf("{kind: binding, name: loop, namespaces: [loop], roles: [admin], subjects: [{token: loop}]}\n---\n"+cartInstance, 1, false), "apply", "-f", "-")
 	d.apply(object{
 		"secret": strings.TrimSpace(d.cli("", "token", "create", "loop")), "service_prefix": "copy-",
-		"consul": object{
-			"address": "https://" + d.region.http[d.region.followerNode()], "tls": object{"ca": string(ca)}, "token_secret": "credential",
-			"namespace": "loop", "register": []string{"*"},
-		},
+		"consul": object{"address": balancer.url, "token_secret": "credential", "namespace": "loop", "register": []string{"*"}},
 	})
 	for count := uint32(1); count <= 3; count++ {
 		d.cli(fmt.Sprintf(cartInstance, count, false), "apply", "-f", "-")

@@ -68,7 +68,15 @@ func (r *Rig) Environment() discovery.Environment {
 		},
 		TLS:     func(context.Context, *pb.DiscoveryTLS) (*tls.Config, error) { return &tls.Config{}, nil },
 		Selects: func(service string) bool { return service != "excluded" },
-		Owner:   "dc1/default/default/old", Log: slog.New(slog.DiscardHandler),
+		Imported: func(service string) string {
+			for _, e := range r.Endpoints() {
+				if e.Service == service {
+					return e.Object
+				}
+			}
+			return ""
+		},
+		Owner: "dc1/default/default/old", Log: slog.New(slog.DiscardHandler),
 	}
 }
 

@@ -5,7 +5,7 @@
 // service. It blocks on four lists: the services, the nodes, and the critical and warning checks. The checks name
 // the services that they affect. After another change, the provider compares the index of each service.
 //
-// Calls of Follow must not overlap. Register is safe for concurrent use.
+// Calls of Follow must not overlap, and neither must calls of Register.
 package consul
 
 import (
@@ -14,8 +14,6 @@ import (
 	"net/url"
 	"strconv"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/retry"
@@ -52,22 +50,14 @@ func New(spec *pb.Discovery, env discovery.Environment) (discovery.Provider, err
 	return &provider{spec: spec.GetConsul(), env: env, address: address, problems: map[string]bool{}, registrar: newRegistrar(env.Owner)}, nil
 }
 
-// Follow implements discovery.Provider. It also restores the registered instances if Consul loses them.
+// Follow implements discovery.Provider.
 func (p *provider) Follow(ctx context.Context, sink discovery.Sink) error {
 	c, err := p.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return newFollower(p, c, sink).run(ctx) })
-	if len(p.spec.GetRegister()) > 0 {
-		group.Go(func() error {
-			p.keepRegistered(ctx, c)
-			return nil
-		})
-	}
-	return group.Wait()
+	return newFollower(p, c, sink).run(ctx)
 }
 
 // client makes requests to one datacenter and namespace.

@@ -169,7 +169,6 @@ func TestRegister(t *testing.T) {
 		r.Follow(p)
 		expect := func(writes, instances int) {
 			t.Helper()
-			time.Sleep(2 * restorePause)
 			r.Expect()
 			f.change(func() {
 				if f.writes != writes || len(f.instances) != instances {
@@ -195,6 +194,9 @@ func TestRegister(t *testing.T) {
 			}
 		})
 		f.remove("web.a")
+		if err := register(a, b); err != nil {
+			t.Fatal(err)
+		}
 		expect(3, 2)
 		b.Draining = true
 		if err := register(a, b, discovery.Endpoint{Service: "forbidden", Port: 80}); err == nil {

@@ -9,15 +9,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/internal/retry"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
 	"supercluster/registry/discovery"
@@ -31,17 +28,11 @@ const (
 	// Consul's limits for Meta.
 	maxMeta, maxMetaKey, maxMetaValue = 64, 128, 512
 	maxNodeLabel                      = 40
-	// restorePause is the least time between two checks that nothing is missing.
-	restorePause = time.Second
 )
 
 // registrar keeps our instances on a node of Consul's catalog that has no agent.
 type registrar struct {
 	owner, node string
-
-	mu sync.Mutex
-	// wanted has the registrations by service ID. It is nil before the first call of Register.
-	wanted map[string]registration
 }
 
 type registration struct {
@@ -54,7 +45,8 @@ func newRegistrar(owner string) registrar {
 	return registrar{owner: owner, node: fmt.Sprintf("supercluster-%s-%x", label[:min(len(label), maxNodeLabel)], sum[:4])}
 }
 
-// Register implements discovery.Registrar. It writes only what differs, and removes the node with its last instance.
+// Register implements discovery.Registrar. It writes what differs from Consul's current state, and removes the node with
+// its last instance.
 func (p *provider) Register(ctx context.Context, instances []discovery.Endpoint) error {
 	wanted := map[string]registration{}
 	for i := range instances {
@@ -64,44 +56,20 @@ func (p *provider) Register(ctx context.Context, instances []discovery.Endpoint)
 			wanted[r.service.ID] = r
 		}
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.wanted = wanted
 	c, err := p.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return p.reconcile(ctx, c)
+	return p.reconcile(ctx, c, wanted)
 }
 
-// keepRegistered repairs the node whenever its checks change, until ctx ends. Each service has a check.
-func (r *registrar) keepRegistered(ctx context.Context, c *client) {
-	for index := uint64(0); ; {
-		r.mu.Lock()
-		err := r.reconcile(ctx, c)
-		r.mu.Unlock()
-		// Errors are left to Register and to the follower, which meet them too.
-		if err != nil {
-			retry.Sleep(ctx, waitTime)
-		}
-		if !retry.Sleep(ctx, restorePause) {
-			return
-		}
-		index, _ = c.await(ctx, "health/node/"+r.node, index, nil)
-	}
-}
-
-// reconcile requires the lock.
-func (r *registrar) reconcile(ctx context.Context, c *client) error {
-	if r.wanted == nil {
-		return nil
-	}
+func (r *registrar) reconcile(ctx context.Context, c *client, wanted map[string]registration) error {
 	have, err := r.read(ctx, c)
 	if err != nil {
 		return err
 	}
-	if len(r.wanted) == 0 && have != nil {
+	if len(wanted) == 0 && have != nil {
 		return c.put(ctx, "catalog/deregister", wire.Deregistration{Node: r.node})
 	}
 	// The group has no context, so that one rejected instance does not hold up the others.
@@ -118,13 +86,13 @@ func (r *registrar) reconcile(ctx context.Context, c *client) error {
 			return err
 		})
 	}
-	for id, want := range r.wanted {
+	for id, want := range wanted {
 		if !want.equal(have[id]) {
 			write("catalog/register", r.body(want))
 		}
 	}
 	for id := range have {
-		if _, ok := r.wanted[id]; !ok {
+		if _, ok := wanted[id]; !ok {
 			write("catalog/deregister", wire.Deregistration{Node: r.node, ServiceID: id})
 		}
 	}

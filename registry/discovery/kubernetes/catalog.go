@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"supercluster/internal/fault"
@@ -16,7 +17,7 @@ const maxObjects = 500_000
 // catalog keeps the selected EndpointSlices, because what one contributes depends on the others of its service.
 type catalog struct {
 	qualify bool
-	selects func(string) bool
+	env     discovery.Environment
 
 	mu sync.Mutex
 	*listing
@@ -39,13 +40,13 @@ type service struct {
 
 // choice selects among the slices of a service.
 type choice struct {
-	// owner is the Service, as NAMESPACE/NAME, whose slices are imported.
+	// owner is the namespace whose slices are imported.
 	owner   string
 	hasIPv4 bool
 }
 
-func newCatalog(qualify bool, selects func(string) bool) *catalog {
-	c := &catalog{qualify: qualify, selects: selects}
+func newCatalog(qualify bool, env discovery.Environment) *catalog {
+	c := &catalog{qualify: qualify, env: env}
 	c.listing = c.newListing()
 	return c
 }
@@ -60,7 +61,7 @@ func (c *catalog) serviceName(s *endpointSlice) string {
 	if name != "" && c.qualify {
 		name += "-" + s.Metadata.Namespace
 	}
-	if name == "" || !c.selects(name) {
+	if name == "" || !c.env.Selects(name) {
 		return ""
 	}
 	return name
@@ -77,6 +78,8 @@ func (c *catalog) replace(next *listing, sink discovery.Sink) {
 	for name, s := range next.services {
 		if before := c.services[name]; before != nil {
 			s.owner = before.owner
+		} else if object := strings.Split(c.env.Imported(name), "/"); len(object) > 1 { // KIND/NAMESPACE/NAME, from an earlier leader
+			s.owner = object[1]
 		}
 		s.choose()
 		for group := range s.slices {
@@ -163,29 +166,27 @@ func (l *listing) remove(group string) string {
 	return name
 }
 
-func ownerOf(s *endpointSlice) string {
-	return s.Metadata.Namespace + "/" + s.Metadata.Labels[serviceLabel]
-}
-
 // choose keeps the owner while it has a slice. Otherwise, the Service with the oldest slice takes the name.
 func (s *service) choose() {
 	all := slices.Collect(maps.Values(s.slices))
-	if !slices.ContainsFunc(all, func(slice *endpointSlice) bool { return ownerOf(slice) == s.owner }) {
+	if !slices.ContainsFunc(all, func(slice *endpointSlice) bool { return slice.Metadata.Namespace == s.owner }) {
 		oldest := all[0]
 		for _, slice := range all {
-			if slice.Metadata.CreationTimestamp+ownerOf(slice) < oldest.Metadata.CreationTimestamp+ownerOf(oldest) {
+			if a, b := &slice.Metadata, &oldest.Metadata; a.CreationTimestamp+a.Namespace < b.CreationTimestamp+b.Namespace {
 				oldest = slice
 			}
 		}
-		s.owner = ownerOf(oldest)
+		s.owner = oldest.Metadata.Namespace
 	}
-	s.hasIPv4 = slices.ContainsFunc(all, func(slice *endpointSlice) bool { return slice.AddressType == "IPv4" && ownerOf(slice) == s.owner })
+	s.hasIPv4 = slices.ContainsFunc(all, func(slice *endpointSlice) bool {
+		return slice.AddressType == "IPv4" && slice.Metadata.Namespace == s.owner
+	})
 }
 
 func (s *service) endpoints(name, group string) (endpoints []discovery.Endpoint, problem string) {
 	slice := s.slices[group]
-	if ownerOf(slice) != s.owner {
-		return nil, fmt.Sprintf("the Service %s already has the name %s; set qualify_names, or list the namespaces to follow", s.owner, name)
+	if slice.Metadata.Namespace != s.owner {
+		return nil, fmt.Sprintf("a Service in the namespace %s already has the name %s; set qualify_names, or list the namespaces to follow", s.owner, name)
 	}
 	endpoints, problem = slice.endpoints(name)
 	if slice.AddressType == "IPv6" && s.hasIPv4 { // a dual-stack Service lists each pod once for each family

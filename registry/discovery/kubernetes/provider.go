@@ -47,7 +47,7 @@ type provider struct {
 // New is the discovery.Factory for Kubernetes.
 func New(spec *pb.Discovery, env discovery.Environment) (discovery.Provider, error) {
 	k := spec.GetKubernetes()
-	p := &provider{spec: k, env: env, accountDir: serviceAccountDir, catalog: newCatalog(k.GetQualifyNames(), env.Selects)}
+	p := &provider{spec: k, env: env, accountDir: serviceAccountDir, catalog: newCatalog(k.GetQualifyNames(), env)}
 	if p.namespaces = slices.Compact(slices.Sorted(slices.Values(k.GetNamespaces()))); len(p.namespaces) == 0 {
 		p.namespaces = []string{""}
 	}

@@ -139,8 +139,13 @@ func TestFollow_NeverMergesNamespaces(t *testing.T) {
 		if problem := r.Problems()["endpointslice/staging/a"]; !strings.Contains(problem, "qualify_names") {
 			t.Errorf("got the problem %q", problem)
 		}
+		r.Follow(r.Provider(New, &pb.Discovery{Kubernetes: &pb.KubernetesDiscovery{Address: "http://api.test"}})) // as on a new leader
+		r.Expect("web/pod 10.0.0.2:80 PASSING")
+	})
+	bubble.Test(t, func(t *testing.T) {
+		r, api, _ := follow(t, &pb.KubernetesDiscovery{}, staging, shop)
 		api.send("DELETED", shop)
-		r.Expect("web/pod 10.0.0.1:80 PASSING")
+		r.Expect("web/pod 10.0.0.3:80 PASSING")
 		if len(r.Problems()) > 0 {
 			t.Errorf("got the problems %v", r.Problems())
 		}
@@ -265,7 +270,7 @@ func TestCatalog_EventsEqualAList(t *testing.T) {
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		watched, listed := testdiscovery.New(t), testdiscovery.New(t)
-		c, current := newCatalog(false, watched.Environment().Selects), map[string]*endpointSlice{}
+		c, current := newCatalog(false, watched.Environment()), map[string]*endpointSlice{}
 		pick := func(of ...string) string { return of[random.IntN(len(of))] }
 		for step := range 60 {
 			s := parseSlice(t, sliceOf(pick("a", "b"), pick("1", "2", "3"), pick("web", "api", "excluded"), pick("10.0.0.1", "10.0.0.2", "fd00::1")))
