@@ -1,0 +1,169 @@
+package nginx
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+// guard runs the limits and the access phase. It returns false if the request is refused.
+func (r *request) guard() bool {
+	if len(r.limits) == 0 {
+		r.limits = slices.Concat(r.rateLimits(), r.connectionLimits())
+	}
+	rules, policy := r.addressRulesOf(r.block), &pb.Access{}
+	basic, external := active(r.block.setting("auth_basic")), active(r.block.setting("auth_request"))
+	if r.block.holder("auth_basic_user_file") == nil {
+		basic = nil // NGINX ignores auth_basic without it
+	}
+	if rules.broken != nil {
+		r.close(rules.broken)
+	}
+	if len(rules.allowed)+len(rules.denied) > 0 {
+		r.checkClientAddress(rules.from[0])
+	}
+	r.spend(len(rules.from))
+	if satisfy := r.block.setting("satisfy"); satisfy.arg(0) == "any" && (basic != nil || external != nil) {
+		if r.admitsByAddress(satisfy, rules) {
+			return true
+		}
+		if basic != nil && external != nil {
+			satisfy.Manual("An access policy requires both the password and the approval of the service. Remove one of them.")
+		}
+		rules = &addressRules{}
+	}
+	if rules.refusesAll() {
+		r.use(rules.from[len(rules.from)-1])
+		r.fail(403)
+		return false
+	}
+	allow, deny := rules.lists()
+	for clients := range slices.Chunk(allow, 64) {
+		policy.Allow = append(policy.Allow, &pb.AccessRule{Clients: clients})
+	}
+	for clients := range slices.Chunk(deny, 64) {
+		policy.Deny = append(policy.Deny, &pb.AccessRule{Clients: clients})
+	}
+	r.guardedBy = with(r.guardedBy, rules.from...)
+	if basic != nil {
+		r.basic(basic, policy)
+	}
+	if external != nil {
+		policy.External = r.external(external)
+	}
+	r.require(unlessEmpty(policy))
+	return true
+}
+
+// active returns a directive unless it is `off`.
+func active(n *node) *node {
+	if n.arg(0) == "off" {
+		return nil
+	}
+	return n
+}
+
+// admitsByAddress reports whether `satisfy any` lets the client in without credentials.
+func (r *request) admitsByAddress(satisfy *node, rules *addressRules) bool {
+	networks, admits := rules.allowed, yes
+	if rules.rest == "allow" {
+		networks, admits = rules.denied, no
+	}
+	got := r.test(func(w condition) []branch { return w.forkClients(networks) })
+	if got == undecided {
+		satisfy.Manual("A route matches at most %d networks, so all clients need credentials. Merge the networks.", maxClients)
+	}
+	return got == admits
+}
+
+// require adds the policy of a location to that of the locations that the request has passed.
+func (r *request) require(policy *pb.Access) {
+	if policy == nil {
+		return
+	}
+	// Like NGINX, the gateway then takes `;` literally instead of rejecting it.
+	policy.LiteralPaths = true
+	switch {
+	case r.access == nil && r.tried != nil:
+		r.tried.by.Differs("The access rules of the fallback also apply to the files.")
+		fallthrough
+	case r.access == nil:
+		r.access = policy
+	case !proto.Equal(r.access, policy):
+		n := r.guardedBy[len(r.guardedBy)-1]
+		n.Manual("Requests pass this rule after different ones, but a route has one access policy. Combine the rules in it.")
+		r.close(n)
+	}
+}
+
+// checkClientAddress closes the route if the listener finds the client's address in another way than the block does.
+func (r *request) checkClientAddress(rule *node) {
+	if wanted := realIP(r.block); slices.ContainsFunc(r.when.listeners, func(l *listener) bool { return l.realIP != wanted }) {
+		rule.Manual("The listener takes the client's address from other real_ip settings than this block. Give all servers of the port the same settings.")
+		r.close(rule)
+	}
+}
+
+// external converts auth_request.
+func (r *request) external(n *node) *pb.ExternalAuthorization {
+	r.guardedBy = with(r.guardedBy, n)
+	sub := r.follow(n, n.arg(0), forSubrequest)
+	rewrite := sub.route.GetRewrite()
+	path := cmp.Or(rewrite.GetPath(), rewrite.GetSubstitution())
+	if sub.route.GetService() == "" || path == "" || strings.Contains(path, `\`) || sub.closedBy != nil {
+		n.Manual("The subrequest does not go to a fixed path of an HTTP service. Add `external` to an access policy.")
+		r.close(n)
+		return nil
+	}
+	n.Differs("The check has the method and Host of the original request. Of its other headers, it has only Authorization, Cookie, Accept and those in `send`.")
+	out := &pb.ExternalAuthorization{Service: sub.route.GetService(), Path: path, Accept_2Xx: true, Timeout: durationpb.New(time.Minute)}
+	headers := sub.transform.GetRequest().GetHeaders()
+	out.Headers = maps.Clone(headers.GetSetTemplate())
+	for name, s := range headers.GetSet() {
+		put(&out.Headers, name, strings.ReplaceAll(s, "$", "$$"))
+	}
+	for _, passed := range sub.block.inherited("proxy_set_header") {
+		if name := strings.ToLower(passed.arg(0)); strings.ToLower(passed.arg(1)) == "$http_"+strings.ReplaceAll(name, "-", "_") &&
+			!slices.Contains(managedHeaders, name) && name != "host" {
+			out.Send = append(out.Send, name)
+		}
+	}
+	for _, name := range []string{"proxy_pass_request_body", "proxy_pass_request_headers"} {
+		sub.block.setting(name)
+	}
+	r.takeHeaders(out)
+	if page := r.errorPage(401); page != nil {
+		// The Location header of the service's response is not available, so only a template will do.
+		if out.LoginUrl = r.page(page).GetRedirect(); strings.Contains(out.GetLoginUrl(), "${header.") && len(out.GetTake()) > 0 {
+			page.Manual("The login URL cannot contain headers of the authorization service. Set `login_url` in the access policy.")
+		}
+	}
+	return out
+}
+
+// takeHeaders converts auth_request_set.
+func (r *request) takeHeaders(out *pb.ExternalAuthorization) {
+	for _, n := range r.block.inherited("auth_request_set") {
+		name := strings.TrimPrefix(n.arg(0), "$")
+		header, ok := strings.CutPrefix(r.expand(n, n.arg(1)).name(), "response_header.")
+		n.Converted()
+		switch {
+		case ok && header == "set-cookie":
+			r.set(name, nil) // the gateway passes cookies to the client itself
+		case ok && header != "location" && !slices.Contains(managedHeaders, header) && !slices.Contains(out.GetSend(), header):
+			if !slices.Contains(out.GetTake(), header) {
+				out.Take = append(out.Take, header)
+			}
+			r.set(name, variable("header."+header))
+		default:
+			r.set(name, unknown(n.arg(1)+" of the subrequest"))
+		}
+	}
+}

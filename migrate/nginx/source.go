@@ -1,0 +1,159 @@
+package nginx
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"supercluster/internal/fault"
+	"supercluster/migrate/conversion"
+)
+
+// A source finds and reads the files of a configuration.
+type source struct {
+	conversion.Options
+	main  string
+	bytes int // read so far
+}
+
+// configurationDirectories are the places where distributions keep nginx.conf.
+var configurationDirectories = []string{
+	"/etc/nginx/", "/usr/local/nginx/conf/", "/usr/local/etc/nginx/", "/usr/local/openresty/nginx/conf/", "/opt/homebrew/etc/nginx/",
+}
+
+// find returns the files that a path or a glob in the configuration refers to. Without a root, a copy
+// of the configuration directory takes precedence over the directory on this machine.
+func (s *source) find(name string) []string {
+	beside := func(relative string) []string {
+		// A fragment is usually one level below the directory of nginx.conf.
+		for _, dir := range []string{filepath.Dir(s.main), filepath.Join(filepath.Dir(s.main), "..")} {
+			if found := s.glob(dir, relative); len(found) > 0 || filepath.Base(s.main) == "nginx.conf" {
+				return found
+			}
+		}
+		return nil
+	}
+	if !filepath.IsAbs(name) {
+		if found := beside(name); len(found) > 0 || s.Root == "" {
+			return found
+		}
+		return s.glob(s.Root, configurationDirectories[0]+name)
+	}
+	for _, dir := range configurationDirectories {
+		if relative, ok := strings.CutPrefix(name, dir); ok && s.Root == "" {
+			if found := beside(relative); len(found) > 0 && !slices.Contains(found, filepath.Clean(s.main)) {
+				return found
+			}
+		}
+	}
+	return s.glob(s.Root, filepath.Clean(name))
+}
+
+func isGlob(name string) bool { return strings.ContainsAny(name, "*?[") }
+
+var globQuoter = strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`, `\`, `\\`)
+
+func (s *source) glob(dir, name string) []string {
+	found, _ := filepath.Glob(filepath.Join(globQuoter.Replace(dir), name)) // a malformed pattern matches nothing
+	return slices.DeleteFunc(found, func(file string) bool {
+		return strings.HasPrefix(filepath.Base(file), ".") && !strings.HasPrefix(filepath.Base(name), ".")
+	})
+}
+
+// resolve follows symbolic links with absolute targets inside the root, such as those in sites-enabled.
+func (s *source) resolve(file string) string {
+	for i := 0; i < maxDepth && s.Root != ""; i++ {
+		target, err := os.Readlink(file)
+		if err != nil || !filepath.IsAbs(target) || strings.HasPrefix(target, filepath.Clean(s.Root)+"/") {
+			break
+		}
+		file = filepath.Join(s.Root, target)
+	}
+	return file
+}
+
+var errTooLarge = errors.New("the files of the configuration exceed " + fault.Size(maxBytes) + " in total")
+
+// read returns the text of a file. Only the main file can be a pipe.
+func (s *source) read(file string) (string, error) {
+	if file != s.main {
+		file = s.resolve(file)
+		if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {
+			return "", errors.New("not a regular file")
+		}
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return "", withoutPath(err)
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, int64(maxBytes-s.bytes)+1))
+	if err != nil {
+		return "", withoutPath(err)
+	}
+	if s.bytes += len(data); s.bytes > maxBytes {
+		return "", errTooLarge
+	}
+	return strings.TrimPrefix(string(data), "\ufeff"), nil
+}
+
+func withoutPath(err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return e.Err
+	}
+	return err
+}
+
+// data returns the text of a file that a directive names, such as a CA certificate.
+func (s *source) data(name string) (string, bool) {
+	found := s.find(name)
+	if len(found) != 1 || isGlob(name) {
+		return "", false
+	}
+	text, err := s.read(found[0])
+	return text, err == nil
+}
+
+var (
+	// environmentName matches what is an environment variable by convention.
+	environmentName = regexp.MustCompile(`\$\{[A-Z][A-Z0-9_]*\}|\$[A-Z][A-Z0-9_]*\b`)
+	reference       = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)(:?-[^{}\n]{0,1024})?\}|([A-Za-z_]\w*))`)
+	oneLine         = strings.NewReplacer("\r", "", "\n", " ")
+)
+
+// substitute replaces the environment variables that are set, as envsubst does in the NGINX image.
+// It never replaces a variable of NGINX itself.
+func (s *source) substitute(text string) (string, error) {
+	var b strings.Builder
+	for {
+		at := strings.IndexByte(text, '$')
+		if at < 0 {
+			return b.String() + text, nil
+		}
+		b.WriteString(text[:at])
+		m := reference.FindStringSubmatch(text[at:])
+		if m == nil {
+			m = []string{"$", "", "", ""}
+		}
+		text = text[at+len(m[0]):]
+		name, value, isSet := m[1]+m[3], "", false
+		if s.Env != nil && name != "" && !isBuiltIn(name) {
+			value, isSet = s.Env(name)
+		}
+		switch {
+		case m[2] != "" && (!isSet || value == "" && m[2][0] == ':'):
+			_, value, _ = strings.Cut(m[2], "-")
+		case !isSet:
+			value = m[0]
+		}
+		if s.bytes += max(0, len(value)-len(m[0])); s.bytes > maxBytes {
+			return "", errTooLarge
+		}
+		b.WriteString(oneLine.Replace(value))
+	}
+}

@@ -1,0 +1,115 @@
+package nginx
+
+import (
+	"slices"
+	"strings"
+
+	"supercluster/migrate/conversion"
+)
+
+// survey gives the verdicts that do not depend on requests, and finds the barriers of each block.
+func (c *converter) survey(block *node) {
+	for _, n := range block.children {
+		_, isConverted := converted[n.name]
+		fixed, isFixed := fixedVerdicts[n.name]
+		switch {
+		case n.name == missing:
+			block.barrier = n
+		case isConverted:
+			c.checkEnvironment(n)
+		case isFixed && fixed.verdict != conversion.NotNeeded && (n.arg(0) == "off" || n.arg(0) == "0" && fixed.verdict == conversion.Manual):
+			n.NotNeeded("The gateway does not do this either.")
+		case isFixed && fixed.verdict == conversion.NotNeeded:
+			n.NotNeeded("%s", fixed.note)
+		case isFixed && fixed.verdict == conversion.Different:
+			n.Differs("%s", fixed.note)
+		case isFixed:
+			n.Manual("%s", fixed.note)
+		default:
+			judgeForeign(n)
+		}
+		if !n.holdsData() && (isConverted || n.name == "events") {
+			c.survey(n)
+		}
+	}
+}
+
+// judgeForeign gives the verdict for a directive that is in no table.
+func judgeForeign(n *node) {
+	switch {
+	case runsCode(n):
+		n.Manual("The gateway cannot do this, so the location responds with status 501. Run the application behind an HTTP server, and route to that.")
+	case slices.ContainsFunc(scriptModules, func(prefix string) bool { return strings.HasPrefix(n.name, prefix) }):
+		n.NotNeeded("It only adjusts a protocol that the gateway does not use.")
+	case strings.HasSuffix(n.name, "_pass_request_body") || strings.HasSuffix(n.name, "_pass_request_headers"):
+		if n.arg(0) == "on" {
+			n.NotNeeded("This is the default.")
+		}
+	case len(n.args) == 1 && n.arg(0) == "off":
+		n.NotNeeded("It turns off a feature that the gateway does not have.")
+	case mayRestrict(n):
+		n.Manual("This directive may restrict access and has no equivalent. Write an access or waf policy instead.")
+		n.parent.barrier = n
+	case strings.Contains(n.name, "_by_lua"):
+		n.Manual("The Lua API of NGINX is not available. Port the code to `lua` in a transform policy.")
+	default:
+		n.Manual("This directive has no equivalent. Check whether you still need it.")
+	}
+}
+
+// checkEnvironment reports the environment variables of a directive that are not set.
+func (c *converter) checkEnvironment(n *node) {
+	for _, a := range n.args {
+		if !strings.Contains(a, "$") {
+			continue
+		}
+		for _, found := range environmentName.FindAllString(a, 8) {
+			if name := strings.Trim(found, "${}"); !c.defined[strings.ToLower(name)] && !isBuiltIn(strings.ToLower(name)) {
+				n.Manual("The environment variable %s is not set. Import again with --env %s=VALUE.", name, name)
+			}
+		}
+	}
+}
+
+// places lists the blocks that can contain the directives which are not inherited.
+var places = byName(map[string]string{
+	"location if limit_except": "proxy_pass grpc_pass",
+	"server location if":       "return rewrite set break",
+	"server location":          "location try_files if",
+	"server":                   "listen server_name",
+	"http stream":              "server upstream",
+})
+
+// judgeRest gives a verdict to the directives that no request has reached. skipped is the nearest
+// enclosing block that was not converted.
+func (c *converter) judgeRest(block, skipped *node) {
+	for _, n := range block.children {
+		where, isPlaced := places[n.name]
+		switch {
+		case n.Verdict != "" || n.Line == 0:
+		case skipped != nil:
+			n.Manual("Convert it together with `%s` at %s.", skipped.name, skipped.Position)
+		case isPlaced && !slices.Contains(strings.Fields(where), block.name) && block.name != "upstream" && block.within("stream") == nil:
+			n.Manual("NGINX does not accept this directive here. Move it into the right block and import again.")
+		default:
+			n.NotNeeded("It has no effect: it is overridden, or no request uses it.")
+		}
+		if n.holdsData() {
+			continue
+		}
+		if n.Verdict == conversion.Manual {
+			c.judgeRest(n, n)
+		} else {
+			c.judgeRest(n, skipped)
+		}
+	}
+}
+
+// reject records that the gateway does not accept what a directive was converted to.
+func reject(n *node, err error) {
+	if n.secret {
+		n.Manual("The gateway does not accept the value. Write this setting by hand.")
+		return
+	}
+	n.Manual("The gateway does not accept the result (%s). Write this setting by hand.", secretValue.ReplaceAllString(err.Error(), hidden))
+}
