@@ -122,7 +122,7 @@ func (s *source) data(name string) (string, bool) {
 var (
 	// environmentName matches what is an environment variable by convention.
 	environmentName = regexp.MustCompile(`\$\{[A-Z][A-Z0-9_]*\}|\$[A-Z][A-Z0-9_]*\b`)
-	reference       = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)(:?-[^{}\n]{0,1024})?\}|([A-Za-z_]\w*))`)
+	reference       = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)(:?-[^{}\n]*)?\}|([A-Za-z_]\w*))`)
 	oneLine         = strings.NewReplacer("\r", "", "\n", " ")
 )
 
@@ -136,7 +136,7 @@ func (s *source) substitute(text string) (string, error) {
 			return b.String() + text, nil
 		}
 		b.WriteString(text[:at])
-		m := reference.FindStringSubmatch(text[at:])
+		m := reference.FindStringSubmatch(text[at:min(len(text), at+1024)])
 		if m == nil {
 			m = []string{"$", "", "", ""}
 		}
