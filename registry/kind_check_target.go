@@ -46,6 +46,10 @@ func requestField(c *pb.Check) string {
 		return "body"
 	case c.GetFollowRedirects():
 		return "follow_redirects"
+	case len(c.GetExpectStatus()) > 0:
+		return "expect_status"
+	case c.GetExpectBody() != "":
+		return "expect_body"
 	}
 	return ""
 }
@@ -78,7 +82,7 @@ func normalRequest(field string, c *pb.Check) error {
 	if size > maxCheckHeaderBytes {
 		return fault.Field(field+".headers", "has %d bytes, the limit is %d", size, maxCheckHeaderBytes)
 	}
-	return nil
+	return valid.Expectation(field, c.GetMethod(), c.GetExpectStatus(), c.GetExpectBody())
 }
 
 func validCheckHeader(field string, c *pb.Check, h *pb.CheckHeader) error {
@@ -138,6 +142,7 @@ func SameQuestion(was, now *pb.Instance, old, next *pb.Check) bool {
 	return old.GetAddress() == next.GetAddress() && old.GetPort() == next.GetPort() && old.GetPath() == next.GetPath() &&
 		old.GetHost() == next.GetHost() && proto.Equal(old.GetTls(), next.GetTls()) && proto.Equal(old.GetUdp(), next.GetUdp()) &&
 		old.GetMethod() == next.GetMethod() && old.GetBody() == next.GetBody() && old.GetFollowRedirects() == next.GetFollowRedirects() &&
+		slices.Equal(old.GetExpectStatus(), next.GetExpectStatus()) && old.GetExpectBody() == next.GetExpectBody() &&
 		slices.EqualFunc(old.GetHeaders(), next.GetHeaders(), func(a, b *pb.CheckHeader) bool { return proto.Equal(a, b) })
 }
 

@@ -35,7 +35,7 @@ func normalInstanceFrom(origin *pb.InstanceOrigin, in *pb.Instance, k NamespaceK
 	if err := valid.UnreservedLabel("instance.service", in.GetService()); err != nil {
 		return nil, err
 	}
-	if err := normalAddress(out); err != nil {
+	if err := cmp.Or(normalAddress(out), policy.CheckBackup(out)); err != nil {
 		return nil, err
 	}
 	if out.Id == "" {
@@ -68,6 +68,13 @@ func normalInstanceFrom(origin *pb.InstanceOrigin, in *pb.Instance, k NamespaceK
 
 // normalAddress checks address and ports.
 func normalAddress(out *pb.Instance) error {
+	if valid.IsSocket(out.GetAddress()) {
+		if at := slices.IndexFunc(out.GetChecks(), func(c *pb.Check) bool { return Probes(c.GetType()) }); at >= 0 {
+			return fault.Field(valid.Indexed("instance.checks", at), "the servers cannot probe a Unix socket").
+				WithHint("use a ttl check, or `proxy_check` in a resilience policy")
+		}
+		return policy.CheckSocket(out)
+	}
 	address, err := valid.AddressOrHost("instance.address", out.GetAddress())
 	if err != nil {
 		return err
@@ -126,6 +133,10 @@ func normalPlace(out *pb.Instance) error {
 
 // defaultID is `<address>-<port>` without the colons of IPv6, which URLs and file names do not like.
 func defaultID(in *pb.Instance) string {
+	if valid.IsSocket(in.GetAddress()) {
+		sum := sha256.Sum256([]byte(in.GetAddress()))
+		return "unix-" + hex.EncodeToString(sum[:8])
+	}
 	host := strings.TrimLeft(strings.ReplaceAll(in.GetAddress(), ":", "-"), "-")
 	if len(host) > valid.MaxInstanceID-len("-65535") {
 		sum := sha256.Sum256([]byte(host))
@@ -222,7 +233,7 @@ func instanceLevel(in *pb.Instance) uint32 {
 	switch {
 	case in.GetSidecarPort() != 0 || in.GetProxyless(): // older nodes would send proxies around the sidecar
 		return record.LevelHardened
-	case hostName != nil || longTags || in.GetNode() != "" || in.GetConsulNode() != nil:
+	case hostName != nil || in.GetBackup() || longTags || in.GetNode() != "" || in.GetConsulNode() != nil:
 		return record.LevelHardened
 	}
 	return levelOfChecks(in.GetChecks())

@@ -62,6 +62,8 @@ type placedKind[M placedMessage] struct {
 	fits func(v *View, in NamespaceKey, m M) error
 	// salvage replaces a message of which only a part could be decoded; nil: the view leaves it out.
 	salvage func(part M) M
+	// guard returns a message as it is stored; nil: unchanged.
+	guard func(M) M
 }
 
 func (k placedKind[M]) row() Kind {
@@ -141,6 +143,13 @@ func (k placedKind[M]) put(v *View, m proto.Message, c Condition, w Write) (reco
 		}
 	}
 	setPlace(in, at, in.GetName())
-	op, err := putPlaced(ids, k.kind, in.GetName(), in, c.ExpectRevision, w)
+	stored := in
+	if k.guard != nil {
+		stored = k.guard(in)
+	}
+	op, err := putPlaced(ids, k.kind, in.GetName(), stored, c.ExpectRevision, w)
+	if err == nil && hasProxySettings(in) {
+		op.Txn.Needs = record.LevelHardened // older nodes would ignore them
+	}
 	return op, in, err
 }

@@ -44,6 +44,9 @@ func PutServiceOp(v *View, in *pb.Service, expect uint64, w Write) (record.Op, *
 	if err == nil && out.GetTls() != nil {
 		op.Txn.Needs = record.LevelBackendTLS // before, some proxies would send plain text
 	}
+	if err == nil && out.GetProxyProtocol() != 0 {
+		op.Txn.Needs = record.LevelHardened // older nodes would ignore the field
+	}
 	return op, out, err
 }
 
@@ -129,6 +132,9 @@ func normalService(out *pb.Service) error {
 	}
 	if err := protocol("service.protocol", out.GetProtocol()); err != nil {
 		return err
+	}
+	if _, ok := pb.ProxyProtocol_name[int32(out.GetProxyProtocol())]; !ok {
+		return fault.Field("service.proxy_protocol", "%d is not a version of the PROXY protocol", out.GetProxyProtocol()).WithHint("use v1 or v2")
 	}
 	if n := len(out.GetPorts()); n > maxPorts {
 		return fault.Field("service.ports", "has %d ports, the limit is %d", n, maxPorts)

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
 
@@ -65,15 +66,15 @@ func decodeService(r *record.Record, in NamespaceKey) (*pb.Service, bool) {
 	return s, true
 }
 
-// hiddenWeight is a bit in the stored weight of an instance that has a node or is in maintenance. Regions below
-// LevelHardened know neither, and would send it traffic that it must not get. They skip a record with such a weight.
+// hiddenWeight is a bit in the stored weight of an instance that has a node, is a backup or is in maintenance. Regions below
+// LevelHardened know none of these, and would send it traffic that it must not get. They skip a record with such a weight.
 const hiddenWeight = 1 << 30
 
 // encodeInstance returns the value of an instance's own record. It changes in while it runs.
 func encodeInstance(in *pb.Instance, maintenance bool) ([]byte, error) {
 	checks, weight := in.GetChecks(), in.GetWeight()
 	defer func() { in.Checks, in.Weight = checks, weight }()
-	if in.Checks = nil; maintenance || in.GetNode() != "" {
+	if in.Checks = nil; maintenance || in.GetNode() != "" || in.GetBackup() {
 		in.Weight |= hiddenWeight
 	}
 	return encode(in)
@@ -88,7 +89,7 @@ func decodeInstance(r *record.Record, in NamespaceKey) (*InstanceView, bool) {
 	}
 	p.Weight &^= hiddenWeight
 	addr, err := netip.ParseAddr(p.GetAddress())
-	if err != nil && !valid.IsResolvable(p.GetAddress()) || !instanceFits(p) {
+	if err != nil && !valid.IsResolvable(p.GetAddress()) && !isSocket(p) || !instanceFits(p) {
 		return nil, false
 	}
 	p.Tenant, p.Namespace, p.Service, p.Id = in.Tenant, in.Namespace, service, id
@@ -110,12 +111,17 @@ func decodeInstance(r *record.Record, in NamespaceKey) (*InstanceView, bool) {
 	return i, true
 }
 
+// isSocket reports whether an instance is a valid Unix socket.
+func isSocket(p *pb.Instance) bool {
+	return valid.IsSocket(p.GetAddress()) && policy.CheckSocket(p) == nil
+}
+
 // maxMilli is the year 9999 in Unix milliseconds.
 const maxMilli = 253_402_300_799_999
 
 // instanceFits reports whether numbers and labels of an instance fit into the view.
 func instanceFits(p *pb.Instance) bool {
-	if p.GetPort() == 0 && !mayLackPort(p) || p.GetPort() > 65535 || p.GetWeight() > maxWeight {
+	if p.GetPort() == 0 && !mayLackPort(p) && !isSocket(p) || p.GetPort() > 65535 || p.GetWeight() > maxWeight {
 		return false
 	}
 	if strings.ContainsRune(p.GetZone(), 0) || strings.ContainsRune(p.GetNode(), 0) || strings.ContainsRune(p.GetAddress(), 0) {
@@ -158,4 +164,20 @@ func decodeStatus(r *record.Record, id string) (*pb.CheckStatus, bool) {
 	}
 	s.CheckId = id
 	return s, true
+}
+
+// Host returns the address if it is a host name, and otherwise "".
+func (i *InstanceView) Host() string {
+	if i.Addr.IsValid() || i.Socket() != "" {
+		return ""
+	}
+	return i.Instance.GetAddress()
+}
+
+// Socket returns the path if the address is a Unix socket, and otherwise "".
+func (i *InstanceView) Socket() string {
+	if path, ok := strings.CutPrefix(i.Instance.GetAddress(), valid.SocketPrefix); ok {
+		return path
+	}
+	return ""
 }

@@ -188,7 +188,7 @@ type InstanceView struct {
 	Key InstanceKey
 	// Instance has the names of its key and of the region; checks, health and meta are beside it, not in it.
 	Instance *pb.Instance
-	// Addr is invalid if the address is a host name; see Host.
+	// Addr is invalid if the address is a host name or a Unix socket; see Host and Socket.
 	Addr netip.Addr
 	// Checks are ordered by id.
 	Checks []*pb.Check
@@ -237,14 +237,6 @@ func (i *InstanceView) CheckMeta(check string) (Meta, bool) {
 		return i.parts[at].meta, true
 	}
 	return Meta{}, false
-}
-
-// Host returns the address if it is a host name, and "" if it is an IP address.
-func (i *InstanceView) Host() string {
-	if i.Addr.IsValid() {
-		return ""
-	}
-	return i.Instance.GetAddress()
 }
 
 // HasTag reports whether the instance has a tag.

@@ -307,6 +307,11 @@ func guardRoutes(request proto.Message) bool {
 		if in, ok := r.GetResource().GetValue().(*pb.Resource_Route); ok {
 			at = &in.Route
 		}
+		if in, ok := r.GetResource().GetValue().(*pb.Resource_Gateway); ok {
+			plain := in.Gateway
+			in.Gateway = registry.GuardGateway(plain)
+			return in.Gateway != plain
+		}
 	}
 	if at == nil {
 		return false

@@ -7,6 +7,8 @@
 // a tier endpoints are grouped by zone. A region that is away keeps its endpoints: not hearing of it is no reason to drop
 // them. A region that is suspect stands where it stood. When this region is an island, nobody counts as away.
 //
+// The backups of a region follow its other endpoints, in one tier for each order, and precede the next region.
+//
 // When no endpoint is healthy anywhere, the plan is of those that fail, marked as last known, unless the definition of the
 // service says that it is fail-closed. Instances that were never checked, or that drain, are not among them.
 //

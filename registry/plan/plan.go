@@ -45,7 +45,7 @@ func For(v *registry.View, reach *Reach, c Client, q Query) (Plan, bool) {
 	for n := range b.shares {
 		b.region(&b.shares[n], n == len(b.shares)-1)
 	}
-	b.Rule = b.rule()
+	b.Rule = b.rule() + b.backupRule()
 	if len(b.Tiers) == 0 {
 		b.nobody()
 	}
@@ -134,7 +134,7 @@ func (b *builder) region(r *share, last bool) {
 	if b.owners == nil {
 		b.owners = make(map[Target]owner, len(serving))
 	}
-	serving = b.distinct(serving)
+	serving = b.distinct(b.byRank(serving))
 	// An address that serves under one name and drains under another serves.
 	b.Draining = append(b.Draining, b.distinct(draining)...)
 	slices.SortFunc(b.Excluded[from:], func(a, b Excluded) int { return cmp.Compare(a.Endpoint.Instance, b.Endpoint.Instance) })
@@ -145,15 +145,6 @@ func (b *builder) region(r *share, last bool) {
 		b.claimMeshAddresses(r)
 	}
 	b.tier(r, serving, false)
-}
-
-// tier makes the next tier of a region's endpoints, if there are any.
-func (b *builder) tier(r *share, serving []Endpoint, lastKnown bool) {
-	if r.serving = len(serving); r.serving > 0 {
-		b.Tiers = append(b.Tiers, Tier{
-			Priority: uint32(len(b.Tiers)), Localities: localities(serving, b.client), LastKnown: lastKnown,
-		})
-	}
 }
 
 // claim keeps the address of an instance that gets no traffic from the farther regions: here that address is this
@@ -239,13 +230,24 @@ func (b *builder) exclude(e Endpoint, reason string) {
 func (b *builder) endpoint(i *registry.InstanceView, r *share) Excluded {
 	q := &b.Query
 	number, hasPort := b.service.Port(i, q.Port)
-	hasPort = hasPort || q.Portless && q.Port == ""
+	socket := i.Socket()
+	if hasPort = hasPort || q.Portless && q.Port == ""; socket != "" {
+		number, hasPort = 0, q.Port == ""
+	}
 	x := Excluded{Endpoint: Endpoint{
 		Instance: i.Key.ID, Scope: r.scope, Revision: i.SourceRevision, Incarnation: i.SourceIncarnation,
 		Addr: netip.AddrPortFrom(i.Addr, number), Host: i.Host(), Weight: max(i.Instance.GetWeight(), 1),
 		Health: i.Health, Draining: i.Instance.GetDraining(), Region: r.region, Zone: i.Instance.GetZone(),
+		Socket: socket, Rank: Rank(i.Instance),
 	}}
+	b.Backups = b.Backups || x.Endpoint.Rank > 0
+	if q.CheckPort != "" && socket == "" {
+		x.Endpoint.CheckPort, _ = b.service.Port(i, q.CheckPort)
+	}
 	unreachable := b.throughMesh(&x.Endpoint, i)
+	if socket != "" {
+		unreachable = b.noSocket(&x.Endpoint)
+	}
 	unreachable = cmp.Or(unreachable, b.noPath(&x.Endpoint, r))
 	switch {
 	case b.only != nil && b.only.Alias != r.scope:

@@ -1,12 +1,14 @@
 package plan
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/registry/valid"
 	"supercluster/registry/workload"
 )
 
@@ -34,6 +36,8 @@ type Query struct {
 	MeshOnly bool
 	// Datagrams is set for UDP, which does not pass through sidecars. It requires Plaintext.
 	Datagrams bool
+	// CheckPort is the named port that the client probes, if that is not the one that gets the traffic.
+	CheckPort string
 }
 
 func (q *Query) matchesTag(i *registry.InstanceView) bool {
@@ -44,7 +48,7 @@ func (q *Query) matchesTag(i *registry.InstanceView) bool {
 }
 
 // Endpoint is one address of an instance. Its port is 0 where the instance has no such port: such an endpoint
-// is always excluded.
+// is always excluded, unless it is a Unix socket.
 type Endpoint struct {
 	Instance string
 	// Scope is the alias of its region in this store; with Instance it names the instance.
@@ -56,7 +60,9 @@ type Endpoint struct {
 	// Addr has only the port if Host is set: Addr.Port works, but Addr is not valid.
 	Addr netip.AddrPort
 	// Host is the address of the instance if that is a host name.
-	Host     string
+	Host string
+	// Socket is the path of the instance if that is a Unix socket. Addr is then not valid.
+	Socket   string
 	Weight   uint32
 	Health   pb.Health
 	Draining bool
@@ -66,10 +72,17 @@ type Endpoint struct {
 	Mutual bool
 	// SidecarPort is the port of the instance's sidecar, or 0 if it has none.
 	SidecarPort uint16
+	// CheckPort is the number of Query.CheckPort, or 0 if the instance has no such port.
+	CheckPort uint16
+	// Rank is above 0 for a backup; see Rank.
+	Rank uint8
 }
 
-// Address returns the IP address or the host name.
+// Address returns the IP address, the host name or unix:PATH.
 func (e *Endpoint) Address() string {
+	if e.Socket != "" {
+		return valid.SocketPrefix + e.Socket
+	}
 	if e.Host != "" {
 		return e.Host
 	}
@@ -79,11 +92,11 @@ func (e *Endpoint) Address() string {
 // Target is a comparable form of an endpoint's address and port.
 type Target struct {
 	Addr netip.AddrPort
-	Host string
+	Host string // or the path of a socket
 }
 
 // Target returns the address and port.
-func (e *Endpoint) Target() Target { return Target{e.Addr, e.Host} }
+func (e *Endpoint) Target() Target { return Target{e.Addr, cmp.Or(e.Host, e.Socket)} }
 
 // Locality is the endpoints of one zone, ordered by instance.
 type Locality struct {
@@ -101,6 +114,8 @@ type Tier struct {
 	Localities []Locality
 	// LastKnown: no endpoint of the service is healthy, and these are those that were last known.
 	LastKnown bool
+	// Standby is set for backups that follow another tier of their region.
+	Standby bool
 	// Behind are the instances that serve if the endpoints of the tier are mesh gateways. Clients cannot connect to them.
 	Behind []Endpoint
 }
@@ -122,6 +137,9 @@ type Excluded struct {
 	// failing: its checks are all that speaks against it, and each of them has said something.
 	failing bool
 }
+
+// Failing reports whether the instance is excluded only because its checks fail.
+func (x *Excluded) Failing() bool { return x.failing }
 
 // Text gives reason and output.
 func (x *Excluded) Text() string {
@@ -146,6 +164,8 @@ type Plan struct {
 	Regions []Region
 	// Island: this region reaches no other, and demotes none for it.
 	Island bool
+	// Backups is set if any instance of the service is a backup, whatever its health.
+	Backups bool
 	// Rule says what decided, for people.
 	Rule string
 	// Revision is that of the service's last change.

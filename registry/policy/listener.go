@@ -2,7 +2,6 @@ package policy
 
 import (
 	"cmp"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -22,18 +21,13 @@ func NormalizeListener(field string, l *pb.GatewayListener) error {
 	if err := valid.Label(field+".name", l.GetName()); err != nil {
 		return err
 	}
-	if l.GetPort() == 0 || l.GetPort() > 65535 {
-		return fault.Field(field+".port", "%d is not a valid port", l.GetPort()).WithHint("use 1 to 65535")
+	if err := normalBind(field, l); err != nil {
+		return err
 	}
-	address, err := netip.ParseAddr(cmp.Or(l.GetAddress(), "0.0.0.0"))
-	if err != nil || address.Zone() != "" {
-		return fault.Field(field+".address", "%s is not a valid IP address", valid.Quote(l.GetAddress())).WithHint("use 0.0.0.0 for all IPv4 addresses or :: for all IPv6 addresses")
-	}
-	l.Address = address.String()
 	if l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UNSPECIFIED {
 		l.Protocol = pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP
 	}
-	if err := fitsProtocol(field, l); err != nil {
+	if err := cmp.Or(fitsProtocol(field, l), normalClients(field, l), normalConnections(field, l)); err != nil {
 		return err
 	}
 	if err := normalCertificates(field, l); err != nil {
@@ -52,6 +46,7 @@ func fitsProtocol(field string, l *pb.GatewayListener) error {
 		https       = pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS
 		tls         = pb.ListenerProtocol_LISTENER_PROTOCOL_TLS
 		passthrough = pb.ListenerProtocol_LISTENER_PROTOCOL_PASSTHROUGH
+		udp         = pb.ListenerProtocol_LISTENER_PROTOCOL_UDP
 	)
 	for _, s := range []struct {
 		name      string
@@ -63,6 +58,14 @@ func fitsProtocol(field string, l *pb.GatewayListener) error {
 		{"http3", l.GetHttp3(), is(https), "HTTP/3 requires protocol https"},
 		{"redirect_https", l.GetRedirectHttps(), is(http), "redirect_https requires protocol http"},
 		{"trusted_hops", l.GetTrustedHops() != 0, is(http, https), "trusted_hops requires protocol http or https"},
+		{"proxy_protocol", l.GetProxyProtocol(), !is(udp), "the PROXY protocol requires connections"},
+		{"trusted_networks", len(l.GetTrustedNetworks()) > 0, is(http, https) || l.GetProxyProtocol(), "trusted_networks requires proxy_protocol, or protocol http or https"},
+		{"client_ip_header", l.GetClientIpHeader() != "", is(http, https), "client_ip_header requires protocol http or https"},
+		{"allow_clients", len(l.GetAllowClients()) > 0, !is(udp), "use an access policy with `clients` for the service"},
+		{"deny_clients", len(l.GetDenyClients()) > 0, !is(udp), "use an access policy with `clients` for the service"},
+		{"normalize_slashes", l.GetNormalizeSlashes(), is(http, https), "normalize_slashes requires protocol http or https"},
+		{"drop_underscore_headers", l.GetDropUnderscoreHeaders(), is(http, https), "drop_underscore_headers requires protocol http or https"},
+		{"min_tls_version", l.GetMinTlsVersion() != "", is(https, tls), "min_tls_version requires protocol https or tls"},
 		{"forward", len(l.GetForward()) > 0, !is(http, https), "HTTP requests are forwarded by the routes of the namespace"},
 	} {
 		if s.set && !s.fits {

@@ -17,8 +17,9 @@ const longest = time.Hour
 
 // NormalizeResilience validates the settings of a resilience policy and replaces synonyms.
 func NormalizeResilience(m *pb.Resilience) error {
-	if m.GetBalance() == nil && m.GetRetry() == nil && m.GetTimeouts() == nil && m.GetBreaker() == nil && m.GetOutliers() == nil && m.GetBounds() == nil {
-		return fault.Field("resilience", "has no settings").WithHint("set balance, retry, timeouts, breaker, outliers or bounds")
+	if m.GetBalance() == nil && m.GetRetry() == nil && m.GetTimeouts() == nil && m.GetBreaker() == nil && m.GetOutliers() == nil && m.GetBounds() == nil &&
+		m.GetProxyCheck() == nil {
+		return fault.Field("resilience", "has no settings").WithHint("set balance, retry, timeouts, breaker, outliers, bounds or proxy_check")
 	}
 	single := m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_ROUTE || m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_GATEWAY
 	if single {
@@ -27,6 +28,9 @@ func NormalizeResilience(m *pb.Resilience) error {
 		}
 	}
 	if err := normalBalance(m.GetBalance(), single); err != nil {
+		return err
+	}
+	if err := normalProxyCheck(m.GetProxyCheck()); err != nil {
 		return err
 	}
 	if err := normalTimeouts("resilience.timeouts", m.GetTimeouts()); err != nil {
@@ -60,6 +64,7 @@ func forSingleRequests(m *pb.Resilience) error {
 		{"breaker", m.GetBreaker() != nil},
 		{"outliers", m.GetOutliers() != nil},
 		{"bounds", m.GetBounds() != nil},
+		{"proxy_check", m.GetProxyCheck() != nil},
 		{"retry.budget", m.GetRetry().GetBudget() != 0},
 	} {
 		if part.there {

@@ -1,0 +1,18 @@
+package plan
+
+import "supercluster/region/record"
+
+// noSocket returns the reason if the client cannot use an endpoint that is a Unix socket.
+func (b *builder) noSocket(e *Endpoint) string {
+	switch q := &b.Query; {
+	case e.Scope != record.ScopeRegion:
+		return "the instance is a Unix socket in another region"
+	case q.Via == Direct || q.MeshOnly:
+		return "the instance is a Unix socket, which only proxies with --allow-path can use"
+	case q.Datagrams:
+		return "the instance is a Unix socket, which cannot receive UDP"
+	case b.strict:
+		return "the service requires mutual TLS, and the instance has no sidecar"
+	}
+	return ""
+}
