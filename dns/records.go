@@ -197,6 +197,9 @@ func remoteRegions(v *registry.View, set *rrset, p plan.Plan, used int) [][16]by
 func (b builder) addAddresses(set *rrset, tiers []plan.Tier, kind uint16) {
 	seen := map[netip.Addr]bool{}
 	for _, tier := range tiers {
+		if tier.Standby {
+			continue
+		}
 		for e := range endpoints(tier) {
 			addr := e.Addr.Addr().Unmap().WithZone("")
 			if e.Host != "" || seen[addr] {

@@ -24,6 +24,8 @@ type target struct {
 	path    string // path of an HTTP or HTTPS check, service of a gRPC check
 	host    string
 	request request      // of HTTP and HTTPS checks
+	expect  expectation  // of HTTP and HTTPS checks
+	header  proxyHeader  // for a service with the PROXY protocol
 	secure  bool         // a gRPC or h2ping check uses TLS
 	verify  verification // of checks that use TLS
 	udp     datagram     // of a UDP check
@@ -66,13 +68,15 @@ func newTarget(service *pb.Service, def *pb.Check, address string, port uint32) 
 		service = nil // its TLS settings describe the instances, not another host
 	}
 	t := target{
-		kind: def.GetType(), path: def.GetPath(), host: def.GetHost(), request: requestOf(def),
+		kind: def.GetType(), path: def.GetPath(), host: def.GetHost(), request: requestOf(def), expect: expectationOf(def),
 		secure: def.GetTls() != nil, verify: verificationOf(service, def), udp: datagramOf(def.GetUdp()),
 		timeout: min(timeout, maxTimeout), every: min(max(every, minInterval), maxInterval),
 		policy: check.Policy{Rise: def.GetRise(), Fall: max(def.GetFall(), 1), Warn: def.GetWarn()},
 		consul: def.GetConsul() != nil,
 	}
-	return t.at(cmp.Or(def.GetAddress(), address), uint16(cmp.Or(def.GetPort(), port)))
+	t = t.at(cmp.Or(def.GetAddress(), address), uint16(cmp.Or(def.GetPort(), port)))
+	t.header = proxyHeaderOf(service, t, port)
+	return t
 }
 
 // at returns the target with another IP address or host name, and port.
@@ -124,7 +128,7 @@ func failed(format string, args ...any) outcome {
 // prober runs single probes. It has no state: connections are passed in and returned.
 type prober struct {
 	// dialTenantBound replaces dial for tenant-bound targets.
-	dial, dialTenantBound func(ctx context.Context, kind pb.CheckType, addr string) (net.Conn, error)
+	dial, dialTenantBound dialFunc
 }
 
 // probe runs one probe within the target's time-out. conn is the connection that the last probe returned, or nil.
@@ -134,6 +138,7 @@ func (p prober) probe(ctx context.Context, t target, conn io.Closer) outcome {
 	if t.tenantBound {
 		p.dial = p.dialTenantBound
 	}
+	p.dial = t.header.after(p.dial)
 	if t.addr.Port() == 0 {
 		return failed("the instance has no port; set the port of the check")
 	}

@@ -3,6 +3,7 @@ package health
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,7 +99,7 @@ func exchange(ctx context.Context, t target, l *httpConn, request []byte) (out o
 		}
 		return failed("%s: %s", t.title(), t.request.redact(reason(ctx, t, err)))
 	}
-	l.limit.N = maxHTTPHead + maxHTTPBody
+	l.limit.N = int64(maxHTTPHead + t.expect.bodyLimit())
 	if _, err := l.conn.Write(request); err != nil {
 		return fail(err), false
 	}
@@ -124,8 +125,8 @@ func exchange(ctx context.Context, t target, l *httpConn, request []byte) (out o
 	} else if next != nil {
 		return outcome{redirect: next}, true
 	}
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxHTTPBody+1))
-	whole := err == nil && len(body) <= maxHTTPBody
+	body, err := io.ReadAll(io.LimitReader(res.Body, int64(t.expect.bodyLimit())+1))
+	whole := err == nil && len(body) <= t.expect.bodyLimit()
 	out = outcomeOf(t, res, body)
 	if why := brokenBody(t, res, err); why != "" && l.limit.N > 0 && out.health != pb.Health_HEALTH_CRITICAL {
 		return failed("%s: %s", t.title(), t.request.redact(res.Status+", but "+why)), true
@@ -162,12 +163,14 @@ func brokenBody(t target, res *http.Response, err error) string {
 }
 
 // outcomeOf maps the status as Consul does: 2xx is passing, 429 is warning, all others, redirects included, are
-// critical.
+// critical. A check can expect other statuses instead of 2xx, and a text in the body.
 func outcomeOf(t target, res *http.Response, body []byte) outcome {
 	out := outcome{health: pb.Health_HEALTH_CRITICAL}
-	note := ", expected 2xx"
+	note := ", expected " + cmp.Or(t.expect.statuses, "2xx")
 	switch to := t.request.redact(res.Header.Get("Location")); {
-	case res.StatusCode >= 200 && res.StatusCode < 300:
+	case t.expect.accepts(res.StatusCode) && !t.expect.isIn(body):
+		note = ", but the body lacks the expected text"
+	case t.expect.accepts(res.StatusCode):
 		out.health, note = pb.Health_HEALTH_PASSING, ""
 	case res.StatusCode == http.StatusTooManyRequests:
 		out.health = pb.Health_HEALTH_WARNING

@@ -92,6 +92,7 @@ func (p *publisher) tenantOf(name string) *tenantState {
 	if t == nil {
 		t = &tenantState{mesh: ir.New(name, p.region, p.domains...)}
 		t.mesh.SetTrust(p.trust)
+		t.mesh.SetSockets(p.dialect.Paths.Allows)
 		t.mesh.SetJoinDelay(p.joinDelay)
 		t.mesh.Advance(p.view, time.Now())
 		t.mesh.Step(p.view, p.reach, registry.Changes{All: true})
@@ -154,12 +155,13 @@ func (p *publisher) joinAddress(ks *kindState, c *client, a *audience) (string, 
 	name := resources.ListenerName(c.role, c.namespace.Namespace, c.listen.String(), c.hops)
 	l := ks.listeners[name]
 	if l == nil {
-		r, err := ownListener(p.view, c)
+		proxied := sendsProxyProtocol(p.tenantOf(c.namespace.Tenant).mesh, c)
+		r, err := ownListener(p.view, c, proxied)
 		if err != nil {
 			return "", fmt.Errorf("listener of %s: %w", c.listen, err)
 		}
 		p.logMissing(r)
-		l = &addressGroup{set: newWildcardSet(), first: c}
+		l = &addressGroup{set: newWildcardSet(), first: c, proxied: proxied}
 		ks.listeners[name] = l
 		p.cache.publish(ks.tenant, batch{
 			puts:    []put{{typ: resources.Listener, res: r}},

@@ -10,12 +10,13 @@ import (
 	"supercluster/xds/resources"
 )
 
-// copyCluster gives the gateway a copy of a cluster that is hashed, for UDP or both. The gateway makes it
+// copyCluster gives the gateway a copy of a cluster that is hashed, for UDP or for a Unix socket. The gateway makes it
 // itself, since no other proxy may need it. Without whole, only the endpoints changed.
 func (s *gatewayStep) copyCluster(name string, whole bool) {
 	tenant, cluster := ir.CutTenant(name)
 	cluster, hashed := ir.CutHashed(cluster)
 	cluster, datagrams := ir.CutDatagram(cluster)
+	cluster, anonymous := ir.CutAnonymous(cluster)
 	if tenant != "" && !s.g.serves(tenant) {
 		return
 	}
@@ -25,10 +26,13 @@ func (s *gatewayStep) copyCluster(name string, whole bool) {
 		s.b.drops = append(s.b.drops, drop{resources.Cluster, name}, drop{resources.Endpoint, name})
 		return
 	}
-	if tenant != "" {
-		c = borrowed(name, c)
-	}
 	e := *m.Endpoints(cluster)
+	if tenant != "" {
+		c, e = borrowed(name, c), e.WithoutSockets()
+	}
+	if anonymous {
+		c, e = c.Anonymous(e)
+	}
 	if datagrams {
 		c, e = m.Datagrams(s.p.view, c)
 	}
@@ -48,7 +52,7 @@ func copiedForwards(v *registry.View, g *pb.Gateway) (all []string) {
 	for _, l := range g.GetListeners() {
 		policies := ir.ForwardingOf(v, g, l.GetName())
 		for _, f := range l.GetForward() {
-			if p := policies[f.GetService()]; p.Hashed || p.Datagrams {
+			if p := policies[f.GetService()]; p.Hashed || p.Datagrams || p.Anonymous {
 				all = append(all, p.Cluster(f, g.GetNamespace()))
 			}
 		}

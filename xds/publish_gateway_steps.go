@@ -54,6 +54,9 @@ func (p *publisher) stepGateway(g *gateway, diffs map[string]ir.Diff, c registry
 	for _, tenant := range sortedKeys(diffs) {
 		s.follow(tenant, diffs[tenant], all)
 	}
+	if proxied := s.sendsProxyProtocol(); g.proxied.Swap(proxied) != proxied {
+		s.record()
+	}
 	s.reach(time.Now())
 	s.b.push = p.push
 	p.stats.changed.Add(uint64(p.cache.publish(g.tenant, s.b)))
@@ -75,7 +78,9 @@ func (s *gatewayStep) follow(tenant string, d ir.Diff, all bool) {
 	note := func(names []string, whole bool) {
 		for _, name := range names {
 			s.note(s.g.clusterName(tenant, name), whole)
-			for _, copied := range [...]string{ir.HashedName(name), ir.DatagramName(name), ir.HashedName(ir.DatagramName(name))} {
+			for _, copied := range [...]string{
+				ir.HashedName(name), ir.DatagramName(name), ir.HashedName(ir.DatagramName(name)), ir.AnonymousName(name), ir.HashedName(ir.AnonymousName(name)),
+			} {
 				s.note(s.g.clusterName(tenant, copied), whole)
 			}
 		}
@@ -256,7 +261,7 @@ func (s *gatewayStep) borrow(name string, m *ir.Mesh, cluster string, whole bool
 		s.b.drops = append(s.b.drops, drop{resources.Cluster, name}, drop{resources.Endpoint, name})
 		return
 	}
-	e := *m.Endpoints(cluster)
+	e := m.Endpoints(cluster).WithoutSockets()
 	c, e.Name = borrowed(name, c), name
 	if whole {
 		s.p.put(&s.b, resources.Cluster)(resources.EnvoyCluster(c))
@@ -277,7 +282,7 @@ func borrowed(name string, c ir.Cluster) ir.Cluster {
 	return c
 }
 
-// record takes the gateway as its record is, and what it logs and traces. A listener that is not valid keeps its last valid form. It reports whether hosts have other owners.
+// record takes the gateway as its record is, and what it logs and traces. A listener that is not valid keeps its last valid form. It reports whether hosts have other owners or trusted networks.
 func (s *gatewayStep) record() bool {
 	g, names := s.g, []string(nil)
 	s.p.put(&s.b, resources.Route)(g.hosts.Routes())
@@ -290,6 +295,7 @@ func (s *gatewayStep) record() bool {
 		certificate := func(name string) *resources.Resource { return s.p.certificate(&s.b, g.key.NamespaceKey, name) }
 		observed := func(listener string) resources.Observed {
 			o := observedIn(s.p.view, g.key.NamespaceKey, g.key.Name, listener)
+			o.ProxyProtocol = g.proxied.Load()
 			forwards = append(forwards, o.Collectors()...)
 			return o
 		}
@@ -315,7 +321,9 @@ func (s *gatewayStep) record() bool {
 	before := g.owners
 	g.listeners, g.forwards, g.owners = names, forwards, s.p.view.OwnersOf(g.key)
 	g.given = g.owners.Given()
-	return !g.owners.Same(before)
+	trusted := g.trusted
+	g.trusted = ir.TrustedBy(s.p.view, g.target())
+	return !g.owners.Same(before) || !slices.EqualFunc(trusted, g.trusted, slices.Equal)
 }
 
 // dismiss ends the streams of clients that may not be the gateway any more.

@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,7 +21,9 @@ type gateway struct {
 	wildcards [resources.Types]*wildcardSet
 	hosts     *resources.HostWriter
 
-	listeners []string // their names
+	listeners []string         // their names
+	proxied   atomic.Bool      // see sendsProxyProtocol
+	trusted   [][]netip.Prefix // see ir.TrustedBy
 	// plain are the other edges of the namespace. The gateway has their hosts while there is no policy for it; nil while there is one.
 	plain *group
 	// leads are the clusters that each host leads to, forwards those of the listeners, all by their names in Envoy. led is how

@@ -23,9 +23,9 @@ func observedIn(v *registry.View, in registry.NamespaceKey, gateway, listener st
 }
 
 // ownListener returns the listener of a client without a gateway.
-func ownListener(v *registry.View, c *client) (*resources.Resource, error) {
+func ownListener(v *registry.View, c *client, proxied bool) (*resources.Resource, error) {
 	o := observedIn(v, c.namespace, "", "")
-	o.Source = string(c.role)
+	o.Source, o.ProxyProtocol = string(c.role), proxied
 	return c.dialect.Listener(resources.EnvoyListener(c.role, c.namespace.Namespace, c.listen, c.hops, o))
 }
 
@@ -34,8 +34,10 @@ func ownListener(v *registry.View, c *client) (*resources.Resource, error) {
 func (p *publisher) observe(ks *kindState, c registry.Changes) batch {
 	var b batch
 	for _, name := range sortedKeys(ks.listeners) {
-		if first := ks.listeners[name].first; c.All || isObserved(c, first.namespace, "") {
-			p.put(&b, resources.Listener)(ownListener(p.view, first))
+		l := ks.listeners[name]
+		if proxied := sendsProxyProtocol(p.tenantOf(l.first.namespace.Tenant).mesh, l.first); proxied != l.proxied || c.All || isObserved(c, l.first.namespace, "") {
+			l.proxied = proxied
+			p.put(&b, resources.Listener)(ownListener(p.view, l.first, proxied))
 		}
 	}
 	return b

@@ -111,6 +111,7 @@ func (p *publisher) previewWith(trust *workload.Trust, tenant string, records []
 	}
 	q.mesh = ir.New(tenant, p.region, p.domains...)
 	q.mesh.SetTrust(trust)
+	q.mesh.SetSockets(p.dialect.Paths.Allows)
 	q.mesh.Advance(view, time.Now())
 	q.mesh.Step(view, reach, registry.Changes{All: true})
 	q.diff = q.mesh.Step(q.view, reach, q.changed)
@@ -277,7 +278,7 @@ func (q *preview) visitListeners(s *session, visit func(kind, name string)) {
 	in := s.client.namespace
 	if s.gateway == nil {
 		if isObserved(q.changed, in, "") {
-			r, err := ownListener(q.view, s.client)
+			r, err := ownListener(q.view, s.client, sendsProxyProtocol(q.mesh, s.client))
 			if old := s.published(resources.Listener, resources.ListenerName(s.client.role, in.Namespace, s.client.listen.String(), s.client.hops)); old != nil && !same(old)(r, err) {
 				visit("listener", s.client.listen.String())
 			}
@@ -301,7 +302,11 @@ func (q *preview) visitListeners(s *session, visit func(kind, name string)) {
 		certificate := func(name string) *resources.Resource {
 			return &resources.Resource{Name: resources.CertificateName(key.Namespace, name)}
 		}
-		logs := func(listener string) resources.Observed { return observedIn(q.view, in, key.Name, listener) }
+		logs := func(listener string) resources.Observed {
+			o := observedIn(q.view, in, key.Name, listener)
+			o.ProxyProtocol = s.gateway.proxied.Load()
+			return o
+		}
 		s.client.dialect.GatewayListeners(g.Message, certificate, logs, func(name string, r *resources.Resource, err error) {
 			if delete(left, name); err == nil {
 				if old := s.published(resources.Listener, name); old == nil || old.version != r.Version || !s.namesSecrets(name, r.Secrets) {

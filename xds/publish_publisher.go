@@ -83,9 +83,10 @@ type group struct {
 
 // addressGroup is the clients of a group that listen on the same address.
 type addressGroup struct {
-	set   *wildcardSet
-	refs  int
-	first *client // the others listen alike
+	set     *wildcardSet
+	refs    int
+	first   *client // the others listen alike
+	proxied bool    // see sendsProxyProtocol
 }
 
 func newPublisher(c *cache, region string, log *slog.Logger, st *stats) *publisher {

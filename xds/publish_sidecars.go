@@ -284,6 +284,7 @@ func instanceOf(s *registry.ServiceView, i *registry.InstanceView, key inboundKe
 		return nil
 	}
 	out := &sidecar.Instance{Service: s.Key, ID: key.id, Listen: netip.AddrPortFrom(cmp.Or(key.bind, i.Addr), port), TLS: s.Definition.GetTls()}
+	out.ProxyProtocol = s.Definition.GetProxyProtocol()
 	if key != (inboundKey{id: key.id}) {
 		out.Variant = out.Listen.Addr().String() + "-" + cmp.Or(key.app, i.Addr).String()
 	}

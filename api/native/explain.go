@@ -85,6 +85,9 @@ func definitionSays(s *registry.ServiceView) string {
 	if d.GetTls() != nil {
 		text += "; " + registry.TLSText(d.GetTls()) + ", which gRPC clients do not support, so they receive no instances"
 	}
+	if d.GetProxyProtocol() != pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED {
+		text += "; proxies send a PROXY header, which gRPC clients cannot, so they receive no instances"
+	}
 	if d.GetFailClosed() {
 		return text + "; when no instance is healthy, none is used (fail-closed)"
 	}
@@ -183,6 +186,12 @@ func (e *explainer) records(ep *plan.Endpoint) []*pb.ExplainedRecord {
 func (e *explainer) recordSays(in *registry.InstanceView, w registry.Written) string {
 	if w.Kind == record.KindInstance {
 		text := fmt.Sprintf("%s port %d, weight %d", in.Instance.GetAddress(), in.Instance.GetPort(), in.Instance.GetWeight())
+		if in.Socket() != "" {
+			text = fmt.Sprintf("%s, weight %d", in.Instance.GetAddress(), in.Instance.GetWeight())
+		}
+		if in.Instance.GetBackup() {
+			text += fmt.Sprintf(", a backup of order %d", in.Instance.GetBackupOrder())
+		}
 		if in.Host() != "" {
 			text += ", a host name that Envoy resolves and gRPC xDS clients skip"
 		}

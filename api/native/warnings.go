@@ -23,7 +23,7 @@ func (api *API) warningsOf(ctx context.Context, v *registry.View, answer *pb.Res
 		return api.routeWarnings(ctx, v, m, overlapsOf(v, m))
 	}
 	return slices.Concat(ownWarnings(ctx, v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
-		ir.GapWarnings(v, registry.ResourceRecord(answer)), api.regionWarnings(v, answer))
+		ir.GapWarnings(v, registry.ResourceRecord(answer)), ir.BackendWarnings(v, registry.ResourceRecord(answer)), api.regionWarnings(v, answer))
 }
 
 // routeWarnings is warningsOf for a route whose overlaps are known.

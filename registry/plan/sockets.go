@@ -7,12 +7,13 @@ func (b *builder) noSocket(e *Endpoint) string {
 	switch q := &b.Query; {
 	case e.Scope != record.ScopeRegion:
 		return "the instance is a Unix socket in another region"
-	case q.Via == Direct || q.MeshOnly:
-		return "the instance is a Unix socket, which only proxies with --allow-path can use"
 	case q.Datagrams:
 		return "the instance is a Unix socket, which cannot receive UDP"
 	case b.strict:
 		return "the service requires mutual TLS, and the instance has no sidecar"
+	case q.Sockets == nil || !q.Sockets(e.Socket):
+		b.RefusedSockets = b.RefusedSockets || q.Port == ""
+		return "the instance is a Unix socket, which only proxies with --allow-path can use"
 	}
 	return ""
 }

@@ -38,6 +38,8 @@ type Query struct {
 	Datagrams bool
 	// CheckPort is the named port that the client probes, if that is not the one that gets the traffic.
 	CheckPort string
+	// Sockets reports whether the client may use the Unix socket at a path. If it is nil, it may use none.
+	Sockets func(path string) bool
 }
 
 func (q *Query) matchesTag(i *registry.InstanceView) bool {
@@ -166,6 +168,8 @@ type Plan struct {
 	Island bool
 	// Backups is set if any instance of the service is a backup, whatever its health.
 	Backups bool
+	// RefusedSockets is set if an instance is excluded because of Query.Sockets.
+	RefusedSockets bool
 	// Rule says what decided, for people.
 	Rule string
 	// Revision is that of the service's last change.

@@ -27,7 +27,7 @@ func NormalizeListener(field string, l *pb.GatewayListener) error {
 	if l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UNSPECIFIED {
 		l.Protocol = pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP
 	}
-	if err := cmp.Or(fitsProtocol(field, l), normalClients(field, l), normalConnections(field, l)); err != nil {
+	if err := cmp.Or(fitsProtocol(field, l), normalClients(field, l), normalSessions(field, l)); err != nil {
 		return err
 	}
 	if err := normalCertificates(field, l); err != nil {

@@ -107,8 +107,8 @@ func networks(field string, all []string) error {
 	return nil
 }
 
-// normalConnections checks the idle timeout and the TLS version of a listener.
-func normalConnections(field string, l *pb.GatewayListener) error {
+// normalSessions checks the idle timeout and the TLS version of a listener.
+func normalSessions(field string, l *pb.GatewayListener) error {
 	if v := l.GetMinTlsVersion(); v != "" && v != "1.2" && v != "1.3" {
 		return fault.Field(field+".min_tls_version", "%s is not a supported TLS version", valid.Quote(v)).WithHint(`use "1.2" or "1.3"`)
 	}

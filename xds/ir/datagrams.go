@@ -1,6 +1,7 @@
 package ir
 
 import (
+	"slices"
 	"strings"
 
 	"supercluster/registry"
@@ -18,7 +19,7 @@ func DatagramName(cluster string) string { return cluster + datagramSuffix }
 // NeedsDatagramCopy reports whether the cluster of a service may be unfit for UDP.
 func NeedsDatagramCopy(v *registry.View, k registry.ServiceKey) bool {
 	s, ok := v.Service(k)
-	return ok && (s.Mesh.Any() || v.Strict(s))
+	return ok && (s.Mesh.Any() || v.Strict(s) || slices.ContainsFunc(s.Local(), func(i *registry.InstanceView) bool { return i.Socket() != "" }))
 }
 
 // CutDatagram is the reverse of DatagramName. Other names are returned unchanged.
@@ -26,20 +27,22 @@ func CutDatagram(name string) (cluster string, datagrams bool) {
 	return strings.CutSuffix(name, datagramSuffix)
 }
 
-// CutCopy returns the cluster of which a name is the hashed copy, the copy for UDP or both.
+// CutCopy returns the cluster of which a name is a copy: hashed, for UDP or for a Unix socket.
 func CutCopy(name string) (cluster string, copied bool) {
 	cluster, _ = CutHashed(name)
 	cluster, _ = CutDatagram(cluster)
+	cluster, _ = CutAnonymous(cluster)
 	return cluster, cluster != name
 }
 
 // Datagrams returns the copy of a cluster for UDP and its endpoints, still under the cluster's name.
 // Packets carry no identity, so there are no endpoints where the mesh requires one.
 func (m *Mesh) Datagrams(v *registry.View, c Cluster) (Cluster, Endpoints) {
-	p, _ := plan.For(v, m.reach, m.client, plan.Query{Service: c.Service, Port: c.Port, Via: plan.Plaintext, Datagrams: true})
-	e := Endpoints{
-		Name: c.Name, Tiers: p.Tiers, Draining: p.Draining, Unhealthy: unhealthy(p.Excluded), Regions: names(p.Regions), Near: m.endpoints[c.Name].Near,
-	}
+	q := m.query(c.Service, c.Port, c.Policies)
+	q.Via, q.Trust, q.Datagrams = plan.Plaintext, nil, true
+	p, _ := plan.For(v, m.reach, m.client, q)
+	e := *endpointsOf(c, &p)
+	e.Near = m.endpoints[c.Name].Near
 	c.Peer, c.Resolved = nil, e.toResolve()
 	return c, e
 }

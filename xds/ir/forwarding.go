@@ -15,17 +15,21 @@ type Forwarding struct {
 	// Restricted means that only Clients are admitted, which may be nobody.
 	Restricted bool
 	// Clients are networks that do not overlap, sorted.
-	Clients    []netip.Prefix
+	Clients []netip.Prefix
+	// Denied are exceptions to Clients, likewise. No network of Clients is completely within one of them.
+	Denied     []netip.Prefix
 	Resilience *pb.Resilience
 	// Hashed means that only the gateway's policy has a hash, so the hashed copy of the cluster is used.
 	Hashed bool
 	// Datagrams is set for a UDP listener and a service in the mesh; see DatagramName.
 	Datagrams bool
+	// Anonymous is set for a listener whose clients have no address; see AnonymousName.
+	Anonymous bool
 }
 
 // Same reports whether two are equal.
 func (f Forwarding) Same(o Forwarding) bool {
-	return f.Restricted == o.Restricted && f.Hashed == o.Hashed && slices.Equal(f.Clients, o.Clients) && sameMessage(f.Resilience, o.Resilience)
+	return f.Restricted == o.Restricted && f.Hashed == o.Hashed && slices.Equal(f.Clients, o.Clients) && slices.Equal(f.Denied, o.Denied) && sameMessage(f.Resilience, o.Resilience)
 }
 
 // ForwardingOf returns the Forwarding of each service that a listener forwards to, by its name.
@@ -40,6 +44,7 @@ func ForwardingOf(v *registry.View, g *pb.Gateway, listener string) map[string]F
 			policies := forwarding(v, forwardTargets(g, f.GetService()))
 			policies.Datagrams = l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UDP &&
 				NeedsDatagramCopy(v, registry.ServiceOf(g.GetTenant(), g.GetNamespace(), f.GetService()))
+			policies.Anonymous = isAnonymous(l)
 			all[f.GetService()] = policies
 		}
 	}
@@ -51,6 +56,9 @@ func (f Forwarding) Cluster(to *pb.Forward, namespace string) string {
 	name := Name(to.GetService(), namespace, to.GetPort())
 	if f.Datagrams {
 		name = DatagramName(name)
+	}
+	if f.Anonymous {
+		name = AnonymousName(name)
 	}
 	if f.Hashed {
 		return HashedName(name)
@@ -77,6 +85,7 @@ func forwarding(v *registry.View, targets []registry.TargetKey) Forwarding {
 		if clients, everybody := admitted(level); !everybody {
 			f.restrict(clients)
 		}
+		f.deny(deniedBy(level, forService(level)))
 	}
 	if _, own := v.TrafficPolicyFor(record.KindWAF, service); own && blocks(at.firewall(v, targets)) {
 		f.restrict(nil)
@@ -134,7 +143,7 @@ func network(client string) netip.Prefix {
 func (f *Forwarding) restrict(to []netip.Prefix) {
 	to = disjoint(to)
 	if !f.Restricted {
-		f.Restricted, f.Clients = true, to
+		f.Restricted, f.Clients = true, outside(to, f.Denied)
 		return
 	}
 	var both []netip.Prefix
@@ -148,7 +157,7 @@ func (f *Forwarding) restrict(to []netip.Prefix) {
 		}
 		a = a[1:]
 	}
-	f.Clients = both
+	f.Clients = outside(both, f.Denied)
 }
 
 // disjoint sorts networks and removes those that are invalid or within another one.

@@ -46,10 +46,8 @@ func withoutHTTP(v *registry.View, p *registry.PolicyView, name string, l *pb.Ga
 	case *pb.Access:
 		clients, everybody := admitted(m)
 		switch {
-		case !checksRequests(m) && !slices.ContainsFunc(m.GetAllow(), ruleNeedsHTTP):
-			return ""
-		case forService(m) && everybody:
-			return ""
+		case !checksRequests(m) && !slices.ContainsFunc(m.GetAllow(), ruleNeedsHTTP), forService(m) && everybody:
+			return denyGap(m, name)
 		case forService(m) && len(clients) == 0:
 			return fmt.Sprintf(closed, name, "use a route, or use only rules with `clients`")
 		case forService(m):
@@ -68,7 +66,11 @@ func withoutHTTP(v *registry.View, p *registry.PolicyView, name string, l *pb.Ga
 			return ""
 		}
 	case *pb.Resilience:
-		if fields := forRequestsOnly(m, l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UDP); len(fields) > 0 {
+		fields := forRequestsOnly(m, l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UDP)
+		if isAnonymous(l) && m.GetBalance().GetHash().GetSource() {
+			fields = append(fields, "balance.hash.source")
+		}
+		if len(fields) > 0 {
 			return fmt.Sprintf("it ignores %s of %s", strings.Join(fields, ", "), name)
 		}
 		return ""
@@ -100,6 +102,7 @@ func forRequestsOnly(p *pb.Resilience, udp bool) (fields []string) {
 		{p.GetBreaker().GetProbe() != 0, "breaker.probe"},
 		{udp && p.GetOutliers().GetFailures()+p.GetOutliers().GetRatio() > 0, "outliers"},
 		{udp && p.GetBounds().GetPending() != 0, "bounds.pending"},
+		{udp && p.GetProxyCheck().GetCloseConnections(), "proxy_check.close_connections"},
 		{p.GetBounds().GetRequests() != 0, "bounds.requests"},
 	} {
 		if part.there {

@@ -146,7 +146,7 @@ func mayBeGRPC(p pb.Protocol) bool {
 func serviceGaps(v *registry.View, s *pb.Service) (all []gap) {
 	isGRPC := func(p pb.Protocol) bool { return p != pb.Protocol_PROTOCOL_UNSPECIFIED && mayBeGRPC(p) }
 	speaks := isGRPC(s.GetProtocol()) || slices.ContainsFunc(s.GetPorts(), func(p *pb.Port) bool { return isGRPC(p.GetProtocol()) })
-	if !speaks || s.GetTls() != nil { // gRPC clients get no instances that need TLS
+	if !speaks || s.GetTls() != nil || s.GetProxyProtocol() != 0 { // gRPC clients get no instances that need TLS or a PROXY header
 		return nil
 	}
 	in := registry.NamespaceOf(s.GetTenant(), s.GetNamespace())

@@ -24,6 +24,7 @@ func (m *Mesh) HostBy(v *registry.View, gateway registry.TargetKey, namespace, n
 	}
 	h.Routes = slices.Clone(h.Routes)
 	own, in := m.policies(v, gateway), registry.NamespaceOf(m.tenant, namespace)
+	trusted := TrustedBy(v, gateway)
 	for n := range h.Routes {
 		r := &h.Routes[n]
 		r.Backends = slices.Clone(r.Backends)
@@ -34,6 +35,7 @@ func (m *Mesh) HostBy(v *registry.View, gateway registry.TargetKey, namespace, n
 			r.Policies.Transform = responseOnly(unmatchedBy(v, in, gateway, false))
 		}
 		r.by(gateway.NamespaceKey, in, own.WAF != nil)
+		r.Trusted = trusted
 	}
 	h.Unmatched = unmatchedBy(v, in, gateway, scripts)
 	if in.Tenant != gateway.Tenant {
@@ -103,11 +105,11 @@ func ParseFigure(name string) (in registry.NamespaceKey, route string) {
 	return registry.NamespaceKey{Tenant: tenant, Namespace: namespace}, route
 }
 
-// Treated reports whether there are policies for a gateway that change its hosts.
+// Treated reports whether policies for a gateway, or its trusted networks, change its hosts.
 func (m *Mesh) Treated(v *registry.View, gateway registry.TargetKey) bool {
 	locks := len(merged[*pb.Telemetry](m, v, record.KindTelemetry, []registry.TargetKey{gateway}).GetLocked()) > 0
 	_, limited := v.TrafficPolicyFor(record.KindLimit, gateway) // also if only for other tenants
-	return locks || limited || m.policies(v, gateway) != Policies{}
+	return locks || limited || len(TrustedBy(v, gateway)) > 0 || m.policies(v, gateway) != Policies{}
 }
 
 // Forwards returns the clusters that the listeners of a gateway lead to, existing or not.

@@ -123,7 +123,7 @@ func (m *Mesh) Called(c HostsChange) []Cluster {
 
 // ToCluster returns the route to a service that is called by its name.
 func ToCluster(c Cluster) Route {
-	return Route{Prefix: "/", Cluster: c.Name, Target: c.Name, Protocol: c.Protocol, Tiered: c.Tiered, Sidecars: c.Sidecars, Policies: c.Policies}
+	return Route{Prefix: "/", Cluster: c.Name, Target: c.Name, Protocol: c.Protocol, Tiered: c.Tiered, Sidecars: c.Sidecars, Backups: c.Backups, Policies: c.Policies}
 }
 
 func (m *Mesh) service(namespace, name string) registry.ServiceKey {

@@ -1,6 +1,7 @@
 package ir
 
 import (
+	"net/netip"
 	"reflect"
 	"slices"
 
@@ -32,6 +33,14 @@ type Cluster struct {
 	// Resolved are the serving endpoints if any of them is a host name, and nil otherwise. EDS cannot carry host names, so
 	// Envoy then gets all of them inside the cluster.
 	Resolved *Endpoints
+	// ProxyProtocol is the header that starts each connection to an endpoint outside the mesh.
+	ProxyProtocol pb.ProxyProtocol
+	// Backups is set if an instance of the service is a backup.
+	Backups bool
+	// FailOpen makes a proxy use all endpoints when it finds none healthy itself.
+	FailOpen bool
+	// LacksSockets is set if instances at Unix sockets are left out.
+	LacksSockets bool
 }
 
 // Same reports whether two clusters are equal.
@@ -54,6 +63,8 @@ type Endpoints struct {
 	Regions []string
 	// Near is the region in which clients prefer the endpoints of their own zone; empty if they do not.
 	Near string
+	// Backups is as in Cluster. Checked is set if proxies run a check.
+	Backups, Checked bool
 }
 
 // Role is the role of a client. It determines which services a wildcard covers.
@@ -100,6 +111,7 @@ type Backend struct {
 	Weight   uint32
 	Tiered   bool // see Cluster
 	Sidecars bool // see Cluster
+	Backups  bool // see Cluster
 	// Policies are those for its share of the requests.
 	Policies Policies
 }
@@ -129,6 +141,7 @@ type Route struct {
 	Protocol pb.Protocol
 	Tiered   bool      // a backend is; see Cluster
 	Sidecars bool      // a backend has some; see Cluster
+	Backups  bool      // likewise
 	Backends []Backend // of a route that has several
 	Mirror   Backend   // gets copies; without a target there is none
 	// MirrorBlocked is set if the mirror gets no copies because they would not pass its policies.
@@ -139,13 +152,15 @@ type Route struct {
 	Figure string
 	// From is the namespace of the caller, for the implicit route to a service of another namespace.
 	From string
+	// Trusted is TrustedBy for the gateway that serves the route.
+	Trusted [][]netip.Prefix
 }
 
 // Same reports whether two routes are equal.
 func (r Route) Same(o Route) bool {
 	return r.Name == o.Name && r.Prefix == o.Prefix && r.Compare == o.Compare && r.Whole == o.Whole && r.When == o.When && r.From == o.From &&
 		(r.Rule == o.Rule || proto.Equal(r.Rule, o.Rule)) &&
-		r.Cluster == o.Cluster && r.Target == o.Target && r.Protocol == o.Protocol && r.Tiered == o.Tiered && r.Sidecars == o.Sidecars && r.Mirror == o.Mirror && r.MirrorBlocked == o.MirrorBlocked && slices.EqualFunc(r.Filters, o.Filters, Backend.same) && slices.EqualFunc(r.Backends, o.Backends, Backend.same) && r.Policies.Same(o.Policies)
+		r.Cluster == o.Cluster && r.Target == o.Target && r.Protocol == o.Protocol && r.Tiered == o.Tiered && r.Sidecars == o.Sidecars && r.Backups == o.Backups && r.Mirror == o.Mirror && r.MirrorBlocked == o.MirrorBlocked && slices.EqualFunc(r.Filters, o.Filters, Backend.same) && slices.EqualFunc(r.Backends, o.Backends, Backend.same) && r.Policies.Same(o.Policies)
 }
 
 // GRPC reports whether all backends speak gRPC.

@@ -38,6 +38,10 @@ func overridePart(general, special protoreflect.Message) {
 		return
 	case *pb.Balance:
 		dropBalance(g, special.Interface().(*pb.Balance))
+	case *pb.ProxyCheck:
+		if g.GetType() != special.Interface().(*pb.ProxyCheck).GetType() { // the other fields depend on it
+			proto.Reset(g)
+		}
 	}
 	override(general, special, nil)
 }

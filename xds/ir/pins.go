@@ -82,7 +82,8 @@ func (s *step) pins(k registry.ServiceKey, policies Policies) []string {
 			}
 			policies = policies.Hashed()
 		}
-		q := plan.Query{Service: k, Port: all[name].port, Region: all[name].region, Via: m.via(), Trust: m.trust}
+		q := m.query(k, all[name].port, policies)
+		q.Region = all[name].region
 		if p, ok := plan.For(s.view, m.reach, m.client, q); ok {
 			names = append(names, name)
 			s.cluster(Cluster{Name: name, Service: k, Port: q.Port, Region: q.Region, Protocol: p.Protocol, Policies: policies}, p)

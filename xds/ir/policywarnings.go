@@ -91,6 +91,7 @@ func ignoredResilience(p *pb.Resilience) []string {
 		{countsInRow(p.GetOutliers()), "outliers.failures: they support only a ratio"},
 		{p.GetBounds().GetConnections() != 0, "bounds.connections"},
 		{p.GetBounds().GetPending() != 0, "bounds.pending"},
+		{ProxyCheckOf(p) != nil, "proxy_check"},
 	} {
 		if part.there {
 			all = append(all, part.text)

@@ -8,7 +8,7 @@ func (e *Endpoints) serving() (ips, hosts bool) {
 		for _, l := range tier.Localities {
 			for n := range l.Endpoints {
 				named := l.Endpoints[n].Host != ""
-				ips, hosts = ips || !named, hosts || named
+				ips, hosts = ips || !named && l.Endpoints[n].Socket == "", hosts || named
 			}
 		}
 	}
@@ -27,13 +27,14 @@ func (e *Endpoints) toResolve() *Endpoints {
 	if _, hosts := e.serving(); !hosts {
 		return nil
 	}
-	out := &Endpoints{Near: e.Near, Tiers: make([]plan.Tier, len(e.Tiers))}
-	for n, tier := range e.Tiers {
+	tiers := e.WithoutSockets().Tiers // a cluster that resolves names cannot have any
+	out := &Endpoints{Near: e.Near, Backups: e.Backups, Checked: e.Checked, Tiers: make([]plan.Tier, len(tiers))}
+	for n, tier := range tiers {
 		for _, l := range tier.Localities {
 			all := l.Endpoints
 			l.Endpoints = make([]plan.Endpoint, len(all))
 			for i, ep := range all {
-				l.Endpoints[i] = plan.Endpoint{Addr: ep.Addr, Host: ep.Host, Weight: ep.Weight, Mutual: ep.Mutual}
+				l.Endpoints[i] = plan.Endpoint{Addr: ep.Addr, Host: ep.Host, Weight: ep.Weight, Mutual: ep.Mutual, CheckPort: ep.CheckPort}
 			}
 			out.Tiers[n].Localities = append(out.Tiers[n].Localities, l)
 		}

@@ -254,13 +254,14 @@ func (m *Mesh) routesOf(v *registry.View, rv *registry.RouteView, namespace stri
 	if service := r.GetService(); service != "" {
 		only := m.backend(service, "", r.GetPort(), "", namespace)
 		route.Cluster, route.Target, route.Protocol, route.Tiered = only.Cluster, only.Target, only.Protocol, only.Tiered
-		route.Sidecars = only.Sidecars
+		route.Sidecars, route.Backups = only.Sidecars, only.Backups
 	}
 	for _, b := range r.GetBackends() {
 		to := m.backend(b.GetService(), b.GetNamespace(), b.GetPort(), b.GetRegion(), namespace)
 		to.Weight = registry.WeightOf(b)
 		route.Backends = append(route.Backends, to)
 		route.Tiered, route.Sidecars = route.Tiered || to.Tiered, route.Sidecars || to.Sidecars
+		route.Backups = route.Backups || to.Backups
 	}
 	m.treat(v, registry.NamespaceOf(m.tenant, namespace), &route)
 	m.useHashed(&route, false)
@@ -299,7 +300,7 @@ func (m *Mesh) backend(service, namespace, port, region, own string) Backend {
 		b.Target = pin{service: m.service(namespace, service), port: port, region: region}.name()
 	}
 	if c, ok := m.clusters[b.Target]; ok {
-		b.Cluster, b.Protocol, b.Tiered, b.Sidecars = c.Name, c.Protocol, c.Tiered, c.Sidecars
+		b.Cluster, b.Protocol, b.Tiered, b.Sidecars, b.Backups = c.Name, c.Protocol, c.Tiered, c.Sidecars, c.Backups
 	}
 	return b
 }

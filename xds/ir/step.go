@@ -60,7 +60,7 @@ func (s *step) service(k registry.ServiceKey) {
 		in := k.In()
 		policies := m.policies(s.view, append(general(in), in.Target(pb.TargetKind_TARGET_KIND_SERVICE, k.Name))...)
 		for _, port := range append([]string{""}, sv.Ports()...) {
-			p, ok := plan.For(s.view, m.reach, m.client, plan.Query{Service: k, Port: port, Via: m.via(), Trust: m.trust})
+			p, ok := plan.For(s.view, m.reach, m.client, m.query(k, port, policies))
 			if !ok {
 				continue
 			}
@@ -83,17 +83,20 @@ func (s *step) cluster(c Cluster, p plan.Plan) {
 	m := s.mesh
 	if sv, ok := s.view.Service(c.Service); ok {
 		m.joins.postpone(s.view, sv, &p)
-		c.TLS = sv.Definition.GetTls()
+		c.TLS, c.ProxyProtocol = sv.Definition.GetTls(), sv.Definition.GetProxyProtocol()
+		c.judgeLocally(sv.Definition, &p)
 		c.Sidecars = sv.Mesh.Sidecars > 0
 	}
 	c.Peer = m.peer(c.Service, c.Port)
 	zones := c.Policies.Resilience.GetBalance().GetZoneAware()
-	c.Tiered = zones || c.Region == "" && (m.several || len(p.Regions) > 1)
-	e := &Endpoints{Name: c.Name, Tiers: p.Tiers, Draining: p.Draining, Unhealthy: unhealthy(p.Excluded), Regions: names(p.Regions)}
+	c.Tiered = zones || c.Backups || c.Region == "" && (m.several || len(p.Regions) > 1)
+	e := endpointsOf(c, &p)
 	if zones {
 		e.Near = m.client.Region
 	}
 	c.Resolved = e.toResolve()
+	c.LacksSockets = c.lacksSockets(&p, e)
+	m.noteProxyProtocol(c.Name, c.ProxyProtocol != pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED)
 	if old, ok := m.clusters[c.Name]; !ok || !old.Same(c) {
 		m.clusters[c.Name] = c
 		s.clusters[c.Name] = true
@@ -128,6 +131,7 @@ func unhealthy(excluded []plan.Excluded) []plan.Endpoint {
 func (s *step) remove(name, namespace string) {
 	delete(s.mesh.clusters, name)
 	delete(s.mesh.endpoints, name)
+	s.mesh.noteProxyProtocol(name, false)
 	s.clusters[name] = true
 	s.endpoints[name] = true
 	s.changeOf(namespace).clusters[name] = true

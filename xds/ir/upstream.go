@@ -45,6 +45,7 @@ func (u Upstream) Forwarding(v *registry.View) Forwarding {
 			if clients, everybody := admittedAs(level, true); !everybody {
 				f.restrict(clients)
 			}
+			f.deny(deniedBy(level, true))
 		}
 		if blocks((&Mesh{}).firewall(v, targets)) {
 			f.restrict(nil)
@@ -83,7 +84,7 @@ func (Upstream) unchecked(v *registry.View, t registry.TargetKey, from registry.
 		for p := range v.PoliciesInForce(kind, t) {
 			if m, is := p.Policy.(*pb.Access); !is {
 				all = append(all, Described(p, from)+" does not apply to TCP connections")
-			} else if checksRequests(m) || slices.ContainsFunc(m.GetAllow(), ruleNeedsHTTP) {
+			} else if checksRequests(m) || slices.ContainsFunc(slices.Concat(m.GetAllow(), m.GetDeny()), ruleNeedsHTTP) {
 				all = append(all, fmt.Sprintf("only the `clients` of %s are checked", Described(p, from)))
 			}
 		}

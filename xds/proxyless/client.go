@@ -36,7 +36,9 @@ type Assignments struct {
 // Divide returns the assignments of a cluster for clients with a workload identity.
 func Divide(c ir.Cluster, e *ir.Endpoints) Assignments {
 	// Only the backend's own certificate could secure a call to a service with `tls` outside the mesh.
-	plain := func(ep plan.Endpoint) bool { return !ep.Mutual && c.TLS == nil && ep.Host == "" }
+	plain := func(ep plan.Endpoint) bool {
+		return !ep.Mutual && c.TLS == nil && c.ProxyProtocol == 0 && ep.Host == ""
+	}
 	// gRPC sends SNI only with an experimental option, of which xDS says nothing. Without SNI, a sidecar
 	// forwards to the default port, whereas a mesh gateway closes the connection.
 	mutual := func(ep plan.Endpoint) bool {

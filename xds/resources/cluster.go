@@ -75,6 +75,7 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster) (*Resource, error) {
 		MaxRetries:         wrapperspb.UInt32(maxRetries),
 	}}}
 	endure(m, c.Policies.Resilience)
+	failOver(m, c)
 	if c.Protocol != pb.Protocol_PROTOCOL_TCP {
 		http := httpOptions(c.Protocol)
 		if err := admit(http, c.Policies.Resilience); err != nil {
@@ -97,7 +98,13 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster) (*Resource, error) {
 	if m.TransportSocketMatches, err = meshTransport(c); err != nil {
 		return nil, err
 	}
+	if err := cmp.Or(sendProxyProtocol(m, c.ProxyProtocol), checkEndpoints(m, c, secrets)); err != nil {
+		return nil, err
+	}
 	r, err := encode(Cluster, m.GetName(), m)
+	if err == nil && c.LacksSockets {
+		r.Missing = MissingSockets
+	}
 	return r.naming(secrets), err
 }
 

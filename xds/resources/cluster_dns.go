@@ -43,13 +43,13 @@ func dnsCluster(name string, e *ir.Endpoints) (*clusterv3.Cluster, error) {
 		return nil, err
 	}
 	a := newAssignment(name)
-	a.resolves = true
+	a.resolves, a.checked = true, e.Checked
 	a.tiers(e.Tiers, a.locality)
 	m := &clusterv3.Cluster{
 		Name: name, LbPolicy: clusterv3.Cluster_ROUND_ROBIN, LoadAssignment: a.message(),
 		ClusterDiscoveryType: &clusterv3.Cluster_ClusterType{ClusterType: &clusterv3.Cluster_CustomClusterType{Name: "envoy.cluster.dns", TypedConfig: config}},
 	}
-	if e.Near == "" { // as in EnvoyEndpoints
+	if e.Near == "" || e.Backups { // as in EnvoyEndpoints
 		m.LoadAssignment.Policy = &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: wrapperspb.UInt32(a.overprovisioning())}
 	}
 	return m, nil

@@ -24,6 +24,7 @@ func (d Dialect) GatewayListeners(
 	g *pb.Gateway, certificate func(name string) *Resource, observed func(listener string) Observed, take func(name string, r *Resource, err error),
 ) {
 	g, missing := proto.CloneOf(g), map[string]Features{}
+	g.Listeners = slices.DeleteFunc(g.Listeners, func(l *pb.GatewayListener) bool { return !d.Opens(l) })
 	for _, l := range g.GetListeners() {
 		if d.before(40) && checksQUICClients(l) {
 			l.Http3, missing[GatewayName(g.GetNamespace(), g.GetName())+l.GetName()] = false, FeatureHTTP3Clients
@@ -78,7 +79,7 @@ func (d Dialect) Listener(r *Resource, err error) (*Resource, error) {
 
 // chain translates the transport of a filter chain in place, and returns what it demands of clients.
 func (d Dialect) chain(listener string, chain *listenerv3.FilterChain) (checks []string, err error) {
-	if match := chain.GetFilterChainMatch(); len(match.GetSourcePrefixRanges()) > 0 || len(chain.GetFilters()) == 0 {
+	if match := chain.GetFilterChainMatch(); len(match.GetSourcePrefixRanges())+len(match.GetDirectSourcePrefixRanges()) > 0 || len(chain.GetFilters()) == 0 {
 		checks = append(checks, deterministic(match))
 	}
 	if chain.GetTransportSocket() == nil {
@@ -101,6 +102,9 @@ func (d Dialect) transport(listener string, socket *corev3.TransportSocket) (che
 	}
 	if ca := context.GetCommonTlsContext().GetValidationContext(); ca != nil {
 		checks = append(checks, deterministic(ca)+deterministic(context.GetRequireClientCertificate()))
+	}
+	if versions := context.GetCommonTlsContext().GetTlsParams(); versions != nil {
+		checks = append(checks, deterministic(versions))
 	}
 	if !d.NamedSecrets {
 		context.CommonTlsContext.TlsCertificateSdsSecretConfigs = slotReferences(listener)

@@ -19,12 +19,13 @@ import (
 // status, so that Envoy ends their connections gracefully.
 func EnvoyEndpoints(e *ir.Endpoints) (*Resource, error) {
 	a := newAssignment(EnvoyName(e.Name))
+	a.checked = e.Checked
 	a.tiers(e.Tiers, a.locality)
 	for _, i := range inactiveEndpoints(e) {
 		a.add(i.Endpoint, i.health)
 	}
 	m := a.message()
-	if factor := a.overprovisioning(); factor > 0 && e.Near == "" { // zones share their requests as Envoys do by default
+	if factor := a.overprovisioning(); factor > 0 && (e.Near == "" || e.Backups) { // zones share their requests as Envoys do by default, backups never
 		m.Policy = &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: wrapperspb.UInt32(factor)}
 	}
 	return encode(Endpoint, a.name, m)
@@ -108,6 +109,9 @@ func (a *assignment) byWeight(l plan.Locality, priority uint32) {
 		if len(a.localities) > before && endpoints[0].Mutual {
 			a.localities[before].Locality.SubZone += "+mtls"
 		}
+		if len(a.localities) > before && endpoints[0].Rank > 0 { // some clients refuse a locality that has several priorities
+			a.localities[before].Locality.SubZone += "+backup-" + strconv.Itoa(int(endpoints[0].Rank))
+		}
 		endpoints = endpoints[n:]
 	}
 }
@@ -127,6 +131,8 @@ type assignment struct {
 	seen       map[plan.Target]bool
 	// resolves is set for the assignment inside a DNS cluster. Others omit host names, which clients would reject.
 	resolves bool
+	// checked is set if the cluster has a health check.
+	checked bool
 }
 
 func newAssignment(name string) *assignment {
@@ -167,7 +173,7 @@ func (a *assignment) locality(l plan.Locality, priority uint32) {
 	group.LbEndpoints = make([]*endpointv3.LbEndpoint, len(endpoints))
 	messages := make([]endpointMessage, len(endpoints))
 	for n, ep := range endpoints {
-		group.LbEndpoints[n] = messages[n].of(ep, corev3.HealthStatus_HEALTHY)
+		group.LbEndpoints[n] = messages[n].of(ep, corev3.HealthStatus_HEALTHY, a.checked)
 	}
 }
 
@@ -184,7 +190,7 @@ func (a *assignment) group(region, zone string, priority uint32) *endpointv3.Loc
 
 // add adds an inactive endpoint to its locality.
 func (a *assignment) add(ep plan.Endpoint, health corev3.HealthStatus) {
-	if ep.Host != "" {
+	if ep.Host != "" || ep.Socket != "" {
 		return
 	}
 	for _, group := range a.localities {
@@ -216,7 +222,7 @@ func (a *assignment) priorityOf(region string) uint32 {
 func (a *assignment) put(group *endpointv3.LocalityLbEndpoints, ep plan.Endpoint, health corev3.HealthStatus) {
 	if !a.seen[ep.Target()] {
 		a.seen[ep.Target()] = true
-		group.LbEndpoints = append(group.LbEndpoints, new(endpointMessage).of(ep, health))
+		group.LbEndpoints = append(group.LbEndpoints, new(endpointMessage).of(ep, health, a.checked))
 	}
 }
 
@@ -233,7 +239,7 @@ type endpointMessage struct {
 	weight   wrapperspb.UInt32Value
 }
 
-func (m *endpointMessage) of(ep plan.Endpoint, health corev3.HealthStatus) *endpointv3.LbEndpoint {
+func (m *endpointMessage) of(ep plan.Endpoint, health corev3.HealthStatus, checked bool) *endpointv3.LbEndpoint {
 	m.port.PortValue = uint32(ep.Addr.Port())
 	m.at.Address, m.at.PortSpecifier = ep.Address(), &m.port
 	m.socket.SocketAddress = &m.at
@@ -244,6 +250,12 @@ func (m *endpointMessage) of(ep plan.Endpoint, health corev3.HealthStatus) *endp
 	m.lb.HostIdentifier, m.lb.HealthStatus, m.lb.LoadBalancingWeight = &m.host, health, &m.weight
 	if ep.Mutual {
 		m.lb.Metadata = inMesh
+	}
+	if ep.Socket != "" {
+		m.address.Address, m.lb.Metadata = &corev3.Address_Pipe{Pipe: &corev3.Pipe{Path: ep.Socket}}, atSocket
+	}
+	if checked {
+		m.endpoint.HealthCheckConfig = checkOf(ep)
 	}
 	return &m.lb
 }

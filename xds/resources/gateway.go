@@ -1,6 +1,7 @@
 package resources
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -56,6 +57,7 @@ type gatewayListener struct {
 	name     string
 	secrets  []*Resource // with the certificates
 	observed Observed
+	trusted  bool // the chain being built is for the peers in trusted_networks
 }
 
 func (w gatewayListener) as(o Observed) gatewayListener {
@@ -79,6 +81,9 @@ func (w *gatewayListener) readSecrets(certificate func(name string) *Resource) e
 }
 
 func (w gatewayListener) address() *corev3.Address {
+	if path := socketPath(w.listener); path != "" {
+		return &corev3.Address{Address: &corev3.Address_Pipe{Pipe: &corev3.Pipe{Path: path, Mode: socketMode}}}
+	}
 	addr, _ := netip.ParseAddr(w.listener.GetAddress()) // the registry has checked it
 	return socketAddress(netip.AddrPortFrom(addr, uint16(w.listener.GetPort())))
 }
@@ -86,7 +91,7 @@ func (w gatewayListener) address() *corev3.Address {
 // tcp returns the listener, which is one of UDP for that protocol.
 func (w gatewayListener) tcp() (*Resource, error) {
 	m := &listenerv3.Listener{Name: w.name, Address: w.address(), PerConnectionBufferLimitBytes: wrapperspb.UInt32(bufferLimit)}
-	if err := w.fill(m); err != nil {
+	if err := cmp.Or(w.fill(m), w.acceptProxyProtocol(m)); err != nil {
 		return nil, fmt.Errorf("listener %q: %w", w.name, err)
 	}
 	if err := w.nameListener(m); err != nil {
@@ -101,17 +106,16 @@ func (w gatewayListener) fill(m *listenerv3.Listener) (err error) {
 	if protocol == pb.ListenerProtocol_LISTENER_PROTOCOL_UDP {
 		return w.udp(m)
 	}
-	m.TcpKeepalive = clientKeepalive()
+	if socketPath(w.listener) == "" {
+		m.TcpKeepalive = clientKeepalive()
+	}
 	switch protocol {
 	case pb.ListenerProtocol_LISTENER_PROTOCOL_TLS, pb.ListenerProtocol_LISTENER_PROTOCOL_PASSTHROUGH, pb.ListenerProtocol_LISTENER_PROTOCOL_TCP:
 		m.FilterChains, err = w.forwards()
 	case pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS:
 		m.FilterChains, err = w.https()
 	default:
-		var filter *listenerv3.Filter
-		if filter, err = w.http(hcmv3.HttpConnectionManager_AUTO); err == nil {
-			m.FilterChains = []*listenerv3.FilterChain{{Filters: []*listenerv3.Filter{filter}}}
-		}
+		m.FilterChains, err = w.httpChains(hcmv3.HttpConnectionManager_AUTO, nil)
 	}
 	if err != nil || protocol == pb.ListenerProtocol_LISTENER_PROTOCOL_TCP || protocol == pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP {
 		return err
@@ -123,15 +127,14 @@ func (w gatewayListener) fill(m *listenerv3.Listener) (err error) {
 	return err
 }
 
-// https returns the one chain of a listener that ends TLS for requests. Envoy chooses the certificate by the host that the
+// https returns the chains of a listener that ends TLS for requests. Envoy chooses the certificate by the host that the
 // client asks for, so a further one changes no chain.
 func (w gatewayListener) https() ([]*listenerv3.FilterChain, error) {
-	filter, err := w.http(hcmv3.HttpConnectionManager_AUTO)
+	socket, err := w.serverTLS("h2", "http/1.1")
 	if err != nil {
 		return nil, err
 	}
-	socket, err := w.serverTLS("h2", "http/1.1")
-	return []*listenerv3.FilterChain{{Filters: []*listenerv3.Filter{filter}, TransportSocket: socket}}, err
+	return w.httpChains(hcmv3.HttpConnectionManager_AUTO, socket)
 }
 
 // http returns the filter that serves the routes of the namespace, or redirects to https.
@@ -157,7 +160,7 @@ func (w gatewayListener) http(codec hcmv3.HttpConnectionManager_CodecType) (*lis
 			return nil, err
 		}
 	}
-	if err := w.observed.observe(m); err != nil {
+	if err := cmp.Or(w.observed.observe(m), w.tuneRequests(m)); err != nil {
 		return nil, err
 	}
 	return networkFilter(hcmName, m)

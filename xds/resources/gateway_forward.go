@@ -37,11 +37,12 @@ func (w gatewayListener) forwards() ([]*listenerv3.FilterChain, error) {
 	}
 	var chains []*listenerv3.FilterChain
 	for _, f := range w.listener.GetForward() {
-		chain, err := w.forward(f, loggers)
+		policies := w.observed.Forwarding[f.GetService()].On(w.listener)
+		chain, err := w.forward(f, policies, loggers)
 		if err != nil {
 			return nil, err
 		}
-		chains = append(chains, chain)
+		chains = append(append(chains, chain), Refusing(policies, f.GetHosts())...)
 	}
 	return chains, nil
 }
@@ -49,8 +50,7 @@ func (w gatewayListener) forwards() ([]*listenerv3.FilterChain, error) {
 // forward returns the chain for one service. Envoy closes a connection that matches no chain, or
 // one without filters. The network RBAC filter would not do: it decides when the client has sent
 // something, and until then passes on what the service sends.
-func (w gatewayListener) forward(f *pb.Forward, loggers []*accesslogv3.AccessLog) (chain *listenerv3.FilterChain, err error) {
-	policies := w.observed.Forwarding[f.GetService()]
+func (w gatewayListener) forward(f *pb.Forward, policies ir.Forwarding, loggers []*accesslogv3.AccessLog) (chain *listenerv3.FilterChain, err error) {
 	chain = &listenerv3.FilterChain{}
 	if len(f.GetHosts())+len(policies.Clients) > 0 {
 		chain.FilterChainMatch = &listenerv3.FilterChainMatch{ServerNames: f.GetHosts(), SourcePrefixRanges: clientRanges(policies)}
@@ -60,6 +60,7 @@ func (w gatewayListener) forward(f *pb.Forward, loggers []*accesslogv3.AccessLog
 	}
 	proxy := &tcpv3.TcpProxy{StatPrefix: w.name, ClusterSpecifier: &tcpv3.TcpProxy_Cluster{Cluster: w.cluster(f)}, AccessLog: loggers}
 	endureConnections(proxy, policies.Resilience)
+	proxy.IdleTimeout = cmp.Or(w.listener.GetIdleTimeout(), proxy.GetIdleTimeout())
 	filter, err := networkFilter("envoy.filters.network.tcp_proxy", proxy)
 	chain.Filters = []*listenerv3.Filter{filter}
 	if err == nil && w.listener.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_TLS {
@@ -68,12 +69,7 @@ func (w gatewayListener) forward(f *pb.Forward, loggers []*accesslogv3.AccessLog
 	return chain, err
 }
 
-func clientRanges(f ir.Forwarding) (all []*corev3.CidrRange) {
-	for _, p := range f.Clients {
-		all = append(all, &corev3.CidrRange{AddressPrefix: p.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(p.Bits()))})
-	}
-	return all
-}
+func clientRanges(f ir.Forwarding) []*corev3.CidrRange { return cidrRanges(f.Clients) }
 
 // endureConnections applies the parts of a resilience policy that are not in the cluster.
 func endureConnections(m *tcpv3.TcpProxy, p *pb.Resilience) {
@@ -100,12 +96,12 @@ func (w gatewayListener) cluster(f *pb.Forward) string {
 func (w gatewayListener) udp(m *listenerv3.Listener) error {
 	f := w.listener.GetForward()[0]
 	policies := w.observed.Forwarding[f.GetService()]
-	matcher, err := packetRoutes(w.cluster(f), policies)
+	matcher, err := packetRoutes(w.cluster(f), policies.Exact())
 	if err != nil {
 		return err
 	}
 	proxy := &udpv3.UdpProxyConfig{StatPrefix: w.name, RouteSpecifier: &udpv3.UdpProxyConfig_Matcher{Matcher: matcher}}
-	if idle := policies.Resilience.GetTimeouts().GetIdle(); idle.AsDuration() > 0 { // nothing else ends a session
+	if idle := cmp.Or(w.listener.GetIdleTimeout(), policies.Resilience.GetTimeouts().GetIdle()); idle.AsDuration() > 0 { // nothing else ends a session
 		proxy.IdleTimeout = idle
 	}
 	if hashesSource(policies.Resilience) {

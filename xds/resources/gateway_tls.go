@@ -26,6 +26,9 @@ func (w gatewayListener) serverTLS(alpn ...string) (*corev3.TransportSocket, err
 
 func (w gatewayListener) tlsContext(alpn ...string) *tlsv3.DownstreamTlsContext {
 	common := &tlsv3.CommonTlsContext{AlpnProtocols: alpn, TlsCertificateSdsSecretConfigs: references(w.secrets)}
+	if w.listener.GetMinTlsVersion() == "1.3" {
+		common.TlsParams = &tlsv3.TlsParameters{TlsMinimumProtocolVersion: tlsv3.TlsParameters_TLSv1_3}
+	}
 	context := &tlsv3.DownstreamTlsContext{CommonTlsContext: common}
 	if clients := w.listener.GetClients(); clients != nil {
 		context.RequireClientCertificate = wrapperspb.Bool(!clients.GetOptional())
@@ -39,11 +42,13 @@ func (w gatewayListener) tlsContext(alpn ...string) *tlsv3.DownstreamTlsContext 
 // quic returns the listener for HTTP/3, which is on the UDP port of the same number.
 func (w gatewayListener) quic() (*Resource, error) {
 	name := w.name + http3Suffix
-	filter, err := w.http(hcmv3.HttpConnectionManager_HTTP3)
+	socket, err := pack(&quicv3.QuicDownstreamTransport{DownstreamTlsContext: w.tlsContext("h3")})
 	if err != nil {
 		return nil, fmt.Errorf("listener %q: %w", name, err)
 	}
-	socket, err := pack(&quicv3.QuicDownstreamTransport{DownstreamTlsContext: w.tlsContext("h3")})
+	chains, err := w.httpChains(hcmv3.HttpConnectionManager_HTTP3, &corev3.TransportSocket{
+		Name: "envoy.transport_sockets.quic", ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: socket},
+	})
 	if err != nil {
 		return nil, fmt.Errorf("listener %q: %w", name, err)
 	}
@@ -52,12 +57,7 @@ func (w gatewayListener) quic() (*Resource, error) {
 	m := &listenerv3.Listener{
 		Name: name, Address: address,
 		UdpListenerConfig: &listenerv3.UdpListenerConfig{QuicOptions: &listenerv3.QuicProtocolOptions{}},
-		FilterChains: []*listenerv3.FilterChain{{
-			Filters: []*listenerv3.Filter{filter},
-			TransportSocket: &corev3.TransportSocket{
-				Name: "envoy.transport_sockets.quic", ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: socket},
-			},
-		}},
+		FilterChains:      chains,
 	}
 	if err := w.nameListener(m); err != nil {
 		return nil, err

@@ -69,7 +69,7 @@ func envoyListener(role ir.Role, namespace string, listen netip.AddrPort, hops u
 	if err != nil {
 		return nil, err
 	}
-	manager.XffNumTrustedHops = hops
+	manager.XffNumTrustedHops, manager.AddProxyProtocolConnectionState = hops, wrapperspb.Bool(o.ProxyProtocol)
 	if err := o.observe(manager); err != nil {
 		return nil, fmt.Errorf("listener %q: %w", name, err)
 	}

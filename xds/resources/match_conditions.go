@@ -73,7 +73,7 @@ func sharedConditions(r ir.Route) (all []*routev3.HeaderMatcher) {
 		all = append(all, header(":authority", pattern(regexes.Host(p))))
 	}
 	if len(m.GetClients()) > 0 {
-		all = append(all, header(clientHeader, pattern(regexes.Networks(m.GetClients()))))
+		all = append(all, fromClients(r, m.GetClients()))
 	}
 	for _, p := range m.GetExcept().GetPaths() {
 		all = append(all, unless(":path", pattern(regexes.Path(p))))
@@ -82,7 +82,7 @@ func sharedConditions(r ir.Route) (all []*routev3.HeaderMatcher) {
 		all = append(all, unless(":authority", pattern(regexes.Host(p))))
 	}
 	if clients := m.GetExcept().GetClients(); len(clients) > 0 {
-		all = append(all, unless(clientHeader, pattern(regexes.Networks(clients))))
+		all = append(all, unless(clientHeader, pattern(clientPattern(r, clients))))
 	}
 	return all
 }

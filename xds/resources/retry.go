@@ -60,7 +60,7 @@ func (usual retries) entries(out *routev3.Route, r ir.Route) []*routev3.Route {
 			other = proto.CloneOf(out)
 			other.Match = unsafe(out.GetMatch())
 		}
-		if policy := tuned(usual.any, p, try, r.GRPC()); policy != usual.any { // which the virtual host has
+		if policy := tuned(usual.any, p, try, r.GRPC()); policy != usual.any || usual.own { // which the virtual host has
 			other.GetRoute().RetryPolicy = policy
 		}
 		if r.GRPC() {

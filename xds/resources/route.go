@@ -37,7 +37,13 @@ func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*r
 	}
 	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: first}
 	for _, r := range host.Routes {
-		entries, err := routeEntries(r, retry, has)
+		own := retry
+		if r.Backups {
+			if own, err = retry.toBackups(r.Policies.Resilience.GetRetry()); err != nil {
+				return nil, err
+			}
+		}
+		entries, err := routeEntries(r, own, has)
 		if err == nil {
 			entries, err = completeEntries(entries, r)
 		}
@@ -124,7 +130,11 @@ func forward(r ir.Route, has func(string) bool) *routev3.RouteAction {
 }
 
 // retries are the policies for a request.
-type retries struct{ any, safe *routev3.RetryPolicy }
+type retries struct {
+	any, safe *routev3.RetryPolicy
+	// own is set if they differ from those of the virtual host.
+	own bool
+}
 
 func newRetries(tiered bool) (r retries, err error) {
 	if r.any, err = retryPolicy(retryOn, tiered); err == nil {

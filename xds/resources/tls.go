@@ -102,6 +102,9 @@ func Warnings(s *pb.Service) []string {
 	for _, p := range s.GetPorts() {
 		speaks = speaks || p.GetProtocol() == pb.Protocol_PROTOCOL_GRPC
 	}
+	if speaks && s.GetProxyProtocol() != pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED {
+		return []string{"not supported for proxyless gRPC clients (xds:///), which do not receive instances that expect a PROXY header: connect to the service through Envoy"}
+	}
 	if s.GetTls() == nil || !speaks {
 		return nil
 	}
@@ -109,9 +112,9 @@ func Warnings(s *pb.Service) []string {
 }
 
 // GRPCReachable returns what gRPC clients get of the endpoints of a cluster: none if they speak TLS. These clients need xDS credentials in
-// the program and certificate providers in the bootstrap, and would send plain text without them.
+// the program and certificate providers in the bootstrap, and would send plain text without them. Nor can they send a PROXY header.
 func GRPCReachable(c ir.Cluster, e *ir.Endpoints) *ir.Endpoints {
-	if c.TLS == nil {
+	if c.TLS == nil && c.ProxyProtocol == pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED {
 		return e
 	}
 	return &ir.Endpoints{Name: e.Name}

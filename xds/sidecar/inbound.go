@@ -51,8 +51,10 @@ type Instance struct {
 	// Ports start with the default port.
 	Ports []Port
 	// TLS is how the sidecar connects to the instance; nil for plaintext.
-	TLS    *pb.BackendTLS
-	Policy intention.Policy
+	TLS *pb.BackendTLS
+	// ProxyProtocol is the header that the sidecar sends to the instance, with the address of the caller's proxy.
+	ProxyProtocol pb.ProxyProtocol
+	Policy        intention.Policy
 	// Guards are those of Policy. If nil, Build derives them.
 	Guards *Guards
 	// Dialect is that of the sidecar.
@@ -97,7 +99,7 @@ func Build(i *Instance) (Inbound, error) {
 	l.FilterChains = []*listenerv3.FilterChain{{FilterChainMatch: &listenerv3.FilterChainMatch{ServerNames: []string{"*.mesh"}}}}
 	protection := []string{strconv.FormatBool(i.Policy.Strict)}
 	for _, p := range i.Ports {
-		cluster, err := resources.InstanceCluster(ir.Cluster{Name: i.clusterName(p), Protocol: p.Protocol, TLS: i.TLS}, p.Addr)
+		cluster, err := resources.InstanceCluster(ir.Cluster{Name: i.clusterName(p), Protocol: p.Protocol, TLS: i.TLS, ProxyProtocol: i.ProxyProtocol}, p.Addr)
 		if err != nil {
 			return out, err
 		}
@@ -193,6 +195,7 @@ func (i *Instance) filters(p Port, mutual bool) ([]*listenerv3.Filter, []string,
 			return nil, nil, err
 		}
 	}
+	m.AddProxyProtocolConnectionState = wrapperspb.Bool(i.ProxyProtocol != pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED)
 	m.ForwardClientCertDetails = hcmv3.HttpConnectionManager_SANITIZE_SET
 	m.SetCurrentClientCertDetails = &hcmv3.HttpConnectionManager_SetCurrentClientCertDetails{Uri: true}
 	router, err := resources.Pack(&routerv3.Router{SuppressEnvoyHeaders: true})

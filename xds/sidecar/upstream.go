@@ -30,10 +30,13 @@ func UpstreamListener(namespace string, u resources.Upstream, policies ir.Forwar
 		return nil, err
 	}
 	l := resources.TCPListener(UpstreamName(namespace, u), u.Listen, corev3.TrafficDirection_OUTBOUND)
-	l.FilterChains = []*listenerv3.FilterChain{chain}
+	l.FilterChains = append([]*listenerv3.FilterChain{chain}, resources.Refusing(policies, nil)...)
 	var protection []string
 	if policies.Restricted {
 		protection = []string{fmt.Sprint(policies.Clients)}
+	}
+	if len(policies.Denied) > 0 {
+		protection = append(protection, fmt.Sprint(policies.Denied))
 	}
 	return resources.EncodeProtected(resources.Listener, l.GetName(), l, protection...)
 }

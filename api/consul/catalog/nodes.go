@@ -166,7 +166,7 @@ func (r Reader) hosted(key, name string) []*registry.InstanceView {
 		host = addr.String()
 	}
 	for in := range r.view.InstancesAt(r.ns, host) {
-		if in.Key.Scope == r.scope && in.Instance.GetNode() == "" && in.Key.Service.Name != consulname.NodeService {
+		if in.Key.Scope == r.scope && in.Instance.GetNode() == "" && in.Socket() == "" && in.Key.Service.Name != consulname.NodeService {
 			hosted = append(hosted, in)
 		}
 	}

@@ -66,7 +66,7 @@ func (r Reader) Region() *registry.RegionView { return r.region }
 func (r Reader) Service(name string) []wire.ServiceEntry {
 	var instances []*registry.InstanceView
 	for _, in := range instancesOf(r.view, r.ns.Service(consulname.Service(name))) {
-		if in.Key.Scope == r.scope && strings.EqualFold(convert.ServiceName(in.Instance), name) {
+		if in.Key.Scope == r.scope && in.Socket() == "" && strings.EqualFold(convert.ServiceName(in.Instance), name) {
 			instances = append(instances, in)
 		}
 	}
@@ -138,11 +138,11 @@ func (s tagSets) lists() map[string][]string {
 	return lists
 }
 
-// instances lists all instances, except for the records of nodes.
+// instances lists all instances, except for the records of nodes, and Unix sockets, which only proxies can use.
 func (r Reader) instances() iter.Seq[*registry.InstanceView] {
 	return func(yield func(*registry.InstanceView) bool) {
 		for in := range r.view.Instances(r.ns.Tenant, r.ns.Namespace, registry.Filter{Scope: r.scope}) {
-			if in.Key.Service.Name != consulname.NodeService && !yield(in) {
+			if in.Key.Service.Name != consulname.NodeService && in.Socket() == "" && !yield(in) {
 				return
 			}
 		}
@@ -152,13 +152,14 @@ func (r Reader) instances() iter.Seq[*registry.InstanceView] {
 // entries converts the instances that are visible.
 func (r Reader) entries(instances []*registry.InstanceView) []wire.ServiceEntry {
 	entries := make([]wire.ServiceEntry, 0, len(instances))
+	backups := standby{view: r.view}
 	for _, in := range instances {
 		level := r.viewer.of(in)
 		if level == hidden {
 			continue
 		}
 		node := r.NodeOf(in)
-		checks := append(node.Checks, level.checks(convert.Checks(in, node.Node.Node))...)
+		checks := append(node.Checks, level.checks(backups.checks(in, node.Node.Node))...)
 		entries = append(entries, wire.ServiceEntry{Node: node.Node, Service: convert.Service(in), Checks: checks})
 	}
 	return entries

@@ -192,6 +192,14 @@ func Checks(in *registry.InstanceView, node string) []*wire.Check {
 	return checks
 }
 
+// StandbyCheck returns the critical check that keeps clients from a backup instance while others serve.
+func StandbyCheck(in *registry.InstanceView, node string) *wire.Check {
+	c := CheckOf(in.Instance, &pb.Check{Id: "standby"}, &pb.CheckStatus{Output: "The instance is a backup, and other instances are healthy."}, node)
+	c.Name, c.Type, c.Indexes = "Standby", "", wire.Indexes{CreateIndex: in.CreateRevision, ModifyIndex: in.ModifyRevision}
+	c.Partition, c.Namespace = tenancy(in)
+	return c
+}
+
 // CheckOf returns one check of an instance, without the indexes and the namespace. status may be nil.
 func CheckOf(in *pb.Instance, native *pb.Check, status *pb.CheckStatus, node string) *wire.Check {
 	c := &wire.Check{

@@ -1,11 +1,14 @@
 package catalog
 
 import (
+	"strings"
+
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
@@ -38,4 +41,13 @@ func (t *tlsFlags) message(a *cli.App) (*pb.BackendTLS, error) {
 		return nil, nil
 	}
 	return m, nil
+}
+
+// parseProxyProtocol reads the value of --proxy-protocol, which may be empty.
+func parseProxyProtocol(text string) (pb.ProxyProtocol, error) {
+	version := pb.ProxyProtocol(pb.ProxyProtocol_value["PROXY_PROTOCOL_"+strings.ToUpper(text)])
+	if text != "" && version == pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED {
+		return 0, fault.Field("--proxy-protocol", "%q is not one of v1, v2", text)
+	}
+	return version, nil
 }

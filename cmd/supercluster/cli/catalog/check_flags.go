@@ -30,6 +30,8 @@ func (p *probeFlags) add(f *pflag.FlagSet) {
 	f.StringArrayVar(&p.headers, "check-header", nil, "http and https checks: request header as 'NAME: VALUE', visible to all who can read the instance; can be repeated")
 	f.StringVar(&p.request.Body, "check-body", "", "http and https checks: request body")
 	f.BoolVar(&p.request.FollowRedirects, "check-follow-redirects", false, "http and https checks: follow up to 10 redirects")
+	f.StringSliceVar(&p.request.ExpectStatus, "check-expect-status", nil, "http and https checks: statuses that pass, such as 204 or 200-399; can be repeated (default 200-299)")
+	f.StringVar(&p.request.ExpectBody, "check-expect-body", "", "http and https checks: text that the first 64 KiB of the response body must contain")
 	f.StringVar(&p.udp.Send, "check-send", "", "udp checks: string to send (default an empty datagram)")
 	f.StringVar(&p.udp.SendHex, "check-send-hex", "", "udp checks: binary payload to send, in hex")
 	f.StringVar(&p.udp.Expect, "check-expect", "", "udp checks: required prefix of the response (default any response)")
@@ -58,6 +60,8 @@ func (p *probeFlags) apply(a *cli.App, checks []*pb.Check) error {
 			WithHint("add --check https:/PATH or --check tls")
 	case udp && !slices.ContainsFunc(checks, isUDP):
 		return fault.Field("--check", "--check-send, -send-hex, -expect and -one-way require a udp check").WithHint("add --check udp")
+	case (len(request.GetExpectStatus()) > 0 || request.GetExpectBody() != "") && !slices.ContainsFunc(checks, isHTTP):
+		return fault.Field("--check", "--check-expect-status and -expect-body require an http or https check").WithHint("add --check http:/PATH")
 	case proto.Size(request) > 0 && !slices.ContainsFunc(checks, isHTTP):
 		return fault.Field("--check", "--check-method, -header, -body and -follow-redirects require an http or https check").WithHint("add --check http:/PATH")
 	}

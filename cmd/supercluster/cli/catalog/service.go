@@ -16,6 +16,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/registry"
+	"supercluster/registry/valid"
 )
 
 // ServiceCommand returns the `service` command.
@@ -48,16 +49,20 @@ func registerCommand(a *cli.App) *cobra.Command {
 		Example: `  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz
   supercluster service register db --id db-1 --address 10.0.0.7 --port 5432 --zone a --tag primary --meta version=17 --check tcp
   supercluster service register api --address 10.0.0.8 --port 8080 --check http://:9090/ready --check-method POST --check-header 'X-Probe: deep'
-  supercluster service register rpc --address 10.0.0.9 --port 8443 --check grpc --check-tls --check alias:db/db-1`,
+  supercluster service register rpc --address 10.0.0.9 --port 8443 --check grpc --check-tls --check alias:db/db-1
+  supercluster service register web --address 10.0.0.10 --port 9001 --backup --check http:/ --check-expect-status 200-399
+  supercluster service register app --address unix:/run/app/http.sock`,
 		Args: cli.Args(1, 1),
 	}
 	f := cmd.Flags()
-	f.StringVar(&r.instance.Address, "address", "", "IP address or host name of the instance")
+	f.StringVar(&r.instance.Address, "address", "", "IP address or host name of the instance, or unix:PATH for a socket on the machine of each proxy")
 	f.Uint32Var(&r.instance.Port, "port", 0, "port of the instance")
 	f.StringToIntVar(&r.ports, "named-port", nil, "additional port as NAME=PORT")
 	f.StringVar(&r.instance.Id, "id", "", "instance ID, unique within the service (default <address>-<port>)")
 	f.StringVar(&r.instance.Zone, "zone", "", "zone")
 	f.Uint32Var(&r.instance.Weight, "weight", 0, "relative traffic weight, 1 to 65535 (default 100)")
+	f.BoolVar(&r.instance.Backup, "backup", false, "send traffic to the instance only while no primary instance in its region is healthy")
+	f.Uint32Var(&r.instance.BackupOrder, "backup-order", 0, "order among backups, 0 to 15: only the healthy ones with the lowest value receive traffic")
 	f.Uint32Var(&r.instance.SidecarPort, "sidecar-port", 0, "port on which the sidecar of the instance accepts calls from the mesh, such as 21000")
 	f.BoolVar(&r.instance.Proxyless, "proxyless", false, "the instance is an xDS-enabled gRPC server that terminates mutual TLS itself")
 	f.StringArrayVar(&r.instance.Tags, "tag", nil, "tag; can be repeated")
@@ -80,7 +85,7 @@ func checkEndpoint(cmd *cobra.Command, address string) error {
 	if both, err := netip.ParseAddrPort(address); err == nil {
 		return fault.Field("--address", "%q includes a port", address).WithHint("use --address %s --port %d", both.Addr(), both.Port())
 	}
-	if address != "" && !cmd.Flags().Changed("port") {
+	if address != "" && !valid.IsSocket(address) && !cmd.Flags().Changed("port") {
 		return fault.Field("--port", "is required").WithHint("specify the port that the instance listens on")
 	}
 	return nil
@@ -173,6 +178,7 @@ func servicePutCommand(a *cli.App) *cobra.Command {
 	var meta map[string]string
 	cmd.Flags().Var(cli.PairsFlag(&meta), "meta", "metadata as KEY=VALUE; can be repeated")
 	closed := cmd.Flags().Bool("fail-closed", false, "if no instance in any region is healthy, return no endpoints instead of the last known endpoints")
+	proxyProtocol := cmd.Flags().String("proxy-protocol", "", "make proxies start each connection with a PROXY protocol header: v1 or v2")
 	var tls tlsFlags
 	tls.add(cmd.Flags(), "tls-", "upstream TLS")
 	cmd.Flags().StringVar(&tls.tls.Certificate, "tls-certificate", "", "upstream TLS: path of the PEM client certificate on each proxy's machine")
@@ -187,6 +193,9 @@ func servicePutCommand(a *cli.App) *cobra.Command {
 			return err
 		}
 		if s.Protocol, err = parseProtocol("--protocol", *protocol); err != nil {
+			return err
+		}
+		if s.ProxyProtocol, err = parseProxyProtocol(*proxyProtocol); err != nil {
 			return err
 		}
 		for _, spec := range *ports {

@@ -1,0 +1,106 @@
+package ir
+
+import (
+	"fmt"
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+	"supercluster/registry/valid"
+)
+
+// BackendWarnings says where the PROXY protocol or a proxy check does not work as written. The record is a
+// gateway, a service or a resilience policy, and the view has it already.
+func BackendWarnings(v *registry.View, record any) (all []string) {
+	switch m := record.(type) {
+	case *pb.Gateway:
+		return Bounded(headerGaps(v, m, ""))
+	case *pb.Service:
+		if m.GetProxyProtocol() == pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED {
+			return nil
+		}
+		in := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
+		for g := range v.Gateways(in.Tenant, in.Namespace) {
+			all = append(all, headerGaps(v, g.Message, m.GetName())...)
+		}
+		s, ok := v.Service(in.Service(m.GetName()))
+		if ok && m.GetProxyProtocol() == pb.ProxyProtocol_PROXY_PROTOCOL_V1 && slices.ContainsFunc(s.Local(), func(i *registry.InstanceView) bool { return i.Socket() != "" }) {
+			all = append(all, "instances at Unix sockets receive version 2 of the PROXY protocol, because Envoy cannot send them version 1")
+		}
+		return Bounded(all)
+	case *pb.Resilience:
+		return Bounded(checkGaps(v, m))
+	}
+	return nil
+}
+
+// headerGaps names the listeners that cannot send a PROXY header to a service; with a name only to that one.
+func headerGaps(v *registry.View, g *pb.Gateway, only string) (all []string) {
+	for _, l := range g.GetListeners() {
+		for _, f := range l.GetForward() {
+			s, ok := v.Service(registry.ServiceOf(g.GetTenant(), g.GetNamespace(), f.GetService()))
+			if !ok || only != "" && only != f.GetService() || s.Definition.GetProxyProtocol() == pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED {
+				continue
+			}
+			path := fmt.Sprintf("listener %q of gateway %q", l.GetName(), g.GetName())
+			if l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UDP {
+				all = append(all, fmt.Sprintf("%s forwards UDP, so service %q receives no PROXY header from it", path, f.GetService()))
+			} else if isAnonymous(l) {
+				all = append(all, fmt.Sprintf("%s closes all connections for service %q: its clients have no address for the PROXY header, unless the listener has proxy_protocol too",
+					path, f.GetService()))
+			}
+		}
+	}
+	return all
+}
+
+// isAnonymous reports whether the clients of a listener have no address.
+func isAnonymous(l *pb.GatewayListener) bool {
+	return valid.IsSocket(l.GetAddress()) && !l.GetProxyProtocol()
+}
+
+// checkGaps names the services that a proxy check does not probe as it says.
+func checkGaps(v *registry.View, p *pb.Resilience) (all []string) {
+	check, target := ProxyCheckOf(p), registry.TargetOf(p)
+	if check == nil {
+		return nil
+	}
+	keys := []registry.ServiceKey{target.Service(target.Name)}
+	if target.Kind != pb.TargetKind_TARGET_KIND_SERVICE {
+		keys = appendServices(nil, v, target.NamespaceKey)
+	}
+	for _, k := range keys {
+		s, ok := v.Service(k)
+		if !ok {
+			continue
+		}
+		if _, has := s.Protocol(check.GetPort()); !has && len(s.Instances) > 0 {
+			all = append(all, fmt.Sprintf("service %q has no port %q, so proxy_check probes the port that receives the traffic", k.Name, check.GetPort()))
+		}
+		if protocol, _ := s.Protocol(""); check.GetType() == pb.CheckType_CHECK_TYPE_GRPC && !UsesHTTP2(protocol) {
+			all = append(all, fmt.Sprintf("proxy_check only opens a connection to service %q, because a grpc check requires the protocol grpc or http2", k.Name))
+		}
+		if s.Mesh.Any() && check.GetPort() == "" {
+			all = append(all, fmt.Sprintf("proxy_check skips the instances of service %q that are called with mutual TLS: set `port` to probe them directly", k.Name))
+		}
+	}
+	return all
+}
+
+// UsesHTTP2 reports whether proxies connect to a port of a protocol with HTTP/2.
+func UsesHTTP2(p pb.Protocol) bool {
+	return p == pb.Protocol_PROTOCOL_GRPC || p == pb.Protocol_PROTOCOL_HTTP2
+}
+
+// denyGap says what becomes of the `deny` rules of a policy on a listener that forwards; empty if they work
+// in full. It agrees with deniedBy.
+func denyGap(p *pb.Access, name string) string {
+	switch {
+	case !slices.ContainsFunc(p.GetDeny(), ruleNeedsHTTP):
+		return ""
+	case forService(p):
+		return fmt.Sprintf("the `deny` rules of %s that require HTTP reject all of their `clients`, or everybody if they list none", name)
+	default:
+		return fmt.Sprintf("it ignores the `deny` rules of %s that require HTTP", name)
+	}
+}
