@@ -151,6 +151,8 @@ func checkRuleHeaders(field string, headers map[string]string) error {
 		switch at, lower := field+"."+name, strings.ToLower(name); {
 		case lower == "host" || lower == ":authority":
 			return fault.Field(at, "cannot be matched").WithHint("a caller can reach a service by any host name; match a path or another header")
+		case lower == ":path":
+			return fault.Field(at, "cannot be matched as a header").WithHint("use prefix, path or regex")
 		case lower == "x-forwarded-client-cert":
 			return fault.Field(at, "cannot be matched").WithHint("select the caller with `source`")
 		case strings.HasPrefix(lower, "grpc-"):

@@ -105,7 +105,7 @@ func normalHash(field string, h *pb.Hash) error {
 	if h.GetHeader() == "" && h.GetCookie() == "" && !h.GetSource() {
 		return fault.Field(field, "does not specify a hash key").WithHint("set header, cookie or source: true")
 	}
-	if h.GetHeader() != "" {
+	if h.GetHeader() != "" && !isTargetHeader(h.GetHeader()) {
 		if err := headerName(field+".header", h.GetHeader()); err != nil {
 			return err
 		}

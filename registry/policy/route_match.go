@@ -102,7 +102,7 @@ func normalValues(within string, m *pb.RouteMatch) error {
 			value, at := (*part.values)[name], field+"."+name
 			if part.headers {
 				name = strings.ToLower(name)
-				if err := matchedHeader(at, name); err != nil {
+				if err := matchedHeader(at, name); err != nil && (!part.patterns || !isTargetHeader(name)) {
 					return err
 				}
 			} else if err := parameter(at, name); err != nil {
@@ -126,6 +126,9 @@ func normalValues(within string, m *pb.RouteMatch) error {
 	}
 	return nil
 }
+
+// isTargetHeader reports whether a name stands for the path with the query, or for the host with the port.
+func isTargetHeader(name string) bool { return name == ":path" || name == ":authority" }
 
 func matchedHeader(field, name string) error {
 	if name == "host" || name == ":authority" {

@@ -34,6 +34,7 @@ type Match struct {
 func Matching(q Request, all iter.Seq[*pb.Route]) []Match {
 	hosts, byHost := routesFor(q.Host, all)
 	q.Path, q.Headers = normalized(q.Path), lowered(q.Headers)
+	q.Headers[":path"], q.Headers[":authority"] = q.Path, q.Host
 	var matching []Match
 	for at, routes := range byHost {
 		slices.SortStableFunc(routes, byRank)
