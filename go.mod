@@ -92,7 +92,7 @@ require (
 require (
 	github.com/jstemmer/go-junit-report v1.0.0 // indirect
 	github.com/mitchellh/pointerstructure v1.2.1 // indirect
-	github.com/nginxinc/nginx-go-crossplane v0.4.89 // indirect
+	github.com/nginxinc/nginx-go-crossplane v0.4.89
 )
 
 require (

@@ -99,6 +99,9 @@ agent_proxies() {
       { apt-get update -qq && apt-get install -y -qq --no-install-recommends $name; } >/dev/null 2>&1 ||
       miss "$name. Run 'apt-get install $name'."
   done
+  [ -e /usr/lib/nginx/modules/ngx_stream_module.so ] ||
+    { apt-get update -qq && apt-get install -y -qq --no-install-recommends libnginx-mod-stream; } >/dev/null 2>&1 ||
+    miss "NGINX's stream module. Run 'apt-get install libnginx-mod-stream'."
 }
 
 chromium_browser() {

@@ -20,8 +20,10 @@ func (r *request) guard() bool {
 	}
 	rules, policy := r.addressRulesOf(r.block), &pb.Access{}
 	basic, external := active(r.block.setting("auth_basic")), active(r.block.setting("auth_request"))
-	if r.block.holder("auth_basic_user_file") == nil {
-		basic = nil // NGINX ignores auth_basic without it
+	if basic != nil && r.block.holder("auth_basic_user_file") == nil {
+		basic.Manual("No auth_basic_user_file applies here. Add one, or remove this directive, and import again.")
+		r.close(basic)
+		basic = nil
 	}
 	if rules.broken != nil {
 		r.close(rules.broken)
@@ -123,6 +125,7 @@ func (r *request) external(n *node) *pb.ExternalAuthorization {
 		return nil
 	}
 	n.Differs("The check has the method and Host of the original request. Of its other headers, it has only Authorization, Cookie, Accept and those in `send`.")
+	n.Differs("If the service does not approve a request, the client receives its response. If it fails, the status is 503, not 500.")
 	out := &pb.ExternalAuthorization{Service: sub.route.GetService(), Path: path, Accept_2Xx: true, Timeout: durationpb.New(time.Minute)}
 	headers := sub.transform.GetRequest().GetHeaders()
 	out.Headers = maps.Clone(headers.GetSetTemplate())
@@ -161,6 +164,7 @@ func (r *request) takeHeaders(out *pb.ExternalAuthorization) {
 			if !slices.Contains(out.GetTake(), header) {
 				out.Take = append(out.Take, header)
 			}
+			n.Differs("The service behind the route also receives the header under its original name.")
 			r.set(name, variable("header."+header))
 		default:
 			r.set(name, unknown(n.arg(1)+" of the subrequest"))

@@ -40,7 +40,7 @@ func (c *converter) patternFor(t comparison, v value) *pattern {
 	if t.texts != nil && t.fold && v.name() == "host" {
 		source, t.fold = strings.ToLower(source), false
 	}
-	isPath := slices.ContainsFunc(v, func(p part) bool { return p.kind == groupPart || p.is("path") })
+	isPath := !v.isRequestURI() && slices.ContainsFunc(v, func(p part) bool { return p.kind == groupPart || p.is("path") })
 	p, _ := c.compile(source, t.fold, isPath) // the caller reports a test that is undecided
 	return p
 }
@@ -69,6 +69,8 @@ func (c *converter) fork(w condition, n *node, v value, t comparison) []branch {
 	case name == "" || name == "path":
 		return c.forkPath(w, v, p, t.negative)
 	case strings.Contains(name, "|"):
+	case name == "query":
+		return c.forkQuery(w, p, t)
 	case name == "scheme":
 		return w.forkListeners(func(l *listener) bool { return p.matches(l.scheme()) })
 	case name == "listener_port":
@@ -85,13 +87,15 @@ func (c *converter) fork(w condition, n *node, v value, t comparison) []branch {
 		return w.forkMethods(methods, t.negative)
 	case name == "client_ip" && t.texts != nil:
 		return forkAddresses(w, t.texts)
+	case name == "authority":
+		return c.forkPattern(w, "header.:authority", p, t.negative)
 	case kind == "cookie":
 		return c.forkCookie(w, field, t)
 	case name == "header.x-forwarded-for" || name == "header.x-request-id": // the gateway changes them
 	case name == "header.x-forwarded-proto" && !c.keepsProto && slices.ContainsFunc(w.listeners, func(l *listener) bool { return l.realIP == "" }):
 		n.Manual("The gateway replaces X-Forwarded-Proto unless it trusts the sender. Set `trusted_networks` on the listener to the addresses of your load balancer.")
 		fallthrough
-	case kind == "header" || kind == "query" && field != "":
+	case kind == "header" || kind == "query":
 		return c.forkOptional(w, name, p, t.negative)
 	}
 	return w.always(undecided)
@@ -153,17 +157,37 @@ func (c *converter) forkCookie(w condition, name string, t comparison) []branch 
 	return all
 }
 
-// forkURI tests $request_uri, as long as the test is about the path.
+// requestTarget is the subject for the path and the query string together.
+const requestTarget = "header.:path"
+
+// forkURI tests $request_uri.
 func (c *converter) forkURI(w condition, n *node, p *pattern, t comparison) []branch {
-	source := t.source()
-	if strings.Contains(source, `\?`) || strings.ContainsAny(source, "=&%") || strings.Contains(source, "//") || strings.Contains(source, `\.\.`) ||
-		!strings.HasPrefix(source, "^") && !strings.HasSuffix(source, "$") && !strings.HasPrefix(source, "/") {
+	if p.prefix && p.isPlain() && !strings.Contains(p.lead, "//") {
+		return c.forkPattern(w, "path", p, t.negative)
+	}
+	n.Differs("The gateway normalizes the path before it compares the URI.")
+	return c.forkPattern(w, requestTarget, p, t.negative)
+}
+
+// forkQuery tests $args.
+func (c *converter) forkQuery(w condition, p *pattern, t comparison) []branch {
+	// In the first alternative, the match starts with the query, so `^` holds. In the second, it never does.
+	all := tokens(t.source())
+	atStart := strings.Join(slices.DeleteFunc(slices.Clone(all), func(token string) bool { return token == "^" }), "")
+	source := `^[^?]*\?(?:(?:` + atStart + ")|.+(?:" + t.source() + "))"
+	if !slices.Contains(all, "^") {
+		source = `^[^?]*\?.*(?:` + t.source() + ")"
+	} else if all[0] == "^" && !slices.Contains(all[1:], "^") && !scan(t.source(), false).alternates {
+		source = `^[^?]*\?` + atStart
+	}
+	if p.matches("") {
+		source = "^[^?]*$|" + source
+	}
+	whole, err := c.compile(source, t.fold, false)
+	if err != nil {
 		return w.always(undecided)
 	}
-	if !p.prefix {
-		n.Differs("The path is compared without its query string, and after it is normalized.")
-	}
-	return c.forkPattern(w, "path", p, t.negative)
+	return c.forkPattern(w, requestTarget, whole, t.negative)
 }
 
 // forkPath tests a path that may have been rewritten, in terms of the original path.

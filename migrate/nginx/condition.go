@@ -273,7 +273,7 @@ func (w condition) apply(r *pb.Route) {
 		case p == nil:
 		case kind == "host":
 			m.HostPattern = p.whole
-		case kind == "header" && p.exact:
+		case kind == "header" && p.exact && name[0] != ':':
 			put(&m.Headers, name, p.lead)
 		case kind == "header":
 			put(&m.HeaderPatterns, name, p.whole)

@@ -93,7 +93,7 @@ var fixedVerdicts = byName(map[fixedVerdict]string{
 		http2_recv_buffer_size http3_max_concurrent_streams http3_stream_buffer_size quic_retry quic_gso quic_host_key slice
 		proxy_force_ranges max_ranges mp4_buffer_size mp4_max_buffer_size proxy_ignore_client_abort proxy_half_close`,
 	{conversion.NotNeeded, "The gateway streams requests and responses."}:                  "proxy_buffering proxy_request_buffering",
-	{conversion.NotNeeded, "The gateway uses HTTP/1.1 and reuses connections."}:            "proxy_http_version keepalive keepalive_requests keepalive_time keepalive_disable",
+	{conversion.NotNeeded, "The gateway uses HTTP/1.1 and reuses connections."}:            "proxy_http_version keepalive keepalive_requests keepalive_time keepalive_min_timeout keepalive_disable",
 	{conversion.NotNeeded, "Listeners accept HTTP/2. `listen ... quic` enables HTTP/3."}:   "http2 http3",
 	{conversion.NotNeeded, "Browsers no longer support it."}:                               "http2_push http2_push_preload http2_max_concurrent_pushes msie_padding msie_refresh gzip_disable",
 	{conversion.NotNeeded, "The gateway sends `server: supercluster`, without a version."}: "server_tokens",
@@ -102,7 +102,7 @@ var fixedVerdicts = byName(map[fixedVerdict]string{
 	{conversion.NotNeeded, "A telemetry policy sets the format of access logs."}: "log_format",
 	{conversion.NotNeeded, "Envoy uses the resolver of its host."}:               "resolver_timeout",
 	{conversion.NotNeeded, "Envoy manages TLS sessions itself."}: `ssl_session_cache ssl_session_timeout ssl_session_tickets ssl_session_ticket_key
-		ssl_dhparam ssl_early_data proxy_ssl_session_reuse grpc_ssl_session_reuse ssl_trusted_certificate ssl_stapling_verify
+		ssl_dhparam ssl_certificate_cache ssl_early_data proxy_ssl_session_reuse grpc_ssl_session_reuse ssl_trusted_certificate ssl_stapling_verify
 		ssl_stapling_responder ssl_stapling_file`,
 	{conversion.NotNeeded, "Envoy uses its own compression settings, and always sends `vary`."}: `gzip_vary gzip_comp_level gzip_buffers
 		gzip_http_version gzip_proxied gzip_window gzip_hash brotli_comp_level brotli_buffers brotli_window`,
@@ -110,7 +110,7 @@ var fixedVerdicts = byName(map[fixedVerdict]string{
 	{conversion.NotNeeded, "It only adjusts another directive."}: `autoindex_exact_size autoindex_localtime autoindex_format charset_types
 		source_charset override_charset charset_map recursive_error_pages sub_filter_once sub_filter_types sub_filter_last_modified
 		ssi_types ssi_silent_errors ssi_last_modified limit_rate_after addition_types modsecurity_rules modsecurity_rules_file
-		lua_package_path lua_package_cpath lua_shared_dict lua_code_cache js_import js_path auth_delay`,
+		js_import js_path auth_delay`,
 	{conversion.Different, "The gateway writes access logs only if a telemetry policy configures them."}: "access_log",
 	{conversion.Different, "Envoy resolves host names with the resolver of its host."}:                   "resolver",
 	{conversion.Different, "The gateway uses its own timeouts for clients."}: `keepalive_timeout client_header_timeout client_body_timeout
@@ -121,15 +121,14 @@ var fixedVerdicts = byName(map[fixedVerdict]string{
 	{conversion.Different, "The gateway accepts 60 KiB of request headers."}: "large_client_header_buffers",
 	{conversion.Different, "Envoy uses its own ciphers and curves, with TLS 1.2 and 1.3."}: `ssl_ciphers ssl_prefer_server_ciphers ssl_ecdh_curve
 		ssl_conf_command proxy_ssl_ciphers proxy_ssl_protocols proxy_ssl_conf_command grpc_ssl_ciphers grpc_ssl_protocols`,
-	{conversion.Different, "The gateway accepts certificate chains of any length."}:          "ssl_verify_depth proxy_ssl_verify_depth grpc_ssl_verify_depth",
-	{conversion.Different, "The gateway does not staple OCSP responses."}:                    "ssl_stapling",
-	{conversion.Different, "The gateway does not look for compressed copies of files."}:      "gzip_static brotli_static",
-	{conversion.Different, "The gateway does not decompress responses."}:                     "gunzip gunzip_buffers",
-	{conversion.Different, "The gateway decides itself which validators a file gets."}:       "etag if_modified_since",
-	{conversion.Different, "The gateway passes on all headers except `server`."}:             "proxy_pass_header grpc_pass_header",
-	{conversion.Different, "A request over the connection limit receives status 429."}:       "limit_conn_status",
-	{conversion.Different, "The gateway always sends the request body."}:                     "mirror_request_body",
-	{conversion.Different, "Use the metrics of Envoy and the gateway's telemetry policies."}: "status_zone vhost_traffic_status_zone",
+	{conversion.Different, "The gateway accepts certificate chains of any length."}:     "ssl_verify_depth proxy_ssl_verify_depth grpc_ssl_verify_depth",
+	{conversion.Different, "The gateway does not staple OCSP responses."}:               "ssl_stapling",
+	{conversion.Different, "The gateway does not look for compressed copies of files."}: "gzip_static brotli_static",
+	{conversion.Different, "The gateway does not decompress responses."}:                "gunzip gunzip_buffers",
+	{conversion.Different, "The gateway decides itself which validators a file gets."}:  "etag if_modified_since",
+	{conversion.Different, "The gateway passes on all headers except `server`."}:        "proxy_pass_header grpc_pass_header",
+	{conversion.Different, "A request over the connection limit receives status 429."}:  "limit_conn_status",
+	{conversion.Different, "The gateway always sends the request body."}:                "mirror_request_body",
 	{conversion.Different, "The cache follows the headers of each response, and never serves stale ones."}: `proxy_cache_use_stale proxy_cache_lock
 		proxy_cache_lock_timeout proxy_cache_lock_age proxy_cache_background_update proxy_cache_revalidate proxy_cache_min_uses
 		proxy_cache_methods proxy_cache_convert_head proxy_cache_max_range_offset proxy_ignore_headers grpc_ignore_headers`,
@@ -144,8 +143,10 @@ var fixedVerdicts = byName(map[fixedVerdict]string{
 	{conversion.Manual, "Add `proxy_check` to a resilience policy for the service."}:                   "health_check match check",
 })
 
-// scriptModules are the prefixes of the directives for protocols that the gateway does not speak.
-var scriptModules = []string{"fastcgi_", "uwsgi_", "scgi_", "memcached_"}
+// scriptModules are the prefixes of the directives for applications that the gateway cannot run or call.
+var scriptModules = []string{"fastcgi_", "uwsgi_", "scgi_", "memcached_", "passenger_", "lua_"}
+
+var telemetryModules = []string{"otel_", "opentelemetry", "opentracing", "datadog_", "vhost_traffic_status", "status_zone"}
 
 // runsCode reports whether a directive makes NGINX produce responses in a way that the gateway cannot.
 func runsCode(n *node) bool {

@@ -79,7 +79,13 @@ func (r *request) canProduce(status uint32) bool {
 }
 
 func (r *request) intercepts() bool {
-	return r.route.GetService() != "" && (r.block.enabled("proxy_intercept_errors") || r.block.enabled("grpc_intercept_errors"))
+	for _, name := range []string{"proxy_intercept_errors", "grpc_intercept_errors"} {
+		if r.route.GetService() != "" && r.block.enabled(name) {
+			r.block.setting(name).Differs("The gateway replaces the body of an error, and keeps the other headers of the service.")
+			return true
+		}
+	}
+	return false
 }
 
 // withBadGateway applies the page for status 502 to a service that is down, for which the gateway uses 503.

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	pb "supercluster/api/gen/supercluster/v1"
 )
 
@@ -138,7 +136,7 @@ func (r *request) indexes(files *pb.Files) []string {
 			case !r.spend(10) || slices.Contains(names, name):
 			case strings.ContainsAny(name, "$/") || len(names) == 8:
 				n.Manual("Only 8 plain file names can be indexes. Use `fallback` in the route for the others.")
-			case scriptName.MatchString(name) && r.server.contains(runsCode), found != nil && found.node != r.block && found.contains(restricts):
+			case scriptName.MatchString(name) && r.hasScripts(), found != nil && found.node != r.block && found.contains(restricts):
 				n.Manual("%s is left out, because the gateway would send it as a plain file. Route requests for directories to the application.", name)
 			default:
 				if found != nil && found.node != r.block.within("location") && files != nil {
@@ -152,6 +150,12 @@ func (r *request) indexes(files *pb.Files) []string {
 }
 
 var scriptName = regexp.MustCompile(`(?i)\.(?:php\d?|phtml|py|pl|cgi|fcgi|lua|rb|jsp|aspx?|shtml)$`)
+
+// hasScripts reports whether the server runs files as programs anywhere.
+func (r *request) hasScripts() bool {
+	r.spend(len(r.server.children))
+	return r.server.contains(runsCode)
+}
 
 // compareLocations reports the settings of another location that NGINX would apply to a file.
 func (r *request) compareLocations(n, other *node) {
@@ -172,6 +176,7 @@ func (r *request) describeFiles(files *pb.Files, hasIndex bool) {
 			files.Index = []string{"index.html"}
 		}
 	}
+	r.result.Default("For static files, the redirect from /dir to /dir/ has a relative Location, and a directory without an index gets the fallback file.")
 	if n := r.block.setting("autoindex"); n.arg(0) == "on" {
 		n.Differs("The gateway does not list directories. A directory without an index file receives status 403.")
 	}
@@ -217,11 +222,14 @@ func (r *request) withCharset(contentType string) string {
 	return contentType
 }
 
+// isFragment reports whether the import lacks the http block around the server.
+func (r *request) isFragment() bool { return r.server.parent.Line == 0 }
+
 func (r *request) defaultType() string {
 	if n := r.block.setting("default_type"); strings.Contains(n.arg(0), "/") {
 		return n.arg(0)
 	}
-	if r.server.parent.Line == 0 {
+	if r.isFragment() {
 		return "application/octet-stream" // a fragment is meant for the stock nginx.conf
 	}
 	return "text/plain"
@@ -232,7 +240,12 @@ func (r *request) answerType(body string) string {
 	if body == "" {
 		return ""
 	}
-	t := r.defaultType()
+	t := "text/plain"
+	if r.block.holder("default_type") != nil {
+		t = r.defaultType()
+	} else if r.isFragment() {
+		r.result.Default("Without default_type, a direct response has the type text/plain, and a file of an unknown type application/octet-stream.")
+	}
 	if p := r.when.on("path").match; p != nil {
 		extension := strings.TrimPrefix(path.Ext(p.lead), ".")
 		if types := r.block.inherited("types"); len(types) == 0 || len(types[0].children) > 0 {
@@ -243,110 +256,4 @@ func (r *request) answerType(body string) string {
 		return ""
 	}
 	return t
-}
-
-// noFile matches the first argument of `try_files /nonexistent @name`, which is written to jump to a location.
-var noFile = regexp.MustCompile(`(?i)^(?:/dev/null|/?_*(?:non-?existent|does_?not_?exist|dummy|nofile|null).*|_|)$`)
-
-func (r *request) tryFiles(n *node) {
-	r.use(n)
-	files, err := r.candidates(n)
-	if err != nil {
-		r.cannot(n, err)
-		return
-	}
-	status, isStatus := parseStatus(strings.TrimPrefix(n.last(), "="))
-	isStatus = isStatus && strings.HasPrefix(n.last(), "=")
-	switch {
-	case files == nil && isStatus:
-		r.fail(status)
-	case files == nil:
-		r.jump(n, n.last())
-	case isStatus && status == 404 && files.GetFallback() == "":
-		r.orNotFound(files)
-	case r.tried != nil && files.GetFile() == "":
-		r.cannot(n, errors.New("a route looks for a file in only one place"))
-	case r.tried != nil || files.GetFallback() != "" || r.role == forErrorPage: // a fallback is assumed to exist
-		r.finish(&pb.Route{Files: files})
-	default:
-		r.tried = &attempt{files: files, by: n, block: r.block}
-		if isStatus {
-			r.fail(status)
-		} else {
-			r.jump(n, n.last())
-		}
-	}
-}
-
-// candidates returns the files that try_files looks for, or nil if there are none.
-func (r *request) candidates(n *node) (*pb.Files, error) {
-	var files *pb.Files
-	var base value
-	var index []string
-	hasIndex := false
-	for _, candidate := range n.args[:len(n.args)-1] {
-		if noFile.MatchString(candidate) {
-			continue
-		}
-		v := r.expand(n, candidate)
-		_, isConstant := v.constant()
-		suffix, isBelow := strings.CutPrefix(candidate, "$uri/")
-		if isBelow && !strings.ContainsAny(suffix, "/$") {
-			if v, hasIndex = r.path, hasIndex || suffix == ""; suffix != "" && !scriptName.MatchString(suffix) {
-				index = append(index, suffix)
-			}
-		}
-		if base != nil && slices.Equal(v, base) || r.tried != nil && files.GetFile() != "" {
-			continue
-		}
-		next, err := r.filesAt(v)
-		switch name := strings.TrimPrefix(next.GetRoot()+next.GetFile(), files.GetRoot()); {
-		case files == nil && err == nil:
-			files, base = next, v
-		case err == nil && isConstant && files.GetFile()+files.GetFallback() == "" && next.GetRoot() == files.GetRoot():
-			files.Fallback = name
-		case files == nil && len(n.args) == 2:
-			return nil, err
-		default:
-			n.Manual("A route looks for the requested path, an index and one fallback, so %s is left out. Add routes for those files.", candidate)
-		}
-	}
-	if files != nil {
-		r.describeFiles(files, hasIndex)
-		if files.GetFile() == "" && len(index)+len(files.GetIndex()) <= 8 {
-			files.Index = slices.Compact(append(index, files.GetIndex()...))
-		}
-	}
-	return files, nil
-}
-
-// afterFiles combines the files that were tried with the action for the requests that find none.
-func (r *request) afterFiles(fallback *pb.Route) *pb.Route {
-	t, files := r.tried, proto.CloneOf(r.tried.files)
-	reached := r.block
-	if fallback.GetService() != "" {
-		if t.block.holder("add_header") != r.block.holder("add_header") || t.block.holder("expires") != r.block.holder("expires") {
-			t.by.Differs("Files get the same response headers as the service, not those of this location.")
-		}
-		t.by.Differs("All methods except GET and HEAD go to the service, even if a file exists.")
-		fallback.Files = files
-		return fallback
-	}
-	r.block, r.tried, r.comment = t.block, nil, ""
-	if t.by.name == "if" {
-		r.describeFiles(files, true)
-	}
-	name, isBelow := strings.CutPrefix(fallback.GetFiles().GetRoot()+fallback.GetFiles().GetFile(), files.GetRoot()+"/")
-	switch status := fallback.GetAnswer().GetStatus(); {
-	case fallback.GetFiles().GetFile() != "" && files.GetFile() == "/"+name:
-	case fallback.GetFiles().GetFile() != "" && isBelow && files.GetFile() == "":
-		files.Fallback = "/" + name
-		r.compareLocations(t.by, reached)
-	case status == 404:
-	case status >= 400 && status != notConverted:
-		t.by.Differs("A request for a missing file receives status 404, not %d.", status)
-	default:
-		t.by.Manual("The fallback is neither a file below the same root nor a service, so a request for a missing file receives status 404. Add `service` or `fallback` to the route.")
-	}
-	return &pb.Route{Files: files}
 }

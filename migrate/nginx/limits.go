@@ -51,6 +51,7 @@ func (r *request) rateLimits() []limit {
 		if !ok || status < 400 {
 			status = 503
 		}
+		r.result.Default("Responses of routes with a rate limit have X-RateLimit headers. Buckets are refilled when the routes change.")
 		all = append(all, limit{&pb.Limit{Rates: []*pb.Rate{rate}, Status: status}, zone, n})
 	}
 	return all

@@ -185,11 +185,14 @@ func luaLength(code string) int {
 		return len(code)
 	}
 	for i, depth := 0, 0; i < len(code); i++ {
+		level, isBracket := strings.CutPrefix(strings.TrimPrefix(code[i:], "--"), "[")
+		after := level
+		if isBracket {
+			after = strings.TrimLeft(level, "=")
+		}
 		switch c := code[i]; {
-		case strings.HasPrefix(code[i:], "[["), strings.HasPrefix(code[i:], "--[["):
-			i = skipTo(i, "]]")
-		case strings.HasPrefix(code[i:], "[=["), strings.HasPrefix(code[i:], "--[=["):
-			i = skipTo(i, "]=]")
+		case isBracket && strings.HasPrefix(after, "["): // a long string or comment, such as [==[ ... ]==]
+			i = skipTo(i, "]"+level[:len(level)-len(after)]+"]")
 		case strings.HasPrefix(code[i:], "--"):
 			i = skipTo(i, "\n")
 		case c == '"' || c == '\'':

@@ -23,7 +23,25 @@ func (r *request) origin() value {
 	if r.block.disabled("port_in_redirect") || r.arrivesAt((*listener).hasDefaultPort) {
 		return origin
 	}
-	return join(origin, text(":"), variable("listener_port"))
+	return join(origin, text(":"), r.port())
+}
+
+// port returns the value of $server_port. After a PROXY header, the gateway's variable has the port in that header.
+func (r *request) port() value {
+	if slices.ContainsFunc(r.when.listeners, (*listener).GetProxyProtocol) {
+		return text(r.fixedPort())
+	}
+	return variable("listener_port")
+}
+
+// fixedPort gives each port its own branch.
+func (r *request) fixedPort() string {
+	for {
+		port := r.when.listeners[0].GetPort()
+		if r.arrivesAt(func(l *listener) bool { return l.GetPort() == port }) || r.err != nil {
+			return strconv.Itoa(int(port))
+		}
+	}
 }
 
 // absolute completes a Location that starts with a slash.
@@ -119,11 +137,7 @@ func (r *request) cutOrigin(out *pb.Redirect, url value) (value, error) {
 		}
 	}
 	if strings.HasSuffix(authority, ":") && len(rest) > 0 && rest[0].is("listener_port") {
-		port := r.when.listeners[0].GetPort()
-		for !r.arrivesAt(func(l *listener) bool { return l.GetPort() == port }) {
-			port = r.when.listeners[0].GetPort()
-		}
-		authority, rest = join(text(authority+strconv.Itoa(int(port))), rest[1:]).head()
+		authority, rest = join(text(authority+r.fixedPort()), rest[1:]).head()
 	}
 	if slash := strings.IndexByte(authority, '/'); slash >= 0 {
 		authority, rest = authority[:slash], join(text(authority[slash:]), rest)

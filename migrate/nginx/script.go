@@ -140,9 +140,9 @@ func (r *request) capture(p *pattern, v value) {
 			g = v
 		case v.name() == "path":
 			g = value{{kind: groupPart, of: p, group: i}}
-		case i == p.tail && v.isRequestURI():
+		case i == p.tail && v.isRequestURI() && !strings.Contains(p.lead, "?"):
 			g = join(value{{kind: groupPart, of: p, group: i}}, v[1:])
-		case i == p.tail:
+		case i == p.tail && !v.isRequestURI():
 			if rest, ok := r.trim(v, p.lead); ok {
 				g = rest
 			}

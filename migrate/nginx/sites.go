@@ -95,10 +95,8 @@ func (c *converter) sitesOf(server *node, l *listener, owners map[string]*node) 
 				sites = append(sites, s)
 			}
 			for _, host := range hosts {
-				if owner := owners[host]; owner == nil {
+				if owners[host] == nil {
 					owners[host], named.hosts = server, append(named.hosts, host)
-				} else if owner != server {
-					n.Differs("As in NGINX, %s on port %d belongs to the earlier server at %s.", host, l.GetPort(), owner.Position)
 				}
 			}
 		}

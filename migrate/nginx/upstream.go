@@ -182,7 +182,7 @@ func balanceOf(upstream *node) (*pb.Balance, *node) {
 		n.Differs(moved)
 		return &pb.Balance{Hash: hashOf(key)}, n
 	}
-	n.Manual("The gateway hashes one header, one cookie or the client's address, so the service uses round robin. Set `balance.hash` in a resilience policy.")
+	n.Manual("The gateway hashes the URI, one header, one cookie or the client's address, so the service uses round robin. Set `balance.hash` in a resilience policy.")
 	return nil, nil
 }
 
@@ -193,9 +193,13 @@ func hashOf(key string) *pb.Hash {
 	switch name := strings.Trim(key, "${}"); {
 	case name == "remote_addr" || name == "binary_remote_addr":
 		return &pb.Hash{Source: true}
+	case name == "request_uri":
+		return &pb.Hash{Header: ":path"}
+	case name == "host" || name == "http_host":
+		return &pb.Hash{Header: ":authority"}
 	case strings.HasPrefix(name, "cookie_"):
 		return &pb.Hash{Cookie: name[len("cookie_"):]}
-	case strings.HasPrefix(name, "http_") && name != "http_host":
+	case strings.HasPrefix(name, "http_"):
 		return &pb.Hash{Header: strings.ReplaceAll(name[len("http_"):], "_", "-")}
 	}
 	return nil

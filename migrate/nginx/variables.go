@@ -126,6 +126,8 @@ func (r *request) requestVariable(name string) (value, bool) {
 		return text("?"[:min(1, len(r.query))]), true
 	case "scheme":
 		return r.scheme(), true
+	case "server_port":
+		return r.port(), true
 	case "https":
 		if r.arrivesAt((*listener).isSecure) {
 			return text("on"), true
@@ -154,7 +156,7 @@ func (r *request) requestVariable(name string) (value, bool) {
 func (r *request) headerVariable(n *node, name, written string) (value, bool) {
 	header := func(prefix string) string { return strings.ReplaceAll(name[len(prefix):], "_", "-") }
 	switch {
-	case templateNames[name] != "" || environmentName.MatchString("$"+written):
+	case templateNames[name] != "" || strings.HasSuffix(name, "_") || environmentName.MatchString("$"+written):
 		return nil, false
 	case name == "http_x_forwarded_for":
 		n.Differs("The gateway has already appended the address of its peer to X-Forwarded-For.")

@@ -40,7 +40,9 @@ func judgeForeign(n *node) {
 	case runsCode(n):
 		n.Manual("The gateway cannot do this, so the location responds with status 501. Run the application behind an HTTP server, and route to that.")
 	case slices.ContainsFunc(scriptModules, func(prefix string) bool { return strings.HasPrefix(n.name, prefix) }):
-		n.NotNeeded("It only adjusts a protocol that the gateway does not use.")
+		n.NotNeeded("It only adjusts a module that the gateway does not use.")
+	case slices.ContainsFunc(telemetryModules, func(prefix string) bool { return strings.HasPrefix(n.name, prefix) }):
+		n.Differs("Traces and statistics come from Envoy and from telemetry policies instead.")
 	case strings.HasSuffix(n.name, "_pass_request_body") || strings.HasSuffix(n.name, "_pass_request_headers"):
 		if n.arg(0) == "on" {
 			n.NotNeeded("This is the default.")

@@ -1,0 +1,122 @@
+package nginx
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
+)
+
+func TestImport_ClosesWhatItCannotProtect(t *testing.T) {
+	for _, rule := range []string{
+		"access_by_lua_block { check() }", "auth_jwt api;", "modsecurity on;", "secure_link $arg_s;", "deny office.example;",
+		"auth_request @undefined;", "auth_basic staff;", "limit_req zone=undefined;", "if ($geoip_country_code != DE) { return 403; }",
+		"if ($http_a != $http_b) { return 302 /login; }", "if ($remote_user = '') { set $no 1; } if ($no) { return 444; }",
+		"set_real_ip_from 10.0.0.1; allow 10.0.0.0/8; deny all;",
+	} {
+		t.Run(rule, func(t *testing.T) {
+			r := convert(t, "location /admin { "+rule+" proxy_pass http://app; } location / { proxy_pass http://app; }")
+			r.wantRoutes("/admin 403", "/admin app", "app")
+			if !slices.ContainsFunc(r.Directives, func(d *conversion.Directive) bool { return d.Verdict == conversion.Manual }) {
+				t.Error("nothing is manual")
+			}
+		})
+	}
+}
+
+func TestImport_ClosesServersWhoseClientsItCannotVerify(t *testing.T) {
+	r := convert(t, `ssl_certificate /c.pem; ssl_certificate_key /c.key;
+		server { listen 443 ssl; location / { proxy_pass http://open; } }
+		server { listen 443 ssl; server_name m.example; ssl_verify_client on; ssl_client_certificate ca.pem; location / { proxy_pass http://mutual; } }`)
+	r.wantManual("ssl_verify_client")
+	r.wantRoutes("open", "403", "mutual")
+
+	r = convert(t, "stream { server { listen 5432; include allowed.conf; proxy_pass db:5432; } }")
+	if denied := documents[*pb.Gateway](r)[0].GetListeners()[0].GetDenyClients(); !slices.Contains(denied, "0.0.0.0/0") {
+		t.Errorf("the listener denies %q", denied)
+	}
+}
+
+func TestImport_NeverServesScriptsAsFiles(t *testing.T) {
+	r := convert(t, `server {
+		root /srv;
+		index index.php index.html;
+		location / { try_files $uri $uri/ /index.php?$args; }
+		location /old { try_files $uri /old/main.php =404; }
+		location /pages { ssi on; }
+		location ~ \.php$ { include fastcgi_params; fastcgi_index index.php; fastcgi_pass php:9000; }
+	}`)
+	r.wantManual("index", "try_files $uri $uri/", "try_files $uri /old", "ssi", "fastcgi_pass")
+	r.wantRoutes(`.*\.php 501`, "/pages 501", "/old files", "files")
+	for _, route := range documents[*pb.Route](r) {
+		if strings.Contains(route.GetFiles().String(), "php") {
+			t.Errorf("a route serves a script: %v", route)
+		}
+	}
+}
+
+const bcryptHash = "$2y$05$c4WoMPo3SXsafkva.HHa6uXQZWr7oboPiC2bT/r7q1BB8I2s0BRqC"
+
+func TestImport_KeepsTheUsersOfPasswordFilesApart(t *testing.T) {
+	r := convertFiles(t, files{
+		"nginx.conf": `auth_basic "Staff only";
+			location /a { auth_basic_user_file a.htpasswd; allow 10.0.0.0/8; deny all; proxy_pass http://app; }
+			location /b { auth_basic_user_file b.htpasswd; proxy_pass http://app; }
+			location /c { auth_basic_user_file absent; proxy_pass http://app; }
+			location / { auth_basic off; proxy_pass http://app; }`,
+		"a.htpasswd": "Ann:" + bcryptHash + "\r\n",
+		"b.htpasswd": "# old\nbob:$apr1$salt$hash\n",
+	}, conversion.Options{})
+	r.wantManual("auth_basic_user_file b.htpasswd", "auth_basic_user_file absent")
+	r.wantNote("auth_basic_user_file b", conversion.Manual, "for: bob.")
+	var got []string
+	for _, a := range documents[*pb.Access](r) {
+		rule := a.GetAllow()[0]
+		got = append(got, strings.Join(slices.Concat([]string{a.GetBasic().GetRealm()}, rule.GetConsumers(), rule.GetPlans(), rule.GetClients()), " "))
+	}
+	if want := []string{"Staff only ann 10.0.0.0/8", "Staff only bob", "Staff only absent"}; !slices.Equal(got, want) {
+		t.Errorf("the policies allow %q, want %q", got, want)
+	}
+	if all := documents[*pb.Consumer](r); len(all) != 1 || all[0].GetUsername() != "Ann" || all[0].GetPasswordHash() != bcryptHash {
+		t.Errorf("the consumers are %v", all)
+	}
+}
+
+func TestImport_KeepsSecretsOutOfTheReport(t *testing.T) {
+	r := convert(t, `map $http_x_api_key $client { hunter2 ann; }
+		location /a { proxy_set_header Authorization "Basic hunter2hunter2"; proxy_set_header X-Api-Key hunter2; proxy_pass http://app; }
+		location /b { if ($http_x_token != "hunter2") { return 403; } if ($arg_key = hunter2) { return 200; } proxy_pass http://ann:hunter2@app; }
+		location /c { set $secret hunter2; secure_link_secret hunter2; fastcgi_param DB_PASSWORD hunter2; more_set_headers "X-Token: hunter2"; }
+		location /d { proxy_pass http://app/?token=hunter2; }
+		location /e { if ($args !~ "password=hunter2") { return 403; } try_files $uri /x?secret=hunter2&$remote_user =404; }`)
+	report, err := json.Marshal(r.Directives)
+	if err != nil || strings.Contains(string(report), "hunter2") {
+		t.Errorf("the report has a secret: %s, %v", report, err)
+	}
+	r.wantNote("proxy_set_header Authorization [hidden]", conversion.Converted, "")
+}
+
+func TestImport_RemovesAHeaderThatItCannotSet(t *testing.T) {
+	r := convert(t, "location / { proxy_set_header X-User $remote_user; proxy_pass http://app; }")
+	r.wantManual("proxy_set_header")
+	if removed := documents[*pb.Transform](r)[0].GetRequest().GetHeaders().GetRemove(); !slices.Equal(removed, []string{"x-user"}) {
+		t.Errorf("the gateway removes %q", removed)
+	}
+}
+
+func TestImport_TrustsForwardedProtoOnlyWithoutAddressRules(t *testing.T) {
+	const redirect = "if ($http_x_forwarded_proto = http) { return 301 https://$host$request_uri; }"
+	for rule, hops := range map[string]uint32{"": 1, "allow 10.0.0.1; deny all;": 0} {
+		r := convert(t, "server { "+redirect+rule+" location / { proxy_set_header X-Real-IP $remote_addr; proxy_pass http://app; } }")
+		address := documents[*pb.Transform](r)[0].GetRequest().GetHeaders().GetSetTemplate()["x-real-ip"]
+		if got := documents[*pb.Gateway](r)[0].GetListeners()[0].GetTrustedHops(); got != hops || (address == "${peer_ip}") != (hops == 1) {
+			t.Errorf("with %q, the listener trusts %d hops and X-Real-IP is %s", rule, got, address)
+		}
+		if hops == 0 {
+			r.wantNote("if", conversion.Manual, "trusted_networks")
+		}
+	}
+}

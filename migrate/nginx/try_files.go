@@ -1,0 +1,125 @@
+package nginx
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+// noFile matches the first argument of `try_files /nonexistent @name`, which is written to jump to a location.
+var noFile = regexp.MustCompile(`(?i)^(?:/dev/null|/?_*(?:non-?existent|does_?not_?exist|dummy|nofile|null).*|_|)$`)
+
+func (r *request) tryFiles(n *node) {
+	r.use(n)
+	files, err := r.candidates(n)
+	if err != nil {
+		r.cannot(n, err)
+		return
+	}
+	status, isStatus := parseStatus(strings.TrimPrefix(n.last(), "="))
+	isStatus = isStatus && strings.HasPrefix(n.last(), "=")
+	switch {
+	case files == nil && isStatus:
+		r.fail(status)
+	case files == nil:
+		r.jump(n, n.last())
+	case isStatus && status == 404 && files.GetFallback() == "":
+		r.orNotFound(files)
+	case r.tried != nil && files.GetFile() == "":
+		r.cannot(n, errors.New("a route looks for a file in only one place"))
+	case r.tried != nil || files.GetFallback() != "" || r.role == forErrorPage: // a fallback is assumed to exist
+		r.finish(&pb.Route{Files: files})
+	default:
+		r.tried = &attempt{files: files, by: n, block: r.block}
+		if isStatus {
+			r.fail(status)
+		} else {
+			r.jump(n, n.last())
+		}
+	}
+}
+
+// candidates returns the files that try_files looks for, or nil if there are none.
+func (r *request) candidates(n *node) (*pb.Files, error) {
+	var files *pb.Files
+	var base value
+	var index []string
+	hasIndex := false
+	for _, candidate := range n.args[:len(n.args)-1] {
+		if noFile.MatchString(candidate) {
+			continue
+		}
+		v := r.expand(n, candidate)
+		_, isConstant := v.constant()
+		suffix, isBelow := strings.CutPrefix(candidate, "$uri/")
+		if isBelow && !strings.ContainsAny(suffix, "/$") {
+			if v, hasIndex = r.path, hasIndex || suffix == ""; suffix != "" && !scriptName.MatchString(suffix) {
+				index = append(index, suffix)
+			}
+		}
+		if base != nil && slices.Equal(v, base) || r.tried != nil && files.GetFile() != "" {
+			continue
+		}
+		if scriptName.MatchString(candidate) && r.hasScripts() {
+			n.Manual("A script is left out, because the gateway would send it as a plain file. Route these requests to the application.")
+			continue
+		}
+		next, err := r.filesAt(v)
+		switch name := strings.TrimPrefix(next.GetRoot()+next.GetFile(), files.GetRoot()); {
+		case files == nil && err == nil:
+			files, base = next, v
+		case err == nil && isConstant && files.GetFile()+files.GetFallback() == "" && next.GetRoot() == files.GetRoot():
+			files.Fallback = name
+		case files == nil && len(n.args) == 2:
+			return nil, err
+		default:
+			n.Manual("A route looks for the requested path, an index and one fallback, so the other files are left out. Add routes for them.")
+		}
+	}
+	if files != nil {
+		r.describeFiles(files, hasIndex)
+		if !hasIndex && len(index) == 0 && files.GetFile() == "" && !strings.HasPrefix(n.last(), "@") {
+			n.Differs("A request for a directory receives its index.html, if there is one.")
+		}
+		if files.GetFile() == "" && len(index)+len(files.GetIndex()) <= 8 {
+			files.Index = slices.Compact(append(index, files.GetIndex()...))
+		}
+	}
+	return files, nil
+}
+
+// afterFiles combines the files that were tried with the action for the requests that find none.
+func (r *request) afterFiles(fallback *pb.Route) *pb.Route {
+	t, files := r.tried, proto.CloneOf(r.tried.files)
+	reached := r.block
+	if fallback.GetService() != "" {
+		if t.block.holder("add_header") != r.block.holder("add_header") || t.block.holder("expires") != r.block.holder("expires") {
+			t.by.Differs("Files get the same response headers as the service, not those of this location.")
+		}
+		t.by.Differs("All methods except GET and HEAD go to the service, even if a file exists.")
+		fallback.Files = files
+		return fallback
+	}
+	r.block, r.tried, r.comment = t.block, nil, ""
+	if t.by.name == "if" {
+		r.describeFiles(files, true)
+	}
+	name, isBelow := strings.CutPrefix(fallback.GetFiles().GetRoot()+fallback.GetFiles().GetFile(), files.GetRoot()+"/")
+	switch status := fallback.GetAnswer().GetStatus(); {
+	case fallback.GetFiles().GetFile() != "" && files.GetFile() == "/"+name:
+	case fallback.GetFiles().GetFile() != "" && isBelow && files.GetFile() == "":
+		files.Fallback = "/" + name
+		r.compareLocations(t.by, reached)
+	case status == 404:
+	case status >= 400 && status != notConverted:
+		t.by.Differs("A request for a missing file receives status 404, not %d.", status)
+	default:
+		t.by.Manual("The fallback is neither a file below the same root nor a service, so a request for a missing file receives status 404. Add `service` or `fallback` to the route.")
+	}
+	return &pb.Route{Files: files}
+}
