@@ -1,0 +1,264 @@
+package dns
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+	"go.uber.org/goleak"
+	"google.golang.org/protobuf/encoding/prototext"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/procs"
+	"supercluster/registry/discovery"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// zone is an authoritative DNS server on UDP and TCP.
+type zone struct {
+	*testing.T
+	address string
+	servers []*dns.Server
+
+	mu      sync.Mutex
+	records []dns.RR
+	// rcodes has the response codes of failing questions, by `TYPE name.` or `*`.
+	rcodes   map[string]int
+	referral bool
+}
+
+func (z *zone) check(err error) {
+	z.Helper()
+	if err != nil {
+		z.Fatal(err)
+	}
+}
+
+func newZone(t *testing.T, records ...string) *zone {
+	z := &zone{T: t, rcodes: map[string]int{}}
+	ports, err := procs.FreePorts(1)
+	z.check(err)
+	z.address = fmt.Sprint("127.0.0.1:", ports[0])
+	z.set(records...)
+	z.start()
+	t.Cleanup(z.stop)
+	return z
+}
+
+func (z *zone) start() {
+	for _, network := range []string{"udp", "tcp"} {
+		started := make(chan error, 2)
+		s := &dns.Server{Addr: z.address, Net: network, Handler: z, NotifyStartedFunc: func() { started <- nil }}
+		go func() { started <- s.ListenAndServe() }()
+		z.check(<-started)
+		z.servers = append(z.servers, s)
+	}
+}
+
+func (z *zone) stop() {
+	for _, s := range z.servers {
+		z.check(s.Shutdown())
+	}
+	z.servers = nil
+}
+
+func (z *zone) change(fn func()) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	fn()
+}
+
+func (z *zone) set(records ...string) {
+	var all []dns.RR
+	for _, text := range records {
+		rr, err := dns.NewRR(text)
+		z.check(err)
+		all = append(all, rr)
+	}
+	z.change(func() { z.records = all })
+}
+
+func (z *zone) ServeDNS(w dns.ResponseWriter, req *dns.Msg) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	q, m := req.Question[0], new(dns.Msg).SetRcode(req, dns.RcodeNameError)
+	m.Authoritative = true
+	for _, rr := range z.records {
+		if h := rr.Header(); strings.EqualFold(h.Name, q.Name) {
+			if m.Rcode = dns.RcodeSuccess; h.Rrtype == q.Qtype || h.Rrtype == dns.TypeCNAME {
+				m.Answer = append(m.Answer, rr)
+			}
+		}
+	}
+	if len(m.Answer) > 1 { // like most servers, rotate the records
+		at := int(req.Id) % len(m.Answer)
+		m.Answer = slices.Concat(m.Answer[at:], m.Answer[:at])
+	}
+	if rcode := max(z.rcodes["*"], z.rcodes[dns.TypeToString[q.Qtype]+" "+q.Name]); rcode != 0 || z.referral {
+		m = new(dns.Msg).SetRcode(req, rcode)
+	}
+	if w.LocalAddr().Network() == "udp" {
+		m.Truncate(dns.MinMsgSize)
+	}
+	_ = w.WriteMsg(m) // the client may have stopped
+}
+
+// follower runs a provider as the runner does, and records what it reports.
+type follower struct {
+	*testing.T
+	mu                sync.Mutex
+	groups            map[string][]discovery.Endpoint
+	problems          map[string]string
+	kept              []string
+	err               error
+	updates, contacts int
+}
+
+func follow(t *testing.T, settings string, servers ...string) *follower {
+	spec := &pb.DNSDiscovery{}
+	if err := prototext.Unmarshal([]byte("interval {nanos: 5000000} "+settings), spec); err != nil {
+		t.Fatal(err)
+	}
+	spec.Servers = servers
+	p, err := New(&pb.Discovery{Dns: spec}, discovery.Environment{Dial: new(net.Dialer).DialContext, Selects: func(string) bool { return true }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &follower{T: t, problems: map[string]string{}}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		for ctx := t.Context(); ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+			err := p.Follow(ctx, f)
+			f.change(func() { f.err = err })
+		}
+	})
+	return f
+}
+
+func (f *follower) change(fn func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fn()
+}
+
+func (f *follower) Replace(groups map[string][]discovery.Endpoint) {
+	f.change(func() { f.groups, f.err = groups, nil })
+}
+
+func (f *follower) Update(group string, endpoints []discovery.Endpoint) {
+	f.change(func() { f.groups[group], f.updates = endpoints, f.updates+1 })
+}
+
+func (f *follower) Contact()                     { f.change(func() { f.contacts++ }) }
+func (f *follower) Problem(group, reason string) { f.change(func() { f.problems[group] = reason }) }
+func (f *follower) Keep(objects []string)        { f.change(func() { f.kept = objects }) }
+
+func (f *follower) endpoints() string {
+	var all []string
+	for _, e := range slices.Concat(slices.Collect(maps.Values(f.groups))...) {
+		all = append(all, fmt.Sprintf("%s %s:%d p%d w%d", e.Service, e.Address, e.Port, e.Priority, e.Weight))
+	}
+	slices.Sort(all)
+	return strings.Join(all, ", ")
+}
+
+func (f *follower) await(what string, holds func() bool) {
+	f.Helper()
+	ctx, cancel := context.WithTimeout(f.Context(), 30*time.Second)
+	defer cancel()
+	for ok := false; ; time.Sleep(time.Millisecond) {
+		var state string
+		if f.change(func() { ok, state = holds(), fmt.Sprint(f.endpoints(), f.problems, f.err) }); ok {
+			return
+		}
+		if ctx.Err() != nil {
+			f.Fatalf("timed out waiting for %s; the state is %s", what, state)
+		}
+	}
+}
+
+func (f *follower) want(endpoints string) {
+	f.Helper()
+	f.await(endpoints, func() bool { return f.groups != nil && f.err == nil && f.endpoints() == endpoints })
+}
+
+// wantOutage waits for an error, during which the endpoints must stay.
+func (f *follower) wantOutage(reason, endpoints string) {
+	f.Helper()
+	f.await(reason, func() bool { return strings.Contains(fmt.Sprint(f.err), reason) && f.endpoints() == endpoints })
+}
+
+func TestAddresses(t *testing.T) {
+	z := newZone(t, "web.test. CNAME lb.test.", "lb.test. A 10.0.0.1", "lb.test. A 10.0.0.2", "lb.test. AAAA fd00::1")
+	f := follow(t, `names {name: "Web.test." port: 80}`, z.address)
+	f.want("web 10.0.0.1:80 p0 w0, web 10.0.0.2:80 p0 w0, web fd00::1:80 p0 w0")
+	f.await("answers in other orders, and no update", func() bool { return f.contacts > 20 && f.updates == 0 })
+	z.set("web.test. A 10.0.0.3")
+	f.want("web 10.0.0.3:80 p0 w0")
+	z.set() // NXDOMAIN
+	f.want("")
+}
+
+func TestSRV(t *testing.T) {
+	z := newZone(t,
+		"_db._tcp.test. SRV 10 60 5432 a.test.", "_db._tcp.test. SRV 10 0 5433 A.test.", "_db._tcp.test. SRV 30 0 5432 b.test.",
+		"_db._tcp.test. SRV 20 8 5432 c.test.", "_db._tcp.test. SRV 5 1 5432 gone.test.", "_db._tcp.test. SRV 0 0 0 .",
+		"a.test. A 10.0.0.1", "b.test. A 10.0.0.2", "c.test. A 10.0.0.3", "c.test. AAAA fd00::3")
+	f := follow(t, `names {name: "_db._tcp.test"}`, z.address)
+	const all = "db 10.0.0.1:5432 p0 w60, db 10.0.0.1:5433 p0 w1, db 10.0.0.2:5432 p2 w0, db 10.0.0.3:5432 p1 w4, db fd00::3:5432 p1 w4"
+	f.want(all)
+	f.await("a problem", func() bool { return strings.Contains(fmt.Sprint(f.problems), "without an address: gone.test.") })
+	z.change(func() { z.rcodes["A b.test."] = dns.RcodeServerFailure })
+	f.wantOutage("target b.test.", all)
+}
+
+func TestLargeAnswerUsesTCP(t *testing.T) {
+	var records []string
+	for i := range 200 {
+		records = append(records, fmt.Sprint("web.test. A 10.0.0.", i+1))
+	}
+	f := follow(t, `names {name: "web.test" port: 80}`, newZone(t, records...).address)
+	f.await("all records", func() bool { return strings.Count(f.endpoints(), "web ") == len(records) })
+}
+
+func TestOutages(t *testing.T) {
+	z := newZone(t, "web.test. A 10.0.0.1")
+	f := follow(t, `names {name: "web.test" port: 80}`, z.address)
+	const web = "web 10.0.0.1:80 p0 w0"
+	f.want(web)
+	for _, rcode := range []int{dns.RcodeServerFailure, dns.RcodeRefused} {
+		z.change(func() { z.rcodes["*"] = rcode })
+		f.wantOutage(dns.RcodeToString[rcode], web)
+	}
+	z.change(func() { z.rcodes["*"], z.referral = 0, true })
+	f.wantOutage("does not recurse", web)
+	z.stop()
+	f.wantOutage("refused", web)
+	z.change(func() { z.referral = false })
+	z.set("web.test. A 10.0.0.2")
+	z.start()
+	f.want("web 10.0.0.2:80 p0 w0")
+}
+
+func TestOneFailingNameOrServer(t *testing.T) {
+	broken, z := newZone(t), newZone(t, "web.test. A 10.0.0.1", "db.test. A 10.0.0.2")
+	broken.change(func() { broken.rcodes["*"] = dns.RcodeServerFailure })
+	z.change(func() { z.rcodes["A db.test."] = dns.RcodeServerFailure })
+	f := follow(t, `names {name: "web.test" port: 80} names {name: "db.test" port: 81}`, broken.address, z.address)
+	f.want("web 10.0.0.1:80 p0 w0")
+	f.await("the failing name to be kept", func() bool {
+		return slices.Equal(f.kept, []string{"A/db.test"}) && strings.Contains(f.problems["A/db.test:81 (db)"], "SERVFAIL")
+	})
+	z.change(func() { clear(z.rcodes) })
+	f.want("db 10.0.0.2:81 p0 w0, web 10.0.0.1:80 p0 w0")
+	f.await("nothing to be kept", func() bool { return len(f.kept) == 0 })
+}
