@@ -56,6 +56,9 @@ func (s *Service) ListDiscoveryStatus(ctx context.Context, req *pb.ListDiscovery
 	if found == nil { // the leader may run a release without providers
 		return &pb.ListDiscoveryStatusResponse{}, nil
 	}
+	if s.Runner == nil {
+		return nil, errNoRunner()
+	}
 	return s.Runner.Status(ctx, req)
 }
 
@@ -73,7 +76,14 @@ func (s *Service) ConfirmDiscoveryRemovals(ctx context.Context, req *pb.ConfirmD
 	if err != nil {
 		return nil, err
 	}
+	if s.Runner == nil {
+		return nil, errNoRunner()
+	}
 	return s.Runner.Confirm(ctx, req)
+}
+
+func errNoRunner() error {
+	return fault.New(fault.Unsupported, "this server does not run discovery providers")
 }
 
 // find authorizes a request and returns the resource that ref names, which must exist. If ref has no
@@ -90,13 +100,9 @@ func (s *Service) find(ctx context.Context, need access.Request, ref registry.Re
 		return nil, err
 	}
 	for d := range v.Discoveries(ref.NamespaceKey) {
-		if ref.Name != "" && ref.Name != d.Message.GetName() {
-			continue
+		if ref.Name == "" || ref.Name == d.Message.GetName() {
+			return d.Message, nil
 		}
-		if s.Runner == nil {
-			return nil, fault.New(fault.Unsupported, "this server does not run discovery providers")
-		}
-		return d.Message, nil
 	}
 	if ref.Name != "" {
 		return nil, ref.Missing(0)

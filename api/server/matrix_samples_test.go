@@ -164,6 +164,8 @@ var samples = []sample{
 	{"FlagService/EvaluateFlags", `{` + inTenant + `}`, ""},
 	{"WebhookService/ListWebhookStatus", `{` + inTenant + `}`, "list webhook"},
 	{"WebhookService/TestWebhook", `{` + inTenant + `,"name":"deploys"}`, "put webhook deploys"},
+	{"DiscoveryProviderService/ListDiscoveryStatus", `{` + inTenant + `}`, "list discovery"},
+	{"DiscoveryProviderService/ConfirmDiscoveryRemovals", `{` + inTenant + `,"name":"old"}`, "put discovery old"},
 	{"MemberService/AddMember", `{"name":"n3"}`, "admin cluster"},
 	{"MemberService/PromoteMember", `{"name":"n3"}`, "admin cluster"},
 	{"MemberService/RemoveMember", `{"name":"n3"}`, "admin cluster"},

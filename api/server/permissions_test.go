@@ -50,6 +50,7 @@ func TestPermissions(t *testing.T) {
 	t.Run("tenant-wide policies", w.tenantWidePolicies)
 	t.Run("shared gateways", w.sharedGateways)
 	t.Run("check output", w.checkOutput)
+	t.Run("discovery", w.discovery)
 	t.Run("request IDs", w.requestIDs)
 	t.Run("certificates with a scope", w.scopedCertificates)
 	t.Run("edited page tokens", w.editedPageTokens)
@@ -170,6 +171,30 @@ func (w *world) sharedGateways(t *testing.T) {
 		step{"root", "RegistryService/ExplainRoute", request, "ok", shop, ""},
 		step{"rival", "ProxyService/ListTrafficStatus", `{"tenant":"rival","kind":"gateway"}`, "ok", "spare", "has no namespace"},
 		step{"root", "ProxyService/ListTrafficStatus", `{"tenant":"rival","kind":"gateway"}`, "ok", "has no namespace", ""},
+	)
+}
+
+// No provider runs on this server, so nothing connects to these addresses.
+func (w *world) discovery(t *testing.T) {
+	const method, resource = "ResourceService/PutResource", `{"verbs":["put"],"kinds":["discovery"]}`
+	source := func(fields string) string {
+		return `{"resource":{"discovery":{` + inTenant + `,"name":"src",` + fields + `}}}`
+	}
+	consul := func(fields string) string {
+		return source(`"service_prefix":"old-","consul":{"address":"http://consul.invalid"` + fields + `}`)
+	}
+	w.withRules(t, "only-discovery", resource)
+	w.withRules(t, "importer", resource+`,{"verbs":["put","delete"],"kinds":["instance"],"names":["old-*"]}`)
+	w.steps(t,
+		step{"only-discovery", method, consul(""), "denied", "put instance", ""},
+		step{"importer", method, consul(""), "ok", "", ""},
+		step{"importer", method, source(`"consul":{"address":"http://consul.invalid"}`), "denied", "put instance", ""},
+		step{"importer", method, consul(`,"token_secret":"acl#token"`), "denied", "reveal secret", ""},
+		step{"importer", method, consul(`,"register":["web"]`), "denied", "list instance", ""},
+		step{"only-discovery", "DiscoveryProviderService/ConfirmDiscoveryRemovals", `{` + inTenant + `,"name":"src"}`, "denied", "delete instance", ""},
+		step{"admin", method, source(`"consul":{"address":"http://localhost:8500"}`), "denied", "loopback", ""},
+		step{"admin", method, source(`"kubernetes":{"in_cluster":true}`), "denied", "put discovery", ""},
+		step{"root", method, source(`"kubernetes":{"in_cluster":true}`), "ok", "", ""},
 	)
 }
 

@@ -161,6 +161,7 @@ func localExample(ts *testscript.TestScript, kind string) string {
 		{"certificate", "-----BEGIN PRIVATE KEY-----\n  ...\n  -----END PRIVATE KEY-----", indented("node.key")},
 		{"instance", "address: 10.0.1.15\nport: 8080", "address: 127.0.0.1\nport: " + ts.Getenv("WEB")},
 		{"webhook", "https://hooks.example.com", "http://127.0.0.1:" + ts.Getenv("WEB")},
+		{"discovery", "http://consul.example.com:8500", "http://127.0.0.1:" + ts.Getenv("WEB")},
 		{"backup-schedule", "to: /mnt/backups/supercluster", "to: " + ts.Getenv("WORK")},
 	} {
 		if r.kind != kind {

@@ -21,7 +21,7 @@ import (
 // inspectedKinds are the records of a backup that can cause a warning.
 var inspectedKinds = []record.Kind{
 	record.KindTenant, record.KindNamespace, record.KindNode, record.KindCertificate, record.KindToken, record.KindBinding, record.KindWebhook,
-	record.KindAuthority, record.KindSecret,
+	record.KindAuthority, record.KindSecret, record.KindDiscovery,
 }
 
 // inspectedRows keeps the newest version of each such record.
@@ -52,10 +52,11 @@ func (r *inspectedRows) add(key, value []byte) error {
 // warnings says what will not work as expected on the restored node.
 func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup.Header) (all []string, err error) {
 	b := registry.NewBuilder(h.Region)
-	grantsAccess, hasWebhooks := false, false
+	grantsAccess, hasWebhooks, hasProviders := false, false, false
 	if err := rowstate.Load(r.rows, inspectedKinds, func(rec record.Record) error {
 		grantsAccess = grantsAccess || rbac.Holds(rec.Key)
 		hasWebhooks = hasWebhooks || rec.Key.Kind == record.KindWebhook
+		hasProviders = hasProviders || rec.Key.Kind == record.KindDiscovery
 		b.Add(rec)
 		return nil
 	}); err != nil {
@@ -87,6 +88,9 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 	}
 	if hasWebhooks && !c.Webhooks.Paused {
 		all = append(all, "the restored webhooks will send events to their receivers, starting with a gap event; for a drill, set webhooks.paused on every node")
+	}
+	if hasProviders && !c.Discovery.Paused {
+		all = append(all, "the restored discovery providers will connect to their sources, and may register instances in Consul; for a drill, set discovery.paused on every node")
 	}
 	if !c.Webhooks.Paused && rotation.ChangesOtherSystems(view) {
 		all = append(all, "the restored secrets will rotate and revoke credentials in PostgreSQL or through webhooks, which locks out the clients of "+

@@ -7,8 +7,12 @@ import (
 	"supercluster/registry/discoveryspec"
 )
 
-// guardWindow is the period over which losses add up.
-const guardWindow = time.Minute
+const (
+	// guardWindow is the period over which losses add up.
+	guardWindow = time.Minute
+	// lastFewWindow is how long a hold waits for the last few instances of a source that is refilling.
+	lastFewWindow = 2 * time.Second
+)
 
 // guard decides whether removals are held back. It counts net losses: an instance that is added to a
 // service makes up for one that the service has lost, so a rolling update is no loss.
@@ -89,7 +93,7 @@ func (g *guard) decide(now time.Time, present, missing int) {
 		if !g.holding() {
 			g.heldSince = now
 		}
-	case lost <= g.Allowance || now.Sub(g.recovered) >= guardWindow: // a source that is refilling gets time to finish
+	case lost <= g.Allowance && now.Sub(g.recovered) >= lastFewWindow, now.Sub(g.recovered) >= guardWindow: // a source that is refilling gets time to finish
 		g.heldSince = time.Time{}
 	}
 }

@@ -23,7 +23,7 @@ func TestGuard_OverTime(t *testing.T) {
 		"old losses do not count":     {0, []step{{0, 50, false}, {61, 25, false}, {62, 1, true}}},
 		"a hold can expire":           {time.Hour, []step{{0, 90, true}, {3599, 0, true}, {3600, 0, false}, {3601, 1, false}}},
 		"a refill gets time":          {0, []step{{0, 100, true}, {10, -60, true}, {60, -10, true}, {119, 0, true}, {120, 0, false}}},
-		"a complete refill is enough": {0, []step{{0, 100, true}, {1, -98, false}}},
+		"a complete refill is enough": {0, []step{{0, 100, true}, {1, -98, true}, {3, 0, false}}},
 	} {
 		start, present := time.Unix(1e9, 0), 100
 		g := newGuard(guardMemo{}, start)

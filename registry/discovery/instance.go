@@ -129,7 +129,7 @@ func setLabels(in *pb.Instance, e *Endpoint) (omitted []string) {
 	return omitted
 }
 
-func (x *entry) object() string { return clip(cmp.Or(x.Object, x.group)) }
+func (x *entry) object() string { return clip(cmp.Or(x.Object, x.Service+"/"+x.ID)) }
 
 // status returns the status of the entry's check. A source without health reports only what passes.
 func (x *entry) status() *pb.CheckStatus {

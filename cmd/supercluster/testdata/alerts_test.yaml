@@ -352,6 +352,23 @@ tests:
           - {labels: '{alertname="KeyWatchersBehind"}', value: 1}
       - {eval_time: 25m, expr: *firing}
 
+  - name: the source of a provider is down for ten minutes, and comes back empty
+    interval: 1m
+    input_series:
+      - {series: 'supercluster_discovery_failing{job="dc1",instance="n1",discovery="old"}', values: '1x10 0x20'}
+      - {series: 'supercluster_discovery_held_instances{job="dc1",instance="n1",discovery="old"}', values: '0x10 40x9 0x10'}
+    promql_expr_test:
+      - {eval_time: 3m, expr: *firing}
+      - eval_time: 8m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="DiscoveryFailing"}', value: 1}
+      - eval_time: 18m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="DiscoveryHoldingRemovals"}', value: 1}
+      - {eval_time: 28m, expr: *firing}
+
   - name: the receiver of a webhook is down for twenty minutes, and is then told of a gap
     interval: 1m
     input_series:

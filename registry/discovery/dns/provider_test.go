@@ -33,6 +33,8 @@ type zone struct {
 	// rcodes has the response codes of failing questions, by `TYPE name.` or `*`.
 	rcodes   map[string]int
 	referral bool
+	// cuts makes the server cut UDP responses in the middle of a record, without setting the TC flag.
+	cuts bool
 }
 
 func (z *zone) check(err error) {
@@ -106,6 +108,10 @@ func (z *zone) ServeDNS(w dns.ResponseWriter, req *dns.Msg) {
 		m = new(dns.Msg).SetRcode(req, rcode)
 	}
 	if w.LocalAddr().Network() == "udp" {
+		if packed, _ := m.Pack(); z.cuts && len(packed) > dns.MinMsgSize {
+			_, _ = w.Write(packed[:dns.MinMsgSize-1])
+			return
+		}
 		m.Truncate(dns.MinMsgSize)
 	}
 	_ = w.WriteMsg(m) // the client may have stopped
@@ -226,8 +232,12 @@ func TestLargeAnswerUsesTCP(t *testing.T) {
 	for i := range 200 {
 		records = append(records, fmt.Sprint("web.test. A 10.0.0.", i+1))
 	}
-	f := follow(t, `names {name: "web.test" port: 80}`, newZone(t, records...).address)
-	f.await("all records", func() bool { return strings.Count(f.endpoints(), "web ") == len(records) })
+	for _, cuts := range []bool{false, true} {
+		z := newZone(t, records...)
+		z.change(func() { z.cuts = cuts })
+		f := follow(t, `names {name: "web.test" port: 80}`, z.address)
+		f.await("all records", func() bool { return strings.Count(f.endpoints(), "web ") == len(records) })
+	}
 }
 
 func TestOutages(t *testing.T) {

@@ -312,6 +312,7 @@ func serviceTable(t *cli.Table, r *pb.GetServiceResponse) {
 	s := r.GetService()
 	t.Note("")
 	addSidecarColumn(t, sidecars)
+	addOriginColumn(t, r.GetInstances())
 	if r.GetDefined() {
 		t.Note("service %s, protocol %s, defined at revision %d", s.GetName(), cli.ProtocolText(s.GetProtocol()), cli.HomeRevision(s))
 	} else {

@@ -33,6 +33,8 @@
       i.zone,
       stateOf(i.health),
       maintenanceOf(i) && "maintenance",
+      i.origin?.discovery,
+      i.backup && "backup",
       ...i.tags,
     ].join(" ");
   const rows = $derived(text ? data.instances.filter((i) => words(i).toLowerCase().includes(text)) : data.instances);
@@ -116,6 +118,11 @@
         {#if row.node}
           <div><small class="muted">Node <Name value={row.node} /></small></div>
         {/if}
+        {#if row.origin}
+          <div title="{row.origin.provider}: {row.origin.object}">
+            <small class="muted">Imported by <Name value={row.origin.discovery} /></small>
+          </div>
+        {/if}
         {#if row.consul?.name && row.consul.name !== name}
           <div><small class="muted">Consul name <Name value={row.consul.name} /></small></div>
         {/if}
@@ -148,14 +155,20 @@
       </td>
       {#if !ofNodes}
         <td class="nowrap"><Name value={row.zone || "–"} /></td>
-        <td class="number">{number(row.weight)}</td>
+        <td class="number">
+          {number(row.weight)}
+          {#if row.backup}
+            <div><small class="muted nowrap">Backup{row.backup_order ? `, order ${row.backup_order}` : ""}</small></div>
+          {/if}
+        </td>
       {/if}
       <td><Tags instance={row} /></td>
       <td class="actions">
         {#if isLocal(row) && may("put", "instance", `${name}/${row.id}`)}
           <div class="toggle"><Maintenance instance={row} /></div>
         {/if}
-        {#if isLocal(row) && may("delete", "instance", `${name}/${row.id}`)}
+        <!-- A provider would undo the removal of an imported instance. -->
+        {#if isLocal(row) && !row.origin && may("delete", "instance", `${name}/${row.id}`)}
           {#if !row.draining && !ofNodes}
             <button class="small" aria-label="Drain {row.id}" onclick={() => drain(row)}>Drain</button>
           {/if}

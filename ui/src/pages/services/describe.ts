@@ -14,7 +14,7 @@ export function describe(check: Check, instance: Instance): string {
     case "CHECK_TYPE_TTL":
       return `heartbeat within ${duration(check.ttl)}`;
     case "CHECK_TYPE_EXTERNAL":
-      return "status reported by a client";
+      return instance.origin ? `status reported by ${instance.origin.provider}` : "status reported by a client";
     case "CHECK_TYPE_MAINTENANCE":
       return "the output is the reason";
     case "CHECK_TYPE_ALIAS": {

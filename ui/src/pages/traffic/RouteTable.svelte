@@ -43,7 +43,7 @@
           {#if path.branches.length > 1}<span class="muted nowrap">{shareText(branch)}</span>{/if}
         </div>
       {/each}
-      <span class="muted">{path.answer}</span>
+      <span class="muted"><Name value={path.answer} /></span>
     </td>
     {#if measured}
       <td class="number">{now ? rate(now.requests_per_second) : "–"}</td>
@@ -51,7 +51,7 @@
       <td class="number">{duration(now?.p50)}</td>
       <td class="number">{duration(now?.p99)}</td>
       <td class="actions">
-        {#if !path.gateway && !path.answer}
+        {#if !path.gateway && path.branches.length}
           <button
             class="small"
             aria-label="Charts of {path.name}"

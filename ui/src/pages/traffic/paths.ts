@@ -58,18 +58,21 @@ function branchesOf(route: Route): Branch[] {
   return [...branches, { to: destination(route.mirror, route.namespace), share, mirror: true }];
 }
 
-function matchesOf({ hosts, prefix, match }: Route): string {
-  const path = match?.path || (match?.regex && ` ~ ${match.regex}`) || match?.prefix || prefix || "/";
+function matchesOf({ hosts, prefix, match, listeners, priority }: Route): string {
+  const path = match?.path || (match?.regex && ` ~ ${match.regex}`) || (match?.starts_with && `${match.starts_with}*`) || match?.prefix || prefix || "/";
   const host = hosts.includes("*") ? "" : hosts[0] + (hosts.length > 1 ? ` (+${hosts.length - 1}) ` : "");
   const conditions = [match?.headers, match?.header_patterns, match?.query, match?.query_patterns].flatMap((map) =>
     Object.keys(map ?? {}),
   );
-  return [match?.methods.join(","), host + path, conditions.length && `if ${conditions.join(", ")}`]
+  if (match?.host_pattern) conditions.push("host");
+  if (match?.clients.length) conditions.push("client");
+  return [match?.methods.join(","), host + path, conditions.length && `if ${conditions.join(", ")}`, match?.except && "with exceptions", listeners.length && `on ${listeners.join(", ")}`, priority && `(priority ${priority})`]
     .filter(Boolean)
     .join(" ");
 }
 
-function answerOf({ redirect, answer }: Route): string {
+function answerOf({ redirect, answer, files, service }: Route): string {
+  if (files) return `serves files from ${files.root}${service && " first"}`;
   if (redirect) return "redirects";
   return answer ? `responds with ${answer.status || 200}` : "";
 }

@@ -1,0 +1,5 @@
+kind: discovery
+name: old
+consul:
+  address: http://consul.example.com:8500
+exclude: [consul]
