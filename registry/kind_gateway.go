@@ -6,9 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
@@ -45,75 +42,6 @@ func (v *View) Gateways(tenant, namespace string) iter.Seq[*GatewayView] {
 	return policies[*GatewayView](v, record.KindGateway, tenant, namespace)
 }
 
-func gatewayKind() Kind {
-	row := placedKind[*pb.Gateway]{
-		kind: record.KindGateway, event: pb.Kind_KIND_GATEWAY, words: Words{"gateway", "gateway", "gateways", nil}, normal: normalGateway,
-		guard: GuardGateway,
-		view: func(r *GatewayView, _ NamespaceKey) policyView {
-			openGateway(r.Message)
-			return r
-		},
-	}.row()
-	row.Resource.show = func(_ *View, _ NamespaceKey, r *record.Record) proto.Message {
-		m := new(pb.Gateway)
-		if !r.Deleted && proto.Unmarshal(r.Value, m) != nil {
-			return nil
-		}
-		openGateway(m)
-		return m
-	}
-	row.Watch.value = shownAs(row.Resource.show)
-	return row
-}
-
-// guardedListeners is the field that holds all listeners of a guarded gateway. The message does not name it.
-const guardedListeners protowire.Number = 1000
-
-// GuardGateway returns a gateway as it is stored, and as it is sent to a server that may be older. Such a
-// server would open a listener without the restrictions that it does not know, so it sees only the others.
-func GuardGateway(g *pb.Gateway) *pb.Gateway {
-	if !slices.ContainsFunc(g.GetListeners(), policy.ListenerProtects) {
-		return g
-	}
-	out := proto.CloneOf(g)
-	all, _ := encode(&pb.Gateway{Listeners: g.GetListeners()}) // it was decoded or validated, so it encodes
-	out.Listeners = slices.DeleteFunc(out.Listeners, policy.ListenerProtects)
-	hidden := protowire.AppendTag(out.ProtoReflect().GetUnknown(), guardedListeners, protowire.BytesType)
-	out.ProtoReflect().SetUnknown(protowire.AppendBytes(hidden, all))
-	return out
-}
-
-// openGateway undoes GuardGateway.
-func openGateway(g *pb.Gateway) {
-	var others []byte
-	for rest := []byte(g.ProtoReflect().GetUnknown()); len(rest) > 0; {
-		number, kind, tag := protowire.ConsumeTag(rest)
-		n := tag + protowire.ConsumeFieldValue(number, kind, rest[tag:]) // whole, since the message was decoded
-		if number != guardedListeners || kind != protowire.BytesType {
-			others = append(others, rest[:n]...)
-		} else if value, _ := protowire.ConsumeBytes(rest[tag:n]); value != nil {
-			if all := new(pb.Gateway); proto.Unmarshal(value, all) == nil {
-				g.Listeners = all.GetListeners()
-			}
-		}
-		rest = rest[n:]
-	}
-	g.ProtoReflect().SetUnknown(others)
-}
-
-// hasProxySettings reports whether a gateway or a resilience policy has settings that need LevelHardened.
-func hasProxySettings(m proto.Message) bool {
-	switch m := m.(type) {
-	case *pb.Gateway:
-		return slices.ContainsFunc(m.GetListeners(), func(l *pb.GatewayListener) bool {
-			return policy.ListenerProtects(l) || l.GetIdleTimeout() != nil || l.GetMinTlsVersion() != ""
-		})
-	case *pb.Resilience:
-		return m.GetProxyCheck() != nil
-	}
-	return false
-}
-
 // socket is a port of one transport on an address.
 type socket struct {
 	udp     bool
@@ -123,7 +51,6 @@ type socket struct {
 
 func normalGateway(m *pb.Gateway) error {
 	const field = "gateway.listeners"
-	openGateway(m)
 	switch n := len(m.GetListeners()); {
 	case n == 0:
 		return fault.Field(field, "is empty").WithHint("for example, listeners: [{name: web, port: 80, protocol: http}]")

@@ -7,6 +7,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/registry/compat"
 	"supercluster/registry/valid"
 )
 
@@ -62,8 +63,6 @@ type placedKind[M placedMessage] struct {
 	fits func(v *View, in NamespaceKey, m M) error
 	// salvage replaces a message of which only a part could be decoded; nil: the view leaves it out.
 	salvage func(part M) M
-	// guard returns a message as it is stored; nil: unchanged.
-	guard func(M) M
 }
 
 func (k placedKind[M]) row() Kind {
@@ -78,9 +77,19 @@ func (k placedKind[M]) row() Kind {
 			_, err := k.check(proto.Clone(m))
 			return inPlace(k.kind.Name(), m, err)
 		}, k.judges},
-		Watch{k.event, k.kind, nil},
-		Resource{k.checkName, k.check, k.put, nil, nil},
+		Watch{k.event, k.kind, shownAs(k.show)},
+		Resource{k.checkName, k.check, k.put, k.show, nil},
 	}
+}
+
+// show returns the message of a record, or nil if it cannot be decoded.
+func (k placedKind[M]) show(_ *View, _ NamespaceKey, r *record.Record) proto.Message {
+	m := k.empty()
+	if !r.Deleted && proto.Unmarshal(r.Value, m) != nil {
+		return nil
+	}
+	compat.Open(m)
+	return m
 }
 
 func (k placedKind[M]) checkName(field, name string) error {
@@ -106,6 +115,7 @@ func (k placedKind[M]) decode(r *record.Record, in NamespaceKey) (policyView, bo
 		}
 		m = k.salvage(m)
 	}
+	compat.Open(m)
 	setPlace(m, in, r.Key.Name)
 	v := &RecordView[M]{m, originOf(r), metaOf(r)}
 	if k.view != nil {
@@ -116,6 +126,7 @@ func (k placedKind[M]) decode(r *record.Record, in NamespaceKey) (policyView, bo
 
 func (k placedKind[M]) check(m proto.Message) (proto.Message, error) {
 	in := m.(M)
+	compat.Open(in) // as another region forwards it
 	for _, answered := range []protoreflect.Name{"meta", SourceField(in.ProtoReflect().Descriptor())} {
 		in.ProtoReflect().Clear(in.ProtoReflect().Descriptor().Fields().ByName(answered))
 	}
@@ -143,12 +154,8 @@ func (k placedKind[M]) put(v *View, m proto.Message, c Condition, w Write) (reco
 		}
 	}
 	setPlace(in, at, in.GetName())
-	stored := in
-	if k.guard != nil {
-		stored = k.guard(in)
-	}
-	op, err := putPlaced(ids, k.kind, in.GetName(), stored, c.ExpectRevision, w)
-	if err == nil && hasProxySettings(in) {
+	op, err := putPlaced(ids, k.kind, in.GetName(), compat.Guard(in), c.ExpectRevision, w)
+	if err == nil && compat.IsHardened(in) {
 		op.Txn.Needs = record.LevelHardened // older nodes would ignore them
 	}
 	return op, in, err

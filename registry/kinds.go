@@ -175,7 +175,9 @@ var kinds = [...]Kind{
 	record.KindSchema: placedKind[*pb.Schema]{
 		kind: record.KindSchema, event: pb.Kind_KIND_SCHEMA, words: Words{"schema", "schema", "schemas", nil}, judges: true, normal: format.CheckSchema,
 	}.row(),
-	record.KindGateway:     gatewayKind(),
+	record.KindGateway: placedKind[*pb.Gateway]{
+		kind: record.KindGateway, event: pb.Kind_KIND_GATEWAY, words: Words{"gateway", "gateway", "gateways", nil}, normal: normalGateway,
+	}.row(),
 	record.KindCertificate: certificateKind(),
 	record.KindWebhook:     webhookKind(),
 	record.KindDiscovery:   discoveryKind(),

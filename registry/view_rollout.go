@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry/compat"
 	"supercluster/registry/policy"
 )
 
@@ -153,7 +154,11 @@ func decodePolicy(kind string, value []byte) (TrafficPolicy, bool) {
 		return nil, false
 	}
 	p, ok := all.NewField(field).Message().Interface().(TrafficPolicy)
-	return p, ok && proto.Unmarshal(value, p) == nil
+	if !ok || proto.Unmarshal(value, p) != nil {
+		return nil, false
+	}
+	compat.Open(p)
+	return p, true
 }
 
 func decodeRollout(r *record.Record, in NamespaceKey) (policyView, bool) {

@@ -18,6 +18,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/registry/compat"
 )
 
 // Wish is what a caller wants to become of a call that another region would answer.
@@ -309,8 +310,11 @@ func guardRoutes(request proto.Message) bool {
 		}
 		if in, ok := r.GetResource().GetValue().(*pb.Resource_Gateway); ok {
 			plain := in.Gateway
-			in.Gateway = registry.GuardGateway(plain)
+			in.Gateway = compat.Guard(plain)
 			return in.Gateway != plain
+		}
+		if in, ok := r.GetResource().GetValue().(*pb.Resource_Access); ok {
+			in.Access = compat.Guard(in.Access)
 		}
 	}
 	if at == nil {

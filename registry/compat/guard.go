@@ -1,0 +1,79 @@
+package compat
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
+)
+
+// hiddenField holds a message of the same type with the true value of the field that Guard has changed.
+// No message declares it.
+const hiddenField protowire.Number = 1000
+
+// nobody is a client address that no connection has.
+const nobody = "0.0.0.0/32"
+
+// Guard returns a message as it is stored, and as it is sent to a server that may be older. Such a server
+// sees no listener with restrictions that it does not know, and an access policy with such rules allows
+// no client there. Any other message is returned itself.
+func Guard[M proto.Message](m M) M {
+	switch plain := proto.Message(m).(type) {
+	case *pb.Gateway:
+		if slices.ContainsFunc(plain.GetListeners(), policy.ListenerProtects) {
+			out := proto.CloneOf(plain)
+			out.Listeners = slices.DeleteFunc(out.Listeners, policy.ListenerProtects)
+			return hide(out, &pb.Gateway{Listeners: plain.GetListeners()}).(M)
+		}
+	case *pb.Access:
+		// Without external.headers, the service could judge another request than the client's.
+		if len(plain.GetDeny())+len(plain.GetExternal().GetHeaders()) > 0 {
+			out := proto.CloneOf(plain)
+			out.Allow = []*pb.AccessRule{{Clients: []string{nobody}}}
+			return hide(out, &pb.Access{Allow: plain.GetAllow()}).(M)
+		}
+	}
+	return m
+}
+
+func hide(in, hidden proto.Message) proto.Message {
+	value, _ := proto.MarshalOptions{Deterministic: true}.Marshal(hidden) // it was decoded or validated, so it encodes
+	unknown := protowire.AppendTag(in.ProtoReflect().GetUnknown(), hiddenField, protowire.BytesType)
+	in.ProtoReflect().SetUnknown(protowire.AppendBytes(unknown, value))
+	return in
+}
+
+// Open undoes Guard.
+func Open(m proto.Message) {
+	switch m := m.(type) {
+	case *pb.Gateway:
+		if hidden := new(pb.Gateway); reveal(m, hidden) {
+			m.Listeners = hidden.GetListeners()
+		}
+	case *pb.Access:
+		if hidden := new(pb.Access); reveal(m, hidden) {
+			m.Allow = hidden.GetAllow()
+		}
+	}
+}
+
+// reveal removes hiddenField from a message, and reports whether it has decoded its value.
+func reveal(in, hidden proto.Message) (found bool) {
+	var others []byte
+	for rest := []byte(in.ProtoReflect().GetUnknown()); len(rest) > 0; {
+		number, kind, tag := protowire.ConsumeTag(rest)
+		n := tag + protowire.ConsumeFieldValue(number, kind, rest[tag:]) // whole, since the message was decoded
+		if number == hiddenField && kind == protowire.BytesType {
+			value, _ := protowire.ConsumeBytes(rest[tag:n])
+			found = proto.Unmarshal(value, hidden) == nil
+		} else {
+			others = append(others, rest[:n]...)
+		}
+		rest = rest[n:]
+	}
+	in.ProtoReflect().SetUnknown(others)
+	return found
+}

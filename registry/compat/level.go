@@ -1,0 +1,29 @@
+package compat
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
+)
+
+// IsHardened reports whether a gateway or a policy has settings that require feature level 6.
+func IsHardened(m proto.Message) bool {
+	switch m := m.(type) {
+	case *pb.Gateway:
+		return slices.ContainsFunc(m.GetListeners(), func(l *pb.GatewayListener) bool {
+			return policy.ListenerProtects(l) || l.GetIdleTimeout() != nil || l.GetMinTlsVersion() != ""
+		})
+	case *pb.Access:
+		return policy.IsHardenedAccess(m)
+	case *pb.Limit:
+		return m.GetStatus() != 0
+	case *pb.Resilience:
+		return m.GetProxyCheck() != nil
+	case *pb.Transform:
+		return policy.HasHeaderTemplates(m) || m.MaxBodySize != nil || m.GetCache() != nil || len(m.GetErrorPages()) > 0
+	}
+	return false
+}

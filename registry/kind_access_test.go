@@ -1,0 +1,39 @@
+package registry
+
+import (
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+)
+
+// A region on release 0.2.0 does not know deny rules, so it must not admit anyone.
+func TestAccess_DenyRulesAreGuarded(t *testing.T) {
+	for _, allow := range [][]*pb.AccessRule{nil, {{Methods: []string{"GET"}}}} {
+		s := newStore(t)
+		written := &pb.Access{
+			Name: "a", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, Allow: allow, Deny: []*pb.AccessRule{{Clients: []string{"192.0.2.0/24"}}},
+		}
+		op, _, err := PutResourceOp(s.view, ResourceOf(record.KindAccess, written), Condition{}, Write{})
+		if err != nil || op.Level() != record.LevelHardened {
+			t.Fatalf("level %d, %v", op.Level(), err)
+		}
+		stored := &record.Record{Key: op.Txn.Then[0].Key, Value: op.Txn.Then[0].Value}
+		older := new(pb.Access)
+		if err := proto.Unmarshal(stored.Value, older); err != nil || len(older.GetAllow()) != 1 || older.GetAllow()[0].GetClients()[0] != "0.0.0.0/32" {
+			t.Errorf("an older server reads %v, %v", older, err)
+		}
+		s.must(t, op)
+		inView, _ := s.view.TrafficPolicyFor(record.KindAccess, NamespaceOf(DefaultTenant, DefaultNamespace).Target(pb.TargetKind_TARGET_KIND_NAMESPACE, ""))
+		candidate, _ := decodePolicy("access", stored.Value)
+		row := KindOf(record.KindAccess)
+		for _, m := range []proto.Message{inView.Policy, candidate, row.Resource.show(s.view, NamespaceKey{}, stored), row.Watch.value("", NamespaceKey{}, stored)} {
+			setPlace(m, NamespaceKey{}, "a")
+			if !proto.Equal(m, written) {
+				t.Errorf("read %v, want %v", m, written)
+			}
+		}
+	}
+}
