@@ -2,12 +2,17 @@ package xds
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -28,7 +33,7 @@ func testBodySize(t *testing.T, s *contentSite) {
 	s.transform(t, "large", "sink", &pb.Transform{MaxBodySize: proto.Uint64(3 << 20)})
 	s.transform(t, "unlimited", "sink", &pb.Transform{MaxBodySize: proto.Uint64(0)})
 	s.sync(t)
-	http2 := s.overHTTP2(t).client
+	h2 := s.overHTTP2(t).client
 	for _, c := range []struct {
 		path         string
 		size, status int
@@ -40,7 +45,7 @@ func testBodySize(t *testing.T, s *contentSite) {
 		{"/large", 3 << 20, 200},
 		{"/unlimited", 5000, 200},
 	} {
-		for _, client := range []*http.Client{s.client, http2} {
+		for _, client := range []*http.Client{s.client, h2} {
 			for _, length := range []int{c.size, -1} {
 				req, err := http.NewRequestWithContext(t.Context(), "POST", "http://"+s.listen+c.path, strings.NewReader(strings.Repeat("a", c.size)))
 				check(err)
@@ -57,10 +62,49 @@ func testBodySize(t *testing.T, s *contentSite) {
 			}
 		}
 	}
+	for size, want := range map[int]string{1050: "200", 1051: "413"} {
+		if got := s.endInData(t, "POST", "/small", size); got != want {
+			t.Errorf("%d bytes of unknown length in the last frame: status %s", size, got)
+		}
+	}
+	s.transform(t, "huge", "sink", &pb.Transform{MaxBodySize: proto.Uint64(5 << 30)})
+	s.sync(t)
+	if res, _ := s.raw(t, "POST /huge HTTP/1.1\r\nhost: shop.example\r\ncontent-length: 5368709121\r\n\r\n"); res.StatusCode != 413 {
+		t.Errorf("a declared length above 5 GiB: status %d", res.StatusCode)
+	}
+	if _, body := s.exchange("POST", "/huge", "abc"); body != "3" {
+		t.Errorf("under a limit above 4 GiB: %s", body)
+	}
 	body := "\r\ncontent-length: 1051\r\n\r\n" + strings.Repeat("a", 1051)
 	for _, claim := range []string{"upgrade: websocket", "upgrade: websocket\r\nconnection: upgrade", "upgrade: h2c\r\nconnection: upgrade", "upgrade: TLS/1.2\r\nconnection: upgrade"} {
 		if res, text := s.raw(t, "POST /small HTTP/1.1\r\nhost: shop.example\r\n"+claim+body); res.StatusCode < 400 {
 			t.Errorf("with %q the service received a large body: %d %s", claim, res.StatusCode, text)
+		}
+	}
+}
+
+// endInData sends a body without a length in the frame that ends an HTTP/2 stream, and returns the status.
+func (s *contentSite) endInData(t *testing.T, method, path string, size int) string {
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", s.listen)
+	check(err)
+	defer conn.Close()
+	check(conn.SetDeadline(time.Now().Add(10 * time.Second)))
+	var block bytes.Buffer
+	encoder := hpack.NewEncoder(&block)
+	for name, value := range map[string]string{":method": method, ":scheme": "http", ":authority": "shop.example", ":path": path} {
+		check(encoder.WriteField(hpack.HeaderField{Name: name, Value: value}))
+	}
+	fmt.Fprint(conn, http2.ClientPreface)
+	frames := http2.NewFramer(conn, conn)
+	frames.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
+	check(frames.WriteSettings())
+	check(frames.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: block.Bytes(), EndHeaders: true}))
+	check(frames.WriteData(1, true, make([]byte, size)))
+	for {
+		frame, err := frames.ReadFrame()
+		check(err)
+		if headers, ok := frame.(*http2.MetaHeadersFrame); ok {
+			return headers.PseudoValue("status")
 		}
 	}
 }

@@ -102,9 +102,22 @@ func testCacheKeys(t *testing.T, s *contentSite) {
 			s.expect(t, "GET /keys?content-encoding=br", fmt.Sprint("200 ", n+1), "accept-encoding: "+coding)
 		}
 	}
+	secure := &http.Client{Transport: &http.Transport{TLSClientConfig: s.tls, DisableKeepAlives: true}}
+	req, err := http.NewRequestWithContext(t.Context(), "GET", "https://"+s.secure+"/keys", nil)
+	check(err)
+	req.Host = "shop.example"
+	res, err := secure.Do(req)
+	if check(err); res.Header.Get("x-cache") != "MISS" {
+		t.Errorf("over HTTPS: %v", res.Header)
+	}
+	res.Body.Close()
 	s.attach(t, onRoute, "keys", caching(time.Minute))
+	s.routing(t, "moved", &pb.Route{Prefix: "/moved", Service: "echo", Rewrite: &pb.Rewrite{Prefix: "/v2"}})
+	s.attach(t, onRoute, "moved", caching(time.Hour))
 	s.sync(t)
-	s.expect(t, "GET /keys", "200 5", "<x-cache: MISS")
+	s.expect(t, "GET /moved/a", "200 GET /v2/a", "<x-cache: MISS")
+	s.expect(t, "GET /moved/a", "200 GET /v2/a", "<x-cache: HIT")
+	s.expect(t, "GET /keys", "200 6", "<x-cache: MISS")
 }
 
 func testCachePolicies(t *testing.T, s *contentSite) {

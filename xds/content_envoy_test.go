@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testca"
 	"supercluster/xds/resources"
 )
 
@@ -17,6 +19,8 @@ import (
 type contentSite struct {
 	*edgeSite
 	server *running
+	secure string // the address for HTTPS and HTTP/3
+	tls    *tls.Config
 	// allowed is the allowed directory, and outside one whose name starts like it.
 	allowed, outside string
 	old              bool // Envoy is older than 1.40
@@ -25,18 +29,27 @@ type contentSite struct {
 func TestEnvoy_Content(t *testing.T) { testContent(t, "1.40") }
 
 func TestEnvoy_ContentOnOlderVersions(t *testing.T) {
-	eachEnvoyVersion(t, func(t *testing.T, version string) {
-		if version != "1.40" {
+	for _, version := range []string{"1.38", "1.39"} {
+		t.Run(version, func(t *testing.T) {
+			t.Setenv("ENVOY_BIN", olderEnvoy(t, version))
 			testContent(t, version)
-		}
-	})
+		})
+	}
 }
 
 func testContent(t *testing.T, version string) {
 	envoyBinary(t)
 	r, port, dir := newRegistry(t), freePort(t), t.TempDir()
 	r.tenants(t)
-	r.serve(t, port, &pb.ServedHosts{Tenant: "acme", Hosts: []string{"acme.example"}})
+	ca, secure, pem := testca.New(), freePort(t), filepath.Join(dir, "shop")
+	testca.Write(pem, ca.Issue(testca.Names("shop.example")))
+	r.policy(t, &pb.Resource{Value: &pb.Resource_Gateway{Gateway: &pb.Gateway{
+		Name: "edge", Proxies: []string{"*"}, Serves: []*pb.ServedHosts{{Tenant: "acme", Hosts: []string{"acme.example"}}},
+		Listeners: []*pb.GatewayListener{{Name: "web", Address: "127.0.0.1", Port: uint32(port)}, {
+			Name: "secure", Address: "127.0.0.1", Port: uint32(secure), Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS, Http3: true,
+			Certificates: []*pb.ServedCertificate{{Certificate: pem + ".pem", Key: pem + ".key"}},
+		}},
+	}}})
 	r.register(t, "echo", handler(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Method, " ", r.RequestURI) }))
 	r.register(t, "origin", origin(t))
 	r.register(t, "sink", sink(t))
@@ -44,6 +57,7 @@ func testContent(t *testing.T, version string) {
 	e := runEnvoyWith(t, resources.EnvoyBootstrapOptions{
 		ID: "edge-1", Servers: []string{s.server.address}, Region: "dc1", Gateway: "edge", AllowPaths: []string{s.allowed},
 	}, "--concurrency", "3")
+	s.secure, s.tls = fmt.Sprintf("127.0.0.1:%d", secure), &tls.Config{RootCAs: ca.Pool(), ServerName: "shop.example"}
 	e.listen = fmt.Sprintf("127.0.0.1:%d", port)
 	e.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	s.edgeSite = &edgeSite{registryOf: r, envoy: e}
@@ -56,6 +70,7 @@ func testContent(t *testing.T, version string) {
 		{"paths stay in the directory", testFileConfinement},
 		{"fallback and service", testFileFallbacks},
 		{"policies of files", testFilePolicies},
+		{"files over HTTP/3", testFilesOverHTTP3},
 		{"body size", testBodySize},
 		{"body size of streams", testBodySizeOfStreams},
 		{"cache", testCache},

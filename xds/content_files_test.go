@@ -1,12 +1,17 @@
 package xds
 
 import (
+	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/quic-go/quic-go/http3"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -50,6 +55,12 @@ func testFiles(t *testing.T, s *contentSite) {
 	s.expect(t, "GET /alias/x.own", "200 own", "<content-type: x/own")
 	s.expect(t, "GET /alias/README", "200 text", "<content-type: text/plain")
 	s.expect(t, "GET /one/any/thing.png", "200 css", "<content-type: text/css")
+	if res, body := s.exchange("GET", "/site/a.css", "a body"); body != "css" {
+		t.Errorf("a GET request with a body: %d %s", res.StatusCode, body)
+	}
+	if res, body := s.exchange("GET", "/site/large.bin", "a body", "range: bytes=1-3"); body != "123" || res.Header.Get("content-range") != "bytes 1-3/3000000" {
+		t.Errorf("a GET request with a body and a range: %d %s", res.StatusCode, body)
+	}
 	if _, body := s.overHTTP2(t).get("shop.example", "/site/large.bin"); body != large {
 		t.Errorf("over HTTP/2: %d bytes", len(body))
 	}
@@ -100,6 +111,7 @@ func testFileConfinement(t *testing.T, s *contentSite) {
 	} {
 		s.expect(t, "GET /jail"+path, "40*")
 	}
+	s.expect(t, "GET /jail/..%2F%5cother.example%2F%3f%2F..%2F..", "404 not found") // no redirect to another host
 	s.expect(t, "GET /linked/secret.txt", "403 forbidden")
 	s.expect(t, "GET /outside/secret.txt", "503 the proxy was not started with --allow-path*")
 	s.awaitStatus("acme.example", "/files/a.txt", 503)
@@ -146,6 +158,11 @@ func testFilePolicies(t *testing.T, s *contentSite) {
 	}
 	files("closed", "/a.txt")
 	s.attach(t, onRoute, "closed", nobody())
+	s.register(t, "doorman", handler(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
+	files("asked", "")
+	s.attach(t, onRoute, "asked", &pb.Access{External: &pb.ExternalAuthorization{Service: "doorman", Path: "/"}, LiteralPaths: true})
+	s.routing(t, "scripted", &pb.Route{Prefix: "/scripted", Service: "echo", Files: &pb.Files{Root: root}})
+	s.attach(t, onRoute, "scripted", &pb.Transform{Lua: fmt.Sprintf(`function envoy_on_request(h) h:headers():replace(":path", %q) end`, "file:"+root+"/a.txt")})
 	files("limited", "")
 	s.limit(t, "limited", `target {kind: TARGET_KIND_ROUTE name: "limited"} rates {requests: 1 per {seconds: 3600}}`)
 	files("styled", "/admin/index.html")
@@ -160,6 +177,8 @@ func testFilePolicies(t *testing.T, s *contentSite) {
 	}
 	s.sync(t)
 	s.expect(t, "GET /closed/a.txt", "403*")
+	s.awaitStatus("shop.example", "/asked/a.txt", 401)
+	s.expect(t, "GET /scripted", "400")
 	s.expect(t, "GET /closed/none", "403*")
 	s.expect(t, "GET /limited/open/", "200 open")
 	s.expect(t, "GET /limited/open/", "429*")
@@ -170,5 +189,35 @@ func testFilePolicies(t *testing.T, s *contentSite) {
 	s.expect(t, "GET /styled/open/", "200 open")
 	for _, path := range []string{"/none", "/docs/", "/team/a/"} {
 		s.expect(t, "GET /styled"+path, "403 the fallback belongs to a route with another access policy")
+	}
+}
+
+// A request of HTTP/3 ends in the packet with its headers or in a later one.
+func testFilesOverHTTP3(t *testing.T, s *contentSite) {
+	small, large := strings.Repeat("a", 2<<20), strings.Repeat("b", 3<<20)
+	root := tree(t, filepath.Join(s.allowed, "quic"), map[string]string{"small.txt": small, "large.txt": large})
+	s.routing(t, "quic", &pb.Route{Hosts: []string{"shop.example", "127.0.0.1"}, Prefix: "/quic", Files: &pb.Files{Root: filepath.Dir(root)}})
+	s.sync(t)
+	s.awaitStatus("127.0.0.1", "/quic/none", 404)
+	quic := &http3.Transport{TLSClientConfig: s.tls}
+	defer quic.Close()
+	for _, c := range []struct{ name, span, want string }{{"small.txt", "", small}, {"large.txt", "bytes=1-3", "bbb"}} {
+		req, err := http.NewRequestWithContext(t.Context(), "GET", "https://"+s.secure+"/quic/"+c.name, nil)
+		check(err)
+		req.Header.Set("range", c.span)
+		res, err := quic.RoundTrip(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(res.Body)
+		res.Body.Close()
+		if err != nil || string(body) != c.want || res.Header.Get("content-type") != "text/plain" || res.Header.Get("etag") == "" {
+			t.Errorf("%s: status %d, %d bytes, %v, %v", c.name, res.StatusCode, len(body), res.Header, err)
+		}
+	}
+	for path, want := range map[string]string{"/quic/small.txt": "200", "/quic/large.txt": "307"} {
+		if got := s.endInData(t, "GET", path, 0); got != want {
+			t.Errorf("%s with a late end: status %s", path, got)
+		}
 	}
 }

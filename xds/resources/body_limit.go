@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"strconv"
 	"strings"
 
@@ -28,23 +29,41 @@ func bodyLimitOf(p ir.Policies) (proto.Message, error) {
 	if limit == 0 {
 		return nil, nil
 	}
-	upgrade, upgradeErr := isUpgrade()
-	if !p.Content.Buffers {
-		rule, err := runWhen(negated(upgrade), &sizev3.BodySizeLimit{MaxRequestBytes: wrapperspb.UInt64(limit)})
-		return firstRule(rule), errors.Join(upgradeErr, err)
+	if p.Content.Buffers {
+		return bufferingLimit(limit)
 	}
-	// Envoy before 1.40 buffers each body that does not declare a permitted length. That would stall a
-	// gRPC stream, so calls are rejected.
-	small, smallErr := headerMatches("content-length", atMost(limit))
-	call, callErr := headerMatches("content-type", `application/grpc([+;].*)?`)
-	reject, rejectErr := runWhen(call, &faultv3.HTTPFault{Abort: &faultv3.FaultAbort{
-		ErrorType: &faultv3.FaultAbort_HttpStatus{HttpStatus: statusUnavailable}, Percentage: &typev3.FractionalPercent{Numerator: 100},
-	}})
-	exempt := &bodyPredicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_OrMatcher{
-		OrMatcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{Predicate: []*bodyPredicate{upgrade, small}},
+	upgrade, upgradeErr := isUpgrade()
+	rule, err := runWhen(negated(upgrade), &sizev3.BodySizeLimit{MaxRequestBytes: wrapperspb.UInt64(limit)})
+	return firstRule(rule), errors.Join(upgradeErr, err)
+}
+
+// bufferingLimit is the limit for Envoy before 1.40, which must buffer a body of unknown length. That
+// would stall a gRPC stream, so calls are rejected. The buffer admits a last chunk of any size, but
+// then sets content-length, which content/main.lua checks.
+func bufferingLimit(limit uint64) (proto.Message, error) {
+	var errs []error
+	when := func(p *bodyPredicate, err error) *bodyPredicate {
+		errs = append(errs, err)
+		return p
+	}
+	run := func(p *bodyPredicate, filter proto.Message) *xdsmatcherv3.Matcher_MatcherList_FieldMatcher {
+		rule, err := runWhen(p, filter)
+		errs = append(errs, err)
+		return rule
+	}
+	sized := when(headerMatches("content-length", ".+"))
+	rules := firstRule(
+		run(when(headerMatches("content-type", `application/grpc([+;].*)?`)), aborting(statusUnavailable)),
+		run(everyPredicate(sized, negated(when(headerMatches("content-length", "0*(?:"+atMost(limit)+")")))), aborting(http.StatusRequestEntityTooLarge)),
+		run(everyPredicate(negated(sized), negated(when(isUpgrade()))), &bufferv3.Buffer{MaxRequestBytes: wrapperspb.UInt32(uint32(min(limit, math.MaxUint32)))}),
+	)
+	return rules, errors.Join(errs...)
+}
+
+func aborting(status uint32) *faultv3.HTTPFault {
+	return &faultv3.HTTPFault{Abort: &faultv3.FaultAbort{
+		ErrorType: &faultv3.FaultAbort_HttpStatus{HttpStatus: status}, Percentage: &typev3.FractionalPercent{Numerator: 100},
 	}}
-	buffer, err := runWhen(negated(exempt), &bufferv3.Buffer{MaxRequestBytes: wrapperspb.UInt32(uint32(min(limit, math.MaxUint32)))})
-	return firstRule(reject, buffer), errors.Join(upgradeErr, smallErr, callErr, rejectErr, err)
 }
 
 type bodyPredicate = xdsmatcherv3.Matcher_MatcherList_Predicate
@@ -55,9 +74,13 @@ func isUpgrade() (*bodyPredicate, error) {
 	upgrade, upgradeErr := headerMatches("upgrade", ".+")
 	sized, sizedErr := headerMatches("content-length", ".*[^0].*")
 	chunked, chunkedErr := headerMatches("transfer-encoding", ".+")
+	return everyPredicate(upgrade, negated(sized), negated(chunked)), errors.Join(upgradeErr, sizedErr, chunkedErr)
+}
+
+func everyPredicate(all ...*bodyPredicate) *bodyPredicate {
 	return &bodyPredicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_AndMatcher{
-		AndMatcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{Predicate: []*bodyPredicate{upgrade, negated(sized), negated(chunked)}},
-	}}, errors.Join(upgradeErr, sizedErr, chunkedErr)
+		AndMatcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{Predicate: all},
+	}}
 }
 
 func headerMatches(name, regex string) (*bodyPredicate, error) {

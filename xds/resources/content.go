@@ -63,6 +63,9 @@ func contentOf(p ir.Policies) (proto.Message, error) {
 	if pages := p.Transform.GetErrorPages(); len(pages) > 0 {
 		context["errors"], context["pages"] = errorsContext(pages, p.Content.KeepAnswer)
 	}
+	if limit := p.Transform.GetMaxBodySize(); limit > 0 && p.Content.Buffers {
+		context["max_body_size"] = limit
+	}
 	if len(context) == 0 {
 		return nil, nil
 	}

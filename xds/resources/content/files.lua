@@ -74,7 +74,24 @@ local function content_type(route, name)
   return route.types and route.types[extension] or types[extension] or route.default_type or "application/octet-stream"
 end
 
--- serve passes a request on to the file server, or returns the response if that has no content.
+local max_in_memory = 2 * 1024 * 1024
+
+-- in_memory returns the response with a file, for a request that the file server would reject.
+local function in_memory(handle, path, size, first, last)
+  if (first and last - first + 1 or size) > max_in_memory then
+    local request = handle:headers()
+    if request:get("upgrade") or handle:body():length() > 0 then return {[":status"] = "400"}, "a request for this file must have no body\n" end
+    local url = (request:get("x-forwarded-proto") or "https") .. "://" .. request:get(":authority") .. request:get(":path")
+    return {[":status"] = "307", location = url, ["cache-control"] = "no-store"} -- the next attempt probably ends in time
+  end
+  local body = system.read(path, max_in_memory, first, last)
+  if not body then return {[":status"] = "403"}, "forbidden\n" end
+  local headers = {[":status"] = first and "206" or "200", ["accept-ranges"] = "bytes"}
+  if first then headers["content-range"] = ("bytes %.0f-%.0f/%.0f"):format(first, last, size) end
+  return headers, body
+end
+
+-- serve passes a request on to the file server, or returns the headers and body of the response.
 local function serve(handle, route, file)
   local request = handle:headers()
   local etag, modified = ('"%x-%x"'):format(file.modified, file.size), http.date(file.modified)
@@ -83,9 +100,12 @@ local function serve(handle, route, file)
   if http.unchanged(request, etag, modified) then return {[":status"] = "304", etag = etag, ["last-modified"] = modified} end
   local first, last = range(request, file.size, etag, modified)
   if first == false then return {[":status"] = "416", ["content-range"] = "bytes */" .. http.number(file.size)} end
+  http.remember(handle, "file", {etag = etag, ["last-modified"] = modified, ["content-type"] = content_type(route, file.name)})
+  -- The file server accepts only requests that end with their headers. Those of HTTP/3 can end in a later packet.
+  if request:get("upgrade") or handle:body() then return in_memory(handle, route.root .. file.name, file.size, first, last) end
+  request = handle:headers() -- another object after a wait
   request:remove("range")
   if first then request:add("range", "bytes=" .. http.number(first) .. "-" .. http.number(last)) end
-  http.remember(handle, "file", {etag = etag, ["last-modified"] = modified, ["content-type"] = content_type(route, file.name)})
   request:replace("x-envoy-original-path", request:get(":path")) -- for logs and traces
   request:replace(":path", "file:" .. (route.root .. file.name):gsub("[^%w/]", function(c) return ("%%%02X"):format(c:byte()) end))
 end

@@ -7,6 +7,10 @@ function envoy_on_request(handle)
   if (handle:headers():get(":path") or ""):find("^file:") then -- set by a script of a user, and meant for the file server
     return handle:respond({[":status"] = "400"})
   end
+  local limit = context:get("max_body_size") -- see bufferingLimit
+  if limit and (tonumber(handle:headers():get("content-length") or "") or 0) > limit then
+    return handle:respond({[":status"] = "413"}, "Payload Too Large")
+  end
   if served then
     local ok, done, headers, body = pcall(files.request, handle, served)
     if not ok then -- Envoy would let the request continue

@@ -76,7 +76,7 @@ end
 
 local function locked(action, hash, text)
   shared = shared or attach()
-  C.pthread_mutex_lock(shared.mutex)
+  assert(C.pthread_mutex_lock(shared.mutex) == 0, "the cache requires Linux")
   local ok, result = pcall(action, hash, text)
   C.pthread_mutex_unlock(shared.mutex)
   if not ok then error(result, 0) end

@@ -39,14 +39,16 @@ function system.find(path)
   return kind == S_IFDIR and "directory" or "denied"
 end
 
--- read returns the content of a file, or nil and the reason.
-function system.read(path, limit)
+-- read returns the content of a file, or its bytes from first to last; or nil and the reason.
+function system.read(path, limit, first, last)
   local kind, size = system.find(path)
   if kind ~= "file" then return nil, "is not a file in a directory that --allow-path names" end
+  if first then size = last - first + 1 end
   if size > limit then return nil, "is larger than " .. limit .. " bytes" end
   local file = io.open(path, "rb")
   if not file then return nil, "cannot be opened" end
-  local text = file:read(limit) or ""
+  file:seek("set", first or 0)
+  local text = file:read(size) or ""
   file:close()
   return text
 end
