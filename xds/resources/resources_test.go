@@ -204,6 +204,7 @@ func toYAML(t testing.TB, m proto.Message) []byte {
 		t.Fatal(err)
 	}
 	text = bytes.ReplaceAll(text, []byte(asJSON(transformScript)), []byte(`"-- transform.lua"`)) // once is enough
+	text = bytes.ReplaceAll(text, []byte(asJSON(contentFilter(AllowedPaths{}).GetDefaultSourceCode().GetInlineString())), []byte(`"-- content/*.lua"`))
 	text, err = yaml.JSONToYAML(text)
 	if err != nil {
 		t.Fatal(err)

@@ -353,6 +353,10 @@ filter_chains:
           '@type': type.googleapis.com/envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
           stat_prefix: limit
       - disabled: true
+        name: body_limit
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.Composite
+      - disabled: true
         name: access
         typed_config:
           '@type': type.googleapis.com/envoy.extensions.filters.http.filter_chain.v3.FilterChainConfig
@@ -396,6 +400,17 @@ filter_chains:
                   headers:replace(":authority", (headers:get(":authority"):gsub(":%d*$", "")))
                 end
               end
+      - disabled: true
+        name: content
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+          clear_route_cache: false
+          default_source_code:
+            inline_string: -- content/*.lua
+      - disabled: true
+        name: content.facts
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
       - name: envoy.filters.http.router
         typed_config:
           '@type': type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
