@@ -274,7 +274,7 @@ func (s *gatewayStep) borrow(name string, m *ir.Mesh, cluster string, whole bool
 // borrowed returns a cluster as the gateway of another tenant has it. The files of a client certificate are on the machines of its own
 // tenant: the paths may mean others there.
 func borrowed(name string, c ir.Cluster) ir.Cluster {
-	c.Name = name
+	c.Name, c.Policies = name, c.Policies.Borrowed()
 	if c.TLS.GetCertificate() != "" {
 		c.TLS = proto.CloneOf(c.TLS)
 		c.TLS.Certificate, c.TLS.Key = "", ""

@@ -95,3 +95,33 @@ func TestDNS_OmitsUnusableAddresses(t *testing.T) {
 		"web.service.consul A": nodata, "web.service.consul AAAA": "NOERROR | @ AAAA 2001:db8::3 |", "q.query.consul AAAA": "NOERROR | @ AAAA 2001:db8::3 |",
 	})
 }
+
+func TestNative_BackupsAndSockets(t *testing.T) {
+	t.Parallel()
+	c := newClient(t)
+	register := func(in *pb.Instance) {
+		in.Namespace, in.Service = c.namespace, "web"
+		_, err := pb.NewRegistryServiceClient(c.conn).RegisterInstance(t.Context(), &pb.RegisterInstanceRequest{Instance: in})
+		c.must(err)
+	}
+	serves := func(address string) {
+		t.Helper()
+		want := "NOERROR | @ A " + address + " |"
+		c.wantDNS(map[string]string{"web.service.consul A": want, "web.service.sc.internal A": want, "web.service.global.sc.internal A": want})
+		if body := c.get("/v1/health/service/web?passing").body; strings.Count(body, `"Weights"`) != 1 || !strings.Contains(body, address) {
+			t.Errorf("passing: %s, want only %s", body, address)
+		}
+	}
+	register(&pb.Instance{Address: "unix:/run/web.sock"})
+	register(&pb.Instance{Address: "10.0.0.3", Port: 80, Backup: true, BackupOrder: 1})
+	register(&pb.Instance{Address: "10.0.0.2", Port: 80, Backup: true})
+	register(&pb.Instance{Address: "10.0.0.1", Port: 80})
+	serves("10.0.0.1")
+	register(&pb.Instance{Address: "10.0.0.1", Port: 80, Checks: []*pb.Check{{Type: pb.CheckType_CHECK_TYPE_EXTERNAL}}})
+	serves("10.0.0.2")
+	for _, path := range []string{"/v1/catalog/service/web", "/v1/catalog/nodes"} {
+		if body := c.get(path).body; strings.Contains(body, "unix:") {
+			t.Errorf("%s shows a socket: %s", path, body)
+		}
+	}
+}

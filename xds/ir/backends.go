@@ -3,8 +3,11 @@ package ir
 import (
 	"slices"
 	"strings"
+	"cmp"
+	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
@@ -82,6 +85,26 @@ func (e Endpoints) WithoutSockets() Endpoints {
 		}
 	}
 	return e
+}
+
+// maxBorrowedCheck bounds the timeout of a proxy check on the gateway of another tenant.
+const maxBorrowedCheck = 5 * time.Second
+
+// Borrowed returns the policies of a cluster on the gateway of another tenant. Its check must not send arbitrary
+// bytes from there, or take long: Envoy accepts no other cluster until the first probes of a new one have ended.
+func (p Policies) Borrowed() Policies {
+	if ProxyCheckOf(p.Resilience) == nil {
+		return p
+	}
+	p.Resilience = proto.CloneOf(p.Resilience)
+	c := p.Resilience.GetProxyCheck()
+	if c.GetSend() != "" {
+		c.Send, c.ExpectBody = "", ""
+	}
+	if cmp.Or(c.GetTimeout(), c.GetInterval()).AsDuration() > maxBorrowedCheck {
+		c.Timeout = durationpb.New(maxBorrowedCheck)
+	}
+	return p
 }
 
 // noteProxyProtocol updates the index of the clusters that send a PROXY header.

@@ -30,7 +30,7 @@ func failOver(m *clusterv3.Cluster, c ir.Cluster) {
 		return
 	}
 	p := c.Policies.Resilience
-	if ejection(p) == nil {
+	if ejection(p) == nil && !p.GetProxyCheck().GetCloseConnections() { // one lost packet must not close all sessions
 		m.OutlierDetection.ConsecutiveLocalOriginFailure = wrapperspb.UInt32(1)
 	}
 	if p.GetOutliers().GetMaxEjected() == 0 && !gradual(p) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"encoding/hex"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -115,7 +116,7 @@ func payload(text string) *corev3.HealthCheck_Payload {
 	if text == "" {
 		return nil
 	}
-	return &corev3.HealthCheck_Payload{Payload: &corev3.HealthCheck_Payload_Binary{Binary: []byte(text)}}
+	return &corev3.HealthCheck_Payload{Payload: &corev3.HealthCheck_Payload_Text{Text: hex.EncodeToString([]byte(text))}} // TCP checks do not send the binary form
 }
 
 func payloads(text string) []*corev3.HealthCheck_Payload {
