@@ -48,11 +48,14 @@ func newRegistrar(owner string) registrar {
 // Register implements discovery.Registrar. It writes what differs from Consul's current state, and removes the node with
 // its last instance.
 func (p *provider) Register(ctx context.Context, instances []discovery.Endpoint) error {
-	wanted := map[string]registration{}
+	wanted, serving := map[string]registration{}, servingPriorities(instances)
 	for i := range instances {
 		// A copy that another provider has registered through our Consul API must not travel on.
 		if in := &instances[i]; in.Metadata[wire.OriginKey] == "" && in.Port != 0 && in.Service != serverService && in.Service != consulname.NodeService {
 			r := p.registrationOf(in)
+			if lowest, ok := serving[in.Service]; ok && in.Priority > lowest { // Consul has no backups
+				r.status = wire.Critical
+			}
 			wanted[r.service.ID] = r
 		}
 	}
@@ -62,6 +65,18 @@ func (p *provider) Register(ctx context.Context, instances []discovery.Endpoint)
 	}
 	defer c.Close()
 	return p.reconcile(ctx, c, wanted)
+}
+
+// servingPriorities returns the lowest priority among the healthy instances of each service.
+func servingPriorities(instances []discovery.Endpoint) map[string]uint32 {
+	serving := map[string]uint32{}
+	for i := range instances {
+		in := &instances[i]
+		if lowest, ok := serving[in.Service]; !in.Draining && in.Health != pb.Health_HEALTH_CRITICAL && (!ok || in.Priority < lowest) {
+			serving[in.Service] = in.Priority
+		}
+	}
+	return serving
 }
 
 func (r *registrar) reconcile(ctx context.Context, c *client, wanted map[string]registration) error {

@@ -324,6 +324,9 @@ func serviceTable(t *cli.Table, r *pb.GetServiceResponse) {
 	if s.GetTls() != nil {
 		t.Note("%s", registry.TLSText(s.GetTls()))
 	}
+	if version := s.GetProxyProtocol(); version != pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED {
+		t.Note("proxies send a PROXY protocol header of version %d", version.Number())
+	}
 	for _, p := range s.GetPorts() {
 		t.Note("port %s %d, protocol %s", p.GetName(), p.GetPort(), cli.ProtocolText(p.GetProtocol()))
 	}
@@ -338,6 +341,9 @@ func instanceHealth(in *pb.Instance) string {
 	}
 	if in.GetDraining() {
 		return "draining"
+	}
+	if in.GetBackup() {
+		return fmt.Sprintf("%s (backup %d)", cli.HealthText(in.GetHealth()), in.GetBackupOrder())
 	}
 	return cli.HealthText(in.GetHealth())
 }
