@@ -6,10 +6,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/ir"
@@ -37,7 +37,11 @@ func asBackup(order uint32) func(*pb.Instance) {
 // check gives a service a quick proxy check.
 func (g *edgeRig) check(t *testing.T, service, text string) {
 	t.Helper()
-	g.resilient(t, service, fromText(t, &pb.Resilience{}, "proxy_check {interval {nanos: 100000000} timeout {seconds: 10} rise: 1 fall: 1 "+text+"}"))
+	g.resilient(t, service, fromText(t, &pb.Resilience{}, quickCheck(text)))
+}
+
+func quickCheck(text string) string {
+	return "proxy_check {interval {nanos: 100000000} timeout {seconds: 10} rise: 1 fall: 1 " + text + "} "
 }
 
 // settles waits until 10 requests in a row have one result.
@@ -173,7 +177,7 @@ func switchable(t *testing.T, name string) (port int, failing *atomic.Bool) {
 
 func testCheckedBackups(t *testing.T, g *edgeRig) {
 	const service = "checked"
-	g.check(t, service, `type: CHECK_TYPE_HTTP path: "/health"`)
+	g.resilient(t, service, fromText(t, &pb.Resilience{}, quickCheck(`type: CHECK_TYPE_HTTP path: "/health"`)+"balance {zone_aware: true}")) // zones spill over early, backups must not
 	failing := map[string]*atomic.Bool{}
 	ports := map[string]int{}
 	for _, name := range []string{"a", "b", "c", "backup"} {
@@ -213,12 +217,13 @@ func testPatroni(t *testing.T, g *edgeRig) {
 		service := "pg-" + strings.ReplaceAll(host, ".", "-")
 		g.define(t, &pb.Service{Name: service, Protocol: pb.Protocol_PROTOCOL_TCP, FailClosed: true})
 		g.check(t, service, `type: CHECK_TYPE_HTTP port: "api" path: "/health" method: "OPTIONS" close_connections: true`)
-		standby := map[string]*atomic.Bool{}
+		standby, ports := map[string]*atomic.Bool{}, map[string]int{}
 		for _, name := range []string{"one", "two"} {
 			var api int
 			api, standby[name] = switchable(t, "")
 			standby[name].Store(name == "two")
-			g.register(t, service, handler(t, saying(name)), func(in *pb.Instance) { in.Address, in.Ports = host, map[string]uint32{"api": uint32(api)} })
+			ports[name] = handler(t, saying(name))
+			g.register(t, service, ports[name], func(in *pb.Instance) { in.Address, in.Ports = host, map[string]uint32{"api": uint32(api)} })
 		}
 		address := g.forward(t, "TCP", service, "")
 		settles(t, "one", address, "db/")
@@ -230,11 +235,13 @@ func testPatroni(t *testing.T, g *edgeRig) {
 		if got := requestOn(session, "db/"); got != "one" {
 			t.Fatalf("the session reaches %q", got)
 		}
+		if host != "localhost" { // the servers may notice first
+			g.maintenance(t, service, fmt.Sprint(ports["one"]), true)
+			settles(t, hungUp, address, "db/")
+		}
 		standby["one"].Store(true)
 		settles(t, hungUp, address, "db/")
-		if got := requestOn(session, "db/"); got != hungUp {
-			t.Errorf("the session to the former leader: %q", got)
-		}
+		eventually(t, "the end of the session to the former leader", func() bool { return requestOn(session, "db/") == hungUp })
 		standby["two"].Store(false)
 		settles(t, "two", address, "db/")
 	}

@@ -111,7 +111,6 @@ func (p *publisher) previewWith(trust *workload.Trust, tenant string, records []
 	}
 	q.mesh = ir.New(tenant, p.region, p.domains...)
 	q.mesh.SetTrust(trust)
-	q.mesh.SetSockets(p.dialect.Paths.Allows)
 	q.mesh.Advance(view, time.Now())
 	q.mesh.Step(view, reach, registry.Changes{All: true})
 	q.diff = q.mesh.Step(q.view, reach, q.changed)

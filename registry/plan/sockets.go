@@ -2,6 +2,9 @@ package plan
 
 import "supercluster/region/record"
 
+// Paths is a set of absolute paths. Its values must be comparable.
+type Paths interface{ Allows(path string) bool }
+
 // noSocket returns the reason if the client cannot use an endpoint that is a Unix socket.
 func (b *builder) noSocket(e *Endpoint) string {
 	switch q := &b.Query; {
@@ -11,7 +14,7 @@ func (b *builder) noSocket(e *Endpoint) string {
 		return "the instance is a Unix socket, which cannot receive UDP"
 	case b.strict:
 		return "the service requires mutual TLS, and the instance has no sidecar"
-	case q.Sockets == nil || !q.Sockets(e.Socket):
+	case q.Sockets == nil || !q.Sockets.Allows(e.Socket):
 		b.RefusedSockets = b.RefusedSockets || q.Port == ""
 		return "the instance is a Unix socket, which only proxies with --allow-path can use"
 	}

@@ -38,8 +38,8 @@ type Query struct {
 	Datagrams bool
 	// CheckPort is the named port that the client probes, if that is not the one that gets the traffic.
 	CheckPort string
-	// Sockets reports whether the client may use the Unix socket at a path. If it is nil, it may use none.
-	Sockets func(path string) bool
+	// Sockets are the paths at which the client may use Unix sockets. If it is nil, it may use none.
+	Sockets Paths
 }
 
 func (q *Query) matchesTag(i *registry.InstanceView) bool {

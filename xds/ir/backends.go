@@ -1,9 +1,9 @@
 package ir
 
 import (
+	"cmp"
 	"slices"
 	"strings"
-	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,7 +15,7 @@ import (
 )
 
 // SetSockets sets which Unix sockets the clients may use. It must be called before the first step.
-func (m *Mesh) SetSockets(allows func(path string) bool) { m.sockets = allows }
+func (m *Mesh) SetSockets(allowed plan.Paths) { m.sockets = allowed }
 
 // ProxyCheckOf returns the check that proxies run, or nil.
 func ProxyCheckOf(p *pb.Resilience) *pb.ProxyCheck {

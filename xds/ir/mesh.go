@@ -23,8 +23,8 @@ type Mesh struct {
 	now     time.Time       // as of the last Advance
 	ends    time.Time       // see Ends
 	joins   joins
-	sockets func(path string) bool // see SetSockets
-	proxied map[string]struct{}    // the clusters that send a PROXY header
+	sockets plan.Paths          // see SetSockets
+	proxied map[string]struct{} // the clusters that send a PROXY header
 
 	ports      map[registry.ServiceKey][]string // cluster names of each service
 	clusters   map[string]Cluster
