@@ -2,4 +2,4 @@ kind: discovery
 name: old
 consul:
   address: http://consul.example.com:8500
-exclude: [consul]
+services: [web, "api-*"]
