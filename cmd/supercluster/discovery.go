@@ -13,13 +13,13 @@ import (
 	"supercluster/registry/discovery/consul"
 	"supercluster/registry/discovery/dns"
 	"supercluster/registry/discovery/etcd"
-	"supercluster/registry/discovery/kubernetes"
+	kube "supercluster/registry/discovery/kubernetes"
 	"supercluster/registry/discoveryspec"
 )
 
 // discoveryFactories has the provider of each type of source.
 var discoveryFactories = map[string]discovery.Factory{
-	discoveryspec.Kubernetes: kubernetes.New,
+	discoveryspec.Kubernetes: kube.New,
 	discoveryspec.Consul:     consul.New,
 	discoveryspec.Etcd:       etcd.New,
 	discoveryspec.DNS:        dns.New,
