@@ -135,7 +135,7 @@ func (c *consulSource) testFields(d *discovery) {
 	d.awaitText("api", line("10.2.0.1", "WARNING", 100))
 	c.write("catalog/deregister", object{"Node": "host", "CheckID": "disk"})
 	d.awaitText("api", line("10.2.0.1", "PASSING", 300))
-	c.write("catalog/register", object{"Node": "host", "Address": "10.2.0.2"})
+	c.write("catalog/register", object{"Node": "host", "Address": "10.2.0.2", "NodeMeta": object{"zone": "a"}})
 	d.awaitText("api", line("10.2.0.2", "PASSING", 300))
 	c.write("catalog/deregister", object{"Node": "host"})
 	d.awaitText("api")

@@ -21,16 +21,17 @@ type gate struct {
 	lists atomic.Int32
 }
 
-// startGate speaks HTTP/2 to the target.
+// startGate speaks HTTP/1.1 to an https target, and otherwise HTTP/2, which gRPC requires.
 func startGate(s *session, target string, isWatch func(*http.Request) bool) *gate {
 	to, err := url.Parse(target)
 	s.check(err)
 	var protocols http.Protocols
-	protocols.SetHTTP2(true)
+	protocols.SetHTTP1(to.Scheme == "https")
 	protocols.SetUnencryptedHTTP2(true)
 	transport := &http.Transport{Protocols: &protocols, TLSClientConfig: &tls.Config{RootCAs: s.region.ca.Pool()}}
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(to) }, Transport: transport, FlushInterval: -1, ErrorLog: log.New(io.Discard, "", 0),
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) { http.Error(w, err.Error(), http.StatusBadGateway) },
 	}
 	g := &gate{held: make(chan struct{}), opened: make(chan struct{})}
 	hold := sync.OnceFunc(func() { close(g.held) })
