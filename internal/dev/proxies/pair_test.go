@@ -79,6 +79,24 @@ func start(t *testing.T, format string, s scenario) *pair {
 	useRegion(t)
 	proxy := program(t, "tools/install.sh --all", format, "/usr/sbin/"+format)
 	envoy := program(t, "make tools", procs.FindEnvoy("", "../../.."), "envoy")
+	p := prepare(t, s)
+	p.startOld(format, proxy)
+	p.startGateway(format, envoy, s.manual)
+	for _, side := range []*side{p.old, p.gateway} {
+		for name, port := range side.values {
+			if name[1] == 'P' {
+				p.await(side, "port "+name, func(ctx context.Context) bool { return accepts(ctx, port) })
+			}
+		}
+	}
+	t.Cleanup(p.explain)
+	return p
+}
+
+// prepare starts the backends of a scenario and writes its files.
+func prepare(t *testing.T, s scenario) *pair {
+	t.Helper()
+	useRegion(t)
 	group, err := procs.NewGroup()
 	must(t, err)
 	t.Cleanup(group.Close)
@@ -91,16 +109,6 @@ func start(t *testing.T, format string, s scenario) *pair {
 	for name, side := range map[string]*side{"old": p.old, "new": p.gateway} {
 		side.write(t, filepath.Join(group.Dir, name), s, certificate)
 	}
-	p.startOld(format, proxy)
-	p.startGateway(format, envoy, s.manual)
-	for _, side := range []*side{p.old, p.gateway} {
-		for name, port := range side.values {
-			if name[1] == 'P' {
-				p.await(side, "port "+name, func(ctx context.Context) bool { return accepts(ctx, port) })
-			}
-		}
-	}
-	t.Cleanup(p.explain)
 	return p
 }
 

@@ -57,19 +57,31 @@ type importer func(file string, o conversion.Options) (*conversion.Result, error
 
 // proxyCommand is a convertCommand with flags for the environment and the file system of a proxy.
 func proxyCommand(a *cli.App, convert importer, cmd *cobra.Command) *cobra.Command {
+	options := sourceFlags(cmd)
+	return convertCommand(a, func(file string, _ conversion.Options) (*conversion.Result, error) {
+		o, err := options(a)
+		if err != nil {
+			return nil, err
+		}
+		return convert(file, o)
+	}, cmd)
+}
+
+// sourceFlags adds --env and --root to a command, and returns a function that evaluates them.
+func sourceFlags(cmd *cobra.Command) func(*cli.App) (conversion.Options, error) {
 	env := cmd.Flags().StringArray("env", nil, "environment variable as NAME=VALUE, which overrides the environment of this command; can be repeated")
 	root := cmd.Flags().String("root", "", "directory that stands for / when included files are read, such as a copy of the proxy's files")
-	return convertCommand(a, func(file string, o conversion.Options) (*conversion.Result, error) {
+	return func(a *cli.App) (o conversion.Options, _ error) {
 		given := map[string]string{}
 		for _, pair := range *env {
 			name, value, ok := strings.Cut(pair, "=")
 			if !ok || name == "" {
-				return nil, fault.Field("--env", "must have the form NAME=VALUE")
+				return o, fault.Field("--env", "must have the form NAME=VALUE")
 			}
 			given[name] = value
 		}
 		if info, err := os.Stat(*root); *root != "" && (err != nil || !info.IsDir()) {
-			return nil, fault.Field("--root", "%s is not a directory", *root)
+			return o, fault.Field("--root", "%s is not a directory", *root)
 		}
 		o.Root, o.Env = *root, func(name string) (string, bool) {
 			if value, ok := given[name]; ok {
@@ -77,8 +89,8 @@ func proxyCommand(a *cli.App, convert importer, cmd *cobra.Command) *cobra.Comma
 			}
 			return a.Getenv(name), a.Getenv(name) != ""
 		}
-		return convert(file, o)
-	}, cmd)
+		return o, nil
+	}
 }
 
 // convertCommand completes a command that converts a file to documents and prints the verdicts.

@@ -1,0 +1,171 @@
+package gatewayapi
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
+)
+
+// The ranks of the types of path matches. The specification leaves that of expressions open.
+const (
+	rankPrefix = iota
+	rankRegex
+	rankExact
+)
+
+// match is one of the alternative matches of a rule.
+type match struct {
+	spec       *field
+	conditions *pb.RouteMatch
+	// prefix is the path prefix without a trailing slash, if isPrefix is set.
+	prefix   string
+	isPrefix bool
+	// rank orders matches: the larger one wins.
+	rank [5]int
+	// closed is set if a condition is not converted. The match is then wider than the original.
+	closed bool
+}
+
+// endsInWord matches the prefixes that a route matches by whole segments.
+var endsInWord = regexp.MustCompile(`^[\w/.~%-]*[A-Za-z0-9]$`)
+
+func convertMatch(f *field, grpc bool) *match {
+	m := &match{spec: f, conditions: &pb.RouteMatch{}}
+	if grpc {
+		m.grpcMethod(f.get("method"))
+	} else {
+		m.path(f.get("path"))
+	}
+	if !m.check(cmp.Or(f.get("path"), f.get("method")), m.conditions) {
+		// The literal start of the expression keeps the closed route from covering other paths.
+		start := strings.TrimPrefix(m.conditions.GetRegex(), "^")
+		start = start[:strings.LastIndex(start[:strings.IndexAny(start+"$", `\.+*?()|[{^$`)], "/")+1]
+		if strings.Contains(m.conditions.GetRegex(), "|") {
+			start = ""
+		}
+		m.conditions, m.isPrefix = &pb.RouteMatch{StartsWith: strings.TrimSuffix(start, "/")}, false
+		if !m.check(nil, m.conditions) {
+			m.conditions = &pb.RouteMatch{}
+		}
+	}
+	c := m.conditions
+	if method := f.get("method"); !grpc && method != nil && m.check(method, &pb.RouteMatch{Methods: []string{method.value()}}) {
+		c.Methods, m.rank[2] = []string{method.value()}, 1
+	}
+	c.Headers, c.HeaderPatterns = m.pairs(f.get("headers"), true)
+	if !grpc {
+		c.Query, c.QueryPatterns = m.pairs(f.get("queryParams"), false)
+	}
+	m.rank[3], m.rank[4] = len(c.GetHeaders())+len(c.GetHeaderPatterns()), len(c.GetQuery())+len(c.GetQueryPatterns())
+	m.closed = !f.understood("; correct it"+closed) || m.closed
+	return m
+}
+
+// check reports whether a route can have some conditions, and closes the match if not.
+func (m *match) check(source *field, conditions *pb.RouteMatch) bool {
+	err := conversion.Check(&pb.Route{Name: "check", Hosts: []string{"*"}, Match: conditions, Answer: &pb.Answer{Status: 200}})
+	if err != nil {
+		source.manual("rewrite this condition (%v)"+closed, err)
+		m.closed = true
+	}
+	return err == nil
+}
+
+func (m *match) path(f *field) {
+	switch value := f.get("value").or("/"); f.get("type").or("PathPrefix") {
+	case "Exact":
+		m.conditions.Path, m.rank[0] = value, rankExact
+	case "RegularExpression":
+		m.conditions.Regex, m.rank[0], m.rank[1] = value, rankRegex, len(value)
+		f.get("type").differs("the expression is RE2 and must match the whole path; it ranks after exact paths and before prefixes")
+	case "PathPrefix":
+		m.prefix, m.isPrefix = strings.TrimRight(value, "/"), true
+		m.rank[0], m.rank[1] = rankPrefix, len(m.prefix)
+		if m.prefix == "" || endsInWord.MatchString(m.prefix) {
+			m.conditions.Prefix = m.prefix
+		} else {
+			m.conditions.Regex = regexp.QuoteMeta(m.prefix) + "(/.*)?"
+		}
+	default:
+		f.get("type").read = false
+	}
+}
+
+func (m *match) grpcMethod(f *field) {
+	service, method := f.get("service").value(), f.get("method").value()
+	m.rank[0], m.rank[1] = len(service), len(method)
+	switch kind := f.get("type").or("Exact"); {
+	case kind == "RegularExpression":
+		part := func(pattern string) string {
+			return "/(?:" + cmp.Or(strings.TrimSuffix(strings.TrimPrefix(pattern, "^"), "$"), "[^/]+") + ")"
+		}
+		m.conditions.Regex = part(service) + part(method)
+	case kind != "Exact":
+		f.get("type").read = false
+	case service != "" && method != "":
+		m.conditions.Path = "/" + strings.TrimPrefix(service, ".") + "/" + method
+	case service != "":
+		m.conditions.Prefix = "/" + strings.TrimPrefix(service, ".") + "/"
+	case method != "":
+		m.conditions.Regex = "/[^/]+/" + regexp.QuoteMeta(method)
+	}
+}
+
+// pairs converts conditions on headers or query parameters. Only the first one for a name counts.
+func (m *match) pairs(list *field, headers bool) (exact, patterns map[string]string) {
+	exact, patterns = map[string]string{}, map[string]string{}
+	seen := map[string]bool{}
+	for _, f := range list.items() {
+		name, value, kind := f.get("name").value(), f.get("value").value(), f.get("type").or("Exact")
+		if headers {
+			name = strings.ToLower(name)
+		}
+		if seen[name] {
+			f.notNeeded("only the first condition for a name counts")
+			continue
+		}
+		seen[name] = true
+		pair := map[string]string{name: value}
+		to, alone := exact, &pb.RouteMatch{Query: pair}
+		switch {
+		case kind == "RegularExpression" && headers:
+			to, alone = patterns, &pb.RouteMatch{HeaderPatterns: pair}
+		case kind == "RegularExpression":
+			to, alone = patterns, &pb.RouteMatch{QueryPatterns: pair}
+		case kind != "Exact":
+			f.get("type").read = false
+			continue
+		case headers:
+			alone = &pb.RouteMatch{Headers: pair}
+		}
+		if m.check(f, alone) {
+			to[name] = value
+		}
+	}
+	return exact, patterns
+}
+
+// pathChange is a change to the path, in the terms of a rewrite or a redirect.
+type pathChange struct{ path, prefix, regex, substitution string }
+
+// changePath converts a path modifier. It fails if a prefix is to be replaced and the match has none.
+func (m *match) changePath(f *field) (pathChange, bool) {
+	if f.get("type").value() != "ReplacePrefixMatch" {
+		return pathChange{path: f.get("replaceFullPath").value()}, true
+	}
+	with, old := strings.TrimRight(f.get("replacePrefixMatch").value(), "/"), "^"+regexp.QuoteMeta(m.prefix)
+	switch {
+	case !m.isPrefix:
+		f.manual("ReplacePrefixMatch requires a match of the type PathPrefix; correct the rule" + closed)
+		return pathChange{}, false
+	case m.conditions.GetRegex() == "" && (with == "" || endsInWord.MatchString(with)):
+		return pathChange{prefix: cmp.Or(with, "/")}, true
+	case with == "":
+		return pathChange{regex: old + "/?(.*)$", substitution: `/\1`}, true
+	default:
+		return pathChange{regex: old + "(.*)$", substitution: with + `\1`}, true
+	}
+}
