@@ -82,3 +82,52 @@ serviceMonitor:
   tokenSecret: ""
   interval: 15s
   labels: {}
+
+# Gives the servers a service account that can list and watch EndpointSlices, for discovery resources with kubernetes.in_cluster.
+discovery:
+  enabled: false
+  # The Kubernetes namespaces that they can read; list the same in the discovery resource. If empty, the whole cluster.
+  namespaces: []
+
+# Envoy gateways, by name. Each is a Deployment, a Service and a disruption budget named RELEASE-gateway-NAME. An entry
+# overrides gatewayDefaults key by key, as in `imported: {tokenSecret: edge-token, replicas: 3}`.
+gateways: {}
+
+gatewayDefaults:
+  # The gateway resource that the proxies serve. Its name defaults to that of the entry.
+  gateway: ""
+  tenant: default
+  namespace: default
+  # Exactly one of these is required: a Secret whose key `token` is a token with the role proxy, or a Secret with tls.crt and
+  # tls.key for a name in config.proxies. Restart the Deployment after you replace the token.
+  tokenSecret: ""
+  tlsSecret: ""
+  # Secret whose key ca.crt is the CA of the servers. Only that key is mounted. Defaults to the tlsSecret of the servers.
+  caSecret: ""
+  # The image must have `envoy` and `sleep` on its PATH.
+  image: envoyproxy/envoy:v1.40.0
+  replicas: 2
+  # The ports of the gateway's listeners, with an optional servicePort and protocol. The probes connect to the first TCP port.
+  ports:
+    - {name: http, port: 80}
+  serviceType: LoadBalancer
+  serviceAnnotations: {}
+  # Local preserves the addresses of clients. It does not apply to the type ClusterIP.
+  externalTrafficPolicy: Local
+  # TLS Secrets for listeners. Each is mounted at /etc/gateway-tls/NAME.
+  certificateSecrets: []
+  # Directories from which routes can serve files or use Unix sockets, and the volumes that hold them.
+  allowPaths: []
+  volumes: []
+  volumeMounts: []
+  # Envoy's worker threads.
+  concurrency: 2
+  # How long a pod keeps serving after it is removed from the Service.
+  drainSeconds: 20
+  resources:
+    requests: {cpu: 250m, memory: 256Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}

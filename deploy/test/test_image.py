@@ -79,6 +79,33 @@ class Image(unittest.TestCase):
         for key, value in ("readiness", "always"), ("replicas", 2), ("replica", 3), ("tlsSecret", ""), ("image", ""):
             self.assertIn(key, sh(f"! helm template sc {chart},{key}={value}", at))
 
+    def test_chart_gateways_and_discovery(self):
+        at, chart = folder(), f"sc {ROOT}/deploy/helm -n mesh --set image=i:1,tlsSecret=t"
+
+        def render(values):
+            sh(f"helm template {chart},{values} > sc.yaml", at)
+            return {(d["kind"], d["metadata"]["name"]): d for d in yaml.safe_load_all((at / "sc.yaml").read_text())}
+
+        objects = render("discovery.enabled=true,gateways.a.tokenSecret=k,gateways.a.allowPaths[0]=/srv,gateways.b.tlsSecret=c,gateways.b.replicas=0")
+        self.assertEqual(len(objects), sh("kubernetes-validate --strict sc.yaml", at).count("passed for resource"))
+        (at / "server.yaml").write_text(objects["ConfigMap", "sc"]["data"]["server.yaml"])
+        self.assertIn("in-cluster: true", (at / "server.yaml").read_text())
+        sh("supercluster server config --config server.yaml", at)
+        self.assertEqual("sc", objects["StatefulSet", "sc"]["spec"]["template"]["spec"]["serviceAccountName"])
+        self.assertEqual(["list", "watch"], objects["ClusterRole", "mesh:sc:discovery"]["rules"][0]["verbs"])
+        self.assertEqual([2, 0], [objects["Deployment", f"sc-gateway-{name}"]["spec"]["replicas"] for name in "ab"])
+        pod = objects["Deployment", "sc-gateway-a"]["spec"]["template"]
+        self.assertIn("--allow-path=/srv", pod["spec"]["initContainers"][0]["args"])
+        # A gateway is neither selected as a server nor given the key of the servers.
+        self.assertFalse(objects["Service", "sc"]["spec"]["selector"].items() <= pod["metadata"]["labels"].items())
+        ca = next(v["secret"] for v in pod["spec"]["volumes"] if v["name"] == "ca")
+        self.assertEqual(["ca.crt"], [item["key"] for item in ca["items"]])
+        kinds = [kind for kind, _ in render("discovery.enabled=true,discovery.namespaces[0]=shop")]
+        self.assertIn("RoleBinding", kinds)
+        self.assertNotIn("ClusterRoleBinding", kinds)
+        for values, problem in ("replicas=1", "tokenSecret"), ("tokenSecret=k,gateways.a.tlsSecret=c", "tokenSecret"), ("replica=1", "replica"):
+            self.assertIn(problem, sh(f"! helm template {chart},gateways.a.{values}", at))
+
     def test_chart_runs(self):
         at = folder()
         os.symlink(ROOT / "deploy", at / "deploy")

@@ -5,3 +5,7 @@
 {{- define "supercluster.domain" -}}
 {{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
+
+{{- define "supercluster.gatewayLabels" -}}
+{app.kubernetes.io/name: supercluster-gateway, app.kubernetes.io/instance: {{ .Release.Name | quote }}}
+{{- end }}

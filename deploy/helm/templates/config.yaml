@@ -19,6 +19,9 @@ audit: {dir: /var/log/supercluster/audit}
 {{- if .Values.keySecret }}
 secrets: {key: /secrets/key/secrets.key}
 {{- end }}
+{{- if (.Values.discovery).enabled }}
+discovery: {in-cluster: true}
+{{- end }}
 {{- if .Values.backupSecret }}
 backup: {credentials: /secrets/backup/s3.ini}
 {{- end }}

@@ -13,6 +13,12 @@ spec:
     - from:
         - podSelector:
             matchLabels: {{ include "supercluster.labels" . }}
+    {{- if .Values.gateways }}
+    - from:
+        - podSelector:
+            matchLabels: {{ include "supercluster.gatewayLabels" . }}
+      ports: [{port: 8502}]
+    {{- end }}
     {{- with .Values.networkPolicy.clients }}
     - from: {{ toJson . }}
       ports: [{port: 8500}, {port: 8502}, {port: 8600}, {port: 8600, protocol: UDP}{{ if $.Values.vaultAPI }}, {port: 8200}{{ end }}{{ if $.Values.etcdAPI }}, {port: 2379}{{ end }}]

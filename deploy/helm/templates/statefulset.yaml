@@ -22,7 +22,10 @@ spec:
       labels: {{ $labels }}
       annotations: {{ merge (dict "checksum/config" (include (print .Template.BasePath "/config.yaml") . | sha256sum)) .Values.podAnnotations | toJson }}
     spec:
-      automountServiceAccountToken: false
+      {{- if (.Values.discovery).enabled }}
+      serviceAccountName: {{ .Release.Name }}
+      {{- end }}
+      automountServiceAccountToken: {{ (.Values.discovery).enabled | default false }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}

@@ -3,7 +3,9 @@ package traffic
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -57,6 +59,7 @@ them. To make other regions use it, register it as an instance of the service su
 	}
 	cmd.Flags().BoolVar(&b.grpc, "grpc", false, "generate JSON for a gRPC client (GRPC_XDS_BOOTSTRAP)")
 	cmd.Flags().StringVar(&b.certDir, "cert-dir", "", "with --grpc and --service, the directory on the client's machine in which the agent keeps the certificate")
+	out := cmd.Flags().String("out", "", "file to write or replace, which only the current user can read, or - for standard output (default -)")
 	b.add(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := b.check(cmd); err != nil {
@@ -74,11 +77,30 @@ them. To make other regions use it, register it as an instance of the service su
 			if err != nil {
 				return err
 			}
-			_, err = a.Out.Write(data)
-			return cli.WriteError(err)
+			return writeBootstrap(a, *out, data)
 		})
 	}
 	return cmd
+}
+
+// writeBootstrap prints a bootstrap, or replaces a file with it. It can contain a token.
+func writeBootstrap(a *cli.App, path string, data []byte) error {
+	if path == "" || path == "-" {
+		_, err := a.Out.Write(data)
+		return cli.WriteError(err)
+	}
+	if err := cli.CheckLocalPath("--out", path); err != nil {
+		return err
+	}
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
+		return fault.Field("--out", "%s is not a regular file", path)
+	}
+	file, err := cli.NewSecretFile(path + "." + rand.Text())
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return file.WriteAs(path, string(data))
 }
 
 // generate returns the bootstrap of a client, and prints the remarks about it.
