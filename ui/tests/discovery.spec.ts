@@ -15,7 +15,11 @@ test("providers show their state and problems, and held removals can be confirme
   await once(dns.bind(0, "127.0.0.1"), "listening");
   const servers = [`127.0.0.1:${dns.address().port}`];
   const provider = (name: string) =>
-    JSON.stringify({ kind: "discovery", name, dns: { names: [{ name: "web.test", port: 80 }], servers, interval: "0.1s" } });
+    JSON.stringify({
+      kind: "discovery",
+      name,
+      dns: { names: [{ name: "web.test", port: 80 }], servers, interval: "0.1s" },
+    });
   const card = (name: string) => page.locator("section", { has: page.getByRole("heading", { name }) });
 
   await dev.sh("supercluster tenant create moving");
@@ -39,7 +43,9 @@ test("providers show their state and problems, and held removals can be confirme
     expect(await confirm(page, "Remove")).toContain("discovery confirm first");
     await expect(card("first")).toContainText("0 instances");
   } finally {
-    await dev.sh(["first", "second"].map((name) => `supercluster discovery delete ${name} -t moving || true`).join("\n"));
+    await dev.sh(
+      ["first", "second"].map((name) => `supercluster discovery delete ${name} -t moving || true`).join("\n"),
+    );
     dns.close();
   }
 });

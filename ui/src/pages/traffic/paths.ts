@@ -59,14 +59,27 @@ function branchesOf(route: Route): Branch[] {
 }
 
 function matchesOf({ hosts, prefix, match, listeners, priority }: Route): string {
-  const path = match?.path || (match?.regex && ` ~ ${match.regex}`) || (match?.starts_with && `${match.starts_with}*`) || match?.prefix || prefix || "/";
+  const path =
+    match?.path ||
+    (match?.regex && ` ~ ${match.regex}`) ||
+    (match?.starts_with && `${match.starts_with}*`) ||
+    match?.prefix ||
+    prefix ||
+    "/";
   const host = hosts.includes("*") ? "" : hosts[0] + (hosts.length > 1 ? ` (+${hosts.length - 1}) ` : "");
   const conditions = [match?.headers, match?.header_patterns, match?.query, match?.query_patterns].flatMap((map) =>
     Object.keys(map ?? {}),
   );
   if (match?.host_pattern) conditions.push("host");
   if (match?.clients.length) conditions.push("client");
-  return [match?.methods.join(","), host + path, conditions.length && `if ${conditions.join(", ")}`, match?.except && "with exceptions", listeners.length && `on ${listeners.join(", ")}`, priority && `(priority ${priority})`]
+  return [
+    match?.methods.join(","),
+    host + path,
+    conditions.length && `if ${conditions.join(", ")}`,
+    match?.except && "with exceptions",
+    listeners.length && `on ${listeners.join(", ")}`,
+    priority && `(priority ${priority})`,
+  ]
     .filter(Boolean)
     .join(" ");
 }
