@@ -39,6 +39,7 @@ func (c *converter) possible(all, none []*pattern) answer {
 			return no
 		}
 	}
+	c.spend(4 * (len(all) + len(none)))
 	var key strings.Builder
 	var programs []*syntax.Prog
 	for i, p := range slices.Concat(all, none) {
@@ -80,7 +81,7 @@ func (c *converter) search(programs []*syntax.Prog, accepting int) answer {
 	next := make([][]uint32, len(programs))
 	var key []byte
 	for n := 0; n < len(queue); n++ {
-		if n > maxStates || !c.spend(8*len(programs)) {
+		if n > maxStates || !c.spend(30*len(programs)) {
 			return undecided
 		}
 		context, found := syntax.EmptyOp(0), true

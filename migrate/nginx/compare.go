@@ -95,7 +95,10 @@ func (c *converter) fork(w condition, n *node, v value, t comparison) []branch {
 	case name == "header.x-forwarded-proto" && !c.keepsProto && slices.ContainsFunc(w.listeners, func(l *listener) bool { return l.realIP == "" }):
 		n.Manual("The gateway replaces X-Forwarded-Proto unless it trusts the sender. Set `trusted_networks` on the listener to the addresses of your load balancer.")
 		fallthrough
-	case kind == "header" || kind == "query":
+	case kind == "header":
+		return c.forkOptional(w, name, p, t.negative)
+	case kind == "query":
+		n.Differs("The name of the query parameter is case-sensitive.")
 		return c.forkOptional(w, name, p, t.negative)
 	}
 	return w.always(undecided)
@@ -195,6 +198,10 @@ func (c *converter) forkPath(w condition, v value, p *pattern, negative bool) []
 	if v.name() == "path" {
 		return c.forkPattern(w, "path", p, negative)
 	}
+	if head, _ := v.head(); !strings.HasPrefix(head, p.lead) && !strings.HasPrefix(p.lead, head) {
+		return w.always(no)
+	}
+	c.spend(20)
 	image := c.image(v)
 	switch {
 	case image == nil:

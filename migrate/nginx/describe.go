@@ -25,6 +25,7 @@ func describe(words []string) (text string, secret bool) {
 			b.WriteString(" ...")
 			break
 		}
+		word = word[:min(len(word), maxValue)]
 		shown := word
 		switch name, _, isHeader := strings.Cut(word, ": "); {
 		case hide && !onlyVariable.MatchString(word) && strings.Trim(word, "!=~*)") != "" && word != "always":

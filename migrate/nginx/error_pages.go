@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -133,6 +134,9 @@ func (r *request) page(n *node) *pb.ErrorPage {
 		}
 	case sub.route.GetRedirect().GetUrl() != "":
 		return &pb.ErrorPage{Redirect: sub.route.GetRedirect().GetUrl(), Status: sub.route.GetRedirect().GetStatus()}
+	case answer != nil && r.block.own("grpc_pass") != nil:
+		n.Differs("The gateway reports its errors to gRPC clients with its own gRPC statuses.")
+		return nil
 	case n.has("=") || page.GetStatus() != 0:
 		n.Manual("The gateway cannot send a failed request to another service. Use `backup` instances, or a fixed page in `error_pages`.")
 		return nil
@@ -148,13 +152,8 @@ func (r *request) page(n *node) *pb.ErrorPage {
 
 // pageType returns the content type of an error page, or "" for the gateway's default.
 func (r *request) pageType(file string) string {
-	t := "text/html"
-	if strings.HasSuffix(file, ".json") {
-		t = "application/json"
-	} else if known := textTypes[file[strings.LastIndexByte(file, '.')+1:]]; known != "" {
-		t = known
-	}
-	if t = r.withCharset(t); t == "text/html" {
+	t := r.withCharset(cmp.Or(commonType(file), "text/html"))
+	if t == "text/html" {
 		return ""
 	}
 	return t

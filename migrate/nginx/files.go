@@ -60,7 +60,7 @@ func (r *request) filesIn(directory, uri value) (*pb.Files, error) {
 	root, _ := directory.head()
 	if name, isConstant := full.constant(); isConstant {
 		if strings.HasSuffix(name, "/") {
-			name += cmp.Or(append(r.indexes(nil), "index.html")...)
+			name += r.indexes()[0]
 		}
 		if name, root = path.Clean(name), path.Clean(root); !strings.HasPrefix(name, root+"/") {
 			root = path.Dir(name)
@@ -116,37 +116,66 @@ func (r *request) orNotFound(files *pb.Files) {
 	r.jump(page, page.last())
 }
 
-// indexes returns the index files that are safe to serve as text. files is nil for a single directory.
-func (r *request) indexes(files *pb.Files) []string {
-	directory := "/"
-	if p := r.when.on("path").match; p != nil {
-		directory = p.lead[:strings.LastIndexByte(p.lead, '/')+1]
-		if p.prefix && !strings.HasSuffix(p.lead, "/") {
-			directory = p.lead + "/"
-		}
+// indexes returns the index files that are safe to serve as text.
+func (r *request) indexes() []string {
+	all := r.block.inherited("index")
+	if len(all) == 0 {
+		all = []*node{{Directive: cmp.Or(rootOf(r.block), r.cause()).Directive, name: "index", args: []string{"index.html"}}}
 	}
 	var names []string
-	for _, n := range r.block.inherited("index") {
+	for _, n := range all {
 		n.Converted()
 		for _, name := range n.args {
-			target := *r
-			target.path = text(cmp.Or(directory, "/") + name)
-			found, _, _ := target.locate(r.server)
 			switch {
 			case !r.spend(10) || slices.Contains(names, name):
 			case strings.ContainsAny(name, "$/") || len(names) == 8:
 				n.Manual("Only 8 plain file names can be indexes. Use `fallback` in the route for the others.")
-			case scriptName.MatchString(name) && r.hasScripts(), found != nil && found.node != r.block && found.contains(restricts):
+			case scriptName.MatchString(name) && r.hasScripts():
 				n.Manual("%s is left out, because the gateway would send it as a plain file. Route requests for directories to the application.", name)
 			default:
-				if found != nil && found.node != r.block.within("location") && files != nil {
-					r.compareLocations(n, found.node)
-				}
+				r.checkIndex(n, name)
 				names = append(names, name)
 			}
 		}
 	}
+	if len(names) == 0 {
+		return []string{"index.html"}
+	}
 	return names
+}
+
+// checkIndex compares the location of a directory with the one that NGINX selects for its index file.
+func (r *request) checkIndex(n *node, name string) {
+	directory := "/"
+	if p := r.when.on("path").match; p != nil {
+		if directory = strings.TrimSuffix(p.lead, "/") + "/"; !p.matches(directory) {
+			return
+		}
+	}
+	target := *r
+	target.path = text(directory + name)
+	found, _, _ := target.locate(r.server)
+	if found == nil || found.node == r.block.within("location") {
+		return
+	}
+	r.compareLocations(n, found.node)
+	handler := r.levelOf(found.node).handler
+	switch {
+	case handler != nil && runsCode(handler), slices.ContainsFunc(found.children, func(rule *node) bool {
+		return restricts(rule) && !slices.Contains([]string{"internal", "limit_req", "limit_conn"}, rule.name)
+	}):
+		n.Manual("The location at %s guards %s, but the gateway would read it from this root. Add routes for the directories.", found.Position, name)
+		r.close(n)
+	case handler != nil || rootOf(found.node).arg(0) != rootOf(r.block).arg(0):
+		n.Manual("NGINX passes %s to the location at %s, but the gateway reads it from this root. Add routes for the directories.", name, found.Position)
+	}
+}
+
+// matchesDirectories reports whether the path of a request can end with a slash.
+func (r *request) matchesDirectories() bool {
+	p := r.when.on("path").match
+	slash, _ := r.compile("/$", false, true)
+	return p == nil || p.prefix || r.possible([]*pattern{p, slash}, nil) != no
 }
 
 var scriptName = regexp.MustCompile(`(?i)\.(?:php\d?|phtml|py|pl|cgi|fcgi|lua|rb|jsp|aspx?|shtml)$`)
@@ -164,17 +193,12 @@ func (r *request) compareLocations(n, other *node) {
 			n.Differs("The response has the headers of this location, not those of the location at %s.", other.Position)
 		}
 	}
-	if n.name == "index" && (rootOf(other).arg(0) != rootOf(r.block).arg(0) || r.levelOf(other).handler != nil) {
-		n.Manual("NGINX passes the index file to the location at %s, but the gateway reads it from this root. Add routes for the directories.", other.Position)
-	}
 }
 
 // describeFiles adds the index files and the content types.
 func (r *request) describeFiles(files *pb.Files, hasIndex bool) {
-	if files.GetFile() == "" && hasIndex {
-		if files.Index = r.indexes(files); len(files.GetIndex()) == 0 {
-			files.Index = []string{"index.html"}
-		}
+	if files.GetFile() == "" && hasIndex && r.matchesDirectories() {
+		files.Index = r.indexes()
 	}
 	r.result.Default("For static files, the redirect from /dir to /dir/ has a relative Location, and a directory without an index gets the fallback file.")
 	if n := r.block.setting("autoindex"); n.arg(0) == "on" {
@@ -201,6 +225,15 @@ func (r *request) describeFiles(files *pb.Files, hasIndex bool) {
 			put(&files.ContentTypes, extension, r.withCharset(t))
 		}
 	}
+	// NGINX takes the type from the extension of the URI, not from that of the file.
+	uri, _ := r.when.exactPath()
+	if t := commonType(uri); t != "" && files.GetFile() != "" && r.path.name() == "path" && rootOf(r.block) != nil && rootOf(r.block).name == "alias" {
+		if extension := strings.TrimPrefix(path.Ext(files.GetFile()), "."); extension == "" {
+			files.DefaultContentType = r.withCharset(t)
+		} else if "."+extension != path.Ext(uri) && extensionName.MatchString(extension) {
+			put(&files.ContentTypes, strings.ToLower(extension), r.withCharset(t))
+		}
+	}
 }
 
 var (
@@ -211,6 +244,12 @@ var (
 		"html": "text/html", "htm": "text/html", "txt": "text/plain", "xml": "text/xml", "js": "application/javascript", "rss": "application/rss+xml",
 	}
 )
+
+// commonType returns the type of a text file by its name, or "".
+func commonType(name string) string {
+	extension := strings.TrimPrefix(path.Ext(name), ".")
+	return cmp.Or(textTypes[extension], map[string]string{"json": "application/json", "css": "text/css"}[extension])
+}
 
 func (r *request) withCharset(contentType string) string {
 	charset := r.block.setting("charset").arg(0)
@@ -247,9 +286,8 @@ func (r *request) answerType(body string) string {
 		r.result.Default("Without default_type, a direct response has the type text/plain, and a file of an unknown type application/octet-stream.")
 	}
 	if p := r.when.on("path").match; p != nil {
-		extension := strings.TrimPrefix(path.Ext(p.lead), ".")
 		if types := r.block.inherited("types"); len(types) == 0 || len(types[0].children) > 0 {
-			t = cmp.Or(textTypes[extension], map[string]string{"json": "application/json", "css": "text/css"}[extension], t)
+			t = cmp.Or(commonType(p.lead), t)
 		}
 	}
 	if t = r.withCharset(t); t == "text/plain" {

@@ -48,6 +48,7 @@ func (c *converter) compile(source string, fold, isPath bool) (*pattern, error) 
 	key := patternKey{source, fold, isPath}
 	got, known := c.patterns[key]
 	if !known {
+		c.spend(100)
 		got.pattern, got.err = c.translate(key)
 		c.patterns[key] = got
 	}
@@ -188,6 +189,17 @@ func (p *pattern) matches(text string) bool {
 		return strings.HasPrefix(text, p.lead)
 	}
 	return p.groups(text) != nil
+}
+
+// takesRest reports whether a group is the `(.*)` or `(.+)` that ends the pattern.
+func (p *pattern) takesRest(group int) bool {
+	parts := slices.DeleteFunc(slices.Clone(sequence(p.tree)), func(re *syntax.Regexp) bool { return re.Op == syntax.OpEndText })
+	last := parts[len(parts)-1] // there is a group
+	if last.Op != syntax.OpCapture || last.Cap != group {
+		return false
+	}
+	inner := sequence(last.Sub[0])
+	return repeatsAnything(inner[len(inner)-1], syntax.OpStar) || repeatsAnything(inner[len(inner)-1], syntax.OpPlus)
 }
 
 // language returns an expression that matches at least all values of a group.

@@ -141,7 +141,7 @@ func (c *converter) writeTransforms(leaves []*leaf) {
 		}
 		var inherited []*node
 		l.shapedBy, inherited = partition(l.shapedBy, func(n *node) bool { return shapes(n, l.transform) })
-		if len(from) < 64 {
+		if inherited, _ = partition(inherited, func(n *node) bool { return shapes(n, shared) }); len(from) < 64 {
 			from = append(from, inherited...)
 		}
 		byService[l.route.GetService()] = append(byService[l.route.GetService()], l)
@@ -175,7 +175,7 @@ func setAsideReplacements(leaves []*leaf) [][]*pb.HeaderReplacement {
 }
 
 // mostCommon returns the value of a setting for the gateway's policy. Routes can override the body
-// limit. The other settings must be the same for all routes on which they matter.
+// limit and the error pages. The other settings must be the same for all routes on which they matter.
 func mostCommon(leaves []*leaf, s setting, field protoreflect.FieldDescriptor) *pb.Transform {
 	counts, best, most := map[string]int{}, &pb.Transform{}, 0
 	for _, l := range leaves {
@@ -188,7 +188,7 @@ func mostCommon(leaves []*leaf, s setting, field protoreflect.FieldDescriptor) *
 			best, most = t, counts[key]
 		}
 	}
-	if len(counts) > 1 && s.name != "max_body_size" {
+	if overrides := s.name == "max_body_size" || s.name == "error_pages"; len(counts) > 1 && (!overrides || counts[""] > 0) {
 		return &pb.Transform{}
 	}
 	return proto.CloneOf(best)
@@ -206,7 +206,7 @@ func shapes(n *node, t *pb.Transform) bool {
 	case "error_page":
 		return len(t.GetErrorPages()) > 0
 	case "proxy_cache", "proxy_cache_valid":
-		return true
+		return t.GetCache() != nil
 	case "proxy_pass", "proxy_redirect", "proxy_cookie_path", "proxy_cookie_domain":
 		return len(t.GetResponse().GetHeaders().GetReplace()) > 0
 	}

@@ -120,3 +120,13 @@ func TestImport_TrustsForwardedProtoOnlyWithoutAddressRules(t *testing.T) {
 		}
 	}
 }
+
+func TestImport_ClosesADirectoryWhoseIndexIsGuarded(t *testing.T) {
+	r := convert(t, "root /srv; location = /index.html { deny all; } location / { }")
+	r.wantManual("root")
+	r.wantRoutes("/index.html 403", "403", "files")
+
+	// These locations never pass an index file to another one.
+	convert(t, `root /srv; index index.html; location / { proxy_pass http://app; }
+		location ~ \.css$ { } location = /favicon.ico { } location ~ ^/(static|media)/ { } location /docs { }`).wantManual()
+}

@@ -140,7 +140,7 @@ func (r *request) capture(p *pattern, v value) {
 			g = v
 		case v.name() == "path":
 			g = value{{kind: groupPart, of: p, group: i}}
-		case i == p.tail && v.isRequestURI() && !strings.Contains(p.lead, "?"):
+		case v.isRequestURI() && p.takesRest(i) && !strings.Contains(p.whole, `\?`):
 			g = join(value{{kind: groupPart, of: p, group: i}}, v[1:])
 		case i == p.tail && !v.isRequestURI():
 			if rest, ok := r.trim(v, p.lead); ok {

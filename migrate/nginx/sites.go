@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 	"supercluster/registry/valid"
 )
 
@@ -46,6 +48,12 @@ func (c *converter) http(block *node) {
 	byKey := map[siteKey]*site{}
 	for _, l := range c.listeners[known:] {
 		c.configureHTTP(l)
+		if err := conversion.Check(&pb.Gateway{Name: conversion.GatewayName, Listeners: []*pb.GatewayListener{l.GatewayListener}}); err != nil {
+			for _, server := range l.servers {
+				server.Manual("The listener %s is left out, so the server has no routes on it. Correct its settings and import again.", l.GetName())
+			}
+			continue // writeGateway gives the reason
+		}
 		owners := map[string]*node{}
 		for _, server := range l.servers {
 			for _, s := range c.sitesOf(server, l, owners) {

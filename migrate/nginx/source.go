@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"supercluster/internal/fault"
 	"supercluster/migrate/conversion"
@@ -122,7 +124,6 @@ func (s *source) data(name string) (string, bool) {
 var (
 	// environmentName matches what is an environment variable by convention.
 	environmentName = regexp.MustCompile(`\$\{[A-Z][A-Z0-9_]*\}|\$[A-Z][A-Z0-9_]*\b`)
-	reference       = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)(:?-[^{}\n]*)?\}|([A-Za-z_]\w*))`)
 	oneLine         = strings.NewReplacer("\r", "", "\n", " ")
 )
 
@@ -136,24 +137,38 @@ func (s *source) substitute(text string) (string, error) {
 			return b.String() + text, nil
 		}
 		b.WriteString(text[:at])
-		m := reference.FindStringSubmatch(text[at:min(len(text), at+1024)])
-		if m == nil {
-			m = []string{"$", "", "", ""}
-		}
-		text = text[at+len(m[0]):]
-		name, value, isSet := m[1]+m[3], "", false
-		if s.Env != nil && name != "" && !isBuiltIn(name) {
+		written, name, fallback := reference(text[at:])
+		text = text[at+len(written):]
+		value, isSet := "", false
+		if s.Env != nil && name != "" {
 			value, isSet = s.Env(name)
 		}
-		switch {
-		case m[2] != "" && (!isSet || value == "" && m[2][0] == ':'):
-			_, value, _ = strings.Cut(m[2], "-")
+		switch isSet = isSet && !isBuiltIn(name); {
+		case fallback != "" && (!isSet || value == "" && fallback[0] == ':'):
+			_, value, _ = strings.Cut(fallback, "-")
 		case !isSet:
-			value = m[0]
+			value = written
 		}
-		if s.bytes += max(0, len(value)-len(m[0])); s.bytes > maxBytes {
+		if s.bytes += max(0, len(value)-len(written)); s.bytes > maxBytes {
 			return "", errTooLarge
 		}
 		b.WriteString(oneLine.Replace(value))
 	}
+}
+
+// reference reads `$NAME`, `${NAME}` or `${NAME:-default}` at the start of a text. fallback includes the `:-` or `-`.
+func reference(text string) (written, name, fallback string) {
+	inner, isBraced := strings.CutPrefix(text[1:], "{")
+	rest := strings.TrimLeftFunc(inner, func(c rune) bool { return c == '_' || c < utf8.RuneSelf && (unicode.IsLetter(c) || unicode.IsDigit(c)) })
+	if name = inner[:len(inner)-len(rest)]; name == "" || name[0] <= '9' {
+		return "$", "", ""
+	}
+	if !isBraced {
+		return text[:1+len(name)], name, ""
+	}
+	end := strings.IndexAny(rest, "{}\n")
+	if end < 0 || rest[end] != '}' || end > 0 && !strings.HasPrefix(strings.TrimPrefix(rest, ":"), "-") {
+		return "$", "", ""
+	}
+	return text[:len("${}")+len(name)+end], name, rest[:end]
 }

@@ -83,7 +83,7 @@ func (r *request) candidates(n *node) (*pb.Files, error) {
 	}
 	if files != nil {
 		r.describeFiles(files, hasIndex)
-		if !hasIndex && len(index) == 0 && files.GetFile() == "" && !strings.HasPrefix(n.last(), "@") {
+		if !hasIndex && len(index) == 0 && files.GetFile() == "" && !strings.HasPrefix(n.last(), "@") && r.matchesDirectories() {
 			n.Differs("A request for a directory receives its index.html, if there is one.")
 		}
 		if files.GetFile() == "" && len(index)+len(files.GetIndex()) <= 8 {

@@ -59,7 +59,7 @@ func join(values ...value) value {
 			out[last].text += p.text
 		case p.isTail() && p.of.lead == "":
 			out = append(out, variable("path")...)
-		case p.isTail() && afterText && strings.HasSuffix(out[last].text, p.of.lead):
+		case p.isTail() && afterText && strings.HasSuffix(out[last].text, p.of.lead) && !strings.HasSuffix(out[last].text, ":/"+p.of.lead): // not a host
 			out = slices.Concat(out[:last], text(strings.TrimSuffix(out[last].text, p.of.lead)), variable("path"))
 		default:
 			out = append(out, p)

@@ -51,8 +51,11 @@ var variableName = regexp.MustCompile(`\$(?:\{(\w+)\}|(\d)|(\w+))`)
 func (r *request) expand(n *node, arg string) value { return r.expandAt(n, arg, 0) }
 
 func (r *request) expandAt(n *node, arg string, depth int) value {
+	if r.spend(len(arg) / 64); strings.Count(arg, "$") > 4*maxParts {
+		return unknown("a value of this length")
+	}
 	var v value
-	for strings.Contains(arg, "$") && r.spend(4) {
+	for strings.Contains(arg, "$") && r.spend(10) {
 		at := variableName.FindStringIndex(arg)
 		if at == nil {
 			break

@@ -62,7 +62,7 @@ func judgeForeign(n *node) {
 // checkEnvironment reports the environment variables of a directive that are not set.
 func (c *converter) checkEnvironment(n *node) {
 	for _, a := range n.args {
-		if !strings.Contains(a, "$") {
+		if !strings.Contains(a, "$") || len(a) > maxValue {
 			continue
 		}
 		for _, found := range environmentName.FindAllString(a, 8) {
