@@ -3,6 +3,7 @@ package registry
 import (
 	"testing"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -30,5 +31,13 @@ func TestGuardRoute(t *testing.T) {
 	}
 	if openRoute(read); !proto.Equal(read, more) {
 		t.Errorf("read as %v, want %v", read, more)
+	}
+	more.Listeners = []string{"internal"}
+	stored = GuardRoute(more)
+	if number, _, _ := protowire.ConsumeTag(stored.ProtoReflect().GetUnknown()); number == guardedHosts || len(stored.GetHosts()) > 0 {
+		t.Errorf("a version that ignores listeners finds the hosts in %v", stored)
+	}
+	if openRoute(stored); !proto.Equal(stored, more) {
+		t.Errorf("read as %v, want %v", stored, more)
 	}
 }
