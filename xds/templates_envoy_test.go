@@ -22,7 +22,8 @@ import (
 	"supercluster/xds/resources"
 )
 
-// listenerSite is a gateway with the listeners `plain`, `proxied` (behind one trusted proxy) and `secure`.
+// listenerSite is a gateway with the listeners `plain`, `proxied` (behind one trusted hop), `trusting`
+// (behind a trusted network) and `secure`.
 type listenerSite struct {
 	*edgeSite
 	ports  map[string]int
@@ -47,10 +48,11 @@ func testTemplatesAndConditions(t *testing.T, lowers bool) {
 	envoyBinary(t)
 	r, ca, files := newRegistry(t), testca.New(), filepath.Join(t.TempDir(), "shop")
 	testca.Write(files, ca.Issue(testca.Names("shop.example")))
-	ports := map[string]int{"plain": freePort(t), "proxied": freePort(t), "secure": freePort(t)}
+	ports := map[string]int{"plain": freePort(t), "proxied": freePort(t), "trusting": freePort(t), "secure": freePort(t)}
 	r.gateway(t,
 		&pb.GatewayListener{Name: "plain", Address: "127.0.0.1", Port: uint32(ports["plain"])},
 		&pb.GatewayListener{Name: "proxied", Address: "127.0.0.1", Port: uint32(ports["proxied"]), TrustedHops: 1},
+		&pb.GatewayListener{Name: "trusting", Address: "127.0.0.1", Port: uint32(ports["trusting"]), TrustedNetworks: []string{"127.0.0.1"}},
 		&pb.GatewayListener{
 			Name: "secure", Address: "127.0.0.1", Port: uint32(ports["secure"]), Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS, Http3: true,
 			Certificates: []*pb.ServedCertificate{{Certificate: files + ".pem", Key: files + ".key"}},
@@ -236,6 +238,7 @@ func testForwardingHeaders(t *testing.T, s *listenerSite) {
 		"saw-x-trail: 1|127.0.0.1", "saw-x-kept: 1")
 	wantHeaders(t, s.send(t, "plain", "GET forwards/", "x-new: forged"), "saw-x-forwarded-for: 127.0.0.1", "saw-x-new: -")
 	wantHeaders(t, s.send(t, "proxied", "GET forwards/", forged...), "saw-x-real-ip: 10.0.0.2", "saw-x-forwarded-proto: https", "saw-x-trail: 127.0.0.1")
+	wantHeaders(t, s.send(t, "trusting", "GET forwards/", forged...), "saw-x-real-ip: 10.0.0.2", "saw-x-forwarded-for: 10.0.0.1, 10.0.0.2, 127.0.0.1")
 	wantHeaders(t, s.send(t, "plain", "GET literals/", forged...), "saw-x-forwarded-for: 127.0.0.1", "saw-x-forwarded-proto: https", "saw-x-request-id: 1")
 	wantHeaders(t, s.send(t, "plain", "GET literals/", "x-client: 10.1.1.1"), "saw-x-forwarded-for: 10.1.1.1")
 	wantHeaders(t, s.send(t, "plain", "GET bare/", forged...), "status: 200", "saw-x-forwarded-for: -", "saw-x-forwarded-proto: -", "saw-x-request-id: -")
@@ -427,11 +430,13 @@ func testConditions(t *testing.T, s *listenerSite) {
 	} {
 		s.wantRoute(t, c[0], "proxied", c[1], c[2:]...)
 	}
+	wantHeaders(t, s.send(t, "trusting", "GET ip.c/", "x-forwarded-for: \xff, 192.0.2.7"), "route: office")
+	wantHeaders(t, s.send(t, "trusting", "GET ip.c/", "x-forwarded-for: 192.0.2.7, 192.0.2.8", "x-envoy-external-address: 192.0.2.7"), "route: rest")
 	s.wantRoute(t, "rest", "plain", "GET ip.c/", "x-forwarded-for: 192.0.2.7", "x-envoy-external-address: 192.0.2.7")
 }
 
 func testListeners(t *testing.T, s *listenerSite) {
-	s.named(t, "public", `hosts: ["site.l"] listeners: ["plain", "proxied"]`)
+	s.named(t, "public", `hosts: ["site.l"] listeners: ["plain", "proxied", "trusting"]`)
 	s.named(t, "inner", `hosts: ["site.l"] listeners: ["secure"] prefix: "/app"`)
 	s.named(t, "admin", `hosts: ["site.l"] listeners: ["secure"] prefix: "/app/admin"`)
 	s.named(t, "wider", `hosts: ["*.l"]`)
@@ -439,7 +444,7 @@ func testListeners(t *testing.T, s *listenerSite) {
 	s.put(t, "cors", `hosts: ["cors.l"] listeners: ["secure"] match {methods: ["PUT"]}`, `cors {origins: ["https://a.example"] methods: ["PUT"]}`)
 	s.sync(t)
 	forged := []string{fmt.Sprint("x-forwarded-port: ", s.ports["secure"]), "x-forwarded-proto: https", "supercluster.listener: secure"}
-	for _, listener := range []string{"plain", "proxied"} {
+	for _, listener := range []string{"plain", "proxied", "trusting"} {
 		s.wantRoute(t, "public", listener, fmt.Sprintf("GET site.l:%d/app/admin", s.ports["secure"]), forged...)
 		wantHeaders(t, s.send(t, listener, "GET site.l/app//admin"), "status: 200")
 	}

@@ -32,7 +32,7 @@ func clientPattern(r ir.Route, clients []string) string {
 		proxies := `(?:\s*,\s*` + addressIn(trusted) + ")*"
 		inside, others := ir.Forwarding{Restricted: true, Clients: ir.Networks(clients)}.Split(trusted)
 		if others.Denied = trusted; len(others.Exact().Clients) > 0 {
-			all = append(all, trustTag(trusted)+`(?:.*,)?\s*`+addressIn(others.Exact().Clients)+proxies)
+			all = append(all, trustTag(trusted)+`(?:\C*,)?\s*`+addressIn(others.Exact().Clients)+proxies) // a client's own entries need not be UTF-8
 		}
 		if len(inside.Clients) > 0 { // if all addresses are trusted, the first is the client
 			all = append(all, trustTag(trusted)+`,?\s*`+addressIn(inside.Clients)+proxies)

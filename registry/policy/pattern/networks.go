@@ -26,28 +26,25 @@ func Network(s string) (netip.Prefix, bool) {
 
 // Networks returns an expression for the canonical text of the addresses in some networks.
 func Networks(networks []string) string {
-	var all []string
+	var v4, all []string
 	for _, s := range networks {
-		all = append(all, NetworkForms(s)...)
+		switch p, ok := Network(s); {
+		case !ok:
+		case p.Addr().Is4():
+			v4 = append(v4, ipv4(p))
+		case p.IsSingleIP():
+			all = append(all, regexp.QuoteMeta(p.Addr().String()))
+		default:
+			all = append(all, ipv6(p)...)
+		}
+	}
+	if len(v4) > 0 {
+		all = append(all, "(?:::ffff:)?(?:"+strings.Join(v4, "|")+")")
 	}
 	if len(all) == 0 {
 		return nothing
 	}
 	return strings.Join(all, "|")
-}
-
-// NetworkForms returns the alternatives of Networks for one network. Each has at most 100 instructions.
-func NetworkForms(network string) []string {
-	switch p, ok := Network(network); {
-	case !ok:
-		return nil
-	case p.Addr().Is4():
-		return []string{"(?:::ffff:)?" + ipv4(p)}
-	case p.IsSingleIP():
-		return []string{regexp.QuoteMeta(p.Addr().String())}
-	default:
-		return ipv6(p)
-	}
 }
 
 func ipv4(p netip.Prefix) string {
