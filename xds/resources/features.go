@@ -104,7 +104,8 @@ func FeaturesOf(record proto.Message) Features {
 		rates := len(p.GetRates()) > 0
 		return when(rates && isGlobal(p), FeatureGlobalRates) | when(rates && !isGlobal(p), FeatureRetryAfter) | when(p.GetBandwidth() != nil, FeatureBandwidth)
 	case *pb.Transform:
-		return when(p.GetMaxBodySize() > 0, FeatureCallSize)
+		templates := slices.Concat(headerTemplates(p.GetRequest().GetHeaders()), headerTemplates(p.GetResponse().GetHeaders()))
+		return when(p.GetMaxBodySize() > 0, FeatureCallSize) | when(usesHost(templates...), FeatureLowerHost)
 	case *pb.Telemetry:
 		return when(needsStringFunctions(p.GetAccessLog()), FeatureLogText)
 	case *pb.Gateway:
