@@ -391,7 +391,7 @@ func testConditions(t *testing.T, s *listenerSite) {
 	s.named(t, "dot", `hosts: ["order.c"] match {starts_with: "/."}`)
 	s.named(t, "tenant", `hosts: ["*.c"] match {host_pattern: "^t[0-9]+\\.c$|n.*[0-9]"}`)
 	s.named(t, "office", `hosts: ["ip.c"] match {clients: ["10.1.128.0/17", "2001:db8::/32", "192.0.2.7"] except {clients: ["10.1.200.0/22", "2001:db8:0:1::/64"]}}`)
-	s.named(t, "but", `hosts: ["*.but.c"] match {except {paths: ["^/open(/.*)?$", ".*\\.css"] methods: ["put"] host_patterns: ["www\\..*"]
+	s.named(t, "but", `hosts: ["*.but.c"] match {except {paths: ["^/open(/.*)?$", ".*\\.css", "/é|/admin\\?.*"] methods: ["put"] host_patterns: ["www\\..*"]
 		header_patterns [{key: "X-Any" value: ".*"}, {key: "x-bot" value: "b.t"}, {key: "x-blank" value: "a*"}]}}`)
 	s.sync(t)
 	for _, c := range [][]string{

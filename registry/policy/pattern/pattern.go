@@ -10,8 +10,13 @@ import (
 	"unicode"
 )
 
-// nothing matches no text.
-const nothing = `[^\x00-\x{10FFFF}]`
+// nothing matches no text. Unlike an empty character class, it does not depend on whether Envoy
+// matches bytes or UTF-8.
+const nothing = `\b\B`
+
+func noMatch() syntax.Regexp {
+	return syntax.Regexp{Op: syntax.OpConcat, Sub: []*syntax.Regexp{{Op: syntax.OpWordBoundary}, {Op: syntax.OpNoWordBoundary}}}
+}
 
 // Path returns an expression for an entire request target whose path matches regex, whatever its query is.
 func Path(regex string) string { return beforeSuffix(regex, '?', syntax.Perl) }
@@ -44,7 +49,7 @@ func beforeSuffix(regex string, separator rune, flags syntax.Flags) string {
 		case re.Op == syntax.OpEndText || re.Op == syntax.OpEndLine:
 			*re = syntax.Regexp{Op: syntax.OpLiteral, Rune: []rune{marker}}
 		case re.Op == syntax.OpLiteral && separator == '?' && strings.ContainsRune(string(re.Rune), separator):
-			*re = syntax.Regexp{Op: syntax.OpNoMatch}
+			*re = noMatch()
 		}
 	})
 	suffix := `(?:\` + string(separator) + `\C*)?`
@@ -93,7 +98,7 @@ func toASCII(re *syntax.Regexp, without rune) {
 	switch re.Op {
 	case syntax.OpLiteral:
 		if strings.ContainsFunc(string(re.Rune), func(c rune) bool { return c > unicode.MaxASCII }) {
-			*re = syntax.Regexp{Op: syntax.OpNoMatch}
+			*re = noMatch()
 		}
 		return
 	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
@@ -114,6 +119,6 @@ func toASCII(re *syntax.Regexp, without rune) {
 		keep(max(low, without+1), high)
 	}
 	if re.Rune = kept; len(kept) == 0 {
-		*re = syntax.Regexp{Op: syntax.OpNoMatch}
+		*re = noMatch()
 	}
 }
