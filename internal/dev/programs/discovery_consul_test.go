@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/sync/errgroup"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/procs"
 )
@@ -28,7 +26,7 @@ func startConsulSource(s *session) source {
 	ports, err := procs.FreePorts(3)
 	s.check(err)
 	c := &consulSource{session: s, address: fmt.Sprint("http://127.0.0.1:", ports[0]), token: rand.Text()}
-	c.client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
+	c.client = &http.Client{Transport: &http.Transport{}}
 	s.Cleanup(c.client.CloseIdleConnections)
 	config, err := json.Marshal(object{
 		"server": true, "bootstrap": true, "node_name": "server", "data_dir": "consul-data", "bind_addr": "127.0.0.1", "log_level": "warn",
@@ -94,15 +92,30 @@ func onNode(i int, fields object) object {
 }
 
 func (c *consulSource) add(count int, services ...string) {
-	group, ctx := errgroup.WithContext(c.ctx())
-	group.SetLimit(16)
-	for _, service := range services {
-		for i := range count {
-			body := onNode(i, object{"Service": object{"Service": service, "ID": service, "Port": 8080}, "Check": consulCheck(service, "passing")})
-			group.Go(func() error { return c.call(ctx, http.MethodPut, "catalog/register", body, nil) })
+	var operations []object
+	for i := range count {
+		c.write("catalog/register", onNode(i, object{}))
+		for _, service := range services {
+			check := consulCheck(service, "passing")
+			check["Node"] = fmt.Sprint("node-", i)
+			operations = append(operations, serviceOperation("set", i, service), object{"Check": object{"Verb": "set", "Check": check}})
 		}
 	}
-	c.check(group.Wait())
+	c.transact(operations)
+}
+
+func serviceOperation(verb string, i int, service string) object {
+	return object{"Service": object{
+		"Verb": verb, "Node": fmt.Sprint("node-", i),
+		"Service": object{"Service": service, "ID": service, "Port": 8080, "Weights": object{"Passing": 1, "Warning": 1}},
+	}}
+}
+
+func (c *consulSource) transact(operations []object) {
+	c.Helper()
+	for batch := range slices.Chunk(operations, 64) {
+		c.check(c.call(c.ctx(), http.MethodPut, "txn", batch, nil))
+	}
 }
 
 func (c *consulSource) setHealth(service string, healthy bool) {
@@ -114,9 +127,11 @@ func (c *consulSource) setZone(service, zone string) {
 }
 
 func (c *consulSource) remove(service string) {
+	var operations []object
 	for i := range 4 {
-		c.write("catalog/deregister", object{"Node": fmt.Sprint("node-", i), "ServiceID": service})
+		operations = append(operations, serviceOperation("delete", i, service))
 	}
+	c.transact(operations)
 }
 
 func (c *consulSource) testFields(d *discovery) {

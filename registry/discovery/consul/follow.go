@@ -23,6 +23,7 @@ const (
 	maxServices   = 50_000
 	// probeSpacing limits the rate at which the indexes of services are compared, on average.
 	probeSpacing = 250 * time.Microsecond
+	probeBatch   = 64
 	// reloadEvery bounds the delay of a change that raises no index, such as that of an ACL policy.
 	reloadEvery = 5 * time.Minute
 )
@@ -48,9 +49,10 @@ type follower struct {
 	services map[string]*service
 	// endpoints counts the endpoints of services.
 	endpoints int
-	// sweep fires when the indexes of the services are to be compared. It is nil if nothing has changed.
-	sweep                 <-chan time.Time
-	nextSweep, nextReload time.Time
+	// unchecked has the services whose indexes are to be compared, and sweep fires when the next ones are due.
+	unchecked  []string
+	sweep      <-chan time.Time
+	nextReload time.Time
 }
 
 func newFollower(p *provider, c *client, sink discovery.Sink) *follower {
@@ -246,15 +248,25 @@ func (f *follower) onChecks(ctx context.Context, status string, checks checkList
 	return f.refresh(ctx, affected, false, f.update)
 }
 
+// scheduleSweep queues all services. Those that are waiting keep their place, so that a change is found within one
+// round. Among the others, those that changed last are the most likely to change again, and come first.
 func (f *follower) scheduleSweep() {
-	if f.sweep == nil {
-		f.sweep = time.After(time.Until(f.nextSweep))
+	others := maps.Clone(f.services)
+	for _, name := range f.unchecked {
+		delete(others, name)
+	}
+	byIndex := func(a, b string) int { return cmp.Compare(others[b].index, others[a].index) }
+	if f.unchecked = append(f.unchecked, slices.SortedFunc(maps.Keys(others), byIndex)...); f.sweep == nil {
+		f.sweep = time.After(0)
 	}
 }
 
-// compareIndexes reads the services that have changed. Those that changed last are the most likely, and come first.
+// compareIndexes reads those of the next services that have changed. It takes few, so that checks need not wait.
 func (f *follower) compareIndexes(ctx context.Context) error {
-	f.sweep, f.nextSweep = nil, time.Now().Add(time.Duration(len(f.services))*probeSpacing)
-	names := slices.SortedFunc(maps.Keys(f.services), func(a, b string) int { return cmp.Compare(f.services[b].index, f.services[a].index) })
+	n := min(len(f.unchecked), probeBatch)
+	names := slices.DeleteFunc(slices.Clone(f.unchecked[:n]), func(name string) bool { return f.services[name] == nil })
+	if f.unchecked, f.sweep = f.unchecked[n:], nil; len(f.unchecked) > 0 {
+		f.sweep = time.After(probeBatch * probeSpacing)
+	}
 	return f.refresh(ctx, names, true, f.update)
 }
