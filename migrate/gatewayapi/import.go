@@ -71,6 +71,9 @@ func run(file string, qualify bool) (*conversion.Result, error) {
 	if len(gateways)+len(routes) == 0 {
 		return nil, fault.New(fault.Invalid, "%s:1: there is no Gateway, HTTPRoute or GRPCRoute of the API group %s", file, apiGroup)
 	}
+	if err := checkSize(routes); err != nil {
+		return nil, err
+	}
 	all := im.convertGateways(gateways)
 	im.surveyBackends(routes)
 	for _, o := range routes {

@@ -178,6 +178,12 @@ func TestImport_BadInput(t *testing.T) {
 	}
 }
 
+func TestImport_TooManyMatches(t *testing.T) {
+	if _, err := importText(t, plain+route("a", strings.Repeat("{}, ", conversion.MaxDocuments)+"{}")); !fault.Is(err, fault.TooLarge) {
+		t.Error(err)
+	}
+}
+
 func TestImport_DamagedManifestsApply(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	values := []string{"null", "[]", "{}", "-1", "''", "'*'", "[a]", "{a: b}", "99999999999", "A_b"}

@@ -27,6 +27,24 @@ type entry struct {
 	priority    int32
 }
 
+func tooLarge(at *object) error {
+	return fault.New(fault.TooLarge, "%s: the import results in more than %d documents", at.root.at, conversion.MaxDocuments).
+		WithHint("import one Gateway at a time")
+}
+
+// checkSize rejects too many matches before the time is spent to convert them.
+func checkSize(routes []*object) error {
+	count := 0
+	for _, o := range routes {
+		for _, f := range o.spec.get("rules").items() {
+			if count += max(len(f.get("matches").items()), 1); count > conversion.MaxDocuments {
+				return tooLarge(o)
+			}
+		}
+	}
+	return nil
+}
+
 func (im *importer) convertRoute(o *object) {
 	attachments, certain := im.attach(o)
 	if len(attachments) == 0 {
@@ -88,8 +106,7 @@ func (im *importer) writeRoutes() error {
 			im.write(e, route)
 		}
 		if len(im.Documents) > conversion.MaxDocuments {
-			return fault.New(fault.TooLarge, "%s: the import results in more than %d documents", e.rule.route.root.at, conversion.MaxDocuments).
-				WithHint("import one Gateway at a time")
+			return tooLarge(e.rule.route)
 		}
 	}
 	return nil

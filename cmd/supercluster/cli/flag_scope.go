@@ -23,6 +23,7 @@ var (
 	// localCommands ask no server.
 	localCommands = []string{
 		"tls", "region init", "manual", "version", "context ls", "context use", "backup ls", "backup verify", "rbac init", "rbac reset",
+		"import verify",
 	}
 	// regionCommands are about the region as a whole.
 	regionCommands = []string{

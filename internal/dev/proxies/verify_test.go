@@ -41,4 +41,5 @@ func TestVerify(t *testing.T) {
 		t.Error(out)
 	}
 	verify(2, "--from", p.output, "--port", "1")
+	verify(2, "--from", p.output, "--ca", p.old.path("tls.pem"))
 }

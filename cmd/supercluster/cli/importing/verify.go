@@ -72,7 +72,8 @@ func verifyCommand(a *cli.App) *cobra.Command {
 }
 
 func (v *verifyFlags) run(a *cli.App, cmd *cobra.Command) error {
-	if err := cmp.Or(a.CheckOutput(), v.check()); err != nil {
+	const why = "applies to SuperCluster's servers; for the proxies, specify --tls-ca, --tls-cert and --tls-key"
+	if err := cmp.Or(a.CheckOutput(), cli.RejectFlags(cmd, why, "ca", "cert", "key"), v.check()); err != nil {
 		return err
 	}
 	if err := v.configureTLS(a, cmd); err != nil {
