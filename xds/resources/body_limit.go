@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
 	"strconv"
 	"strings"
 
@@ -21,7 +20,10 @@ import (
 	"supercluster/xds/ir"
 )
 
-const bodyLimitName = "body_limit"
+const (
+	bodyLimitName  = "body_limit"
+	statusTooLarge = 413
+)
 
 // bodyLimitOf returns the filter that rejects large request bodies. What follows an upgrade is not a body.
 func bodyLimitOf(p ir.Policies) (proto.Message, error) {
@@ -54,7 +56,7 @@ func bufferingLimit(limit uint64) (proto.Message, error) {
 	sized := when(headerMatches("content-length", ".+"))
 	rules := firstRule(
 		run(when(headerMatches("content-type", `application/grpc([+;].*)?`)), aborting(statusUnavailable)),
-		run(everyPredicate(sized, negated(when(headerMatches("content-length", "0*(?:"+atMost(limit)+")")))), aborting(http.StatusRequestEntityTooLarge)),
+		run(everyPredicate(sized, negated(when(headerMatches("content-length", "0*(?:"+atMost(limit)+")")))), aborting(statusTooLarge)),
 		run(everyPredicate(negated(sized), negated(when(isUpgrade()))), &bufferv3.Buffer{MaxRequestBytes: wrapperspb.UInt32(uint32(min(limit, math.MaxUint32)))}),
 	)
 	return rules, errors.Join(errs...)

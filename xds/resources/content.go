@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
@@ -33,14 +32,14 @@ var noContent = &ir.Content{}
 var contentModules embed.FS
 
 // contentCode is the script without the list of allowed directories.
-var contentCode = sync.OnceValue(func() string {
+var contentCode = func() string {
 	var b strings.Builder
 	for _, name := range []string{"system", "http", "types", "files", "store", "cache", "errors", "main"} {
 		code, _ := contentModules.ReadFile("content/" + name + ".lua") // it is embedded
 		fmt.Fprintf(&b, "local %s = (function()\n%send)()\n", name, code)
 	}
 	return b.String()
-})
+}()
 
 // contentFilter returns the filter with the script, which reads files only in some directories.
 func contentFilter(paths AllowedPaths) *luav3.Lua {
@@ -48,7 +47,7 @@ func contentFilter(paths AllowedPaths) *luav3.Lua {
 	for _, dir := range paths.Dirs() { // none has a control character
 		quoted = append(quoted, `"`+strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(dir)+`"`)
 	}
-	return scriptFilter("local allowed = {" + strings.Join(quoted, ", ") + "}\n" + contentCode())
+	return scriptFilter("local allowed = {" + strings.Join(quoted, ", ") + "}\n" + contentCode)
 }
 
 // contentOf returns the settings of a route for the script.

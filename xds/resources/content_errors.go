@@ -2,7 +2,6 @@ package resources
 
 import (
 	"cmp"
-	"net/http"
 	"strconv"
 
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
@@ -45,7 +44,7 @@ func errorsContext(pages []*pb.ErrorPage, keepAnswer bool) (settings map[string]
 		switch {
 		case p.GetRedirect() != "":
 			redirects++
-			page["redirect"], status = redirects, cmp.Or(status, http.StatusFound)
+			page["redirect"], status = redirects, cmp.Or(status, 302)
 		case p.GetFile() != "":
 			page["file"], page["type"] = p.GetFile(), cmp.Or(p.GetContentType(), "text/html")
 		default:

@@ -68,9 +68,7 @@ func filesContext(c *ir.Content) map[string]any {
 	}
 	if len(f.GetContentTypes()) > 0 {
 		types := map[string]any{}
-		for extension, t := range f.GetContentTypes() {
-			types[extension] = t
-		}
+		eachSorted(f.GetContentTypes(), func(extension, t string) { types[extension] = t })
 		context["types"] = types
 	}
 	return context
