@@ -97,7 +97,10 @@ func (r *request) requestHeaders(module string, rewrite *pb.Rewrite, d destinati
 		if !r.spend(20) || name != "host" && !changeable(n, name) {
 			continue
 		}
-		v := r.expand(n, n.arg(1))
+		// There is no response yet, so its variables are empty.
+		v := join(slices.DeleteFunc(r.expand(n, n.arg(1)), func(p part) bool {
+			return p.is("upstream_address") || p.is("cache_status") || p.kind == variablePart && strings.HasPrefix(p.text, "response_header.")
+		}))
 		switch {
 		case name == "host":
 			r.hostHeader(n, rewrite, v)

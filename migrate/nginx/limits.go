@@ -52,6 +52,7 @@ func (r *request) rateLimits() []limit {
 			status = 503
 		}
 		r.result.Default("Responses of routes with a rate limit have X-RateLimit headers. Buckets are refilled when the routes change.")
+		r.result.Default("A path with `;` that could avoid the limit of a route receives status 400.")
 		all = append(all, limit{&pb.Limit{Rates: []*pb.Rate{rate}, Status: status}, zone, n})
 	}
 	return all

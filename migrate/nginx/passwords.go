@@ -29,7 +29,10 @@ func (r *request) basic(n *node, policy *pb.Access) {
 		return
 	}
 	r.guardedBy = with(r.guardedBy, n, file)
-	n.Differs("`supercluster auth` must run to check the passwords. The service does not receive the Authorization header.")
+	n.Differs("`supercluster auth` must run to check the passwords. The service does not receive the Authorization header, but verified-consumer.")
+	if len(r.passwordFiles) > 1 {
+		n.Differs("A user from another file receives status 403, not 401.")
+	}
 	realm = strings.Map(func(c rune) rune {
 		if c < ' ' || c > '~' || c == '"' || c == '\\' {
 			return -1

@@ -81,7 +81,9 @@ func (r *request) redirect(n *node, status uint32, target, query value) {
 	if err != nil || keeps && len(own) > 0 {
 		// A template has no groups, and cannot leave out the separator of an empty query.
 		if fields, reason := r.redirectFields(target, own, keeps); reason == nil {
-			redirect = fields
+			if redirect = fields; fields.GetHost() == "" && fields.GetPort() == 0 {
+				r.result.Default("A redirect without `url` is always absolute. It has the port in the Host header, unless it changes the scheme.")
+			}
 		} else if err != nil {
 			r.cannot(n, reason)
 			return

@@ -67,10 +67,9 @@ func (c *converter) serviceAt(n *node, address string, defaultPort uint32, defin
 	}
 	if _, known := c.services[key]; !known {
 		definition.Name = c.result.Name("service", name)
-		if !c.addService(definition, n, upstream, &pb.Instance{Address: host, Port: port}) {
-			definition.Name = ""
+		if c.services[key] = ""; c.addService(definition, n, upstream, &pb.Instance{Address: host, Port: port}) {
+			c.services[key] = definition.GetName()
 		}
-		c.services[key] = definition.GetName()
 	}
 	if c.services[key] == "" {
 		return "", errors.New("the gateway does not accept the service")

@@ -2,9 +2,12 @@ package proxies
 
 import (
 	"context"
+	"encoding/base64"
 	"os"
 	"strings"
 	"testing"
+
+	"golang.org/x/crypto/bcrypt"
 )
 
 const nginxRules = `
@@ -338,5 +341,37 @@ stream {
 		request{port: "@P2@", tls: true, host: "a.two.test", want: observation{"backend": "B2", "tls": "true"}},
 		request{port: "@P2@", tls: true, want: observation{"backend": "B1", "tls": "true"}},
 		request{port: "@P3@", tls: true, from: "127.0.0.2", want: observation{"backend": "B2", "tls": "", "proxy-protocol": "v1 127.0.0.2"}},
+	)
+}
+
+func TestNginx_Passwords(t *testing.T) {
+	t.Parallel()
+	hash, err := bcrypt.GenerateFromPassword([]byte("open sesame"), bcrypt.MinCost)
+	must(t, err)
+	p := start(t, "nginx", scenario{files: map[string]string{"staff": "Ann:" + string(hash) + "\n", "guests": "bob:" + string(hash) + "\n"}, config: `
+server {
+    listen 127.0.0.1:@P1@;
+    auth_basic "Staff only";
+    auth_basic_user_file @DIR@/staff;
+    location / { proxy_pass http://127.0.0.1:@B1@; }
+    location /guests { auth_basic_user_file @DIR@/guests; satisfy any; allow 127.0.0.2; deny all; proxy_pass http://127.0.0.1:@B1@; }
+    location /public { auth_basic off; proxy_pass http://127.0.0.1:@B1@; }
+}`})
+	_, err = p.group.Start("auth", region.binary, "--server", region.grpc, "auth", "--listen", "127.0.0.1:"+p.freePort())
+	must(t, err)
+	credentials := func(user string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(user)) }
+	as := func(user string) []string { return []string{"Authorization: " + credentials(user)} }
+	p.eventually(request{headers: as("Ann:open sesame"), want: reaches("B1", "/")})
+	p.eventually(request{headers: as("Ann:wrong"), want: refused("401")})
+	p.eventually(request{path: "/guests", want: refused("401")})
+	p.eventually(request{path: "/guests", headers: as("bob:open sesame"), want: reaches("B1", "/guests")})
+	p.compare(
+		request{path: "/public", want: reaches("B1", "/public")},
+		request{path: "/guests", from: "127.0.0.2", want: reaches("B1", "/guests")},
+		request{headers: as("bob:open sesame"), want: observation{"backend": ""}, differs: []difference{{"status", "401", "403", "another file"}}},
+		request{headers: as("Ann:open sesame"), want: reaches("B1", "/"), differs: []difference{
+			{"request.authorization", credentials("Ann:open sesame"), "", "does not receive the Authorization header"},
+			{"request.verified-consumer", "", "default/" + p.namespace + "/ann", "verified-consumer"},
+		}},
 	)
 }
