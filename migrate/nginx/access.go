@@ -15,6 +15,9 @@ import (
 
 // guard runs the limits and the access phase. It returns false if the request is refused.
 func (r *request) guard() bool {
+	if r.role == forSubrequest { // NGINX skips these phases
+		return true
+	}
 	if len(r.limits) == 0 {
 		r.limits = slices.Concat(r.rateLimits(), r.connectionLimits())
 	}

@@ -130,3 +130,10 @@ func TestImport_ClosesADirectoryWhoseIndexIsGuarded(t *testing.T) {
 	convert(t, `root /srv; index index.html; location / { proxy_pass http://app; }
 		location ~ \.css$ { } location = /favicon.ico { } location ~ ^/(static|media)/ { } location /docs { }`).wantManual()
 }
+
+func TestImport_DoesNotAuthorizeTheAuthorizationRequest(t *testing.T) {
+	r := convert(t, "auth_request /check; root /srv; location / { if (!-e $request_filename) { proxy_pass http://app; } }")
+	if got := documents[*pb.Access](r)[0].GetExternal(); got.GetService() != "app" || got.GetPath() != "/check" {
+		t.Errorf("the check is %v", got)
+	}
+}

@@ -283,7 +283,7 @@ func (r *request) follow(n *node, target string, why role) *request {
 
 // respond runs the access and content phases.
 func (r *request) respond() {
-	if r.role != forSubrequest && !r.guard() {
+	if !r.guard() {
 		return
 	}
 	handler := r.levelOf(r.block).handler
