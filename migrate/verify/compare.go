@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"supercluster/internal/fault"
 )
 
 // maxShown bounds the length of a value in a report.
@@ -155,12 +157,13 @@ func (o *Options) show(name string, values []string) (shown []string) {
 	return shown
 }
 
-// hide removes the credentials and the query values from the URLs in a text, and shortens it.
+// hide removes the credentials and the query values from the URLs in a text, escapes control
+// characters, and shortens it.
 func (o *Options) hide(text string) string {
 	if at := strings.IndexAny(text, "?#"); at >= 0 && !o.ShowQueries {
 		text = text[:at] + queryValue.ReplaceAllString(text[at:], "$1$2*")
 	}
-	if text = userInfo.ReplaceAllString(text, "//*@"); len(text) > maxShown {
+	if text = fault.Visible(userInfo.ReplaceAllString(text, "//*@")); len(text) > maxShown {
 		return text[:maxShown] + "..."
 	}
 	return text

@@ -231,6 +231,12 @@ func TestRun_TLSAndUnreachableProxies(t *testing.T) {
 	}
 }
 
+func TestHide(t *testing.T) {
+	if got, want := new(Options).hide("//u:p@a/\u009b2J\xff?k=v&bare#t=v"), `//*@a/\u009b2J\xff?k=*&*#t=*`; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestParseProxy(t *testing.T) {
 	for text, want := range map[string]Proxy{
 		"a.test:81": {"a.test", 81, false}, "https://[::1]/": {"::1", 443, true}, "ftp://a:21": {}, "a:0": {}, "a:70000": {}, "http://u:p@a": {}, "a/b": {}, ":80": {},
