@@ -362,3 +362,13 @@ func TestBackendWarnings(t *testing.T) {
 		}
 	}
 }
+
+// In the mesh, the instance's sidecar sends the header, and a proxy check does not go through the sidecar.
+func TestEnvoy_ProxyProtocolInTheMesh(t *testing.T) {
+	m, l := newMeshRig(t), listenAt(t, "tcp", "127.0.0.1:0")
+	serveUntil(t, proxiedListener{l}, sayClient)
+	m.r.define(t, &pb.Service{Name: "web", ProxyProtocol: pb.ProxyProtocol_PROXY_PROTOCOL_V2, FailClosed: true})
+	m.r.resilient(t, "web", fromText(t, &pb.Resilience{}, quickCheck(`type: CHECK_TYPE_HTTP expect_body: "never"`)))
+	m.serve("web", portOf(l))
+	visitor{from: "127.0.0.9"}.awaits(t, "v2 127.0.0.1", m.caller("shop").listen, "web/")
+}
