@@ -70,7 +70,7 @@ spec:
   rules: [{matches: [{method: {service: a.Shop}}], backendRefs: [{name: web, port: 82}]}]
 `
 
-func TestGatewayAPI(t *testing.T) {
+func TestImportGatewayAPI_Envoy(t *testing.T) {
 	t.Parallel()
 	p := prepare(t, scenario{config: gatewayManifests, files: map[string]string{
 		"instance.yaml": "{kind: instance, service: web, id: pod, address: 127.0.0.1, port: @B1@, ports: {http: @B1@, admin: @B2@, rpc: @B3@}}",

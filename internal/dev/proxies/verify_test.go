@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestVerify(t *testing.T) {
+func TestImportVerify_Nginx(t *testing.T) {
 	t.Parallel()
 	p := start(t, "nginx", scenario{config: `server {
 	listen 127.0.0.1:@P1@;
