@@ -235,11 +235,10 @@ func (a *access) tls(ctx context.Context, settings *pb.DiscoveryTLS) (*tls.Confi
 	return config, nil
 }
 
-// describe returns the text of a provider's error, without the secrets that a source may have echoed.
-func (a *access) describe(err error) string {
+// redact returns a provider's text without the secrets that a source may have echoed.
+func (a *access) redact(text string) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	text := describe(err)
 	for _, secret := range a.used {
 		text = strings.ReplaceAll(text, secret, "[redacted]")
 	}

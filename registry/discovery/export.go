@@ -100,9 +100,9 @@ func (x *exporter) fail(ctx context.Context, err error) {
 
 func (x *exporter) describe(err error) string {
 	if x.access == nil {
-		return clip(describe(err))
+		return clip(err.Error())
 	}
-	return x.access.describe(err)
+	return x.access.redact(err.Error())
 }
 
 func (x *exporter) step(ctx context.Context) error {

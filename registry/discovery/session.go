@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/retry"
 	"supercluster/registry"
@@ -59,7 +58,7 @@ func (w *worker) follow(ctx context.Context, s *session) {
 			err = errors.New("the source closed the connection")
 		}
 		w.countError(ctx)
-		if reason := s.access.describe(err); s.inbox.fail(reason) {
+		if reason := s.access.redact(err.Error()); s.inbox.fail(reason) {
 			w.log.Warn("cannot follow the source; its instances are kept", "error", reason)
 		}
 		if time.Since(began) > maxBackoff {
@@ -69,13 +68,4 @@ func (w *worker) follow(ctx context.Context, s *session) {
 			return
 		}
 	}
-}
-
-// describe returns the text of an error with its hint.
-func describe(err error) string {
-	text := err.Error()
-	if e, ok := fault.As(err); ok && e.Hint != "" {
-		text += " (" + e.Hint + ")"
-	}
-	return text
 }

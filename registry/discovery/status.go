@@ -44,7 +44,7 @@ func (w *worker) publish() {
 		r.inbox = w.session.inbox
 	}
 	if err := cmp.Or(w.writeErr, w.quotaErr); err != nil {
-		r.failure = clip("cannot write instances: " + describe(err))
+		r.failure = clip("cannot write instances: " + err.Error())
 	}
 	// The first complete state counts once it is written, so that `following` implies the instances.
 	if last := w.report.Load(); last == nil || !last.complete || last.inbox != r.inbox {

@@ -178,7 +178,7 @@ func (w *worker) receive() {
 	if n.problems != nil {
 		w.problems.clear(ofProvider)
 		for group, reason := range n.problems {
-			w.problems.set(problemKey{ofProvider, key{id: group}}, group, w.session.access.describe(fault.New(fault.Invalid, "%s", reason)))
+			w.problems.set(problemKey{ofProvider, key{id: group}}, group, w.session.access.redact(reason))
 		}
 	}
 }

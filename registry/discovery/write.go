@@ -160,6 +160,6 @@ func (w *worker) reject(b *batch, err error) {
 		w.removals.remove(k)
 		w.rejected.add(k)
 		w.rejectedAt = time.Now()
-		w.problems.set(problemKey{ofInstance, k}, "instance/"+k.service+"/"+k.id, describe(err))
+		w.problems.set(problemKey{ofInstance, k}, "instance/"+k.service+"/"+k.id, err.Error())
 	}
 }
