@@ -83,6 +83,6 @@ func TestDiscovery_LeaderIsKilled(t *testing.T) {
 	c.ok("removed 1 instance", "discovery confirm old")
 	c.ok(`following +1 +4 +0 `, "discovery status")
 	c.ok("deleted", "discovery delete old")
-	await(`no service`, "service get web")
+	await(`service "web" not found`, "service get web")
 	c.expect(false, "there is no discovery resource", "", "discovery status old")
 }
