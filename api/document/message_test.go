@@ -11,7 +11,7 @@ import (
 	"supercluster/internal/fault"
 )
 
-func compact(t *testing.T, m proto.Message) string {
+func compactText(t *testing.T, m proto.Message) string {
 	t.Helper()
 	data, err := protojson.Marshal(m)
 	if err != nil {
@@ -44,7 +44,7 @@ draining: true
 	check := `{"type":"CHECK_TYPE_HTTP","path":"/","interval":"90s","timeout":"0.500s"}`
 	want := `{"service":"web","address":"10.0.0.1","port":80,"ports":{"admin":81},"weight":16,"tags":["1","true","v1"],` +
 		`"metadata":{"a":"1","b":"yes"},"draining":true,"checks":[` + check + "," + check + "]}"
-	if got := compact(t, &in); got != want {
+	if got := compactText(t, &in); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
