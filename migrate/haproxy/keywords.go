@@ -1,0 +1,232 @@
+package haproxy
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// repeatable lists the keys of the directives whose lines add up.
+var repeatable = strings.Split("acl,bind,block,http-request,http-response,http-after-response,tcp-request connection,tcp-request session,"+
+	"tcp-request content,tcp-response content,redirect,use_backend,use-server,request filter,reqadd,response filter,rspadd,http-check,tcp-check,"+
+	"errors,stats,stick,monitor fail,compression,log", ",")
+
+// single lists the keys of the directives whose last line counts.
+var single = strings.Split("mode,balance,cookie,appsession,default_backend,disabled,enabled,dispatch,retries,retry-on,monitor-uri,stick-table,"+
+	"unique-id-header,server,default-server,option forwardfor,option forwarded,option originalto,option allbackups,option redispatch,check type,"+
+	"timeout server,timeout client,timeout tunnel,timeout connect,timeout check,timeout http-keep-alive,rate-limit sessions", ",")
+
+// aliases maps directives to the key of a directive with the same role.
+var aliases = map[string]string{
+	"contimeout": "timeout connect", "clitimeout": "timeout client", "srvtimeout": "timeout server", "timeout contimeout": "timeout connect",
+	"timeout clitimeout": "timeout client", "timeout srvtimeout": "timeout server", "redispatch": "option redispatch", "redisp": "option redispatch",
+	"server-template": "server", "errorfile": "errors", "errorfiles": "errors", "errorloc": "errors", "errorloc302": "errors", "errorloc303": "errors",
+	"http-error": "errors", "option httpchk": "check type", "option tcp-check": "check type", "option mysql-check": "check type",
+	"option pgsql-check": "check type", "option redis-check": "check type", "option smtpchk": "check type", "option ldap-check": "check type",
+	"option ssl-hello-chk": "check type", "option spop-check": "check type", "option external-check": "check type",
+}
+
+// keyOf returns the key under which a proxy keeps a directive, or "" if its verdict does not depend on the proxy.
+func keyOf(l *line) string {
+	words := l.words
+	if words[0] == "no" || words[0] == "default" {
+		words = words[1:]
+	}
+	first := wordAt(words, 0)
+	for _, key := range []string{first + " " + wordAt(words, 1), first} {
+		if alias, ok := aliases[key]; ok {
+			return alias
+		}
+		if slices.Contains(single, key) || slices.Contains(repeatable, key) {
+			return key
+		}
+	}
+	switch side, action := legacyFilter(first); {
+	case action == "":
+		return ""
+	case side == "req":
+		return "request filter"
+	default:
+		return "response filter"
+	}
+}
+
+// fixed is a verdict that is the same wherever its keywords appear. A keyword that ends with `*` is a prefix.
+type fixed struct {
+	judge    func(l *line, note string)
+	note     string
+	keywords string
+}
+
+func notNeeded(l *line, note string) { l.NotNeeded("%s", note) }
+func differs(l *line, note string)   { l.Differs("%s", note) }
+func manual(l *line, note string)    { l.Manual("%s", note) }
+
+// fixedTable finds the verdict of a keyword.
+type fixedTable struct {
+	exact    map[string]*fixed
+	prefixes []string
+}
+
+func tableOf(all ...fixed) fixedTable {
+	t := fixedTable{exact: map[string]*fixed{}}
+	for _, f := range all {
+		for keyword := range strings.SplitSeq(f.keywords, ",") {
+			if t.exact[keyword] = &f; strings.HasSuffix(keyword, "*") {
+				t.prefixes = append(t.prefixes, keyword)
+			}
+		}
+	}
+	return t
+}
+
+func (t fixedTable) find(keywords ...string) *fixed {
+	for _, keyword := range keywords {
+		if f := t.exact[keyword]; f != nil {
+			return f
+		}
+		for _, prefix := range t.prefixes {
+			if strings.HasPrefix(keyword, prefix[:len(prefix)-1]) {
+				return t.exact[prefix]
+			}
+		}
+	}
+	return nil
+}
+
+const (
+	noteConnections = "The gateway does not cap client connections. To cap them, add an overload_manager to Envoy's bootstrap."
+	noteCiphers     = "The gateway uses Envoy's ciphers and curves, with TLS 1.2 and 1.3."
+	noteLogs        = "It only affects HAProxy's log. The gateway's access log is set in a telemetry policy."
+	noteStatistics  = "The gateway has no statistics page. Use `supercluster traffic`, the web UI or Envoy's admin port."
+	noteTuning      = "It tunes HAProxy's sockets and buffers, and does not affect routing."
+	noteProcess     = "It configures the HAProxy process. Envoy's process is set up where it is started."
+)
+
+var proxyKeywords = tableOf(
+	fixed{notNeeded, noteLogs, "option httplog,option httpslog,option tcplog,option dontlognull,option dontlog-normal,option logasap,option log-*," +
+		"log-format*,log-tag,log-steps,error-log-format,capture,declare,option http-ignore-probes,filter trace"},
+	fixed{notNeeded, noteStatistics, "option contstats,option socket-stats,description,id,guid"},
+	fixed{notNeeded, noteTuning, "backlog,option splice-*,option tcp-smart-*,option nolinger,option http-no-delay,option independent-streams," +
+		"option independant-streams,max-keep-alive-queue,max-session-srv-conns,option use-small-buffers,fullconn,option http-buffer-request"},
+	fixed{notNeeded, noteProcess, "bind-process,grace,load-server-state-from-file,server-state-file-name,option idle-close-on-response"},
+	fixed{notNeeded, "The gateway always sends TCP keepalive probes.", "option tcpka,option clitcpka,option srvtcpka,clitcpka-*,srvtcpka-*"},
+	fixed{notNeeded, "The gateway keeps connections alive and reuses them.", "option http-keep-alive,http-reuse,option http-pretend-keepalive," +
+		"option prefer-last-server,option http-use-htx"},
+	fixed{notNeeded, "The gateway cancels a request when its client disconnects.", "option abortonclose"},
+	fixed{notNeeded, "The gateway waits for the data that it needs by itself.", "tcp-request inspect-delay,tcp-response inspect-delay"},
+	fixed{notNeeded, "The gateway orders its filters by itself.", "filter compression,filter comp-*,filter cache,filter-sequence"},
+	fixed{notNeeded, "The gateway generates a UUID for each request.", "unique-id-format"},
+	fixed{notNeeded, "It belongs to a check or a cookie that has its own verdict.", "external-check,dynamic-cookie-key"},
+	fixed{
+		differs, "The gateway keeps connections alive and reuses them, instead of closing them after each response.",
+		"option httpclose,option http-server-close,option forceclose,option http-tunnel",
+	},
+	fixed{differs, noteConnections, "maxconn"},
+	fixed{differs, "The gateway uses its own time-out: see docs/traffic/resilience.md.", "timeout *"},
+	fixed{differs, "The gateway always hashes consistently, with its own function.", "hash-type,hash-balance-factor,hash-preserve-affinity"},
+	fixed{differs, "The gateway rejects malformed HTTP messages.", "option accept-invalid-http-*,option accept-unsafe-violations-in-http-*"},
+	fixed{differs, "The gateway sends header names in lower case.", "option h1-case-adjust-*"},
+	fixed{differs, "The gateway also accepts HTTP/2 without TLS.", "option disable-h2-upgrade"},
+	fixed{differs, "The gateway forwards the trailers of HTTP/2 messages only.", "option http-drop-*"},
+	fixed{differs, "The gateway sends no e-mail. Use a webhook or alert on the metrics.", "email-alert"},
+	fixed{differs, "The gateway never sends a request to an unhealthy instance, and hashes every request.", "option persist,force-persist,ignore-persist"},
+	fixed{differs, "The operating system chooses the source address of connections to instances.", "source"},
+	fixed{
+		manual, "The gateway is not a forward or transparent proxy. Keep HAProxy for this traffic.",
+		"option http_proxy,option http-use-proxy-header,option transparent,transparent",
+	},
+	fixed{manual, "Move the work of the filter to a waf policy, or to `external` in an access policy.", "filter"},
+	fixed{manual, "The gateway does not speak FastCGI. Put an HTTP server in front of the application.", "use-fcgi-app"},
+	fixed{manual, "The gateway cannot send the name of the instance. Give each instance its name in its own configuration.", "http-send-name-header"},
+	fixed{manual, "The gateway cannot read RDP cookies. Use `balance.hash.source` in a resilience policy.", "persist"},
+	fixed{
+		manual, "The gateway does not inspect these headers. Check them in the service, or in a Lua transform.",
+		"option checkcache,option http-restrict-req-hdr-names",
+	},
+	fixed{manual, "Add a route that matches these `clients` and has an `answer`.", "monitor-net"},
+	fixed{manual, "Add the certificate to the `certificates` of the listener.", "crt,ssl-f-use"},
+)
+
+// judgeProxyKeyword gives a directive of a proxy its fixed verdict, and reports whether there is one.
+func judgeProxyKeyword(l *line) bool {
+	words := l.words
+	off := words[0] == "no" || words[0] == "default"
+	if off {
+		words = words[1:]
+	}
+	f := proxyKeywords.find(wordAt(words, 0)+" "+wordAt(words, 1), wordAt(words, 0))
+	switch {
+	case f == nil:
+		return false
+	case off:
+		l.NotNeeded("It turns off an option that the gateway does not have.")
+	case slices.Contains(words, "usesrc"):
+		l.Manual("The gateway cannot connect from the client's address. Use `proxy_protocol` in the service, or X-Forwarded-For.")
+	default:
+		f.judge(l, f.note)
+	}
+	return true
+}
+
+var globalKeywords = tableOf(
+	fixed{differs, noteConnections, "maxconn,maxconnrate,maxsessrate,maxsslconn,maxsslrate"},
+	fixed{differs, noteCiphers, "ssl-default-*,ssl-dh-param-file,tune.ssl.default-dh-param,ssl-security-level"},
+	fixed{differs, "The gateway sends header names in lower case.", "h1-case-adjust*"},
+	fixed{notNeeded, noteLogs, "log,log-*"},
+	fixed{notNeeded, "HAProxy's runtime API has no use here. Use the `supercluster` command or the API.", "stats,stats-file"},
+	fixed{notNeeded, noteTuning, "tune.*,maxpipes,maxcomprate,maxcompcpuusage,maxzlibmem,no*,busy-polling,spread-checks,max-spread-checks,h1-*,h2-*,ssl-*"},
+	fixed{notNeeded, "The rules that use it have their own verdicts.", "lua-*,51degrees-*,deviceatlas-*,wurfl-*,httpclient.*,set-var,set-var-fmt"},
+	fixed{notNeeded, noteProcess, "daemon,master-worker,mworker-*,chroot,user,group,uid,gid,pidfile,nbproc,nbthread,thread-*,cpu-*,numa-*,ulimit-n," +
+		"fd-hard-limit,debug,debug.*,quiet,description,node,localpeer,hard-stop-after,close-spread-time,grace,external-check,insecure-*,set-dumpable," +
+		"setcap,strict-limits,zero-warning,expose-*,profiling.*,server-state-*,unix-bind,default-path,issuers-chain-path,cluster-secret,anonkey," +
+		"limited-quic,harden.*,ocsp-update.*,prealloc-fd,pp2-never-send-local,trace,warn-blocked-traffic-after,dns-accept-family,acme.*,http-err-codes," +
+		"http-fail-codes,key-base,crt-base,ca-base,force-cfg-parser-pause,max-threads-per-group,shm-*"},
+)
+
+func (c *converter) parseGlobal(head *line, body []*line) {
+	head.NotNeeded(noteProcess)
+	for _, l := range body {
+		keyword := l.word(0)
+		if keyword == "no" {
+			keyword = l.word(1)
+		}
+		c.global[l.word(0)] = l
+		if f := globalKeywords.find(keyword); f != nil {
+			f.judge(l, f.note)
+		} else {
+			l.Manual("The importer does not know this global directive. Check its spelling, and whether the gateway needs an equivalent.")
+		}
+	}
+}
+
+// timeoutOf returns the time at the end of a timeout directive.
+func timeoutOf(l *line) (time.Duration, bool) {
+	switch {
+	case l == nil:
+		return 0, false
+	case l.word(0) == "timeout":
+		return parseTime(l.word(2))
+	}
+	return parseTime(l.word(1))
+}
+
+// parseTime reads a time. One without a unit is in milliseconds.
+func parseTime(text string) (time.Duration, bool) {
+	unit := strings.TrimLeft(text, "0123456789")
+	n, err := strconv.ParseUint(text[:len(text)-len(unit)], 10, 63)
+	scale := time.Millisecond
+	switch { // HAProxy before 2.4 ignores what follows the unit, as in `10sec`
+	case unit == "" || strings.HasPrefix(unit, "ms"):
+	case strings.HasPrefix(unit, "us"):
+		scale = time.Microsecond
+	default:
+		scale = map[byte]time.Duration{'s': time.Second, 'm': time.Minute, 'h': time.Hour, 'd': 24 * time.Hour}[unit[0]]
+	}
+	if err != nil || scale == 0 {
+		return 0, false
+	}
+	const longest = 100 * 365 * 24 * time.Hour
+	return min(time.Duration(n), longest/scale) * scale, true
+}
